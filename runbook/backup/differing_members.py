@@ -72,7 +72,9 @@ def _listing_command(target: Target) -> Command:
         key_listing.CONSTANTLY_WRITTEN_KINDS,
         *clients.etcdctl_words(target, 30),
     )
-    return replace(read_only_script(key_listing.LIST, *arguments, timeout=LISTING_TIMEOUT + 30), large_output=True)
+    return replace(
+        read_only_script(key_listing.LIST_SCRIPT, *arguments, timeout=LISTING_TIMEOUT + 30), large_output=True
+    )
 
 
 def _parse_holdings(target: Target, point: RevisionPoint, listing: Result) -> Holdings:

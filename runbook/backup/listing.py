@@ -10,7 +10,7 @@ from runbook.backup import other_backups
 from runbook.backup.arguments import StoreArgument, translate_errors
 from runbook.base.errors import NextStep
 from runbook.base.text import columns, duration, format_timestamp, size, utc
-from runbook.members.choice_warnings import warn_of_newer_suspects
+from runbook.members.choice_warnings import warning_about_newer_suspects
 from runbook.model.cron import longest_gap
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.foreign import names
@@ -141,7 +141,7 @@ def _warnings_about_newest(
     newest: Sidecar, contents: catalogue.Catalogue, store_argument: StoreArgument, now: datetime
 ) -> Iterator[str]:
     if suspects := contents.suspects(newest.cluster, newest.taken_at):
-        yield str(warn_of_newer_suspects(suspects))
+        yield str(warning_about_newer_suspects(suspects))
     if unreadable := contents.unreadable(newest.cluster, newest.taken_at):
         yield f"?latest fails, because the metadata file of the newer {unreadable[0].name} cannot be read"
     if not store_argument.backup:

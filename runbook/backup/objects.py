@@ -68,8 +68,8 @@ def _copy_cluster(plan: Plan, out: IO[bytes], tell: Tell) -> str:
     with open_host_disks([Target(plan, RunInputs(), node) for node in plan.members]) as disks:
         for disk in sorted(disks, key=lambda disk: (-disk.revision, -disk.applied)):
             try:
-                if disk.silent:
-                    raise Unreadable(disk.why)
+                if disk.is_host_silent:
+                    raise Unreadable(disk.read_error)
                 tell(f"copying the database of {disk.name}")
                 out.truncate(out.seek(0))
                 disk.copy_database(out)

@@ -458,7 +458,14 @@ def _ask_for_content(chosen: ChosenMember, program: str, revision: int) -> _Clus
         identity = identity_keys.parse_identity(_ask(target, gets))
         return _ClusterContent(identity, {}, "the objects could not be counted by kind without a leader")
     list_keys = read_only_script(
-        key_listing.LIST, url, "", str(LISTING_TIMEOUT), str(revision), "", *etcdctl, timeout=LISTING_TIMEOUT + 30
+        key_listing.LIST_SCRIPT,
+        url,
+        "",
+        str(LISTING_TIMEOUT),
+        str(revision),
+        "",
+        *etcdctl,
+        timeout=LISTING_TIMEOUT + 30,
     )
     *answers, listing = _ask(target, [*gets, replace(list_keys, large_output=True)])
     identity = identity_keys.parse_identity(answers)

@@ -21,7 +21,7 @@ from runbook.procedures.registry import procedure_of_run
 from runbook.procedures.replay import replay
 from runbook.runs import journal
 from runbook.runs.replicas import JOURNAL_FILE
-from runbook.survey.discovering.setup import READ_LOCK
+from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
 
 Ask = Callable[[Sequence[Command]], Sequence[Result]]
 """Puts read-only questions to one host."""
@@ -31,7 +31,7 @@ READ_JOURNAL = load(__file__, "read_journal", "unfinished_run.READ_JOURNAL")
 
 def lock_question(target: Target) -> Command:
     """Return the question whose answer :func:`parse_holder` reads."""
-    return read_only_script(READ_LOCK, HOST_LOCK_PATH, target.node.paths.workspace)
+    return read_only_script(READ_LOCK_SCRIPT, HOST_LOCK_PATH, target.node.paths.workspace)
 
 
 def parse_holder(answer: Result) -> LockHolder | None:

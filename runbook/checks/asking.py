@@ -28,20 +28,20 @@ class _Question(NamedTuple):
 class _Collection:
     """One collector on one host, with all that it has asked."""
 
-    def __init__(self, fact: Fact[Any], visit: Visit) -> None:
-        self.fact = fact
+    def __init__(self, collector: Fact[Any], visit: Visit) -> None:
+        self.collector = collector
         self.visit = visit
         self.asked: list[_Question] = []
         self._pauses = 0
-        known = getattr(visit.host_facts, fact.field, None)
-        self.job = CollectorJob(fact if known is None else replace(fact, is_needed=lambda _: False), visit)
+        known = getattr(visit.host_facts, collector.field, None)
+        self.job = CollectorJob(collector if known is None else replace(collector, is_needed=lambda _: False), visit)
         if known is not None:
             self.job.fact = known
 
     @property
     def gap(self) -> NotChecked | None:
         """Why the host does not show the fact; None if it does."""
-        if self.fact.keeps_failures and self.job.fact is not None:
+        if self.collector.keeps_failures and self.job.fact is not None:
             return None
         return self.job.gap
 
@@ -193,7 +193,7 @@ class Survey:
         if late:
             for key, collection in self._collections.items():
                 if not set(collection.asked).isdisjoint(late):
-                    self._collections[key] = _Collection(collection.fact, collection.visit)
+                    self._collections[key] = _Collection(collection.collector, collection.visit)
             self._repeat(late)
         return bool(late)
 
@@ -220,7 +220,7 @@ class Survey:
         for target in self._targets:
             for collection in self._collections_on(check, target.name):
                 if target.name not in lost and collection.job.fact is not None:
-                    facts[collection.fact.field][target.host] = collection.job.fact
+                    facts[collection.collector.field][target.host] = collection.job.fact
         return SurveyAnswers(results_by_host, facts)
 
     def gaps(self, check: Check) -> dict[Node | Worker, str]:

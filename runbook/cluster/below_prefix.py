@@ -14,7 +14,7 @@ from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig
 from runbook.cluster.identity import BY_WORKLOADS, IN_USE, Setup, is_automatic, setup_of
 from runbook.model.step import Command, Result, Target
 
-GET = Script("below_prefix.GET", clients.FIND_PREFIX + load(__file__, "below_prefix"))
+GET_SCRIPT = Script("below_prefix.GET", clients.FIND_PREFIX_SCRIPT + load(__file__, "below_prefix"))
 UNKNOWN = "?"
 """In the place of a prefix that the member's keys must show."""
 
@@ -36,7 +36,7 @@ def prefix_of(api: ApiServerConfig | None) -> str:
 def keys_question(target: Target, prefix: str, ends: str, options: str) -> Command:
     """Return the question for the keys with these ends, which are separated by spaces."""
     words = (*clients.etcdctl_words(target, 6), f"--endpoints={''.join(target.node.client_urls[:1])}")
-    return script(GET, prefix, ends, options, *words, timeout=30, changes=False)
+    return script(GET_SCRIPT, prefix, ends, options, *words, timeout=30, changes=False)
 
 
 def or_else(first: Command, then: Command) -> Command:

@@ -13,12 +13,12 @@ from runbook.cluster.kubeadm_certificates import KUBECONFIG
 KUBECONFIG_ENDINGS = (".conf", "config")
 """How the names of kubeconfigs end."""
 
-READ = Script("certificates.READ", KUBECONFIG + load(__file__, "read_certificates"))
+READ_SCRIPT = Script("certificates.READ", KUBECONFIG + load(__file__, "read_certificates"))
 
 
 @dataclass(frozen=True)
 class HostCertificates:
-    """One host's answer: its time, and the output of :data:`READ` for each path; None for a missing file."""
+    """One host's answer: its time, and the output of :data:`READ_SCRIPT` for each path; None for a missing file."""
 
     now: datetime
     texts: dict[str, str | None]
@@ -51,7 +51,7 @@ def decode_base64(text: str | None) -> bytes:
 
 
 def parse_host_certificates(text: str) -> HostCertificates:
-    """Parse the output of :data:`READ`. Raises ParseError."""
+    """Parse the output of :data:`READ_SCRIPT`. Raises ParseError."""
     head, *parts = ("\n" + text).split("\n== ")
     try:
         now = datetime.fromtimestamp(int(head.split()[1]), UTC)

@@ -19,16 +19,16 @@ API_SERVER_NAME = "kubernetes"
 """kubeadm's API server certificate contains this DNS name, but not every address of the host."""
 
 
-ONCE_ALLOWED = load(__file__, "once_allowed", "kube.ONCE_ALLOWED")
+ONCE_ALLOWED_SCRIPT = load(__file__, "once_allowed", "kube.ONCE_ALLOWED")
 FORBIDDEN_RETRY_SECONDS = 5.0
 """Maximum seconds for these retries; never more than a part of the command's own time."""
 
 
-HASHES = load(__file__, "hashes_of_members", "etcd.HASHES")
-WITHOUT_ETCD = load(__file__, "without_etcd", "kube.WITHOUT_ETCD")
-CUT_OFF = load(__file__, "cut_off", "kube.CUT_OFF")
-FIND_PREFIX = load(__file__, "find_prefix", "kube.FIND_PREFIX")
-WITHOUT_LEADER = Script("kube.WITHOUT_LEADER", FIND_PREFIX + load(__file__, "without_leader"))
+HASHES_SCRIPT = load(__file__, "hashes_of_members", "etcd.HASHES")
+WITHOUT_ETCD_SCRIPT = load(__file__, "without_etcd", "kube.WITHOUT_ETCD")
+CUT_OFF_SCRIPT = load(__file__, "cut_off", "kube.CUT_OFF")
+FIND_PREFIX_SCRIPT = load(__file__, "find_prefix", "kube.FIND_PREFIX")
+WITHOUT_LEADER_SCRIPT = Script("kube.WITHOUT_LEADER", FIND_PREFIX_SCRIPT + load(__file__, "without_leader"))
 LEADER_CHECK_SECONDS = 2.0
 """Seconds that this script may take before it asks the question."""
 
@@ -36,14 +36,23 @@ LEADER_CHECK_SECONDS = 2.0
 def kubectl(target: Target, *args: str, timeout: float = 10.0, early: bool = False) -> Command:
     """Return a read-only kubectl command for the host's own API server. The host ends it after ``timeout`` seconds.
 
-    It retries forbidden requests briefly, see :data:`ONCE_ALLOWED`. ``early``: the cluster may be dead, and an API
+    It retries forbidden requests briefly, see :data:`ONCE_ALLOWED_SCRIPT`. ``early``: the cluster may be dead, and an API
     server that has no etcd is not waited for.
     """
-    wrapper = ("sh", "-c", WITHOUT_ETCD, "runbook", etcd_socket_filter(target)) if early else ()
+    wrapper = ("sh", "-c", WITHOUT_ETCD_SCRIPT, "runbook", etcd_socket_filter(target)) if early else ()
 
     def argv_for(seconds: float) -> tuple[str, ...]:
         retry_seconds = str(int(min(FORBIDDEN_RETRY_SECONDS, seconds * 0.6)))
-        return (*wrapper, "sh", "-c", ONCE_ALLOWED, "runbook", retry_seconds, *kubectl_words(target, seconds), *args)
+        return (
+            *wrapper,
+            "sh",
+            "-c",
+            ONCE_ALLOWED_SCRIPT,
+            "runbook",
+            retry_seconds,
+            *kubectl_words(target, seconds),
+            *args,
+        )
 
     return _timed_question(argv_for, timeout)
 
@@ -103,7 +112,7 @@ def early_nodes_question(target: Target, path: str, timeout: float) -> Command:
     """Return the request for a list of Nodes. It waits only for an API server that may have some to show."""
     question = kubectl(target, "get", "--raw", path, timeout=timeout, early=True)
     if retry := question.retry_variant:
-        argv = ("sh", "-c", CUT_OFF, "runbook", *retry.argv)
+        argv = ("sh", "-c", CUT_OFF_SCRIPT, "runbook", *retry.argv)
         question = replace(question, retry_variant=replace(retry, argv=argv))
     return _unless_hopeless(target, question, "nodes") if target.node.is_member else question
 
@@ -117,7 +126,7 @@ def _unless_hopeless(target: Target, question: Command, subject: str) -> Command
     argv = (
         "sh",
         "-c",
-        WITHOUT_LEADER,
+        WITHOUT_LEADER_SCRIPT,
         "runbook",
         " ".join(ports),
         subject,

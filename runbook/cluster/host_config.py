@@ -71,8 +71,8 @@ class Account:
     """Whether permissions bind it. They also bind a root that has dropped its capabilities."""
     managed: tuple[str, ...] = ()
     """Directories that the supervisor gives to the user, with their content, if they are missing or another's."""
-    prepared: tuple[str, ...] = ()
-    created: tuple[str, ...] = ()
+    chowned_paths: tuple[str, ...] = ()
+    created_directories: tuple[str, ...] = ()
     """Paths that a command gives to the user before each start, and directories that are created then."""
 
     @property
@@ -88,7 +88,7 @@ class ServiceConfig:
     origin: str
     """The file on the host that configures the service."""
     settings: Mapping[str, Setting]
-    readable: bool = True
+    runs_program_directly: bool = True
     """False if the file starts another program, such as a shell, so that the service's settings are unknown."""
     on_host: Callable[[str], str | None] = field(default=lambda path: path, compare=False)
     """Returns the host's path for a path as the service sees it; None if the host does not have that file."""
@@ -143,7 +143,7 @@ class MemberConfig(ServiceConfig):
     """Settings that discard or hide data at every start."""
     command_line: tuple[Setting, ...] = ()
     """Its flags in their order, also those that do not count."""
-    refusals: tuple[str, ...] = ()
+    start_blockers: tuple[str, ...] = ()
     """Those of ``unclear`` that only keep it from starting."""
     runs_as_configured: bool = field(default=False, compare=False)
     """Whether its unit's process is known to have this very program and this command line."""
@@ -263,7 +263,7 @@ class MemberConfig(ServiceConfig):
 class ApiServerConfig(ServiceConfig):
     """The settings of an API server."""
 
-    listens: ApiServer | None = None
+    listen_address: ApiServer | None = None
     """None if its flags do not say in a valid way where it listens."""
 
     @property

@@ -4,5 +4,5 @@ from __future__ import annotations
 
 from runbook.base.shell import load
 
-IN_YAML = load(__file__, "in_yaml")
-KEY_NAMES = IN_YAML + load(__file__, "key_names")
+IN_YAML_SCRIPT = load(__file__, "in_yaml")
+KEY_NAMES = IN_YAML_SCRIPT + load(__file__, "key_names")

@@ -13,12 +13,12 @@ LINE_PREFIX = "rancher"
 """The first word of each line of the answer."""
 NAMES = {"k3s": "k3s", "rke2": "RKE2"}
 """The names of the distributions, by their programs."""
-_READ = load(__file__, "k3s_server")
+_READ_SCRIPT = load(__file__, "k3s_server")
 
 
 def with_k3s_questions(script: Script) -> Script:
     """Return a script that first asks about k3s and RKE2. It may call the shell function ``of_rke2``."""
-    return Script(script.name, _READ + script)
+    return Script(script.name, _READ_SCRIPT + script)
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,7 @@ SERVER = "etcd-server"
 """The kept server, in the run's directory; the file with its version has the suffix ``.version``."""
 KEPT_FILES = (SERVER, f"{SERVER}.version")
 """The files of a kept server."""
-ASK = load(__file__, "kept_server", "SERVER")
+ASK_SCRIPT = load(__file__, "kept_server", "SERVER")
 
 
 def server_path(target: Target) -> str:
@@ -21,7 +21,9 @@ def server_path(target: Target) -> str:
 
 def version_question(target: Target) -> Command:
     """Return a read-only command that prints the version of the kept etcd server; see :func:`parse_kept_version`."""
-    return Command(("sh", "-c", ASK, "runbook", server_path(target)), target.plan.timeouts.command, changes=False)
+    return Command(
+        ("sh", "-c", ASK_SCRIPT, "runbook", server_path(target)), target.plan.timeouts.command, changes=False
+    )
 
 
 def parse_kept_version(result: Result) -> tuple[int, int, int] | None:

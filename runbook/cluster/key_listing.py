@@ -23,13 +23,13 @@ MAX_UNPACKED_BYTES = 128 << 20
 MAX_LINES = 2_000_000
 _ESCAPE = re.compile(rb'\\(x[0-9a-f]{2}|u[0-9a-f]{4}|U000[0-9a-f]{5}|[abfnrtv"\\])')
 
-LIST = Script("lost.LIST", clients.FIND_PREFIX + load(__file__, "key_listing"))
+LIST_SCRIPT = Script("lost.LIST", clients.FIND_PREFIX_SCRIPT + load(__file__, "key_listing"))
 CONSTANTLY_WRITTEN_KINDS = " ".join(kinds.CONSTANTLY_WRITTEN)
 """The argument that leaves out what a cluster writes all the time."""
 
 
 def parse_lines(result: Result) -> tuple[list[str], str]:
-    """Return the lines that :data:`LIST` printed, or why there are none: "" if this host's etcd does not answer."""
+    """Return the lines that :data:`LIST_SCRIPT` printed, or why there are none: "" if this host's etcd does not answer."""
     header, _, body = result.out.partition("\n")
     if header == "packed":
         try:

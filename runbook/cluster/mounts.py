@@ -15,9 +15,9 @@ from runbook.base.text import printable
 from runbook.model.step import Result
 
 FUNCTIONS = load(__file__, "mounts")
-AROUND = Script("mounts.AROUND", f'{FUNCTIONS}unmounted_around "$@"\n')
+ABOVE_OR_BELOW_SCRIPT = Script("mounts.AROUND", f'{FUNCTIONS}unmounted_around "$@"\n')
 """Arguments: directories."""
-ABOVE = Script("mounts.ABOVE", f'{FUNCTIONS}mounts=$(configured_for_backups)\nunmounted_above "$1" follow\n')
+ABOVE_SCRIPT = Script("mounts.ABOVE", f'{FUNCTIONS}mounts=$(configured_for_backups)\nunmounted_above "$1" follow\n')
 """Argument: a directory."""
 TIMEOUT = 5.0
 """Timeout for both. Another mount that hangs must stop neither a restore nor a backup."""
@@ -58,7 +58,7 @@ def parse_unmounted(result: Result) -> tuple[UnmountedDisk, ...]:
 
 
 def find_unmounted_locally(script: str, directory: str) -> tuple[UnmountedDisk, ...]:
-    """Run ``AROUND`` or ``ABOVE`` on this machine, and return the disks that it names in time."""
+    """Run ``ABOVE_OR_BELOW_SCRIPT`` or ``ABOVE_SCRIPT`` on this machine, and return the disks that it names in time."""
     words = ("/bin/sh", "-c", script, "runbook", directory)
     env = {**os.environ, "MAY_BE_SANDBOXED": "yes"}
     try:
@@ -76,12 +76,12 @@ def find_unmounted_locally(script: str, directory: str) -> tuple[UnmountedDisk, 
     return parse_unmounted(Result(shell.returncode, printed.decode(errors="replace")))
 
 
-def warn_of_hidden_backups(mount: UnmountedDisk, host: str) -> str:
+def describe_hidden_backups(mount: UnmountedDisk, host: str) -> str:
     """Warn of a disk in a place for backups."""
     return f"on {host}, {mount}: that disk may have newer backups, and mounting it hides the files that are there now"
 
 
-def warn_of_hiding_later(mount: UnmountedDisk, host: str, then: str) -> str:
+def describe_hiding_later(mount: UnmountedDisk, host: str, then: str) -> str:
     """Warn of a disk that would cover the directory that is being written to. ``then`` is the last step."""
     return (
         f"on {host}, {mount}: what is stored now does not reach that disk, and will be hidden once it is mounted. "

@@ -34,8 +34,8 @@ MAX_UNPLANNED = 30
 USUAL_CLIENT_PORT = 2379
 USUAL_PEER_PORT = 2380
 
-ASK = load(__file__, "ask_members", "peers.ASK")
-LISTS = load(__file__, "member_lists", "peers.LISTS")
+ASK_SCRIPT = load(__file__, "ask_members", "peers.ASK")
+LISTS_SCRIPT = load(__file__, "member_lists", "peers.LISTS")
 
 
 class MemberSource(Enum):
@@ -229,9 +229,9 @@ class OutsiderSearch:
         """Return the questions: does etcd answer clients, is its peer port open, and whom does it list?"""
         etcdctl = clients.etcdctl_words(self.target, PEER_TIMEOUT)
         return [
-            _question(ASK, " ".join(urls), *etcdctl),
-            _question(ports.REACH, str(ports.CONNECT_TIMEOUT), *knocks),
-            _question(LISTS, " ".join(peer_urls), " ".join(urls), *self._peer_files(), *etcdctl),
+            _question(ASK_SCRIPT, " ".join(urls), *etcdctl),
+            _question(ports.REACH_SCRIPT, str(ports.CONNECT_TIMEOUT), *knocks),
+            _question(LISTS_SCRIPT, " ".join(peer_urls), " ".join(urls), *self._peer_files(), *etcdctl),
         ]
 
     def _peer_files(self) -> list[str]:

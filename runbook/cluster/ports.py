@@ -11,7 +11,7 @@ from runbook.base.untrusted import parse_digits
 from runbook.cluster import clients
 from runbook.model.step import Command, Probe, Result, Target, probe
 
-REACH = load(__file__, "try_ports", "neighbours.REACH")
+REACH_SCRIPT = load(__file__, "try_ports", "neighbours.REACH")
 CONNECT_TIMEOUT = 3
 """Seconds for a connection between two hosts of one control plane."""
 
@@ -93,7 +93,7 @@ def _parse_listening(result: Result, is_relevant: Callable[[str], bool]) -> dict
 
 
 def parse_tried_ports(reach: Result) -> dict[tuple[str, str], list[str]]:
-    """Parse the output of ``REACH``, by host and port."""
+    """Parse the output of ``REACH_SCRIPT``, by host and port."""
     rows = {}
     for line in reach.out.splitlines():
         words = line.split(" ", 3)

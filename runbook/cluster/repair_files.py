@@ -18,8 +18,8 @@ RESET_ADVICE = "`kubeadm reset`, which also deletes etcd's data on that host: co
 HISTORY_FILE = "history.db"
 """The copy of a database that ``keepHistory`` puts into the run's directory."""
 CERTIFICATES = KUBECONFIG + as_shell_function() + load(__file__, "renewable")
-UNRENEW = Script("repair.UNRENEW", CERTIFICATES + load(__file__, "unrenew"))
-RENEWAL_LACKS = Script("repair.RENEWAL_LACKS", CERTIFICATES + load(__file__, "renewal_lacks"))
+UNRENEW_SCRIPT = Script("repair.UNRENEW", CERTIFICATES + load(__file__, "unrenew"))
+RENEWAL_LACKS_SCRIPT = Script("repair.RENEWAL_LACKS", CERTIFICATES + load(__file__, "renewal_lacks"))
 
 
 def members_to_join(plan: Plan, index: int) -> str:

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from runbook.base.shell import SETTING, Script, load
-from runbook.cluster.host_yaml import IN_YAML
+from runbook.cluster.host_yaml import IN_YAML_SCRIPT
 from runbook.model.plan import Plan
 from runbook.model.step import Command, LocatedProgram, Result, RunInputs, Target
 
@@ -19,11 +19,11 @@ ETCD_TOOLS = ("etcdctl", "etcdutl")
 UPLOADABLE = (*ETCD_TOOLS, "crictl")
 
 STORE_OF = SETTING + load(__file__, "runtime_store")
-FIND = IN_YAML + STORE_OF + load(__file__, "find_tool")
-RUN = Script("tools.RUN", FIND + load(__file__, "run_tool"))
-WHERE = Script("tools.WHERE", FIND + load(__file__, "where_tools"))
-GATHER = Script("GATHER_TOOLS", FIND + load(__file__, "gather_tools"))
-WITH_CRICTL = load(__file__, "with_crictl", "tools.WITH_CRICTL")
+FIND = IN_YAML_SCRIPT + STORE_OF + load(__file__, "find_tool")
+RUN_SCRIPT = Script("tools.RUN", FIND + load(__file__, "run_tool"))
+WHERE_SCRIPT = Script("tools.WHERE", FIND + load(__file__, "where_tools"))
+GATHER_SCRIPT = Script("GATHER_TOOLS", FIND + load(__file__, "gather_tools"))
+WITH_CRICTL_SCRIPT = load(__file__, "with_crictl", "tools.WITH_CRICTL")
 
 
 @dataclass(frozen=True)
@@ -82,7 +82,7 @@ def early_argv(target: Target, name: str, port: int | None = None, *, known_path
     ``port``: etcdctl asks the host's own member, which listens there. ``known_path`` is from :func:`parse_located`, and
     spares the search while the tool is still there.
     """
-    run = ("sh", "-c", RUN, "runbook", name, _manifests_directory(target))
+    run = ("sh", "-c", RUN_SCRIPT, "runbook", name, _manifests_directory(target))
     program = planned_program(target.plan, name)
     if known_path:
         program = f"{program}\n:{known_path}"
@@ -108,20 +108,20 @@ def gather(target: Target) -> list[Command]:
     """Return the command that puts the tools which are not uploaded into the run's directory, if there are any."""
     names = tools_from_hosts(target.plan, target.inputs) if target.inputs.gathers_tools else ()
     words = (tools_directory(target), _manifests_directory(target), *_name_and_program_words(target, names))
-    return [Command(("sh", "-c", GATHER, "runbook", *words), target.plan.timeouts.restore)] if names else []
+    return [Command(("sh", "-c", GATHER_SCRIPT, "runbook", *words), target.plan.timeouts.restore)] if names else []
 
 
 def with_crictl(target: Target, command: Command) -> Command:
     """Return the command so that it finds an uploaded crictl, once the run has staged it."""
     if "crictl" not in uploaded_tools(target.plan, target.inputs):
         return command
-    return replace(command, argv=("sh", "-c", WITH_CRICTL, "runbook", tools_directory(target), *command.argv))
+    return replace(command, argv=("sh", "-c", WITH_CRICTL_SCRIPT, "runbook", tools_directory(target), *command.argv))
 
 
 def locate_question(target: Target, names: Sequence[str] = ETCD_TOOLS) -> Command:
     """Return the question for the programs that a run would use on this host; see :func:`parse_located`."""
     return Command(
-        ("sh", "-c", WHERE, "runbook", _manifests_directory(target), *_name_and_program_words(target, names)),
+        ("sh", "-c", WHERE_SCRIPT, "runbook", _manifests_directory(target), *_name_and_program_words(target, names)),
         20.0,
         changes=False,
     )

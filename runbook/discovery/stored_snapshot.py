@@ -148,7 +148,7 @@ def _with_missing_disks(source: SnapshotCandidate, store: Store) -> SnapshotCand
 
 
 def _describe_strange_owner(store: Store, name: str) -> str:
-    return "; ".join(warning.saw for warning in in_store.warn_of_strange_owner(store, name))
+    return "; ".join(warning.saw for warning in in_store.warnings_about_strange_owner(store, name))
 
 
 def _describe_failed_backup(listing: catalogue.Catalogue) -> str:

@@ -38,7 +38,7 @@ from runbook.survey.discovering import cluster, data, setup
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.certificates import ETCD_CLIENT, Certificates, Credential
 from runbook.survey.facts.setup import HostSetup
-from runbook.survey.requests import in_parallel
+from runbook.survey.requests import as_parallel_request
 
 KeyPair = tuple[str, str]
 """A certificate and its key, by their paths on the host."""
@@ -174,7 +174,7 @@ def describe_missed_backups(hosts: Iterable[HostFacts]) -> list[str]:
     return [
         text
         for host in members
-        for text in (*host.backups.warn_of_untrusted(host.label), *host.backups.warn_of_gaps(host.label))
+        for text in (*host.backups.describe_untrusted(host.label), *host.backups.describe_gaps(host.label))
     ]
 
 
@@ -193,7 +193,7 @@ def _choose_client_pair(visit: Visit) -> Collecting[HostSetup]:
     """Choose by the answers of a running etcd; for a dead one, by its manifest and the certificates."""
     host_setup = visit.host_facts.setup
     if visit.host_facts.statuses:
-        answer = (yield {"request": in_parallel(root_request(visit.target))})["request"]
+        answer = (yield {"request": as_parallel_request(root_request(visit.target))})["request"]
         if not etcd.DENIED.search(answer.err):
             return host_setup
     tried = candidate_key_pairs(host_setup.paths)

@@ -15,7 +15,7 @@ from runbook.drill.record import DrillRecord
 from runbook.drill.sandbox import LOOPBACK, ProgramFailed, Sandbox, free_ports
 from runbook.etcd_files.format.content import kind_of_place
 from runbook.etcd_files.format.hashkv import hashkv
-from runbook.etcd_files.format.tally import as_text, place_of
+from runbook.etcd_files.format.tally import as_text, kind_path_of
 from runbook.lab.guest.etcdkv import Etcd, EtcdError, b64, range_end
 from runbook.lab.guest.jsonhttp import Client
 from runbook.sources.opening.opener import OpenedSnapshot
@@ -97,7 +97,7 @@ def count_by_kind(etcd: Etcd, revision: int, prefix: bytes = REGISTRY) -> dict[s
     while pairs := etcd.call("/v3/kv/range", {"key": b64(start), **first_key_only}).get("kvs"):
         key = base64.b64decode(pairs[0]["key"])
         start = key + b"\0"
-        if place := place_of(REGISTRY + key.removeprefix(prefix)):
+        if place := kind_path_of(REGISTRY + key.removeprefix(prefix)):
             start = range_end(prefix + place + b"/")
             counts[kind_of_place(as_text(place))] += count(key, start)
     counts["other"] += count(b"\0", b"\0") - counts.total()

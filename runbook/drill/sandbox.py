@@ -33,7 +33,7 @@ from runbook.lab.pki import CLIENT, SERVER, Authority
 PREFIX = "runbook-drill-"
 LOOPBACK = "127.0.0.1"
 RUNBOOK = (sys.executable, "-P", "-m", "runbook")
-JANITOR = load(__file__, "janitor", "drill.JANITOR")
+JANITOR_SCRIPT = load(__file__, "janitor", "drill.JANITOR")
 START_TIMEOUT = 300.0
 """Seconds for a server to become ready. etcd first reads the whole database."""
 KILL_TIMEOUT = 30.0
@@ -171,7 +171,7 @@ def sandbox() -> Iterator[Sandbox]:
         subprocess.Popen(["sh", "-c", "cat; kill -9 0"], stdin=pipe, process_group=0) as leader,
     ):
         down = (*RUNBOOK, "lab", "--name", directory.name, "down")
-        argv = ["sh", "-c", JANITOR, "janitor", str(leader.pid), str(directory), *down]
+        argv = ["sh", "-c", JANITOR_SCRIPT, "janitor", str(leader.pid), str(directory), *down]
         with subprocess.Popen(argv, stdin=pipe, stdout=null, stderr=null, start_new_session=True):
             directory.mkdir(0o700)  # only now, because a signal may end the drill at any line
             stack.enter_context(_locked(directory))

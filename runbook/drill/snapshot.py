@@ -134,7 +134,7 @@ def _build_from_log(
             raise Refused(str(error), reference="drill-no-snapshot") from error
         _note_missing_disks(store, record)
         if bases[0].faulty:
-            record.note("newer", "warned", restoring.warn_of_faulty(bases[0].faulty).saw)
+            record.note("newer", "warned", restoring.warning_about_faulty(bases[0].faulty).saw)
     path = directory / "snapshot.db"
     with record.phase("fetch"), open(os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600), "w+b") as out:
         for base in bases:

@@ -19,7 +19,7 @@ from runbook.model.step import Target
 from runbook.model.transport import HOST_LOCK_PATH, Hosts
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
-from runbook.survey.discovering.setup import READ_LOCK
+from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
 
 LOCKED_MEANING = (
     "the other run may have stopped the cluster and caused other findings; two runs at once would destroy "
@@ -30,7 +30,10 @@ LOCKED_MEANING = (
 def read_lock_holders(hosts: Hosts, targets: Sequence[Target]) -> dict[str, LockHolder]:
     """Return the holders of these hosts' locks. Hosts that are not locked, or do not answer, are left out."""
     answers = hosts.ask(
-        {target.name: [read_only_script(READ_LOCK, HOST_LOCK_PATH, target.host.paths.workspace)] for target in targets}
+        {
+            target.name: [read_only_script(READ_LOCK_SCRIPT, HOST_LOCK_PATH, target.host.paths.workspace)]
+            for target in targets
+        }
     )
     holders = {host: parse_lock_output(result.out) for host, (result,) in answers.items() if result.ok}
     return {host: lock_holder for host, lock_holder in holders.items() if lock_holder}

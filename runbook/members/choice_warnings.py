@@ -15,13 +15,13 @@ from runbook.members.followed.restoring import (
     BaseSnapshot,
     continues_by_metadata,
     describe_unread,
-    warn_of_faulty,
-    warn_of_skipped_log,
+    warning_about_faulty,
+    warning_about_skipped_log,
 )
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import SnapshotReference
-from runbook.sources.copies.in_store import warn_of_missing_disks, warn_of_strange_owner
+from runbook.sources.copies.in_store import warnings_about_missing_disks, warnings_about_strange_owner
 from runbook.sources.selection import SelectedSnapshot
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import Catalogue
@@ -49,8 +49,8 @@ def find_choice_warnings(
     if not chosen or not listed:
         return
     yield from selected.warnings
-    yield from warn_of_missing_disks(store)
-    yield from warn_of_strange_owner(store, chosen.name)
+    yield from warnings_about_missing_disks(store)
+    yield from warnings_about_strange_owner(store, chosen.name)
     for name in sorted(all_names_of(listed.items, chosen.cluster)):
         yield from _warn_of_newer_data(store, listed, replace(chosen, cluster=name), reference.moment)
 
@@ -63,11 +63,11 @@ def _warn_of_newer_data(
         for suspect in listed.suspects(chosen.cluster, chosen.taken_at)
         if not moment or suspect.taken_at <= moment
     ]:
-        yield warn_of_newer_suspects(suspects)
+        yield warning_about_newer_suspects(suspects)
     if unread := listed.from_later_release(chosen.cluster, chosen.taken_at, moment):
         yield ChoiceWarning(LATER_RELEASE, describe_unread(unread), formats.UPGRADE)
     if faulty := listed.faulty(chosen.cluster, chosen.taken_at, moment):
-        yield warn_of_faulty(faulty)
+        yield warning_about_faulty(faulty)
     if not moment:
         yield from _warn_of_newer_log(store, listed, chosen)
 
@@ -90,14 +90,14 @@ def _warn_of_newer_log(store: Store, listed: Catalogue, chosen: Sidecar) -> Iter
     if not end or end.revision == chosen.revision:
         return
     if not continues_by_metadata(log, chosen):
-        yield warn_of_skipped_log(log, end, chosen)
+        yield warning_about_skipped_log(log, end, chosen)
     else:
         saw = f"the store has a shipped log up to {rfc3339(end.at)} (revision {end.revision}), but ?latest=verified "
         saw += f"selects only the snapshot from {chosen.at} (revision {chosen.revision})"
         yield ChoiceWarning("newer-log", saw, f"to keep the later writes, restore from {store.url}?latest")
 
 
-def warn_of_newer_suspects(suspects: Sequence[Sidecar]) -> ChoiceWarning:
+def warning_about_newer_suspects(suspects: Sequence[Sidecar]) -> ChoiceWarning:
     """Return the warning about suspect snapshots, newest first, that are newer than the newest good one."""
     newest = suspects[0]
     saw = f"?latest ignores {plural(len(suspects), 'newer suspect snapshot')}: {newest.name} is of "

@@ -8,13 +8,13 @@ from typing import Any
 from runbook.base.shell import Script, load
 from runbook.etcd_files.format import bolt
 from runbook.etcd_files.format.position import Position, position_of
-from runbook.members.remote_reader import AS_TEXT, Unanswered, Unreadable, command, decode_piece, require_output
+from runbook.members.remote_reader import AS_TEXT_SCRIPT, Unanswered, Unreadable, command, decode_piece, require_output
 from runbook.model.step import Command, Result
 
-PIECE = Script("remote_database.PIECE", AS_TEXT + load(__file__, "read_database"))
+PIECE_SCRIPT = Script("remote_database.PIECE", AS_TEXT_SCRIPT + load(__file__, "read_database"))
 """Arguments: the file, number of the first byte (from 1), number of bytes. Read-only. The first line is the
 file's size in bytes."""
-PAGES = load(__file__, "position_pages", "remote_database.PAGES")
+PAGES_SCRIPT = load(__file__, "position_pages", "remote_database.PAGES")
 PIECE_BYTES = 128 * 1024
 """Bytes per piece. The first piece has all possible positions of the second meta page."""
 MAX_PIECES = 64
@@ -31,7 +31,9 @@ def open_remote_database(ask: Ask, path: str) -> bolt.Database:
 def ask_position(ask: Ask, path: str) -> Position | None:
     """Return a database's position with one question; None if anything is unusual. Raises Unanswered."""
     try:
-        return parse_position(map(str.split, require_output(ask(command(PAGES, path)), "the database").splitlines()))
+        return parse_position(
+            map(str.split, require_output(ask(command(PAGES_SCRIPT, path)), "the database").splitlines())
+        )
     except Unanswered:
         raise
     except Unreadable:
@@ -82,7 +84,7 @@ class _Pieces:
 
 def piece_command(path: str, offset: int, length: int) -> Command:
     """Return the command that reads a piece of a file."""
-    return command(PIECE, path, str(offset + 1), str(length))
+    return command(PIECE_SCRIPT, path, str(offset + 1), str(length))
 
 
 def parse_piece(

@@ -16,21 +16,21 @@ from runbook.base.untrusted import CUT_MARK
 from runbook.model.step import Command, Result
 from runbook.model.timeouts import TIMED_OUT
 
-LIST = load(__file__, "list_wal", "remote_reader.LIST")
+LIST_SCRIPT = load(__file__, "list_wal", "remote_reader.LIST")
 """Argument: WAL directory. Read-only. Prints size and name of each file of the log."""
-AS_TEXT = load(__file__, "as_text", "remote_reader.AS_TEXT")
-PIECE = Script("remote_reader.PIECE", AS_TEXT + load(__file__, "read_wal"))
+AS_TEXT_SCRIPT = load(__file__, "as_text", "remote_reader.AS_TEXT")
+PIECE_SCRIPT = Script("remote_reader.PIECE", AS_TEXT_SCRIPT + load(__file__, "read_wal"))
 """Arguments: WAL directory, file, number of the first byte (from 1), number of bytes. Read-only. Exit code 2: the file
 is gone."""
 PIECE_BYTES = 1024 * 1024
 WAL_FILE_NAME = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal")
 TIMEOUT = 60.0
 NO_DIRECTORY = 3
-"""The exit code of :data:`LIST` for a missing directory."""
+"""The exit code of :data:`LIST_SCRIPT` for a missing directory."""
 
 
 def command(script: str, *words: str) -> Command:
-    """Return the read-only command for :data:`LIST` or :data:`PIECE`."""
+    """Return the read-only command for :data:`LIST_SCRIPT` or :data:`PIECE_SCRIPT`."""
     return Command(("sh", "-c", script, "runbook", *words), TIMEOUT, changes=False)
 
 
@@ -60,7 +60,7 @@ def require_output(result: Result | None, subject: str) -> str:
 
 
 def parse_sizes(result: Result, directory: str) -> dict[str, int]:
-    """Parse the answer to :data:`LIST`: bytes by file name. Raises Unreadable."""
+    """Parse the answer to :data:`LIST_SCRIPT`: bytes by file name. Raises Unreadable."""
     size_by_name = {}
     for line in require_output(result, directory).splitlines():
         size, _, name = line.partition(" ")

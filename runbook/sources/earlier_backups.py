@@ -34,7 +34,7 @@ def find_before(store: Store, revision: int, cluster: str, wanted: WantedCluster
             StoreFiles.from_store(store, wanted), None, revision - 1, objection=wanted.find_objection
         )
         copies.append(file.copy)
-        files[file.copy.source] = file.intact
+        files[file.copy.source] = file.usable_snapshot
     best = rank(copies).chosen
     return files[best.source] if best else None
 

@@ -234,8 +234,8 @@ def _find_unsearched(store_files: StoreFiles) -> list[str]:
 
 def _warn_of_unseen(store_files: StoreFiles) -> tuple[ChoiceWarning, ...]:
     return (
-        *in_store.warn_of_unsearched(_find_unsearched(store_files)),
-        *before_a_time.warn_of_unfetched(store_files.unfetched),
+        *in_store.warnings_about_unsearched(_find_unsearched(store_files)),
+        *before_a_time.warnings_about_unfetched(store_files.unfetched),
     )
 
 
@@ -243,9 +243,9 @@ def _warn_of_store(store_files: StoreFiles, chosen: ReadBackup, until: datetime 
     store = store_files.store
     return (
         *_warn_of_unseen(store_files),
-        *in_store.warn_of_missing_disks(store),
-        *in_store.warn_of_strange_owner(store, chosen.backup.entry.name),
-        *before_a_time.warn_of_later_date(chosen, until),
+        *in_store.warnings_about_missing_disks(store),
+        *in_store.warnings_about_strange_owner(store, chosen.backup.entry.name),
+        *before_a_time.warnings_about_later_date(chosen, until),
     )
 
 

@@ -134,11 +134,17 @@ class Store(ABC):
 
     def missing_disks(self) -> list[str]:
         """Return a warning for each disk that would hold the store or a folder of it, and is not mounted."""
-        return [mounts.warn_of_hidden_backups(mount, self.machine) for mount in self._find_unmounted(mounts.AROUND)]
+        return [
+            mounts.describe_hidden_backups(mount, self.machine)
+            for mount in self._find_unmounted(mounts.ABOVE_OR_BELOW_SCRIPT)
+        ]
 
     def covering_disks(self, then: str = "store a new snapshot") -> list[str]:
         """Return a warning for each disk that is not mounted, and would hide the files that are written now."""
-        return [mounts.warn_of_hiding_later(mount, self.machine, then) for mount in self._find_unmounted(mounts.ABOVE)]
+        return [
+            mounts.describe_hiding_later(mount, self.machine, then)
+            for mount in self._find_unmounted(mounts.ABOVE_SCRIPT)
+        ]
 
     def _find_unmounted(self, script: str) -> tuple[mounts.UnmountedDisk, ...]:
         """Return the disks that a script of :mod:`mounts` names for the store's directory."""

@@ -245,7 +245,7 @@ class LocalStore(Store):
             if error.errno in (errno.ENOSPC, errno.EDQUOT):
                 reason = FULL
             failure = f"cannot {action} {self.url}: {error.strerror or error}"
-            if reason == NO_DIRECTORY and (disks := self._find_unmounted(mounts.ABOVE)):
+            if reason == NO_DIRECTORY and (disks := self._find_unmounted(mounts.ABOVE_SCRIPT)):
                 raise StoreTrouble("; ".join((failure, *map(str, disks))), "mount the disk", reason) from error
             raise StoreTrouble(failure, self._advice_for(error), reason) from error
 

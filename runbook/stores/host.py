@@ -245,7 +245,7 @@ class HostStore(Store):
         """Return the error with its advice. The caller holds the mutex, because the host may be asked."""
         node = self._link.address
         failure = f"cannot {action} {self.url}: {reason}"
-        if gone and (disks := self._ask_for_unmounted(mounts.AROUND)):
+        if gone and (disks := self._ask_for_unmounted(mounts.ABOVE_OR_BELOW_SCRIPT)):
             unmounted = "; ".join(map(str, disks))
             return StoreTrouble(f"{failure}; {unmounted}", f"on {node.host}, mount the disk", NO_DIRECTORY)
         if gone:

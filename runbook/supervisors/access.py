@@ -17,8 +17,8 @@ from runbook.model.step import Command, Result
 from runbook.supervisors.observation import Access, Denial, MissingPermission, PathPurpose
 from runbook.supervisors.observing import needed_files
 
-ACCESS = load(__file__, "access", "observe.ACCESS")
-PREVIEW_QUESTION = read_only_script(ACCESS, "$USER", "$FILES")
+ACCESS_SCRIPT = load(__file__, "access", "observe.ACCESS")
+PREVIEW_QUESTION = read_only_script(ACCESS_SCRIPT, "$USER", "$FILES")
 """For a preview, which does not know the services' settings."""
 _STREAMS = ("default", "stdout", "stderr", "systemd/journal", "-")
 """The values of ``--log-outputs`` and ``--audit-log-path`` that are no files."""
@@ -69,7 +69,7 @@ def _volume_root(config: ServiceConfig, path: str) -> str:
 
 def access_question(config: ServiceConfig | None) -> Command | None:
     """Return the read-only question; None if nothing can be in the service's way."""
-    if not config or not config.readable:
+    if not config or not config.runs_program_directly:
         return None
     opened_paths = _paths_to_test(config)
     if not opened_paths:
@@ -80,7 +80,7 @@ def access_question(config: ServiceConfig | None) -> Command | None:
     words.append("limited" if account.is_limited else "")
     for opened in opened_paths:
         words += [opened.purpose.value, _volume_root(config, opened.path), opened.path]
-    return read_only_script(ACCESS, *words)
+    return read_only_script(ACCESS_SCRIPT, *words)
 
 
 def parse_access(config: ServiceConfig | None, answer: Result | None) -> Access | None:
@@ -124,7 +124,7 @@ def parse_access(config: ServiceConfig | None, answer: Result | None) -> Access 
 
 def _lasting_denials(denials: list[Denial], account: Account, uid: int) -> tuple[Denial, ...]:
     """Leave out what the supervisor corrects at each start."""
-    corrected = list(account.prepared)
+    corrected = list(account.chowned_paths)
     for denial in denials:
         for directory in account.managed:
             is_foreign = denial.path == directory and denial.uid != uid
@@ -134,7 +134,9 @@ def _lasting_denials(denials: list[Denial], account: Account, uid: int) -> tuple
     lasting = []
     for denial in denials:
         is_created = (
-            denial.lack is MissingPermission.EXIST and not account.is_limited and denial.path in account.created
+            denial.lack is MissingPermission.EXIST
+            and not account.is_limited
+            and denial.path in account.created_directories
         )
         if not is_created and not any(is_within(denial.path, directory) for directory in corrected):
             lasting.append(denial)

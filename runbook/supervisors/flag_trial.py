@@ -14,9 +14,9 @@ from runbook.model.step import Command, Result
 from runbook.supervisors import flag_table, log_lines
 from runbook.supervisors.observation import Service
 
-TRY_FLAGS = load(__file__, "try_flags")
-FLAGS_OF_PROGRAM = Script("observe.FLAGS_OF_PROGRAM", TRY_FLAGS + load(__file__, "flags_of_program"))
-PREVIEW_QUESTION = read_only_script(FLAGS_OF_PROGRAM, "$ETCD", "$FLAGS")
+TRY_FLAGS_SCRIPT = load(__file__, "try_flags")
+FLAGS_OF_PROGRAM_SCRIPT = Script("observe.FLAGS_OF_PROGRAM", TRY_FLAGS_SCRIPT + load(__file__, "flags_of_program"))
+PREVIEW_QUESTION = read_only_script(FLAGS_OF_PROGRAM_SCRIPT, "$ETCD", "$FLAGS")
 """For a preview, which does not know etcd's settings."""
 
 
@@ -32,7 +32,7 @@ def arguments(member: MemberConfig) -> list[str]:
 
 def flags_question(program: str, member: MemberConfig) -> Command:
     """Return the question for an etcd that is installed on the host."""
-    return read_only_script(FLAGS_OF_PROGRAM, program, *arguments(member))
+    return read_only_script(FLAGS_OF_PROGRAM_SCRIPT, program, *arguments(member))
 
 
 def _files_to_correct(member: MemberConfig, error: str) -> tuple[str, ...]:

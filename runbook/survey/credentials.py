@@ -62,7 +62,7 @@ class _ServiceFiles:
     def __init__(self, service: str, config: ServiceConfig | None, directory: str) -> None:
         self.service = service
         self.directory = directory
-        self.config = config if config and config.readable else None
+        self.config = config if config and config.runs_program_directly else None
 
     def _path(self, flag: str, usual: str) -> str:
         return self.config.file(flag) if self.config else posixpath.join(self.directory, usual)

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from runbook.base.shell import NO_ANSWER
 from runbook.base.text import printable
-from runbook.cluster.ports import CONNECT_TIMEOUT, REACH, parse_tried_ports
+from runbook.cluster.ports import CONNECT_TIMEOUT, REACH_SCRIPT, parse_tried_ports
 from runbook.hosts.commands import read_only_script
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node
@@ -27,7 +27,7 @@ def _list_peer_ports(members: Sequence[Node]) -> Iterator[PeerConnection]:
 def question(members: Sequence[Node]) -> Command:
     """Return the command that tries all their peer ports at once."""
     words = (word for connection in _list_peer_ports(members) for word in (connection.host, connection.port))
-    return replace(read_only_script(REACH, str(CONNECT_TIMEOUT), *words), parallel=True)
+    return replace(read_only_script(REACH_SCRIPT, str(CONNECT_TIMEOUT), *words), parallel=True)
 
 
 def parse_connections(members: Sequence[Node], answer: Result | None) -> tuple[PeerConnection, ...]:

@@ -38,25 +38,25 @@ _SHORT_REASONS = {
 }
 
 
-def in_parallel(command: Command) -> Command:
+def as_parallel_request(command: Command) -> Command:
     """Return a request that waits at the same time as the others, and has time for the start of its client."""
     return replace(command, timeout=command.timeout + CLIENT_START_SECONDS, parallel=True)
 
 
 def kubectl(target: Target, seconds: float, *words: str) -> Command:
     """Return a request to the host's own API server."""
-    return in_parallel(clients.kubectl(target, *words, timeout=seconds))
+    return as_parallel_request(clients.kubectl(target, *words, timeout=seconds))
 
 
 def etcdctl(target: Target, *words: str, timeout: float = QUICK_TIMEOUT, form: str = "json") -> Command:
     """Return a request to the host's own member."""
-    return in_parallel(clients.etcdctl(target, *words, "-w", form, timeout=timeout, early=True))
+    return as_parallel_request(clients.etcdctl(target, *words, "-w", form, timeout=timeout, early=True))
 
 
 def curl(url: str, seconds: float, *options: str) -> Command:
     """Return a request without the admin's kubeconfig, and without the login's settings."""
     words = ("curl", "-q", "-sSg", "--noproxy", "*", "--proto", "=http,https", "--max-time", f"{seconds:g}")
-    return in_parallel(Command((*words, *options, "--url", url), seconds, changes=False))
+    return as_parallel_request(Command((*words, *options, "--url", url), seconds, changes=False))
 
 
 def error_of(result: Result) -> str:

@@ -85,7 +85,7 @@ FORMS: Forms = {
         when_set="kube_vip_addresses",
     ),
     machine.Disks: Form("disks database former"),
-    machine.Disk: Form("use directory mount size free inodes free_inodes read_only error device number"),
+    machine.FileSystem: Form("use directory mount size free inodes free_inodes read_only error device number"),
     machine.DatabaseFile: Form("directory size ago"),
     services.FormerManifestChoice: Form("node chosen refused other_data"),
     services.FormerManifest: Form("component path saved_ago version present_version is_on_host"),

@@ -18,7 +18,7 @@ from runbook.model.services import KEEPALIVED, KUBE_VIP
 from runbook.model.step import Command
 from runbook.survey.facts.machine import MachineFacts
 
-RESOLVE = load(__file__, "resolve_names", "apiservers.ADDRESSES")
+RESOLVE_SCRIPT = load(__file__, "resolve_names", "apiservers.ADDRESSES")
 LOOKUP_TIMEOUT = 2.0
 """Seconds to resolve a name on this machine."""
 
@@ -47,7 +47,7 @@ def question(node: Node, config: HostConfig, machine: MachineFacts) -> Command |
     destinations = _resolve_destinations(node)
     if not any(map(parse_ip_address, destinations)):  # behind a jump host, only the far side may know the name
         names += sorted(destinations)
-    return read_only_script(RESOLVE, *names, timeout=10) if names else None
+    return read_only_script(RESOLVE_SCRIPT, *names, timeout=10) if names else None
 
 
 def find_virtual_login(node: Node, config: HostConfig, machine: MachineFacts, resolved: str) -> VirtualLogin | None:

@@ -65,7 +65,7 @@ class SearchedHost:
             saw = [plural(count, noun) for noun, count in counts.items() if count]
             saw += [f"etcd's data in {hit.path}" for hit in hits_inside if hit.kind == "data"]
             yield SearchedPlace(f"host://{self.name}{place}", ", ".join(saw))
-        for limit in dict.fromkeys((*self.files.warn_of_gaps(self.name), *self.data.warn_of_gaps(self.name))):
+        for limit in dict.fromkeys((*self.files.describe_gaps(self.name), *self.data.describe_gaps(self.name))):
             yield SearchedPlace(f"host://{self.name}", limit=limit)
 
 
@@ -143,7 +143,10 @@ class Backups:
             shelf.read(self.reading, self.with_runbook_copies(known))
             saw = [plural(len(shelf.backups), "file of another tool", "files of other tools")]
             saw += [f"snapshots of runbook in {folder or '.'}/" for folder in shelf.runbook_folders]
-            limits = (*in_store.warn_of_unsearched(shelf.find_unsearched()), *in_store.warn_of_missing_disks(store))
+            limits = (
+                *in_store.warnings_about_unsearched(shelf.find_unsearched()),
+                *in_store.warnings_about_missing_disks(store),
+            )
             self.searched.append(SearchedPlace(state.url, ", ".join(saw)))
             self.searched += [SearchedPlace(state.url, limit=limit.saw) for limit in limits]
         except StoreTrouble as error:
@@ -161,7 +164,9 @@ class Backups:
             ):
                 return
             best, choice = choose_foreign_backup(shelf, reference.moment, objection=self.wanted.find_objection)
-            source = stored_snapshot.describe_opened(best.intact, [warning.saw for warning in choice.warnings()])
+            source = stored_snapshot.describe_opened(
+                best.usable_snapshot, [warning.saw for warning in choice.warnings()]
+            )
             self.given = replace(source, store=self.given.store)
 
     def read_hosts(self, known: Sequence[Copy] = ()) -> None:
@@ -251,21 +256,21 @@ class Backups:
     def _find_doubts(self, url: str, content: Content) -> list[str]:
         return [] if self.wanted.is_certain(content) else [f"nothing proves that {url} is of this cluster: {UNPROVEN}"]
 
-    def warn_of_passed_over(self, named: Sequence[Copy]) -> Iterator[str]:
+    def describe_passed_over(self, named: Sequence[Copy]) -> Iterator[str]:
         """Yield the warnings about files that are passed over, unless the verdict has ``named`` them as newer."""
         read = {read_file.backup.place for read_file in self.reading.read if read_file.copy in named}
         if self._has_read_hosts:
             for host in self.hosts:
                 yield from (
-                    *host.files.warn_of_untrusted(host.name, read),
-                    *host.data.warn_of_untrusted(host.name, read),
+                    *host.files.describe_untrusted(host.name, read),
+                    *host.data.describe_untrusted(host.name, read),
                 )
         for offers in self._runbook_offers.values():
             unusable = [offer.copy for offer in offers if offer.copy.unusable]
             if skipped := [copy for copy in unusable if copy.state is CopyState.DAMAGED or copy.remark]:
                 yield f"skipped {list_first_few([f'{copy.source} ({copy.unusable})' for copy in skipped], 2)}"
 
-    def warn_of_strange_owner(self, copy: Copy) -> list[str]:
+    def describe_strange_owner(self, copy: Copy) -> list[str]:
         """Return a warning if a stranger has put this file into the store that was named."""
         read_file = self.reading.file_of(copy)
         if not read_file or read_file.backup in self._host_by_backup:
@@ -273,7 +278,9 @@ class Backups:
         try:
             return [
                 warning.saw
-                for warning in in_store.warn_of_strange_owner(read_file.backup.store, read_file.backup.entry.name)
+                for warning in in_store.warnings_about_strange_owner(
+                    read_file.backup.store, read_file.backup.entry.name
+                )
             ]
         except StoreTrouble as error:
             return [error.what]

@@ -65,7 +65,7 @@ def with_ranked_copies(cluster: ClusterFacts, locations: CopyLocations) -> Clust
     offers += _offer_with_orphan_log(offers, logs, locations)
     offers, undecided = _withhold_competing_copies(cluster, offers)
     ranking = _rank_offers(offers)
-    backups.searched += [SearchedPlace("", limit=saw) for saw in orphan_logs.warn_of_unused_logs(logs, ranking.chosen)]
+    backups.searched += [SearchedPlace("", limit=saw) for saw in orphan_logs.describe_unused_logs(logs, ranking.chosen)]
     cluster = _with_sources(replace(cluster, undecided=undecided), offers, ranking, locations)
     member = next((copy for copy in ranking.copies if copy.source == cluster.survivor), None)
     if cluster.is_viable and member and not member.unusable:
@@ -242,13 +242,13 @@ def _choose_snapshot_source(best: CopyOffer | None, ranking: Ranking, backups: B
     doubts = [] if was_read else [given.damage]
     doubts.append(source.damage)
     if best:
-        doubts += backups.warn_of_strange_owner(best.copy)
-    doubts += [warning.saw for warning in in_store.warn_of_skipped(backups.reading, ranking)]
+        doubts += backups.describe_strange_owner(best.copy)
+    doubts += [warning.saw for warning in in_store.warnings_about_skipped(backups.reading, ranking)]
     doubts += [f"{copy.source}: {copy.remark}" for copy in ranking.copies if copy.remark and not copy.unusable]
     doubts += [
         *(searched.limit for searched in backups.searched),
         *_describe_limits(ranking, backups),
-        *backups.warn_of_passed_over(ranking.newer),
+        *backups.describe_passed_over(ranking.newer),
     ]
     return replace(source, damage="; ".join(filter(None, dict.fromkeys(doubts))), store=given.store)
 

@@ -143,7 +143,7 @@ def _are_one_accident(earlier: NamespaceDeletion, later: NamespaceDeletion) -> b
 
 def with_deletions(cluster: ClusterFacts, disk: Disk, since: float) -> ClusterFacts:
     """Add the deletions after ``since``, or say how far the search has reached. Raises OSError."""
-    if disk.skimmed and isinstance(disk, HostDisk):
+    if disk.is_skimmed and isinstance(disk, HostDisk):
         try:
             return _search_log_on_host(cluster, disk, since)
         except (SourceError, Unreadable) as error:

@@ -44,8 +44,8 @@ def read_whole(disks: Mapping[HostDisk, DiskSize]) -> None:
     databases = [weight.database for weight in disks.values()]
     scratch.require_room(scratch.directory(), logs + max(databases, default=0))
     for disk in disks:
-        disk.skimmed = False
-        disk.continues = frozenset()
+        disk.is_skimmed = False
+        disk.continues_logs_of = frozenset()
         disk.allows_threads = scratch.has_room(2 * logs + sum(databases))
     read_whole_logs(list(disks))
 
@@ -64,7 +64,7 @@ def read_ends(
             disk.read_log()
             return True
         is_intact = skimming.skim(disk, serves=disk.name in serving)
-        if disk.silent or not (is_intact or disk.applied or disk.entries.last):  # it has nothing more to show
+        if disk.is_host_silent or not (is_intact or disk.applied or disk.entries.last):  # it has nothing more to show
             return True
         if disk.name in configured and any(configured.values()):
             is_set_up = configured[disk.name]
@@ -73,7 +73,7 @@ def read_ends(
         # After a change of the members, only the whole log shows how many votes a new quorum needs.
         has_membership_change = disk.log and disk.log.changes and disk.log.first_index > 1
         votes_known = cluster.has_quorum or not has_membership_change
-        return is_intact and is_set_up and votes_known and not (disk.detached or started_empty(disk.candidate()))
+        return is_intact and is_set_up and votes_known and not (disk.is_detached or started_empty(disk.candidate()))
 
     return all(in_parallel(disks, read)) and skimming.share_one_history(disks)
 
@@ -81,7 +81,7 @@ def read_ends(
 def take_live_member_lists(disks: Sequence[HostDisk], live: Mapping[str, Sequence[MemberListEntry]]) -> None:
     """The end of a log does not say who is a learner. Take that from the list of the etcd that writes the log."""
     for disk in disks:
-        if disk.skimmed and disk.log and (listed := live.get(disk.name)):
+        if disk.is_skimmed and disk.log and (listed := live.get(disk.name)):
             learners = frozenset(entry.id for entry in listed if entry.learner)
             disk.log = replace(
                 disk.log, members=RaftMembers(frozenset(entry.id for entry in listed) - learners, learners)

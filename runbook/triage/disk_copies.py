@@ -182,15 +182,15 @@ def find_cluster_marks(set_asides: Sequence[SetAsideDirectory], wanted: WantedCl
     in_parallel(disks, Disk.read_position)
     for disk in sorted(disks, key=lambda disk: -disk.revision)[:MAX_VERIFIED]:
         _, objection = _judge_disk(disk, wanted)
-        if not objection and disk.marks and disk.marks.set_up:
-            return disk.marks
+        if not objection and disk.cluster_identity and disk.cluster_identity.set_up:
+            return disk.cluster_identity
     return None
 
 
 def _judge_disk(disk: Disk, wanted: WantedCluster) -> tuple[CopyState, str]:
     """Return its state, and why it cannot restore this cluster; "" if it can."""
     if not disk.applied:
-        return CopyState.DAMAGED, disk.why or "it is not a member's database"
+        return CopyState.DAMAGED, disk.read_error or "it is not a member's database"
     peers = disk.position.members.values()
     lists_a_member = any(
         peer.name == node.name or peer.peer_urls & set(node.peer_urls) for peer in peers for node in wanted.members
@@ -198,16 +198,16 @@ def _judge_disk(disk: Disk, wanted: WantedCluster) -> tuple[CopyState, str]:
     if not lists_a_member:
         return CopyState.UNREAD, "it is of another cluster"
     disk.read_log()
-    if started_empty(disk.candidate()) and not (disk.marks and disk.marks.workloads):
+    if started_empty(disk.candidate()) and not (disk.cluster_identity and disk.cluster_identity.workloads):
         return CopyState.VERIFIED, "it is of a cluster that started empty"
     verdict = disk.verify()
     if verdict.state is verdicts.DiskState.UNKNOWN:
         return CopyState.UNREAD, verdict.why
-    if verdict.fault == "database-damaged":
+    if verdict.fault_id == "database-damaged":
         return CopyState.DAMAGED, verdict.why
-    if not disk.log and disk.marks and disk.marks.uid and not disk.marks.real_uid:
+    if not disk.log and disk.cluster_identity and disk.cluster_identity.uid and not disk.cluster_identity.real_uid:
         return CopyState.VERIFIED, "it is of a cluster that started empty"
-    return CopyState.VERIFIED, wanted.find_objection_to_disk(disk.marks) if disk.marks else ""
+    return CopyState.VERIFIED, wanted.find_objection_to_disk(disk.cluster_identity) if disk.cluster_identity else ""
 
 
 def _why_withheld(set_aside: SetAsideDirectory, survivor: Disk | None) -> str:

@@ -108,7 +108,7 @@ def with_disks(cluster: ClusterFacts, visit: DiskVisit) -> ClusterFacts:
     visit.tell(f"the logs and databases of {listed(visit.facts_by_member)}")
     with open_host_disks(visit.nodes) as disks:
         for disk in disks:
-            disk.detached = bool(visit.data_locations[disk.name].running_on)
+            disk.is_detached = bool(visit.data_locations[disk.name].running_on)
         weights = depth.weigh_disks(disks)
         large = [disk for disk in disks if weights[disk].is_large and not visit.deep]
         is_needed = False
@@ -172,9 +172,11 @@ def _judge_disks(unjudged: ClusterFacts, visit: DiskVisit, disks: Sequence[HostD
         for member in unjudged.members
         if not member.serves and not process_of(visit.facts, member.name).is_stopped
     }
-    in_parallel([disk for disk in disks if disk.name in waiting and not disk.skimmed], lambda disk: disk.has_quorum())
+    in_parallel(
+        [disk for disk in disks if disk.name in waiting and not disk.is_skimmed], lambda disk: disk.has_quorum()
+    )
     cluster = visit.search.judge_members(unjudged, disks, visit.has_setup_object, visit.since)
-    if cluster.dispute and not any(disk.skimmed for disk in disks):
+    if cluster.dispute and not any(disk.is_skimmed for disk in disks):
         visit.tell("the objects on each side of the split brain")
         rivals = history_contents.compare_histories(cluster, disks, visit.prefix)
         cluster = replace(

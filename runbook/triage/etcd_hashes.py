@@ -28,7 +28,7 @@ from runbook.survey.facts.gaps import NotChecked
 from runbook.survey.requests import etcdctl
 from runbook.triage import hashes
 
-KEPT_HASHES = load(__file__, "kept_hashes", "triage.KEPT_HASHES")
+LOGGED_HASHES_SCRIPT = load(__file__, "kept_hashes", "triage.KEPT_HASHES")
 _LOG_LINES = 20_000
 RECENT_SECONDS = 15 * 60
 """Seconds for which a kept hash counts. It says nothing about later writes, or later damage."""
@@ -41,10 +41,10 @@ def compare_revisions(cluster: ClusterFacts, hosts: Hosts, nodes: Sequence[Targe
     serving = [member for member in cluster.members if member.serves and not member.is_broken]
     if cluster.dispute or cluster.hashes_disagree or len(serving) < 2 or not cluster.healthy_voters:
         return cluster
-    logins = _find_logins(serving, nodes)
+    reachable_targets = _find_reachable_targets(serving, nodes)
     questions = defaultdict[str, list[Command]](list)
     for member in serving:
-        target, endpoint_flags = _route_to_member(member, cluster, logins)
+        target, endpoint_flags = _route_to_member(member, cluster, reachable_targets)
         questions[target.name].append(etcdctl(target, *endpoint_flags, "endpoint", "status"))
 
     def ask() -> dict[str, etcd.EndpointStatus]:
@@ -77,26 +77,36 @@ def compare_hashes(
     has_all_hashes = all(member.hash is not None for member in serving)
     if cluster.dispute or cluster.hashes_disagree or len(serving) < 2 or has_all_hashes or not cluster.healthy_voters:
         return cluster
-    logins = _find_logins(serving, nodes)
-    kept = _with_kept_hashes(cluster, hosts, logins) if any(member.unread for member in serving) else cluster
-    if kept.hashes_disagree or len(kept.broken_members) > len(cluster.broken_members):
-        return kept
-    if is_healthy and kept != cluster and all(member.hash is not None for member in kept.members):
-        return _with_gap(kept)
+    reachable_targets = _find_reachable_targets(serving, nodes)
+    with_logged_hashes = (
+        _with_logged_hashes(cluster, hosts, reachable_targets) if any(member.unread for member in serving) else cluster
+    )
+    if with_logged_hashes.hashes_disagree or len(with_logged_hashes.broken_members) > len(cluster.broken_members):
+        return with_logged_hashes
+    if (
+        is_healthy
+        and with_logged_hashes != cluster
+        and all(member.hash is not None for member in with_logged_hashes.members)
+    ):
+        return _with_gap(with_logged_hashes)
     can_spare_one = sum(not member.learner for member in serving) > cluster.majority
     if fresh and (can_spare_one or for_repair):
-        return _with_fresh_hashes(cluster, hosts, logins, serving)
-    if fresh or kept == cluster or len(serving) < len(cluster.members):  # no repair may rest on an old hash
+        return _with_fresh_hashes(cluster, hosts, reachable_targets, serving)
+    if (
+        fresh or with_logged_hashes == cluster or len(serving) < len(cluster.members)
+    ):  # no repair may rest on an old hash
         return cluster
-    return _with_gap(kept)
+    return _with_gap(with_logged_hashes)
 
 
-def _with_gap(kept: ClusterFacts) -> ClusterFacts:
-    why = f"the values written after revision {kept.compared}; --deep compares them"
-    return replace(kept, not_checked=(*kept.not_checked, NotChecked("recent-writes", "", why)))
+def _with_gap(with_logged_hashes: ClusterFacts) -> ClusterFacts:
+    why = f"the values written after revision {with_logged_hashes.compared}; --deep compares them"
+    return replace(
+        with_logged_hashes, not_checked=(*with_logged_hashes.not_checked, NotChecked("recent-writes", "", why))
+    )
 
 
-def _find_logins(serving: Sequence[MemberFacts], nodes: Sequence[Target]) -> dict[str, Target]:
+def _find_reachable_targets(serving: Sequence[MemberFacts], nodes: Sequence[Target]) -> dict[str, Target]:
     return {
         target.name: target
         for target in nodes
@@ -105,21 +115,25 @@ def _find_logins(serving: Sequence[MemberFacts], nodes: Sequence[Target]) -> dic
 
 
 def _route_to_member(
-    member: MemberFacts, cluster: ClusterFacts, logins: Mapping[str, Target]
+    member: MemberFacts, cluster: ClusterFacts, reachable_targets: Mapping[str, Target]
 ) -> tuple[Target, list[str]]:
     """Return the host that asks this member, and the flag that its etcdctl needs for that."""
-    if member.name in logins:
-        return logins[member.name], []
-    return logins[cluster.healthy_voters[0].name], [f"--endpoints={url}" for url in member.node.client_urls[:1]]
+    if member.name in reachable_targets:
+        return reachable_targets[member.name], []
+    return reachable_targets[cluster.healthy_voters[0].name], [
+        f"--endpoints={url}" for url in member.node.client_urls[:1]
+    ]
 
 
-def _with_kept_hashes(cluster: ClusterFacts, hosts: Hosts, logins: Mapping[str, Target]) -> ClusterFacts:
+def _with_logged_hashes(cluster: ClusterFacts, hosts: Hosts, reachable_targets: Mapping[str, Target]) -> ClusterFacts:
     """A hash covers what the compaction before it has left, so both revisions must be the same."""
     rounds: dict[tuple[int, int], dict[str, int]] = defaultdict(dict)
     recent = set()
     questions = {
-        name: [read_only_script(KEPT_HASHES, *supervisor(target).running_log(ETCD, _LOG_LINES).unmasked_argv())]
-        for name, target in logins.items()
+        name: [
+            read_only_script(LOGGED_HASHES_SCRIPT, *supervisor(target).running_log(ETCD, _LOG_LINES).unmasked_argv())
+        ]
+        for name, target in reachable_targets.items()
     }
     for name, (answer,) in hosts.ask(questions).items():
         now, _, lines = answer.out.partition("\n")
@@ -144,13 +158,13 @@ def _with_kept_hashes(cluster: ClusterFacts, hosts: Hosts, logins: Mapping[str, 
 
 
 def _with_fresh_hashes(
-    cluster: ClusterFacts, hosts: Hosts, logins: Mapping[str, Target], serving: Sequence[MemberFacts]
+    cluster: ClusterFacts, hosts: Hosts, reachable_targets: Mapping[str, Target], serving: Sequence[MemberFacts]
 ) -> ClusterFacts:
     """Ask one member after the other. Once one fails, the quorum may need all others."""
     revision = min((member.revision for member in serving if member.revision), default=0)
     answers: list[etcd.HashKV] = []
     for member in serving:
-        target, endpoint_flags = _route_to_member(member, cluster, logins)
+        target, endpoint_flags = _route_to_member(member, cluster, reachable_targets)
         question = etcdctl(target, *endpoint_flags, "endpoint", "hashkv", f"--rev={revision}", timeout=HASH_TIMEOUT)
         with contextlib.suppress(ParseError):
             answers += etcd.parse_hashkv(hosts.ask({target.name: [question]})[target.name][0].out)

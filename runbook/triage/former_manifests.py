@@ -188,8 +188,8 @@ class FormerManifestSearch:
 
 def _apply_former_config(node: Node, config: HostConfig) -> Node:
     """Return the node as its former manifests have it. What is known of it is from the faulty ones."""
-    if config.api and config.api.listens:
-        node = replace(node, api_server=config.api.listens)
+    if config.api and config.api.listen_address:
+        node = replace(node, api_server=config.api.listen_address)
     member = config.member
     if not member:
         return node

@@ -103,7 +103,8 @@ def read_snapshot_marks(cluster: ClusterFacts, disks: Sequence[Disk]) -> Cluster
     snapshot_revision = cluster.snapshot.revision or 0
     suspects = (candidate for candidate in map(Disk.candidate, disks) if started_empty(candidate))
     if not any(
-        candidate.marks and (candidate.marks.workloads or candidate.revision_bound >= snapshot_revision)
+        candidate.cluster_identity
+        and (candidate.cluster_identity.workloads or candidate.revision_bound >= snapshot_revision)
         for candidate in suspects
     ):
         return None

@@ -56,7 +56,7 @@ def _read_history(disks: Sequence[Disk], damaged: set[str], prefix: str) -> _His
     history = CompetingHistory(tuple(disk.name for disk in disks))
     faults = []
     for disk in disks:
-        if disk.name in damaged or not (disk.revision or disk.changing):
+        if disk.name in damaged or not (disk.revision or disk.is_changing):
             faults.append(f"{disk.name} has no usable database")
             continue
         try:

@@ -105,8 +105,8 @@ def _verify_and_elect(
     empty = set(field.emptied)
     if not election:  # a database that cannot be read may be older than its log, and the last copy
         empty -= {disk.name for disk in disks if verdicts[disk].state is DiskState.DAMAGED and not disk.applied}
-    if any(candidate.marks and candidate.marks.set_up for candidate in candidates):
-        empty |= {disk.name for disk in disks if disk.detached and configured.get(disk.name) is False}
+    if any(candidate.cluster_identity and candidate.cluster_identity.set_up for candidate in candidates):
+        empty |= {disk.name for disk in disks if disk.is_detached and configured.get(disk.name) is False}
     members = []
     for member, disk in zip(cluster.members, disks, strict=True):
         has_a_side = election and election.dispute and disk.log
@@ -161,7 +161,9 @@ def _is_unconfigured(
     answers = [configured[member.name] for member in states.members if member.serves and member.name in configured]
     if not answers or any(answers) or any(deletion.key for deletion in cluster.deletions):
         return False
-    is_the_snapshots = winner.marks and snapshot.real_uid and winner.marks.uid == snapshot.real_uid
+    is_the_snapshots = (
+        winner.cluster_identity and snapshot.real_uid and winner.cluster_identity.uid == snapshot.real_uid
+    )
     if is_the_snapshots and not snapshot.set_up:
         return False
     return not (cluster.setup == BY_WORKLOADS and winner.candidate().is_set_up)  # etcd was asked only for a Deployment
@@ -210,7 +212,7 @@ def _make_candidates(cluster: ClusterFacts, disks: Sequence[Disk], configured: M
     """Add what each running etcd has said, if it runs on that disk."""
     return [
         disk.candidate()
-        if disk.detached
+        if disk.is_detached
         else replace(disk.candidate(), serves=member.serves, shows_setup=configured.get(member.name))
         for member, disk in zip(cluster.members, disks, strict=True)
     ]
@@ -253,7 +255,7 @@ def _judge_data(
     member: MemberFacts, disk: Disk, election: Election | None, verdict: DiskVerdict | None = None
 ) -> MemberDataState:
     # A member that serves changes its files while they are read. A failed read proves no damage there.
-    if disk.silent or (member.serves and member.has_database and not disk.log):
+    if disk.is_host_silent or (member.serves and member.has_database and not disk.log):
         return MemberDataState.UNKNOWN
     if not disk.log or not election:
         return MemberDataState.DAMAGED if member.has_database or disk.revision else MemberDataState.MISSING
@@ -277,17 +279,17 @@ def _with_disk(
     elif is_outside_cluster:
         why = ""
     else:
-        why = verdict.why or disk.why
+        why = verdict.why or disk.read_error
     return replace(
         member,
         data=data,
         id=member_id,
-        has_workloads=bool(disk.marks and disk.marks.workloads),
+        has_workloads=bool(disk.cluster_identity and disk.cluster_identity.workloads),
         learner=bool(election and member_id in election.learners),
-        unread=disk.skimmed and data is MemberDataState.UNKNOWN and not disk.silent,
-        unverified=data is MemberDataState.UNKNOWN and not disk.silent,
+        unread=disk.is_skimmed and data is MemberDataState.UNKNOWN and not disk.is_host_silent,
+        unverified=data is MemberDataState.UNKNOWN and not disk.is_host_silent,
         why="" if data is MemberDataState.INTACT else why,
-        fault=verdict.fault if data in (MemberDataState.DAMAGED, MemberDataState.UNKNOWN) else "",
+        fault=verdict.fault_id if data in (MemberDataState.DAMAGED, MemberDataState.UNKNOWN) else "",
         revision=member.revision or disk.revision,
         serves=member.serves and not is_outside_cluster,
     )
@@ -330,8 +332,8 @@ def _with_exit(member: MemberFacts) -> MemberFacts:
 
 def _can_apply_log(disk: Disk, verdict: DiskVerdict, winner: Disk) -> bool:
     """Return True if the winner's log can be applied to this database."""
-    first_index = winner.log.first_index if winner.log and not winner.skimmed else 0
-    return bool(disk.applied) and verdict.fault != "database-damaged" and disk.applied + 1 >= first_index
+    first_index = winner.log.first_index if winner.log and not winner.is_skimmed else 0
+    return bool(disk.applied) and verdict.fault_id != "database-damaged" and disk.applied + 1 >= first_index
 
 
 def _member_to_name(disks: Sequence[Disk], election: Election, databases: Sequence[Disk]) -> str:
@@ -386,7 +388,7 @@ def _outvote_members(
     voted = hashes.vote_on_fingerprints(
         voted, {name: fingerprint for name, fingerprint in fingerprints.items() if name not in outvoted}
     )
-    return voted if any(disk.skimmed for disk in disks) else _reconsider_vote(cluster, voted, by_name, winner)
+    return voted if any(disk.is_skimmed for disk in disks) else _reconsider_vote(cluster, voted, by_name, winner)
 
 
 def _find_lagging(

@@ -57,7 +57,7 @@ def apply_to_best_base(
     return None
 
 
-def warn_of_unused_logs(logs: Sequence[Disk], chosen: Copy | None) -> Iterator[str]:
+def describe_unused_logs(logs: Sequence[Disk], chosen: Copy | None) -> Iterator[str]:
     """Yield a warning if logs have writes that the chosen copy lacks."""
     ahead = []
     for disk in logs:

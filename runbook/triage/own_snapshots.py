@@ -146,7 +146,7 @@ class RunbookStore:
         else:
             copy = replace(copy, unusable=copy.unusable or objection, withheld=self.withheld or doubt)
         copy = copy if self.wanted.by_kubeadm else without_kubeadm(copy)
-        owner_warnings = in_store.warn_of_strange_owner(self.store, sidecar.name) if self.given else ()
+        owner_warnings = in_store.warnings_about_strange_owner(self.store, sidecar.name) if self.given else ()
         doubts = [source.damage, *(warning.saw for warning in owner_warnings)]
         source = replace(source, cluster=cluster, damage="; ".join(filter(None, doubts)))
         return CopyOffer(copy, source if copy.unusable in ("", OTHER_CA) else None)

@@ -118,7 +118,11 @@ class CopySearch:
     def _open_backups(self, cluster: ClusterFacts, disks: Sequence[Disk]) -> Backups:
         # Only kubeadm's ConfigMap proves that a disk does not hold an empty cluster, which has a UID of its own.
         by_kubeadm = cluster.setup == BY_KUBEADM
-        uids = {disk.marks.readable_uid for disk in disks if disk.marks and disk.marks.set_up and by_kubeadm} - {""}
+        uids = {
+            disk.cluster_identity.readable_uid
+            for disk in disks
+            if disk.cluster_identity and disk.cluster_identity.set_up and by_kubeadm
+        } - {""}
         if not self._backups or self._backups.wanted.uids != uids:
             hosts, ca_certificates = self._search_hosts({member.name for member in cluster.members if member.bare})
             fingerprints = fingerprints_of(host_facts for _, host_facts in self._answering_hosts())

@@ -28,9 +28,9 @@ def lacks_writes(disk: Disk) -> bool:
         return False
     if disk.position.series not in ("", "3.4", "3.5") and log.known_commit > _SNAPSHOT_IN_MEMORY:
         return False
-    if candidate.intact and candidate.is_set_up and not candidate.logs_setup:
+    if candidate.is_log_intact and candidate.is_set_up and not candidate.logs_setup:
         return True
-    if not (disk.applied and disk.settled) or not any(change.forced for change in log.changes):
+    if not (disk.applied and disk.is_position_consistent) or not any(change.forced for change in log.changes):
         return False
     with scratch.create_file(0) as empty, scratch.create_file(0) as spool:
         write_snapshot(empty, {b"key": ()})

@@ -27,7 +27,7 @@ class Seen:
 
 
 def read(data: bytes) -> list[RaftEntry | int]:
-    reader = WalReader(known=0, sink=(seen := Seen()))
+    reader = WalReader(certain_upto=0, sink=(seen := Seen()))
     reader.begin("0.wal")
     all(reader.feed(data[at : at + 1000]) for at in range(0, len(data), 1000))
     reader.finish()

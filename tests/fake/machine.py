@@ -22,7 +22,7 @@ from runbook.model.services import COMPONENTS
 from runbook.procedures.etcd import scripts
 from runbook.procedures.own_steps import OWN_KUBECONFIG
 from runbook.supervisors.static_pods import scripts as pod_scripts
-from runbook.survey.discovering.setup import READ_LOCK
+from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
 from tests.fake.files import TORN, Files, Program
 from tests.fake.shell import Shell, Step
 from tests.support.snapshot_file import keyspace
@@ -243,7 +243,7 @@ class FakeHost(Files):
             scripts.LOG_WRITES: self._log_writes,
             scripts.SNAPSHOT_REVISION: self._at_revision,
             scripts.REVISION_NOW: self._now,
-            READ_LOCK: self._who_holds_it,
+            READ_LOCK_SCRIPT: self._who_holds_it,
             pod_scripts.UNCONTAINED: self._uncontained,
             pod_scripts.LAST_WORDS: self._last_words,
             scripts.TAKE_SOURCE: self._take_source,
@@ -251,18 +251,18 @@ class FakeHost(Files):
             scripts.UNTAKEN: self._untaken,
             pod_scripts.KEEP_SERVER: self._keep_server,
             scripts.SOURCE_FIGURES: self._figures,
-            remote_reader.LIST: self._list_log,
-            remote_reader.PIECE: self._piece_of_log,
-            remote_database.PIECE: self._piece_of_database,
+            remote_reader.LIST_SCRIPT: self._list_log,
+            remote_reader.PIECE_SCRIPT: self._piece_of_log,
+            remote_database.PIECE_SCRIPT: self._piece_of_database,
             pod_scripts.READ_WITH_COPIES: self._both,
             scripts.WHILE_OPEN: self._once_allowed,
-            clients.ONCE_ALLOWED: self._once_allowed,
-            clients.WITHOUT_ETCD: self._once_allowed,
-            tools.WITH_CRICTL: self._once_allowed,
-            tools.RUN: lambda args, out, err: self.program(args[3:], out, err),
-            tools.GATHER: self._gather,
+            clients.ONCE_ALLOWED_SCRIPT: self._once_allowed,
+            clients.WITHOUT_ETCD_SCRIPT: self._once_allowed,
+            tools.WITH_CRICTL_SCRIPT: self._once_allowed,
+            tools.RUN_SCRIPT: lambda args, out, err: self.program(args[3:], out, err),
+            tools.GATHER_SCRIPT: self._gather,
             OWN_KUBECONFIG: lambda args, out, err: self.write(args[1], args[2]),
-            key_listing.LIST: self._list_keys,
+            key_listing.LIST_SCRIPT: self._list_keys,
         }
         if text in native:
             return (yield from native[text](args, out, err))

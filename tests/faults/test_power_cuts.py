@@ -21,7 +21,7 @@ import pytest
 import runbook
 from runbook.base.files import replace_file
 from runbook.base.shell import load
-from runbook.cluster.repair_files import UNRENEW
+from runbook.cluster.repair_files import UNRENEW_SCRIPT
 from runbook.procedures.etcd.repair.scripts import REISSUE, RENEW
 from runbook.supervisors.kubeadm.scripts import MAKE_WAY
 from runbook.supervisors.static_pods.blank_host import ISSUE_FILES, UNISSUE
@@ -296,7 +296,7 @@ def renewal_and_reissue(h):
     h.step(RENEW, pki, pki.parent, h.home / "etc", kept, h.run / "kubelet")
     assert Path(f"{kept}{peer}").read_bytes() == first != peer.read_bytes()
     h.prepare("touch var/runs/r/renewed")
-    h.step(UNRENEW, kept, h.run / "renewed")
+    h.step(UNRENEW_SCRIPT, kept, h.run / "renewed")
     assert peer.read_bytes() == first
 
     def order():

@@ -140,7 +140,7 @@ def test_uncertain_entries_are_named_and_can_be_left_out(member: Member) -> None
     member.kill()
     log = member.read()
     known = log.last_index - 4
-    found = member.read(known=known).uncertain
+    found = member.read(certain_upto=known).uncertain
     assert (found.entries, found.writing) == (4, 4)
     assert [(w.verb, w.key) for w in found.writes] == [("put", key) for key in member.written[-4:]]
     source = member.source(member.read(upto=known))

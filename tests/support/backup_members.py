@@ -10,7 +10,7 @@ from runbook.backup.unfinished_run import READ_JOURNAL
 from runbook.checks.preflight import etcd_tools
 from runbook.cluster import key_listing, tools
 from runbook.model.step import Command, Result, Target
-from runbook.survey.discovering.setup import READ_LOCK
+from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
 from tests.support.healthy_cluster import BOUND, PLAN, healthy
 
 
@@ -23,7 +23,7 @@ class WithoutPrograms:
     def _answer(self, host: str, asked: Command) -> Result:
         own = {
             etcd_tools.MISSING_TOOLS_SCRIPT: "crictl\n",
-            tools.WHERE: "etcdctl image 3.5.24 /a\netcdutl image 3.5.24 /b\n",
+            tools.WHERE_SCRIPT: "etcdctl image 3.5.24 /a\netcdutl image 3.5.24 /b\n",
         }
         own |= {TIDY: ""}
         known = [out for word, out in own.items() if word in asked.argv]
@@ -44,7 +44,7 @@ class Differing(WithoutPrograms):
 
     def _answer(self, host: str, asked: Command) -> Result:
         revision, objects = self.members[host]
-        if key_listing.LIST in asked.argv:
+        if key_listing.LIST_SCRIPT in asked.argv:
             rows = ["plain", *(f"secrets 2 {4 if name.isupper() else 2} a/{name.lower()}" for name in objects)]
             if "*" in objects:
                 rows.append("configmaps 2 2 kube-system/kubeadm-config")
@@ -69,7 +69,7 @@ class LockedMembers(Differing):
         self.locked = locked
 
     def _answer(self, host, asked):
-        if host in self.locked and READ_LOCK in asked.argv:
+        if host in self.locked and READ_LOCK_SCRIPT in asked.argv:
             return Result(0, 'now 1\nlock {"run": "prod-1"}')
         if READ_JOURNAL in asked.argv:
             return Result(0, self.journal)

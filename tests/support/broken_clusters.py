@@ -15,7 +15,7 @@ from runbook.model.plan import Snapshot
 from runbook.model.step import Result, Target
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.collectors import disks
-from runbook.survey.discovering.setup import READ_LOCK
+from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
 from tests.support.healthy_cluster import (
     PLAN,
     Change,
@@ -46,7 +46,7 @@ def files(edit: Callable[[dict[str, str | None]], object], on: str = "m2") -> Ch
         edit(found)
         return Result(0, framed(found))
 
-    return where(manifest_files.READ, answer, on)
+    return where(manifest_files.READ_SCRIPT, answer, on)
 
 
 def etcd_yaml(old: str, new: str) -> Change:
@@ -63,7 +63,7 @@ def etcd_yaml(old: str, new: str) -> Change:
 def answers_at(*urls: str, member: str = "m4", on: str = "m2") -> Change:
     """An etcd answers at these URLs; ``member`` of the plan, or another one."""
     status = json.dumps(json.loads(status_json(PLAN, [member])))
-    return where(outside_members.ASK, says("".join(f"{url} {status}\n" for url in urls)), on)
+    return where(outside_members.ASK_SCRIPT, says("".join(f"{url} {status}\n" for url in urls)), on)
 
 
 def api_yaml(old: str, new: str) -> Change:
@@ -76,7 +76,9 @@ def api_yaml(old: str, new: str) -> Change:
 
 
 def certs(changes: Mapping[str, str], on: str = "m2") -> Change:
-    return where(certificate_files.READ, lambda target, _: Result(0, certificates_text(target.node, changes)), on)
+    return where(
+        certificate_files.READ_SCRIPT, lambda target, _: Result(0, certificates_text(target.node, changes)), on
+    )
 
 
 def etcdctl_says(err: str, on: str = "m2") -> list[Change]:
@@ -103,13 +105,13 @@ def no_etcd() -> Change:
 
 
 def lock(text: str) -> Change:
-    return where(READ_LOCK, says(f"now 1000\nlife 958.5\nlock {text}\n"))
+    return where(READ_LOCK_SCRIPT, says(f"now 1000\nlife 958.5\nlock {text}\n"))
 
 
 def room(text: str, on: str = "m2") -> Change:
     """Give the workspace and the data directory these figures, one line for each."""
     said = "".join(map(disk_line, text.splitlines())) + disk_line()  # the manifests
-    return where(disks.READ_DISKS, says(said), on=on)
+    return where(disks.READ_DISKS_SCRIPT, says(said), on=on)
 
 
 def look(text: str) -> Change:

@@ -48,11 +48,11 @@ class Case:
             for key in names & differences.get("answers", {}).keys():
                 self.asked.add((host, key))
                 healthy = _answer(differences["answers"][key], healthy)
-            if manifest_files.READ.name in names and "manifests" in differences:
+            if manifest_files.READ_SCRIPT.name in names and "manifests" in differences:
                 files = four(target.node)
                 edited = {name: _file(files, name, edit) for name, edit in differences["manifests"].items()}
                 healthy = Result(0, framed({name: text for name, text in (files | edited).items() if text is not None}))
-            if certificate_files.READ.name in names and "certificates" in differences:
+            if certificate_files.READ_SCRIPT.name in names and "certificates" in differences:
                 made = {end: _certificate(end, what) for end, what in differences["certificates"].items()}
                 healthy = Result(0, certificates_text(target.node, made))
         return healthy

@@ -18,7 +18,7 @@ from runbook.discovery.validation import make_draft
 from runbook.model.plan import Node, Paths, Plan, Ssh
 from runbook.model.step import Command, Result, Target
 from runbook.planfile import load as planfile
-from runbook.sources.copies.search import SEARCH
+from runbook.sources.copies.search import SEARCH_SCRIPT
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.collecting import Visit, collect
 from runbook.survey.collectors import machine
@@ -125,32 +125,32 @@ class Machine:
         return self._kubectl(words[-1], usual) if "kubectl" in words[0] else usual
 
     def _script(self, text: str, words: Sequence[str], usual: str) -> str:
-        if text in (setup.READ_SETUP, machine.READ_MACHINE):
+        if text in (setup.READ_SETUP, machine.READ_MACHINE_SCRIPT):
             changed = self.words | ({"tool": "-"} if "no tools" in self.more else {})
             lines = [line for line in usual.splitlines() if line.partition(" ")[0] not in changed]
             lines += [f"{word} {value}" for word, value in changed.items() if value != "-"]
             return "\n".join([*lines, *self.more, ""])
-        if text == manifest_files.READ:
+        if text == manifest_files.READ_SCRIPT:
             return framed(self.files)
-        if text == data.STAT:
+        if text == data.STAT_SCRIPT:
             told = {path: "-" for path in words if path.endswith("/snap/db") and not self.db} | dict(self.lies)
             lines = zip(words, usual.splitlines(), strict=True)
             return "".join(f"{told.get(path, self.stat or line)}\n" for path, line in lines)
-        if text == tools.WHERE:
+        if text == tools.WHERE_SCRIPT:
             origin = "image" if "no tools" in self.more else "host"
             return "" if self._toolless else usual.replace("host 3.5.24", f"{origin} {self.version}")
         if text == client_access.TRY_CERTIFICATES_SCRIPT:
             return self._handshakes(words[3 : words.index("--") : 2])
-        if text == certificate_files.READ:
+        if text == certificate_files.READ_SCRIPT:
             return certificates_text(self.node, self.pki)
-        if text == data.SECRET_NAMES and self.etcd:
+        if text == data.SECRET_NAMES_SCRIPT and self.etcd:
             return "".join(f"key /registry/secrets/{name}\nmade {at}\n" for name, at in self.secrets.items())
         told = {
-            setup.READ_LOCK: self.lock,
+            setup.READ_LOCK_SCRIPT: self.lock,
             data.KIND: self.kind,
             etcd_tools.MISSING_TOOLS_SCRIPT: self.missing,
             member_database.NAMED: self.written,
-            SEARCH: self.backups,
+            SEARCH_SCRIPT: self.backups,
         }
         return told.get(text) or usual
 

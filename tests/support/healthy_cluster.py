@@ -63,8 +63,8 @@ from runbook.cluster import (
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
 from runbook.cluster.host_config import HostConfig
-from runbook.cluster.key_listing import LIST
-from runbook.cluster.ports import REACH
+from runbook.cluster.key_listing import LIST_SCRIPT
+from runbook.cluster.ports import REACH_SCRIPT
 from runbook.etcd_files.format.content import read
 from runbook.etcd_files.format.integrity import inspect_file
 from runbook.hosts.address import Address
@@ -75,11 +75,11 @@ from runbook.model.plan import Cluster, Node, Plan, RestorePlan, Snapshot, Ssh, 
 from runbook.model.services import CONTROLLERS
 from runbook.model.step import Action, Command, Result, RunInputs, Target
 from runbook.model.transport import CommandRecorder
-from runbook.sources.copies.search import SEARCH
+from runbook.sources.copies.search import SEARCH_SCRIPT
 from runbook.sources.opening.on_node import Fetched, HostSnapshot
 from runbook.supervisors import access, flag_trial, observing
 from runbook.supervisors.static_pods import manifest_files, observer
-from runbook.supervisors.static_pods.blank_host import IS_BLANK
+from runbook.supervisors.static_pods.blank_host import IS_BLANK_SCRIPT
 from runbook.supervisors.static_pods.observer import probes
 from runbook.supervisors.systemd.scripts import STATE
 from runbook.survey import credentials
@@ -132,7 +132,7 @@ OBJECTS = (
 
 
 def listing(edit: Callable[[list[str]], object] | None = None, revision: int = 4711, end: str = "end") -> str:
-    """What ``LIST`` prints where nothing was written since the snapshot but leases and events."""
+    """What ``LIST_SCRIPT`` prints where nothing was written since the snapshot but leases and events."""
     lines = [one.replace(" ", f" {at} {at} ") for at, one in enumerate(OBJECTS, 2) if one]
     if edit:
         edit(lines)
@@ -150,7 +150,7 @@ def b64(text: str) -> str:
 
 
 def framed(files: Mapping[str, str | None]) -> str:
-    """What ``manifest_files.READ`` prints; None is a directory."""
+    """What ``manifest_files.READ_SCRIPT`` prints; None is a directory."""
     return "".join(
         f"directory {b64(n)} \n" if text is None else f"file {b64(n)} {b64(text)}\n" for n, text in files.items()
     )
@@ -308,7 +308,7 @@ def _credential(node: Node, path: str, at: int) -> str:
 
 
 def certificates_text(node: Node, changes: Mapping[str, str] | None = None, at: int = 0) -> str:
-    """What ``certificates.READ`` prints, now or ``at`` a time; ``changes`` by the path's end replaces a file's text."""
+    """What ``certificates.READ_SCRIPT`` prints, now or ``at`` a time; ``changes`` by the path's end replaces a file's text."""
     text = f"now {at or int(time.time())}\n"
     files = (
         *credentials.list_expected_files(PLAN, node, HostConfig()),
@@ -322,7 +322,7 @@ def certificates_text(node: Node, changes: Mapping[str, str] | None = None, at: 
 
 
 def disk_line(figures: str = "66305 4096 2621440 2000000 655360 600000") -> str:
-    """One line of ``disks.READ_DISKS``: device, block size, blocks, free blocks, inodes and free inodes."""
+    """One line of ``disks.READ_DISKS_SCRIPT``: device, block size, blocks, free blocks, inodes and free inodes."""
     return "\t".join([*figures.split(), "rw", "", "/", "/dev/sda1", ""]) + "\n"
 
 
@@ -339,7 +339,7 @@ def _container(target: Target, name: str) -> dict[str, object]:
 def healthy(target: Target, command: Command) -> Result:
     """What a healthy host says to any question."""
     words = plain(command)
-    if words[:3] == ("sh", "-c", IS_BLANK):
+    if words[:3] == ("sh", "-c", IS_BLANK_SCRIPT):
         return Result(1)
     if words[:2] == ("sh", "-c"):
         return Result(0, _script(target, words[2], words[4:]))
@@ -354,27 +354,34 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
         *(
             etcd_tools.MISSING_TOOLS_SCRIPT,
             etcd_tools.MISSING_OPTIONS_SCRIPT,
-            setup.READ_LOCK,
+            setup.READ_LOCK_SCRIPT,
             kubelets.MISSING_OWNER_SCRIPT,
             new_directory.CONTENT_SCRIPT,
         ),
-        *(api.READ_SECRETS, routes.THROUGH_PROXY, services.RECENT_ERRORS, writes.DRY_RUN, data.SECRET_NAMES, SEARCH),
         *(
-            api_servers.RESOLVE,
-            below_prefix.GET,
+            api.READ_SECRETS_SCRIPT,
+            routes.THROUGH_PROXY_SCRIPT,
+            services.RECENT_ERRORS_SCRIPT,
+            writes.DRY_RUN_SCRIPT,
+            data.SECRET_NAMES_SCRIPT,
+            SEARCH_SCRIPT,
+        ),
+        *(
+            api_servers.RESOLVE_SCRIPT,
+            below_prefix.GET_SCRIPT,
             connectivity.UNKNOWN_NAMES_SCRIPT,
             data_location.LOOK,
             rollback_requirements.IDENTITY_SCRIPT,
             member_database.NAMED,
             step_syntax.PARSE_SCRIPT,
-            outside_members.ASK,
-            outside_members.LISTS,
+            outside_members.ASK_SCRIPT,
+            outside_members.LISTS_SCRIPT,
             workspace_programs.NOEXEC_SCRIPT,
             rollback_requirements.FAULT_SCRIPT,
             host_locks.RUNNING_JOBS_SCRIPT,
             observer.scripts.UNCONTAINED,
             observer.LAST_EXIT,
-            kubelet.ERRORS,
+            kubelet.ERRORS_SCRIPT,
             encryption.KEY_NAMES_SCRIPT,
             manifests.REPLACED_LINKS_SCRIPT,
             newest_data.LAST_WRITE_SCRIPT,
@@ -382,19 +389,19 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
     )
     if text in silent:
         return ""
-    if text in (flag_trial.FLAGS_OF_PROGRAM, observer.FLAGS_OF_IMAGE):
+    if text in (flag_trial.FLAGS_OF_PROGRAM_SCRIPT, observer.FLAGS_OF_IMAGE):
         return "accepted\n"
     for_each_path = {
-        access.ACCESS: "ids\t0\t0\n",
+        access.ACCESS_SCRIPT: "ids\t0\t0\n",
         observing.FILE_KINDS: "file\n",
-        disks.DATABASES: f"66305:12 {20 << 20} 0\n",
-        data.STAT: "0 0 700 root root 60 directory\n",
+        disks.DATABASES_SCRIPT: f"66305:12 {20 << 20} 0\n",
+        data.STAT_SCRIPT: "0 0 700 root root 60 directory\n",
     }
     if text in for_each_path:
         return for_each_path[text] * len(arguments)
-    if text == disks.READ_DISKS:
+    if text == disks.READ_DISKS_SCRIPT:
         return disk_line() * len(arguments[::2])
-    if text == probes.PROBE:
+    if text == probes.PROBE_SCRIPT:
         return "200\n" * len(arguments[::2])
     if text == setup.READ_SETUP:
         found = "".join(f"tool {name} {name}\n" for name in tools.ETCD_TOOLS)
@@ -410,26 +417,26 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
         return f"version Kubernetes v1.30.14\nfile {KUBELET_CONFIG}\ntext {config}\nruntime containerd.service\n"
     if text == observer.SURROUNDINGS:
         return "".join(f"changed {name} {NOW - 90_000}\n" for name in arguments[1:])
-    if text == member.METRICS:
+    if text == member.METRICS_SCRIPT:
         return (
             f"now {NOW}\nprocess_start_time_seconds {NOW - 86_400}\netcd_server_leader_changes_seen_total 1\n"
             "etcd_disk_wal_fsync_duration_seconds_count 100000\netcd_disk_wal_fsync_duration_seconds_sum 200\n"
         )
     if text == data.KIND:
         return "magic edda0ced\n"
-    if text == tools.WHERE:
+    if text == tools.WHERE_SCRIPT:
         return TOOLS_FOUND
-    if text == manifest_files.READ:
+    if text == manifest_files.READ_SCRIPT:
         return framed(four(target.node))
     if text == listeners.LISTENERS_SCRIPT:
         return listening(target.node)
-    if text == certificate_files.READ:
+    if text == certificate_files.READ_SCRIPT:
         return certificates_text(target.node)
     if text == distribution.SIGNS_SCRIPT:
         return "pod etcd\npod kube-apiserver\n"
     if text == member_behind.ASK:
         return ""  # as on a host without curl
-    if text == REACH:
+    if text == REACH_SCRIPT:
         everyone = [urlsplit(o.peer_urls[0]) for o in target.plan.nodes]
         return "".join(f"0 {url.hostname} {url.port} \n" for url in everyone)
     if text == API_URLS_SCRIPT:
@@ -442,7 +449,7 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
         return f"0 0 700 {target.node.paths.workspace}\n0 0 755 /var/lib\n0 0 755 /var\n0 0 755 /\n"
     if text == rollback_requirements.REQUIREMENTS_SCRIPT:
         return "server running\nbytes 20480\nbytes 64000000\n"
-    if text == machine.READ_MACHINE:
+    if text == machine.READ_MACHINE_SCRIPT:
         address = f"address {target.node.address}\n" if isinstance(target.host, Node) else ""
         memory = f"MemTotal: {8 << 20}\nMemAvailable: {4 << 20}\n"
         return f"now {time.time()}\nhostname {target.name}\naddress 127.0.0.1\n{address}{memory}"
@@ -459,7 +466,7 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
         return told + (f"path {target.node.paths.wal_dir}\ndirectory 66306\n" if target.node.paths.wal_dir else "")
     if text == snapshot_integrity.CHECKSUMS_SCRIPT:
         return f"size 24608\nmagic edda0ced\nwhole {'a' * 64}\nbody {'b' * 64}\ntrailer {'b' * 64}\n"
-    if text == LIST:
+    if text == LIST_SCRIPT:
         return listing() if target.name == "m1" else "elsewhere https://10.0.1.10:2379\n"
     if text == workloads.UNHEALTHY_PODS_SCRIPT:
         return "counted 0 12\n"
@@ -469,7 +476,7 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
         return "there\n"
     if text == workloads.PROBES_SCRIPT:
         return ""  # as on a host without curl
-    if text == etcd.HASHES:
+    if text == etcd.HASHES_SCRIPT:
         return hash_json(target.plan)
     assert not isinstance(text, Script), unanswered(f"the script {text.name}", "_script")
     return "own check\n"
@@ -688,17 +695,17 @@ def plain(command: Command) -> tuple[str, ...]:
 def unwrapped(words: Sequence[str]) -> tuple[str, ...]:
     """The command that is left without the scripts that only start it."""
     own = {
-        kube.ONCE_ALLOWED: 1,
-        kube.WITHOUT_ETCD: 1,
+        kube.ONCE_ALLOWED_SCRIPT: 1,
+        kube.WITHOUT_ETCD_SCRIPT: 1,
         snapshot_integrity.STATUS_SCRIPT: 1,
-        tools.WITH_CRICTL: 1,
-        tools.RUN: 3,
+        tools.WITH_CRICTL_SCRIPT: 1,
+        tools.RUN_SCRIPT: 3,
     }
-    own[kube.CUT_OFF] = 0
-    if kube.WITHOUT_LEADER in words[2:3]:
+    own[kube.CUT_OFF_SCRIPT] = 0
+    if kube.WITHOUT_LEADER_SCRIPT in words[2:3]:
         words = words[7 + int(words[6]) :]
     while len(words) > 2 and words[2] in own:
-        is_tool = words[2] == tools.RUN
+        is_tool = words[2] == tools.RUN_SCRIPT
         words = words[4 + own[words[2]] :]
         if is_tool:  # a known path may follow its name
             words = (words[0].partition("\n")[0], *words[1:])

@@ -32,7 +32,9 @@ def _registered(n, usual):
 def collected(*nodes):
     """Return the facts of the hosts of a cluster with these control planes."""
     plan = Plan("prod", nodes)
-    dated = where(certificate_files.READ, lambda target, _: Result(0, certificates_text(target.node, at=NOW)), on="")
+    dated = where(
+        certificate_files.READ_SCRIPT, lambda target, _: Result(0, certificates_text(target.node, at=NOW)), on=""
+    )
     hosts = FakeHosts(plan, [dated, where(node_listing.FIRST_PAGE, _registered, on="")])
     targets = [Target(plan, BOUND, node) for node in nodes]
     first = collect(hosts, list(map(Visit, targets)), [SETUP])

@@ -24,7 +24,7 @@ def listing(part, root, **more):
     """Search the usual places below a directory. The paths begin there."""
     places, work = ([f"{root}{one}" for one in own] for own in (search.BACKUP_DIRECTORIES, search.WORK_DIRECTORIES))
     words = arguments(part, f"{root}/var/lib/etcd", places, work=work, workspace=f"{root}/var/lib/etcd-runbook", **more)
-    said = subprocess.check_output(["sh", "-c", search.SEARCH, "x", *words], text=True)
+    said = subprocess.check_output(["sh", "-c", search.SEARCH_SCRIPT, "x", *words], text=True)
     return search.Listing.parse(Result(0, said.replace(f"{root}/", "/")))
 
 

@@ -11,6 +11,6 @@ def unmounted_here(monkeypatch, scratch, point, options="nofail"):
     for name, text in (("etc/fstab", f"nas:/etcd {point} nfs {options} 0 0\n"), ("proc/self/mountinfo", "")):
         (root / name).parent.mkdir(parents=True)
         (root / name).write_text(text)
-    for script in ("AROUND", "ABOVE"):
+    for script in ("ABOVE_OR_BELOW_SCRIPT", "ABOVE_SCRIPT"):
         monkeypatch.setattr(mounts, script, getattr(mounts, script).replace("root=''", f"root='{root}'"))
     return root / "proc/self/mountinfo"

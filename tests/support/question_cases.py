@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from runbook.cluster.key_listing import LIST
+from runbook.cluster.key_listing import LIST_SCRIPT
 from tests.support.healthy_cluster import listing, says, where
 
 
@@ -14,7 +14,7 @@ def accident(lines: list[str]) -> None:
 
 
 CASES = {
-    "accident": where(LIST, says(listing(accident)), on="m1"),
-    "unchanged": where(LIST, says(listing()), on="m1"),
-    "dead": where(LIST, says("plain\nfailed context deadline exceeded\n"), on=""),
+    "accident": where(LIST_SCRIPT, says(listing(accident)), on="m1"),
+    "unchanged": where(LIST_SCRIPT, says(listing()), on="m1"),
+    "dead": where(LIST_SCRIPT, says("plain\nfailed context deadline exceeded\n"), on=""),
 }

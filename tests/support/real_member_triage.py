@@ -17,7 +17,7 @@ CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
 def judged(members: Sequence[real.Member], states: str, setup: Setup = BY_KUBEADM, **configured: bool) -> ClusterFacts:
     with real.disks_of(members) as disks:
         for member, disk in zip(members, disks, strict=True):
-            disk.setup, disk.peer_urls = setup, frozenset({member.peer})
+            disk.cluster_setup, disk.peer_urls = setup, frozenset({member.peer})
             disk.read_log()
         c = cluster(states, setup=setup)
         unread = tuple(replace(m, data=MemberDataState.UNKNOWN, has_database=True) for m in c.members)

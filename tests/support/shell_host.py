@@ -10,7 +10,7 @@ from pathlib import Path
 
 from runbook.members.recovery.disks import HostDisk
 from runbook.model.step import Result, RunInputs, Target
-from runbook.stores.copying.host_files import SEND, HostFiles
+from runbook.stores.copying.host_files import SEND_SCRIPT, HostFiles
 from tests.fake.sessions import plan
 
 ALWAYS = ("sh", "awk", "base64", "cat", "cmp", "cut", "dd", "grep", "head", "od", "sha256sum")
@@ -42,7 +42,7 @@ class ShellHost:
         return Result(done.returncode, done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace"))
 
     def _output(self, words):
-        text = f"{{ frame() {{ :; }}; set -- {shlex.join(words)}\n{SEND.replace('read -r go', ':')}\nexit; }}\n"
+        text = f"{{ frame() {{ :; }}; set -- {shlex.join(words)}\n{SEND_SCRIPT.replace('read -r go', ':')}\nexit; }}\n"
         out = self._run(["sh"], text.encode()).stdout
         if self.cuts and len(out) > self.cuts[0]:
             out = out[: self.cuts.pop(0)]

@@ -10,7 +10,7 @@ from tempfile import TemporaryFile
 
 from runbook.etcd_files.format import bolt
 from runbook.etcd_files.format.content import kind_of_place
-from runbook.etcd_files.format.tally import as_text, place_of
+from runbook.etcd_files.format.tally import as_text, kind_path_of
 
 Entry = tuple[int, bytes, bytes]  # flags, key, value
 
@@ -160,4 +160,4 @@ def snapshot(data: bytes) -> bytes:
 
 def kind_of(key: bytes) -> str:
     """The kind of object that an etcd key holds, as kubectl calls it; ``other`` if it is not an object."""
-    return kind_of_place(as_text(place_of(key)))
+    return kind_of_place(as_text(kind_path_of(key)))

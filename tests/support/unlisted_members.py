@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from runbook.cluster import member_database
-from runbook.cluster.ports import REACH
+from runbook.cluster.ports import REACH_SCRIPT
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Result
@@ -21,7 +21,7 @@ def data(*members: object) -> Change:
 
 
 def knocks(text: str) -> Change:
-    return where(REACH, lambda n, r: Result(0, r.out + text))
+    return where(REACH_SCRIPT, lambda n, r: Result(0, r.out + text))
 
 
 def told(*changes: Change, check: str = "Peers", plan: Plan = PLAN) -> list[Finding]:

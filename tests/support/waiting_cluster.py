@@ -146,7 +146,7 @@ class WaitingCluster:
         if rollback_requirements.REQUIREMENTS_SCRIPT in words or rollback_requirements.IDENTITY_SCRIPT in words:
             identity = f"directory {self.directory}\nfiles {self.files}\nwritten {self.is_damaged:016}\n"
             return Result(0, usual.out + identity if self.directory else usual.out)
-        if key_listing.LIST in words:
+        if key_listing.LIST_SCRIPT in words:
             rows = [f"configmaps 99 99 default/{self.prefix}-{number}" for number in range(self.desk.world.new_objects)]
             rows.append(f"minions 9 {self.node_revision} m1")
             return Result(0, healthy.listing(lambda lines: lines.extend(rows)) if self.serves else "plain\nfailed\n")

@@ -235,7 +235,9 @@ def test_a_hosts_files_open_the_spare_key(release, laptop):
     keys = bring_kept_copies(release, laptop)
     for name, text in keys["host"].items():
         (laptop.home / name).write_text(text)
-    script = spare_keys.HOST_KEY.replace("/etc/machine-id", "machine-id").replace('sha256sum < "$file"', 'cat "$file"')
+    script = spare_keys.HOST_KEY_SCRIPT.replace("/etc/machine-id", "machine-id").replace(
+        'sha256sum < "$file"', 'cat "$file"'
+    )
     _boot, secret, _file = run("sh", "-c", script, "sh", "remote", "etcd-key-sum", cwd=laptop.home).split()
     (directory,) = laptop.home.glob("state/copies/*")
     assert spare_keys.recover(directory, "m1", bytes.fromhex(secret)).hex() == keys["copies"][directory.suffix[1:]]

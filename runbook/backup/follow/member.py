@@ -101,7 +101,7 @@ class FollowedMember:
 
     def list_log_files(self) -> list[str]:
         """Return the names of the log's files, oldest first."""
-        return sorted(remote_reader.parse_sizes(self._run(remote_reader.LIST, self._wal_dir), self._wal_dir))
+        return sorted(remote_reader.parse_sizes(self._run(remote_reader.LIST_SCRIPT, self._wal_dir), self._wal_dir))
 
     def read_piece(self, name: str, offset: int, length: int) -> bytes:
         """Return at most ``length`` bytes of a file of the log."""

@@ -17,7 +17,7 @@ from runbook.checks.surveyed import (
     on_nodes,
 )
 from runbook.cluster import repair_files
-from runbook.cluster.certificate_files import READ
+from runbook.cluster.certificate_files import READ_SCRIPT
 from runbook.cluster.host_config import HostConfig, MemberConfig
 from runbook.cluster.kubeadm_certificates import KUBECONFIG
 from runbook.hosts.commands import is_member, read_only_script
@@ -34,7 +34,7 @@ from runbook.survey import credentials
 from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.collectors import certificates, disks, kubelet, machine, services
 from runbook.survey.facts.certificates import Certificates
-from runbook.survey.facts.machine import DirectoryUse, Disk, MachineFacts
+from runbook.survey.facts.machine import DirectoryUse, FileSystem, MachineFacts
 
 API_URLS_SCRIPT = Script("neighbours.SERVER", KUBECONFIG + shell("api_urls", ""))
 
@@ -108,7 +108,7 @@ CERTIFICATES = Fact(
     Cost.LOCAL,
     _collect_certificates,
     on_nodes,
-    lambda _: [read_only_script(READ, "$FILES")],
+    lambda _: [read_only_script(READ_SCRIPT, "$FILES")],
 )
 API_URLS = Fact("api_urls", "the kubeconfigs", Cost.LOCAL, _collect_api_urls, on_api_hosts)
 """Where the kubelet and the administrator call the API, in this order."""
@@ -133,7 +133,7 @@ def directories_to_write(target: Target) -> disks.Places:
     return directories
 
 
-def _collect_disks(visit: Visit) -> Collecting[dict[str, Disk]]:
+def _collect_disks(visit: Visit) -> Collecting[dict[str, FileSystem]]:
     """A disk that the plan leaves alone may hang, so that one is not looked at."""
     target = visit.target
     uses = {path: use for use, path in directories_to_write(target)}

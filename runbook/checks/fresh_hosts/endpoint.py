@@ -9,7 +9,7 @@ from runbook.base.text import listed
 from runbook.checks.facts.host import bundled_control_plane
 from runbook.checks.scripts import shell
 from runbook.cluster.outside_members import addresses_of
-from runbook.cluster.ports import CONNECT_TIMEOUT, REACH
+from runbook.cluster.ports import CONNECT_TIMEOUT, REACH_SCRIPT
 from runbook.hosts.commands import is_node, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered, plan_hosts
 from runbook.model.finding import Finding
@@ -18,7 +18,7 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors.kubeadm import new_machine
 from runbook.survey.collectors.certificates import is_issued
-from runbook.survey.virtual_ips import RESOLVE
+from runbook.survey.virtual_ips import RESOLVE_SCRIPT
 
 SERVED_CERTIFICATE_SCRIPT = shell("served_certificate", "fresh.SERVED")
 
@@ -39,8 +39,8 @@ class EndpointServed(Check, id="EndpointServed"):
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The endpoint's addresses, and whether it takes a connection."""
         host, port = _endpoint_address(target.plan)
-        connect = replace(read_only_script(REACH, str(CONNECT_TIMEOUT), host, str(port)), parallel=True)
-        return [read_only_script(RESOLVE, host), connect] if is_node(target) else ()
+        connect = replace(read_only_script(REACH_SCRIPT, str(CONNECT_TIMEOUT), host, str(port)), parallel=True)
+        return [read_only_script(RESOLVE_SCRIPT, host), connect] if is_node(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A load balancer without a healthy backend may be silent, so silence elsewhere only warns."""

@@ -15,7 +15,7 @@ from runbook.cluster import clients
 from runbook.cluster.address_edits import AddressChange
 from runbook.cluster.etcd import answering_endpoints
 from runbook.cluster.host_config import HostConfig
-from runbook.cluster.ports import CONNECT_TIMEOUT, REACH
+from runbook.cluster.ports import CONNECT_TIMEOUT, REACH_SCRIPT
 from runbook.hosts.commands import is_node, read_only_command, read_only_script
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
@@ -26,7 +26,7 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
 from runbook.survey.collecting import Collecting, Cost, Visit
 
-NAMING_FILES = load(__file__, "naming_files", "moving.NAMING_FILES")
+NAMING_FILES_SCRIPT = load(__file__, "naming_files", "moving.NAMING_FILES")
 UNEDITED_PATHS = (
     *("/var/lib/kubelet/config.yaml", "/etc/systemd/system/kubelet.service.d", "/etc/environment", "/etc/cni/net.d"),
     *("/etc/haproxy", "/etc/keepalived", "/etc/nginx"),
@@ -55,7 +55,9 @@ def _old_address_questions(target: Target, old_address: str) -> dict[str, Comman
     words = (*clients.etcdctl_words(target, 3), f"--endpoints={url}", "endpoint", "status", "-w", "json")
     return {
         "status": replace(read_only_command(*words), parallel=True),
-        "naming_files": read_only_script(NAMING_FILES, old_address, target.node.paths.manifests, *UNEDITED_PATHS),
+        "naming_files": read_only_script(
+            NAMING_FILES_SCRIPT, old_address, target.node.paths.manifests, *UNEDITED_PATHS
+        ),
     }
 
 
@@ -103,7 +105,7 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
                 hosts_and_ports += [normalize_host(move.old_address), str(port)]
         if not hosts_and_ports:
             return ()
-        return [replace(read_only_script(REACH, str(CONNECT_TIMEOUT), *hosts_and_ports), parallel=True)]
+        return [replace(read_only_script(REACH_SCRIPT, str(CONNECT_TIMEOUT), *hosts_and_ports), parallel=True)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each host that moves, and then the API servers that stay."""

@@ -20,7 +20,7 @@ from runbook.checks.surveyed import Fact, LookingCheck, Surveyed
 from runbook.cluster import api_leases, member_behind
 from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig
 from runbook.cluster.outside_members import addresses_of
-from runbook.cluster.ports import CONNECT_TIMEOUT, REACH, parse_tried_ports
+from runbook.cluster.ports import CONNECT_TIMEOUT, REACH_SCRIPT, parse_tried_ports
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_api_host, is_member, is_node, read_only_command, read_only_script, ssh_command
 from runbook.model.check import Answers, hosts_that_answered
@@ -30,7 +30,7 @@ from runbook.model.plan import ApiServer, Node, Plan
 from runbook.model.services import API_SERVER
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
-from runbook.survey.virtual_ips import RESOLVE
+from runbook.survey.virtual_ips import RESOLVE_SCRIPT
 
 CLIENT_PORT = 2379
 LOOPBACK_HOSTS = ("127.0.0.1", "localhost", "::1")
@@ -62,12 +62,12 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         configs = CONFIG.of(answers)
         api = configs[node].api
         unplanned = _find_unplanned_urls(plan, node, configs[node])
-        addresses = _parse_addresses(api.urls("etcd-servers") if api and api.readable else ())
+        addresses = _parse_addresses(api.urls("etcd-servers") if api and api.runs_program_directly else ())
         commands = []
         if names := dict.fromkeys(
             host for host, _ in addresses if host not in LOOPBACK_HOSTS and not parse_ip_address(host)
         ):
-            commands.append(read_only_script(RESOLVE, *names))
+            commands.append(read_only_script(RESOLVE_SCRIPT, *names))
         if api and unplanned:
             tls_files = map(api.file, ("etcd-cafile", "etcd-certfile", "etcd-keyfile"))
             commands.append(member_behind.member_question(unplanned, *tls_files))
@@ -85,7 +85,7 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         if not is_node(target):
             return ()
         return [
-            read_only_script(RESOLVE, "$NAMES"),
+            read_only_script(RESOLVE_SCRIPT, "$NAMES"),
             member_behind.member_question(["$URLS"], "$CA", "$CERTIFICATE", "$KEY"),
             _connect_question("$HOST", "$PORT"),
         ]
@@ -93,7 +93,9 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Block on another port than the plan's, and on an etcd that the plan does not restore."""
         for node, config in CONFIG.of(answers).items():
-            if node.is_api_host and config.api and config.api.readable:  # other checks report a service that is missing
+            if (
+                node.is_api_host and config.api and config.api.runs_program_directly
+            ):  # other checks report a service that is missing
                 yield from self._judge_host(plan, node, config.api, answers)
 
     def _judge_host(self, plan: Plan, node: Node, api: ApiServerConfig, answers: Answers) -> Iterator[Finding]:
@@ -182,7 +184,7 @@ def _should_use_local_member(plan: Plan, node: Node) -> bool:
 
 
 def _connect_question(*words: str) -> Command:
-    return read_only_script(REACH, str(CONNECT_TIMEOUT), *words)
+    return read_only_script(REACH_SCRIPT, str(CONNECT_TIMEOUT), *words)
 
 
 def _is_open(url: str, results: Sequence[Result]) -> bool | None:
@@ -200,7 +202,7 @@ def _is_open(url: str, results: Sequence[Result]) -> bool | None:
 
 def _find_unplanned_urls(plan: Plan, node: Node, config: HostConfig, results: Sequence[Result] = ()) -> list[str]:
     """Return the URLs in the host's ``--etcd-servers`` that are no planned member's."""
-    if not (node.is_api_host and config.api and config.api.readable):
+    if not (node.is_api_host and config.api and config.api.runs_program_directly):
         return []
     planned = _local_member_addresses(plan, node, config.member) | _other_member_addresses(plan, node)
     return [url for url in dict.fromkeys(config.api.urls("etcd-servers")) if not _resolve_url(url, results) & planned]
@@ -249,7 +251,7 @@ def _resolve_url(url: str, results: Sequence[Result]) -> set[Address]:
 
 def _find_listen_differences(node: Node, api: ApiServerConfig, correction: str) -> Iterator[tuple[str, str]]:
     """Yield the difference from the plan, with its advice. A plan without an address reaches 127.0.0.1."""
-    actual = api.listens
+    actual = api.listen_address
     planned = node.api_server
     flags = listed(f"--{name}={api.flag(name)}" for name in ("bind-address", "secure-port") if name in api.settings)
     if actual is None:

@@ -25,7 +25,7 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
-from runbook.survey.facts.machine import MIN_FREE_INODES, Disk, reserved_bytes, room_for_member
+from runbook.survey.facts.machine import MIN_FREE_INODES, FileSystem, reserved_bytes, room_for_member
 
 WAL_BYTES = room_for_member(0)
 DISCARDED_SIZE_SCRIPT = shell("discarded_size", "disk.DISCARDED")
@@ -113,10 +113,10 @@ class DiskSpace(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.DISK_SPACE):
             needs = _list_needs(Target(plan, inputs, node), workspace_bytes, data_bytes=octets + to_defragment)
             yield from self._judge_host(node, needs, disks)
 
-    def _judge_host(self, node: Node, needs: Sequence[_Need], disks: Mapping[str, Disk]) -> Iterator[Finding]:
+    def _judge_host(self, node: Node, needs: Sequence[_Need], disks: Mapping[str, FileSystem]) -> Iterator[Finding]:
         needed_bytes: dict[int, int] = defaultdict(int)
         paths: dict[int, list[str]] = defaultdict(list)
-        disk_by_device: dict[int, Disk] = {}
+        disk_by_device: dict[int, FileSystem] = {}
         for need in needs:
             disk = disks[need.path]
             disk_by_device[disk.number] = disk

@@ -17,7 +17,7 @@ from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.supervisors.observing import parse_rows
-from runbook.survey.discovering.setup import READ_LOCK
+from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
 
 RUNNING_JOBS_SCRIPT = shell("running_etcd_jobs", "jobs.LOOK")
 
@@ -33,7 +33,9 @@ class Locks(Check, id="Locks"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The lock at its fixed path, regardless of the other run's workspace."""
-        return [read_only_script(READ_LOCK, HOST_LOCK_PATH, target.host.paths.workspace)] if is_node(target) else ()
+        return (
+            [read_only_script(READ_LOCK_SCRIPT, HOST_LOCK_PATH, target.host.paths.workspace)] if is_node(target) else ()
+        )
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Two restores at the same time would undo each other."""

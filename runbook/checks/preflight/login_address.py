@@ -34,7 +34,7 @@ class LoginAddress(Surveyed, id="LoginAddress"):
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
         """The same for the preview."""
-        return [read_only_script(virtual_ips.RESOLVE, "$NAMES")] if is_node(target) else ()
+        return [read_only_script(virtual_ips.RESOLVE_SCRIPT, "$NAMES")] if is_node(target) else ()
 
     def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> Finding | None:
         """Other checks report a fact that is missing, and it proves no virtual IP."""

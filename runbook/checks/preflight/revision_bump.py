@@ -135,7 +135,10 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         if not nodes:
             return 0
         with open_host_disks(nodes) as disks:
-            return max((disk.revision for disk in disks if disk.settled and disk.revision <= MAX_REVISION), default=0)
+            return max(
+                (disk.revision for disk in disks if disk.is_position_consistent and disk.revision <= MAX_REVISION),
+                default=0,
+            )
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Add the cluster's revision to the finding. After a total loss, it is the floor for a later run."""

@@ -44,7 +44,7 @@ from runbook.model.finding import NO_WAY_BACK, SETTLED_BY_RESTORE, Finding, Seve
 from runbook.model.plan import Node, Plan
 from runbook.model.stakes import DataState, OldData, Stakes
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.survey.facts.machine import Disk, reserved_bytes
+from runbook.survey.facts.machine import FileSystem, reserved_bytes
 
 IDENTITY_SCRIPT = shell("old_data_identity", "way_back.IDENTITY")
 REQUIREMENTS_SCRIPT = Script("way_back.LOOK", tools.FIND + shell("rollback_requirements", "") + "\n" + IDENTITY_SCRIPT)
@@ -177,7 +177,7 @@ def identify_data(identity: Result, state: DataState) -> OldData:
 
 
 def _describe_shortage(
-    target: Target, disks: Mapping[str, Disk] | None, snapshot_bytes: int, database_bytes: int, data_bytes: int
+    target: Target, disks: Mapping[str, FileSystem] | None, snapshot_bytes: int, database_bytes: int, data_bytes: int
 ) -> str:
     """Describe the missing space; "" if there is enough, or if the space is unknown.
 

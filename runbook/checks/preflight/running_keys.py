@@ -82,7 +82,7 @@ def key_listing_question(target: Target) -> Command:
         key_listing.CONSTANTLY_WRITTEN_KINDS,
     )
     question = read_only_script(
-        key_listing.LIST,
+        key_listing.LIST_SCRIPT,
         *words,
         *clients.etcdctl_words(target, 6),
         timeout=MAX_LISTING_SECONDS + 6 * len(target.plan.members) + 10,

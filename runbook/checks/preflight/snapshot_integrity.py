@@ -33,7 +33,7 @@ from runbook.sources.opening.opener import open_snapshot
 CHECKSUMS_SCRIPT = Script(
     "snapshot.READ",
     shell("snapshot_checksums", "snapshot.READ").replace(
-        "# runbook inserts file_kind.LOOK here.\n", f"{file_kind.LOOK}\n"
+        "# runbook inserts file_kind.LOOK here.\n", f"{file_kind.LOOK_SCRIPT}\n"
     ),
 )
 

@@ -13,9 +13,9 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 
 OWNERS_SCRIPT = shell("owners_of_parents", "workspace.LOOK")
-EVERYBODY = 0o002
-GROUP = 0o020
-STICKY = 0o1000
+WORLD_WRITABLE = 0o002
+GROUP_WRITABLE = 0o020
+STICKY_BIT = 0o1000
 MAKE_PRIVATE = (
     "set spec.paths.workspace to another directory, below directories that only root can change; or, if only runbook "
     "uses the listed ones, check their content, then apply `chown root:` and `chmod go-w` to them"
@@ -59,12 +59,12 @@ def find_writable_directories(result: Result, path: str) -> list[str] | None:
     return [
         f"{name} (owner {user}:{group}, mode {mode})"
         for user, group, mode, name in rows
-        if user != "0" or _is_writable_by_others(group, mode, workspace_exists=workspace_exists and name != path)
+        if user != "0" or _is_writable_by_others(group, mode, sticky_bit_protects=workspace_exists and name != path)
     ]
 
 
-def _is_writable_by_others(group: str, mode: str, *, workspace_exists: bool) -> bool:
+def _is_writable_by_others(group: str, mode: str, *, sticky_bit_protects: bool) -> bool:
     """Return True if other users than root may replace files in a directory with this group and octal mode."""
-    bits = int(mode, 8) if re.fullmatch("[0-7]{1,5}", mode) else EVERYBODY
-    others_bits = bits & (EVERYBODY if group == "0" else EVERYBODY | GROUP)
-    return bool(others_bits) and not (workspace_exists and bits & STICKY)
+    bits = int(mode, 8) if re.fullmatch("[0-7]{1,5}", mode) else WORLD_WRITABLE
+    others_bits = bits & (WORLD_WRITABLE if group == "0" else WORLD_WRITABLE | GROUP_WRITABLE)
+    return bool(others_bits) and not (sticky_bit_protects and bits & STICKY_BIT)

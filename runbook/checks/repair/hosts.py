@@ -11,12 +11,12 @@ from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.facts.host import CONFIG, DISKS, MACHINE
-from runbook.checks.repair.walk import CHOOSE_A_TIME, EDITED_FLAGS, describe_force_removal, warn_of_last_api_server
+from runbook.checks.repair.walk import CHOOSE_A_TIME, EDITED_FLAGS, describe_force_removal, describe_last_api_server
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods import manifests
 from runbook.checks.surveyed import Fact, Surveyed, on_nodes
 from runbook.cluster import clients, repair_files, tools
-from runbook.cluster.repair_files import CERTIFICATES, RENEWAL_LACKS
+from runbook.cluster.repair_files import CERTIFICATES, RENEWAL_LACKS_SCRIPT
 from runbook.hosts.commands import is_api_host, read_only_command, read_only_script
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, hosts_that_answered
@@ -71,7 +71,7 @@ class RepairFiles(Check, id="RepairFiles"):
         blank = read_only_command("false")
         if plan.is_stacked:
             certificates.append(f"{pki}/apiserver-etcd-client.crt")
-            blank = read_only_script(blank_host.IS_BLANK, *blank_host.script_directories(node))
+            blank = read_only_script(blank_host.IS_BLANK_SCRIPT, *blank_host.script_directories(node))
         return [read_only_script(LACKS_SCRIPT, *places, pods, *certificates), blank]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -236,7 +236,7 @@ def _find_setting_faults(plan: Plan, node: Node, before: StaticPod, after: Stati
 
 def _renewal_question(target: Target, *certificates: str) -> Command:
     places = repair_files.renewal_directories(target)
-    return read_only_script(RENEWAL_LACKS, *places, *certificates, timeout=repair_files.SIGNING_TIMEOUT)
+    return read_only_script(RENEWAL_LACKS_SCRIPT, *places, *certificates, timeout=repair_files.SIGNING_TIMEOUT)
 
 
 def _find_renewal_obstacles(visit: Visit) -> Collecting[list[str]]:
@@ -290,7 +290,7 @@ class Renewal(Surveyed, id="Renewal"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A new certificate gets its dates from the host's clock."""
         ready = [node.name for node, (readyz,) in hosts_that_answered(answers, plan.api_hosts) if readyz.ok]
-        if saw := warn_of_last_api_server(ready, [repair.target for repair in plan.repair if repair.restarts_api]):
+        if saw := describe_last_api_server(ready, [repair.target for repair in plan.repair if repair.restarts_api]):
             yield self.warns("", saw, CHOOSE_A_TIME)
         for node, machine in MACHINE.of(answers).items():
             obstacles = RENEWAL_OBSTACLES.of(answers)[node]

@@ -37,7 +37,7 @@ KUBEADM_QUESTIONS = {
     "kubelet_unit": read_only_command("systemctl", "show", "kubelet", "-p", "LoadState"),
     "addresses": read_only_command("ip", "-o", "addr"),
     "kubelet_version": read_only_command("kubelet", "--version"),
-    "kernel": read_only_script(kernel.READ),
+    "kernel": read_only_script(kernel.READ_SCRIPT),
 }
 """The questions to a host that kubeadm is to set up."""
 
@@ -101,7 +101,7 @@ def _is_newcomer(visit: Visit) -> bool:
 
 
 def _ask_newcomer(visit: Visit) -> Collecting[NewcomerAnswers]:
-    blank = read_only_script(blank_host.IS_BLANK, *blank_host.script_directories(visit.target.node))
+    blank = read_only_script(blank_host.IS_BLANK_SCRIPT, *blank_host.script_directories(visit.target.node))
     return NewcomerAnswers(**(yield {"blank": blank, **KUBEADM_QUESTIONS}))
 
 

@@ -218,8 +218,8 @@ def _describe_stakes(comparison: DiskComparison) -> str:
 
 def _compare_with_cluster(disk: Disk, serving: _ServingCluster) -> DiskComparison:
     """Return the keys that are ``missing`` or ``overwritten``, or the disk's ``damage``, or why it is ``unread``."""
-    if not (disk.revision or disk.changing):
-        return DiskComparison(unread=disk.why) if disk.silent else DiskComparison(damage=disk.why)
+    if not (disk.revision or disk.is_changing):
+        return DiskComparison(unread=disk.read_error) if disk.is_host_silent else DiskComparison(damage=disk.read_error)
     if serving.is_not_behind(disk):
         return DiskComparison()
     try:
@@ -229,7 +229,7 @@ def _compare_with_cluster(disk: Disk, serving: _ServingCluster) -> DiskCompariso
             content = read_open(copy.fileno())
             database = open_database(copy)
             is_in_use = not content.objects or set(content.namespaces) - SYSTEM_NAMESPACES
-            can_tell = disk.setup == BY_KUBEADM or not is_in_use
+            can_tell = disk.cluster_setup == BY_KUBEADM or not is_in_use
             if can_tell and ClusterProfile(content.identity, content.kinds).stage is not SetupStage.SET_UP:
                 return DiskComparison()  # it has started empty
             disk.read_log(database.applied())

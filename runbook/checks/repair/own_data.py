@@ -52,7 +52,7 @@ def _keeps_log(visit: Visit) -> bool:
 
 
 def _read_log_head(visit: Visit) -> Collecting[_LogHead]:
-    question = remote_reader.command(remote_reader.LIST, repair_files.wal_directory(visit.target.node))
+    question = remote_reader.command(remote_reader.LIST_SCRIPT, repair_files.wal_directory(visit.target.node))
     listing = (yield {"listing": question})["listing"]
     files = remote_reader.parse_sizes(listing, "") if listing.ok else {}
     if not files:
@@ -108,7 +108,7 @@ def starts_on_its_data(plan: Plan, node: Node) -> bool:
 
 def _head_question(target: Target, file: str) -> Command:
     return remote_reader.command(
-        remote_reader.PIECE, repair_files.wal_directory(target.node), file, "1", str(HEAD_BYTES)
+        remote_reader.PIECE_SCRIPT, repair_files.wal_directory(target.node), file, "1", str(HEAD_BYTES)
     )
 
 
@@ -180,11 +180,11 @@ def _find_members_at_risk(plan: Plan, answers: Answers) -> list[Node]:
 def _inspect_log(disk: HostDisk) -> _LogState:
     """Another check reports a log that is missing."""
     if not skimming.skim(disk, serves=False):
-        disk.skimmed = False
+        disk.is_skimmed = False
         try:
             disk.read_log()
         except OSError as error:
             return _LogState(unread=str(error))
-    if disk.silent:
-        return _LogState(unread=disk.why)
+    if disk.is_host_silent:
+        return _LogState(unread=disk.read_error)
     return _LogState(disk.log.why if disk.log and disk.log.tail is LogTail.CORRUPT else "")

@@ -9,7 +9,7 @@ from runbook.base import untrusted
 from runbook.base.text import listed, plural
 from runbook.checks.facts.cluster import CLUSTER_VIEW, ClusterView
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.repair.walk import API_IS_INTERRUPTED, CHOOSE_A_TIME, RepairSimulation, warn_of_last_api_server
+from runbook.checks.repair.walk import API_IS_INTERRUPTED, CHOOSE_A_TIME, RepairSimulation, describe_last_api_server
 from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster import below_prefix, clients, divergence, etcd, membership, repair_files
 from runbook.cluster.identity import BY_WORKLOADS, setup_of
@@ -164,7 +164,7 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
         ready = [name for name, view in views.items() if view.api_ready]
         stopped = {repair.target for repair in plan.repair if repair.restarts_api or repair.removes_member}
         stopped -= {repair.target for repair in plan.repair if repair.fences_host}  # a fence must not wait
-        if saw := warn_of_last_api_server(ready, stopped):
+        if saw := describe_last_api_server(ready, stopped):
             yield self.warns("", saw, CHOOSE_A_TIME)
         defragments = any(repair.defragments for repair in plan.repair)
         voters = max((sum(not member.is_learner for member in view.members) for view in views.values()), default=0)
@@ -337,7 +337,7 @@ class SameData(Surveyed, id="SameData"):
 
 def _hashes_question(target: Target, urls: str) -> Command:
     words = (*clients.etcdctl_words(target, membership.HASH_TIMEOUT), f"--endpoints={urls}")
-    return read_only_script(clients.HASHES, "", *words, timeout=3 * membership.HASH_TIMEOUT)
+    return read_only_script(clients.HASHES_SCRIPT, "", *words, timeout=3 * membership.HASH_TIMEOUT)
 
 
 def _staying_members(plan: Plan) -> list[str]:

@@ -21,7 +21,7 @@ EDITED_FLAGS = ("initial-cluster", "initial-cluster-state", "force-new-cluster")
 """The only settings of etcd that a repair changes."""
 
 
-def warn_of_last_api_server(ready: Sequence[str], stopped: Collection[str]) -> str:
+def describe_last_api_server(ready: Sequence[str], stopped: Collection[str]) -> str:
     """Return the warning if the repair stops the only API server that is ready, or else ""."""
     if len(ready) == 1 and ready[0] in stopped:
         return f"{API_IS_INTERRUPTED}: only the API server on {ready[0]} is ready, and the repair stops it"

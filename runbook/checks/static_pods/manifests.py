@@ -165,13 +165,13 @@ def _advise_on_duplicates(
     programs = programs_by_name(files, plan.pod_services(node))
     move = ssh_command(node, "mv", *(f"{node.paths.manifests}/{name}" for name in duplicates), "/root/")
     do = f"move each such file to another directory: {move}"
-    if kept := [
+    if renamed_manifests := [
         name for name, program in programs.items() if name not in COMPONENTS_BY_FILE and program in duplicates.values()
     ]:
-        do = f"keep one manifest for each program; to keep {listed(kept)}, {do}"
+        do = f"keep one manifest for each program; to keep {listed(renamed_manifests)}, {do}"
     absent = programs.keys() - files.keys()
-    if lost := [f"{component}.yaml" for component in duplicates.values() if f"{component}.yaml" in absent]:
-        do = f"the host has no {listed(dict.fromkeys(lost))}: give the right file that name, and keep no other"
+    if missing_manifests := [f"{component}.yaml" for component in duplicates.values() if f"{component}.yaml" in absent]:
+        do = f"the host has no {listed(dict.fromkeys(missing_manifests))}: give the right file that name, and keep no other"
     if next(iter(duplicates)) not in programs_by_name(files):
         return do
     if plan.unit_services(node):
@@ -230,19 +230,19 @@ class EtcdFlags(ManifestCheck, id="EtcdFlags"):
         edit = ssh_command(node, "vi", file.pod.config_file or f"{node.paths.manifests}/{file.name}")
         settings_file = file.pod.config_file or file.name
         dangers = list(etcd_pod.describe_destructive_settings(file.pod))
-        unknown = list(etcd_pod.describe_unclear_settings(file.pod))
+        unclear_settings = list(etcd_pod.describe_unclear_settings(file.pod))
         weaknesses = list(etcd_pod.describe_risky_settings(file.pod))
         if dangers:
             yield self.blocks(node.name, "; ".join(dangers), f"remove this setting from {settings_file}: {edit}")
-        if unknown:
+        if unclear_settings:
             do = f"in {settings_file}, give every setting once, with a plain value: {edit}"
-            report = self.predicts if set(unknown) <= set(file.pod.main.settings.refusals) else self.blocks
-            yield report(node.name, f"{file.name}: {'; '.join(unknown)}", do)
+            report = self.predicts if set(unclear_settings) <= set(file.pod.main.settings.refusals) else self.blocks
+            yield report(node.name, f"{file.name}: {'; '.join(unclear_settings)}", do)
         if weaknesses:
             yield self.warns(
                 node.name, "; ".join(weaknesses), f"remove this setting from {settings_file} unless you need it: {edit}"
             )
-        if not dangers and not unknown and not weaknesses:
+        if not dangers and not unclear_settings and not weaknesses:
             yield self.ok(node.name, f"etcd's settings in {settings_file} are clear, and none endangers the data")
 
 

@@ -115,7 +115,7 @@ class EtcdUnit(UnitCheck, id="EtcdUnit"):
             if not node.is_member:
                 continue
             member = config.member
-            if member is None or not member.readable:
+            if member is None or not member.runs_program_directly:
                 saw = f"the settings of etcd in {plan.runs_as.etcd_unit} cannot be read"
                 yield self.blocks(node.name, saw, "let the unit start etcd directly, or correct spec.etcd.unit")
                 continue
@@ -125,10 +125,10 @@ class EtcdUnit(UnitCheck, id="EtcdUnit"):
                     etcd_config.FORCE_NEW_CLUSTER if member.forces_new_cluster else "proxy"
                 )
                 yield self.blocks(node.name, "; ".join(member.dangers), f"{location.advise_removal()}; {show_files}")
-            if member.refusals:
-                refusals = f"{member.unit}: {'; '.join(member.refusals)}"
+            if member.start_blockers:
+                refusals = f"{member.unit}: {'; '.join(member.start_blockers)}"
                 yield self.predicts(node.name, refusals, f"correct this setting; {show_files}")
-            if unclear := [fault for fault in member.unclear if fault not in member.refusals]:
+            if unclear := [fault for fault in member.unclear if fault not in member.start_blockers]:
                 do = f"give every setting once, with a plain value, and as the running etcd has it; {show_files}"
                 yield self.blocks(node.name, f"{member.unit}: {'; '.join(unclear)}", do)
             elif mismatches := list(find_differences(node, member, plan.members)):
@@ -138,7 +138,7 @@ class EtcdUnit(UnitCheck, id="EtcdUnit"):
                 yield self.warns(
                     node.name, "; ".join(weaknesses), f"remove this setting unless you need it; {show_files}"
                 )
-            elif not member.dangers and not member.refusals:
+            elif not member.dangers and not member.start_blockers:
                 saw = f"member {node.name} at {listed(node.peer_urls)}, data in {node.paths.data_dir}"
                 yield self.ok(node.name, saw)
 
@@ -184,7 +184,7 @@ class RepairUnit(Surveyed, id="RepairUnit"):
                     node.name, f"cannot read {name}: {as_it_is.tail(1) if as_it_is.err else 'no answer'}", show_files
                 )
                 continue
-            if refusals := host_config.member_config(before).refusals:
+            if refusals := host_config.member_config(before).start_blockers:
                 yield self.predicts(node.name, "; ".join(refusals), f"correct this setting; {show_files}")
             if faults := list(_find_unit_faults(plan, node, before, after)):
                 yield from (self.blocks(node.name, saw, f"{do}; {show_files}") for saw, do in faults)
@@ -235,7 +235,7 @@ def _find_setting_faults(
     plan: Plan, node: Node, before: MemberConfig, after: MemberConfig
 ) -> Iterator[tuple[str, str]]:
     members = repair_files.members_joined_by(plan, node.name)
-    unclear = [fault for fault in before.unclear if fault not in before.refusals]
+    unclear = [fault for fault in before.unclear if fault not in before.start_blockers]
     if mismatches := [*unclear, *find_differences(node, before, plan.members)]:
         yield "; ".join(mismatches), "correct the plan, or the setting"
     is_edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is

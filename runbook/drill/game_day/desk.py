@@ -36,8 +36,8 @@ DESK = "desk"
 HOME = Path("/root")
 RUN_COMMAND = ("runbook", "run", f"{HOME}/plan.yaml", "--yes", "--output=json")
 REPORT_LOG = "/var/log/game-day"
-PROFILE = load(__file__, "profile", "game_day.PROFILE")
-LAUNCHER = load(__file__, "launcher", "game_day.LAUNCHER")
+PROFILE_SCRIPT = load(__file__, "profile", "game_day.PROFILE")
+LAUNCHER_SCRIPT = load(__file__, "launcher", "game_day.LAUNCHER")
 _LABEL = "[a-z0-9]([a-z0-9-]*[a-z0-9])?"
 _HOST_NAME = re.compile(rf"(?=.*[a-z])(?=.{{1,52}}$){_LABEL}(\.{_LABEL})*")
 """No address, and short enough for the kubelet's certificate."""
@@ -72,7 +72,7 @@ def boot(name: str, drill: Drill, programs: Path, snapshot: OpenedSnapshot, reco
     files = {
         "/etc/game-day/briefing": text.substitute(cluster=record.cluster or "in the snapshot", nodes=" ".join(names)),
         "/etc/game-day/nodes": "\n".join(names),
-        f"{HOME}/.bash_profile": PROFILE,
+        f"{HOME}/.bash_profile": PROFILE_SCRIPT,
         f"{HOME}/.hushlogin": "",
         REPORT_LOG: "",
     }
@@ -98,7 +98,7 @@ def _furnish(lab: Lab, snapshot: Path) -> None:
     python = os.path.realpath(getattr(sys, "_base_executable", sys.executable))
     python = os.path.relpath(python, os.path.realpath(sys.base_prefix))
     lab.exec(DESK, ["ln", "-s", f"{SHARED}/python/{python}", "/etc/game-day/python"], check=True)
-    install(lab, DESK, "/usr/local/bin/runbook", f"#!/bin/sh{LAUNCHER}", "755")
+    install(lab, DESK, "/usr/local/bin/runbook", f"#!/bin/sh{LAUNCHER_SCRIPT}", "755")
     files = {
         f".ssh/{lab.identity.name}": lab.identity.read_text(),
         f".ssh/{lab.known_hosts.name}": lab.known_hosts.read_text(),

@@ -20,7 +20,7 @@ from runbook.model.events import Event
 from runbook.model.step import Effect
 from runbook.procedures.registry import RESTORE
 
-DAMAGE = load(__file__, "damage", "game_day.DAMAGE")
+DAMAGE_SCRIPT = load(__file__, "damage", "game_day.DAMAGE")
 CALM_SECONDS = (10.0, 40.0)
 """The least and the most seconds before the fault."""
 
@@ -50,7 +50,7 @@ def _damage(*steps: str) -> Callable[[Lab, Sequence[str]], None]:
     def cause(lab: Lab, nodes: Sequence[str]) -> None:
         for step in steps:
             for node in nodes:
-                lab.exec(node, ["sh", "-c", DAMAGE, "sh", step], check=True)
+                lab.exec(node, ["sh", "-c", DAMAGE_SCRIPT, "sh", step], check=True)
 
     return cause
 

@@ -15,20 +15,20 @@ PAGE = 4096
 _LEAF_SIZE = 8 * PAGE
 """Bytes of a full leaf. Several pages, because typical objects would leave half of a single page empty."""
 _MAX_CHILDREN = 100
-_FREELIST, _FREELIST_PAGE = 2, 0x10
+_FREELIST_PAGE_NUMBER, _FREELIST_PAGE_FLAG = 2, 0x10
 Pair = tuple[bytes, bytes]
 
 
 def write_snapshot(file: IO[bytes], buckets: Mapping[bytes, Iterable[Pair]]) -> None:
     """Write into an empty file. The buckets are consumed in turn, each with its keys in descending order."""
     file.write(bytes(2 * PAGE))
-    _write_page(file, _FREELIST_PAGE, 0, [])
+    _write_page(file, _FREELIST_PAGE_FLAG, 0, [])
     roots = [(name, bolt.BUCKET.pack(_write_tree(file, pairs), 0)) for name, pairs in buckets.items()]
     root = _write_leaf(file, sorted(roots), bolt.BUCKET_LEAF)
     pages = file.tell() // PAGE
     file.seek(0)
     for txid in (0, 1):
-        meta = bolt.META.pack(bolt.MAGIC, bolt.VERSION, PAGE, 0, root, 0, _FREELIST, pages, txid, 0)[:-8]
+        meta = bolt.META.pack(bolt.MAGIC, bolt.VERSION, PAGE, 0, root, 0, _FREELIST_PAGE_NUMBER, pages, txid, 0)[:-8]
         _write_page(file, bolt.META_PAGE, 0, [meta, bolt.fnv1a(meta).to_bytes(8, "little")])
     file.seek(0)
     digest = hashlib.sha256()

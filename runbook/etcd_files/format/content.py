@@ -25,7 +25,7 @@ from runbook.etcd_files.format import lease_clock
 from runbook.etcd_files.format.auth_users import roles_by_user
 from runbook.etcd_files.format.bolt import Database
 from runbook.etcd_files.format.identity_keys import authorities_of, identity_of, join_authorities_of, prefix_of
-from runbook.etcd_files.format.tally import Tally, as_text, count_live, place_of
+from runbook.etcd_files.format.tally import Tally, as_text, count_live, kind_path_of
 
 CONTENT_ATTRIBUTES = 4
 """How many leading fields of :func:`file_attributes` concern the content. The last one also changes with owner and
@@ -196,7 +196,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
     if prefix != ETCD_PREFIX:
         tally = count_live(database, compacted, wanted, prefix=f"{prefix}/".encode())
     kinds: Counter[str] = Counter()
-    for place, count in tally.places.items():
+    for place, count in tally.count_by_kind_path.items():
         kinds[kind_of_place(as_text(place))] += count
     encrypted = sorted(
         (provider, key_name, kind_of_place(as_text(place)), count)
@@ -218,7 +218,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         kinds=dict(kinds.most_common()),
         volumes=tuple(sorted(tally.volumes)),
         namespaces=tuple(sorted(tally.namespaces)),
-        present=tuple(sorted(tally.present)),
+        present=tuple(sorted(tally.wanted_keys_found)),
         near=_find_similar_keys(wanted, tally),
         encrypted=tuple(Encrypted(*group) for group in encrypted),
         renewed=lease_clock.agreed_time_since_restore(tally.renewals, restored_at),
@@ -234,7 +234,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         prefix=prefix,
         authorities=authorities_of(tally.identifying),
         join_authorities=join_authorities_of(tally.identifying),
-        lacks=tally.lacks,
+        lacks=tally.missing_revisions,
         touched=before,
         unfinished_jobs=tuple(sorted(tally.unfinished_jobs)),
         inventory=tuple(tally.inventory),
@@ -259,14 +259,14 @@ def _read_alarms(database: Database) -> tuple[str, ...]:
 def _find_similar_keys(wanted: frozenset[bytes], tally: Tally) -> dict[str, tuple[str, ...]]:
     """Map each wanted key that is not live to the most similar live keys of its kind."""
     near = {}
-    for key in sorted({as_text(key) for key in wanted} - set(tally.present)):
-        names = [name for name in tally.alike if _place_of_text(name) == _place_of_text(key)]
+    for key in sorted({as_text(key) for key in wanted} - set(tally.wanted_keys_found)):
+        names = [name for name in tally.keys_of_wanted_kinds if _place_of_text(name) == _place_of_text(key)]
         near[key] = tuple(get_close_matches(key, names, 3))
     return near
 
 
 def _place_of_text(key: str) -> str:
-    return as_text(place_of(key.encode()))
+    return as_text(kind_path_of(key.encode()))
 
 
 def _read_meta_number(database: Database, name: bytes) -> int:

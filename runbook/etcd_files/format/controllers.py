@@ -11,7 +11,7 @@ from typing import Any
 from runbook.cluster import add_ons
 from runbook.etcd_files.format.protobuf import fields
 
-PLACES = (b"deployments", b"statefulsets")
+KIND_PATHS = (b"deployments", b"statefulsets")
 _PROTOBUF = b"k8s\0"
 # The numbers of the fields, which are the same for both kinds (k8s.io/api/apps/v1/generated.proto).
 _LABELS = (2, 1, 11)

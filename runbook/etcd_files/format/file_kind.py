@@ -1,6 +1,6 @@
 """Identify a file by its first bytes: a bbolt database, an archive, text, or none of these.
 
-This works for local files and for files on a node's disk. There, :data:`LOOK` prints only the few bytes that are
+This works for local files and for files on a node's disk. There, :data:`LOOK_SCRIPT` prints only the few bytes that are
 needed, because more of them could be a Secret.
 """
 
@@ -24,7 +24,7 @@ UNPACK_COMMANDS = {
 }
 """Commands that unpack standard input to standard output. Of a zip file, only the first member is unpacked."""
 
-LOOK = load(__file__, "identify_file", "file_kind.LOOK")
+LOOK_SCRIPT = load(__file__, "identify_file", "file_kind.LOOK")
 """Shell script: print the bytes of the file ``$f`` that identify its kind, and whether its beginning is binary."""
 
 
@@ -76,7 +76,7 @@ def is_text(head: bytes) -> bool:
 
 
 def parse(facts: Mapping[str, str]) -> FileKind | None:
-    """Return the kind from the parsed output of :data:`LOOK`; None for a bbolt database, or without output."""
+    """Return the kind from the parsed output of :data:`LOOK_SCRIPT`; None for a bbolt database, or without output."""
 
     def parse_hex(word: str) -> bytes:
         try:

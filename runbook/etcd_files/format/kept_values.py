@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 
 NODES, LEASES, ENDPOINTS, SLICES = b"minions", b"masterleases", b"services/endpoints", b"endpointslices"
 WEBHOOKS = (b"validatingwebhookconfigurations", b"mutatingwebhookconfigurations")
-PLACES = frozenset([NODES, LEASES, ENDPOINTS, SLICES, *WEBHOOKS])
+KIND_PATHS = frozenset([NODES, LEASES, ENDPOINTS, SLICES, *WEBHOOKS])
 _ROLES = (b"node-role.kubernetes.io/control-plane", b"node-role.kubernetes.io/master")
 _MAX_BYTES = 32 << 20
 """Bytes that are kept. A file that is not from a cluster may have any number of such objects."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from runbook.etcd_files.format.content import kind_of_place
-from runbook.etcd_files.format.tally import as_text, place_of
+from runbook.etcd_files.format.tally import as_text, kind_path_of
 from runbook.model import kinds
 from runbook.model.object_name import ObjectName
 
@@ -15,25 +15,25 @@ ROUTINE_KEYS = (*CONSTANTLY_WRITTEN_KEYS, b"/registry/minions/", b"/registry/pod
 
 def kind_of(key: bytes) -> str:
     """Return the kind in the plural, with the group of a custom resource; ``other`` if the key is not an object."""
-    return kind_of_place(as_text(place_of(key)))
+    return kind_of_place(as_text(kind_path_of(key)))
 
 
 def name_of(key: bytes) -> bytes:
     """Return KIND/[NAMESPACE/]NAME, or the key itself if it is not an object."""
-    place = place_of(key)
+    place = kind_path_of(key)
     return kind_of(key).encode() + key.removeprefix(b"/registry/" + place) if place else key
 
 
 def namespace_of(key: bytes) -> bytes:
     """Return the namespace of an object; b"" if it has none."""
     parts = name_of(key).split(b"/")
-    return parts[1] if len(parts) == 3 and place_of(key) else b""
+    return parts[1] if len(parts) == 3 and kind_path_of(key) else b""
 
 
 def parts_of(key: bytes) -> tuple[str, str, str]:
     """Return kind, namespace and name. A key that is not an object has only a name: the key itself."""
     text = name_of(key).decode(errors="replace")
-    if not place_of(key):
+    if not kind_path_of(key):
         return "", "", text
     kind, _, rest = text.partition("/")
     namespace, _, name = rest.rpartition("/")
@@ -52,7 +52,7 @@ def matches(wanted: ObjectName, key: bytes) -> bool:
         return is_match and (
             not wanted.namespace_option or namespace_of(key) in (b"", wanted.namespace_option.encode())
         )
-    if not key.endswith(wanted.name.encode()) or not place_of(key):
+    if not key.endswith(wanted.name.encode()) or not kind_path_of(key):
         return False
     kind, namespace, name = parts_of(key)
     if wanted.name and name != wanted.name:

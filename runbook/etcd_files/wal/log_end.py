@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.reader import Sink, WalReader
-from runbook.etcd_files.wal.summary import Cut, Log, LogTail
+from runbook.etcd_files.wal.summary import Log, LogTail, RecordBoundary
 
 FIRST_READ_BYTES = 192 * 1024
 """Bytes of the first attempt."""
@@ -66,7 +66,7 @@ def _begin_reader(name: str, head: bytes, start: int, data: bytes, sink: Sink) -
             if records.extend(crc, following) == next_crc:
                 head_crc, _, head_end = _parse_record(head, _parse_record(head, 0)[2])  # the second record has the IDs
                 reader.feed(head[:head_end] + records.encode_record(records.ENTRY, entry, head_crc)[0])
-                reader.skip_to(Cut(0, name, start + end, crc))
+                reader.skip_to(RecordBoundary(0, name, start + end, crc))
                 reader.feed(data[end:])
                 return reader
     return None

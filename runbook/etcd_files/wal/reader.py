@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from typing import Protocol
 
 from runbook.etcd_files.wal import records
-from runbook.etcd_files.wal.summary import Cut, Log, LogTail
+from runbook.etcd_files.wal.summary import Log, LogTail, RecordBoundary
 from runbook.etcd_files.wal.writes import UncertainEntries, UncertainWrites
 
 MAX_CHANGES = 10_000
@@ -45,62 +45,68 @@ class WalReader:
     """
 
     def __init__(
-        self, upto: int | None = None, known: int | None = None, names: int = 50, sink: Sink | None = None
+        self,
+        upto: int | None = None,
+        certain_upto: int | None = None,
+        max_listed_writes: int = 50,
+        sink: Sink | None = None,
     ) -> None:
         self._upto = upto
-        self._raft = _RaftState(UncertainWrites(known, names) if known is not None else None, sink)
+        self._raft = _RaftState(
+            UncertainWrites(certain_upto, max_listed_writes) if certain_upto is not None else None, sink
+        )
         self._crc = 0
-        self._extend = records.crc32c()
+        self._update_crc = records.crc32c()
         self._files: list[str] = []
-        self._buffer, self._at, self._offset = b"", 0, 0
+        self._buffer, self._buffer_position, self._file_offset = b"", 0, 0
         self._records_read = 0
         """The number of records read from this file. A checksum and the metadata must come first, and only there."""
         self._is_file_done = False
         """Nothing more of this file is needed."""
         self._end = ("", 0, 0)
-        self._cut: Cut | None = None
-        self._bad: tuple[str, LogTail, str] | None = None
+        self._cut: RecordBoundary | None = None
+        self._first_damage: tuple[str, LogTail, str] | None = None
         """File, kind and reason of the first invalid record."""
 
     @property
     def is_broken(self) -> bool:
         """True if no further file can be used."""
-        return self._bad is not None
+        return self._first_damage is not None
 
     @property
     def offset(self) -> int:
         """The end of the last valid record, in bytes from the beginning of the current file."""
-        return self._offset
+        return self._file_offset
 
     def rewind(self) -> int:
         """Forget what followed the last valid record, because the file still grows. Return where to feed from."""
-        self._buffer, self._at, self._is_file_done, self._bad = b"", 0, False, None
-        return self._offset
+        self._buffer, self._buffer_position, self._is_file_done, self._first_damage = b"", 0, False, None
+        return self._file_offset
 
     def begin(self, name: str) -> None:
         """Begin a file; ``name`` is without directory. Raises ValueError if it does not follow the previous file."""
         if self._files and name <= self._files[-1]:
             raise ValueError("files must be read in the order of their names")
         self._files.append(name)
-        self._buffer, self._at, self._offset = b"", 0, 0
+        self._buffer, self._buffer_position, self._file_offset = b"", 0, 0
         self._records_read, self._is_file_done = 0, self.is_broken
 
-    def resume(self, after: Cut) -> None:
+    def resume(self, after: RecordBoundary) -> None:
         """Begin in the middle of a file, where an earlier reader of the same log has ended."""
         self.begin(after.file)
         self.skip_to(after)
 
-    def skip_to(self, after: Cut) -> None:
+    def skip_to(self, after: RecordBoundary) -> None:
         """Go on at a later record of the current file."""
-        self._offset, self._crc, self._records_read = after.offset, after.crc, 2
+        self._file_offset, self._crc, self._records_read = after.offset, after.crc, 2
         self._end = (after.file, after.offset, after.crc)
 
     def feed(self, piece: bytes) -> bool:
         """Read the next bytes of the file. Return False when no further piece of this file is needed."""
         if bool(self._is_file_done):
             return False
-        self._buffer = self._buffer[self._at :] + piece
-        self._at = 0
+        self._buffer = self._buffer[self._buffer_position :] + piece
+        self._buffer_position = 0
         try:
             while self._take_record():
                 pass
@@ -114,13 +120,13 @@ class WalReader:
 
     def finish(self) -> None:
         """End the file: it has no further bytes, or none that are needed."""
-        rest = self._buffer[self._at :]
+        rest = self._buffer[self._buffer_position :]
         if not self._is_file_done and not records.is_zero(rest):
-            is_begun = len(rest) < records.HEADER or records.is_begun(rest, self._offset)
-            self._stop("the last record is truncated", LogTail.TORN if is_begun else LogTail.CORRUPT)
+            is_partial_frame = len(rest) < records.HEADER or records.is_partial_frame(rest, self._file_offset)
+            self._stop("the last record is truncated", LogTail.TORN if is_partial_frame else LogTail.CORRUPT)
         elif not self._records_read and not self.is_broken:
             self._stop("the file has no records")
-        self._is_file_done, self._buffer, self._at = True, b"", 0
+        self._is_file_done, self._buffer, self._buffer_position = True, b"", 0
 
     def log(self, others: Iterable[str] = ()) -> Log:
         """Return the log; ``others`` are names of files that exist but were not fed.
@@ -128,22 +134,22 @@ class WalReader:
         Raises ValueError if there is no entry ``upto``.
         """
         files = tuple(sorted({*self._files, *others}))
-        end = Cut(self._raft.last_index, *self._end)
+        end = RecordBoundary(self._raft.last_index, *self._end)
         cut = end if self._upto is None else self._cut
         if cut is None or cut.index > end.index:
             raise ValueError(f"this log has no entry {self._upto}; its last one is {end.index}")
-        file, tail, why = self._bad or ("", LogTail.WHOLE, "")
+        file, tail, why = self._first_damage or ("", LogTail.WHOLE, "")
         if tail is LogTail.TORN and any(name > file for name in files):
             tail = LogTail.CORRUPT  # only the end of the last file can be a write that was never synced
         return self._raft.log(end, cut, tail, f"{file}: {why}" if why else "", files)
 
     def _stop(self, why: str, tail: LogTail = LogTail.CORRUPT) -> None:
-        self._bad = (self._files[-1], tail, f"{why}, at byte {self._offset}")
+        self._first_damage = (self._files[-1], tail, f"{why}, at byte {self._file_offset}")
         self._is_file_done = True
 
     def _take_record(self) -> bool:
         """Take one record from the buffer. Return False if the buffer does not have all of the record."""
-        buffer, position = self._buffer, self._at
+        buffer, position = self._buffer, self._buffer_position
         start = position + records.HEADER
         if len(buffer) < start:
             return False
@@ -159,22 +165,22 @@ class WalReader:
             raise _BadRecord("a record has invalid padding")
         frame = buffer[start:stop]
         try:
-            take = self._check_record(*records.parse_record(frame))
+            apply = self._check_record(*records.parse_record(frame))
         except (_BadRecord, IndexError, ValueError):
-            if records.is_torn(frame, self._offset + records.HEADER):
+            if records.is_torn(frame, self._file_offset + records.HEADER):
                 raise _BadRecord("the last record was not written completely", LogTail.TORN) from None
             raise
-        self._at = stop + padding
-        self._offset += records.HEADER + size + padding
-        self._end = (self._files[-1], self._offset, self._crc)
-        index = take() if take else -1
+        self._buffer_position = stop + padding
+        self._file_offset += records.HEADER + size + padding
+        self._end = (self._files[-1], self._file_offset, self._crc)
+        index = apply() if apply else -1
         if self._upto is not None and index == self._upto:
-            self._cut = Cut(index, *self._end)
+            self._cut = RecordBoundary(index, *self._end)
         return True
 
     def _take_zero_length(self) -> bool:
         """Handle a length of zero, which ends the file's records. Raises _Bad if anything but zeros follows."""
-        rest = self._buffer[self._at : self._at + ZEROS_AFTER_END]
+        rest = self._buffer[self._buffer_position : self._buffer_position + ZEROS_AFTER_END]
         if not records.is_zero(rest):
             raise _BadRecord("there are zeros between the records")
         self._is_file_done = len(rest) == ZEROS_AFTER_END
@@ -186,19 +192,19 @@ class WalReader:
             kind == records.METADATA
         ):
             raise _BadRecord(f"record {self._records_read + 1} of the file has the unexpected type {kind}")
-        take = None
+        apply = None
         if kind == records.CRC:
             if data or (self._crc and crc != self._crc):
                 raise _BadRecord("the first checksum does not match the end of the previous file")
             self._crc = crc
         else:
-            after = self._extend(self._crc, data)
+            after = self._update_crc(self._crc, data)
             if crc != after:
                 raise _BadRecord("a record has a wrong checksum")
-            take = self._raft.step(kind, data)
+            apply = self._raft.parse_record(kind, data)
             self._crc = after
         self._records_read += 1
-        return take
+        return apply
 
 
 class _RaftState:
@@ -208,7 +214,7 @@ class _RaftState:
         self.writes = writes
         self._sinks = [receiver for receiver in (writes, sink) if receiver is not None]
         self.last_index = 0
-        self._first = 0
+        self._first_index = 0
         """0: no entry yet. The first one may have any index, because earlier files may have been purged."""
         self._ids: tuple[int, ...] = (0, 0)
         self._terms: list[tuple[int, int]] = []
@@ -216,14 +222,14 @@ class _RaftState:
         self._state: tuple[int, ...] = (0, 0, 0)
         self._snapshot: tuple[int, int, records.RaftMembers | None] = (0, 0, None)
         self._changes: list[tuple[int, tuple[records.MemberChange, ...]]] = []
-        self._restored = False
+        self._is_restored = False
 
-    def log(self, end: Cut, cut: Cut, tail: LogTail, why: str, files: tuple[str, ...]) -> Log:
+    def log(self, end: RecordBoundary, cut: RecordBoundary, tail: LogTail, why: str, files: tuple[str, ...]) -> Log:
         """Return the log from all records applied."""
         return Log(
             cluster_id=self._ids[1],
             node_id=self._ids[0],
-            first_index=self._first,
+            first_index=self._first_index,
             last_index=self.last_index,
             last_term=self._terms[-1][1] if self._terms else 0,
             term=self._state[0],
@@ -239,13 +245,13 @@ class _RaftState:
             why=why,
             files=files,
             changes=tuple(change for _, changed in self._changes for change in changed),
-            restored=self._restored,
+            restored=self._is_restored,
             uncertain=self.writes.uncertain(self.last_index) if self.writes else UncertainEntries(),
         )
 
     def _members(self, upto: int) -> records.RaftMembers | None:
         index, _, members = self._snapshot
-        if members is None or self._first > index + 1:
+        if members is None or self._first_index > index + 1:
             return None
         for change_index, changed in self._changes:
             if index < change_index <= upto:
@@ -254,7 +260,7 @@ class _RaftState:
                 members = members.after_change(changed[0].kind, changed[0].node)
         return members
 
-    def step(self, kind: int, data: bytes) -> Callable[[], int]:
+    def parse_record(self, kind: int, data: bytes) -> Callable[[], int]:
         """Parse a record. Return a function that applies it and returns the log's new last index, or -1 if unchanged.
 
         Raises _Bad, IndexError or ValueError for a record that etcd would not write here.
@@ -263,25 +269,25 @@ class _RaftState:
             entry = records.parse_entry(data)
             self._require_may_follow(entry)
             changed = records.parse_member_changes(entry)
-            return lambda: self._take_entry(entry, changed)
+            return lambda: self._apply_entry(entry, changed)
         if kind == records.STATE:
             state = records.parse_state(data)
             if state[0] < self._state[0]:
                 raise _BadRecord(f"term {state[0]} comes after term {self._state[0]}")
-            return lambda: self._take_state(state)
+            return lambda: self._apply_state(state)
         if kind == records.SNAPSHOT:
             snapshot = records.parse_snapshot(data)
-            return lambda: self._take_snapshot(*snapshot)
+            return lambda: self._apply_snapshot(*snapshot)
         if kind == records.METADATA:
             ids = records.parse_numbers(data, 1, 2)
             if any(self._ids) and ids != self._ids:
                 raise _BadRecord("the file belongs to another member or cluster than the previous files")
-            return lambda: self._take_ids(ids)
+            return lambda: self._apply_ids(ids)
         raise _BadRecord(f"a record has the unknown type {kind}")
 
     def _require_may_follow(self, entry: records.RaftEntry) -> None:
         """Raise _Bad for an entry that Raft would not write after the previous ones."""
-        if not entry.index or (self._first and entry.index > self.last_index + 1):
+        if not entry.index or (self._first_index and entry.index > self.last_index + 1):
             raise _BadRecord(f"entry {entry.index} comes after entry {self.last_index}")
         before = self._term_at(entry.index - 1)
         if entry.term < before:
@@ -289,19 +295,19 @@ class _RaftState:
         if len(self._terms) > MAX_CHANGES or len(self._changes) > MAX_CHANGES:
             raise _BadRecord(f"more than {MAX_CHANGES} changes of leader or members")
 
-    def _take_ids(self, ids: tuple[int, ...]) -> int:
+    def _apply_ids(self, ids: tuple[int, ...]) -> int:
         self._ids = ids
         return -1
 
-    def _take_state(self, state: tuple[int, ...]) -> int:
+    def _apply_state(self, state: tuple[int, ...]) -> int:
         self._state = state
         return -1
 
-    def _take_entry(self, entry: records.RaftEntry, changed: tuple[records.MemberChange, ...]) -> int:
+    def _apply_entry(self, entry: records.RaftEntry, changed: tuple[records.MemberChange, ...]) -> int:
         if entry.index <= self.last_index:
             self._truncate(entry.index - 1)
-        if not self._first or entry.index < self._first:
-            self._first = entry.index
+        if not self._first_index or entry.index < self._first_index:
+            self._first_index = entry.index
         self.last_index = entry.index
         if not self._terms or self._terms[-1][1] != entry.term:
             self._terms.append((entry.index, entry.term))
@@ -311,17 +317,21 @@ class _RaftState:
             sink.add(entry)
         return entry.index
 
-    def _take_snapshot(self, index: int, term: int, members: records.RaftMembers | None) -> int:
-        self._restored |= term == 1  # the first leader has the term 2, so only `etcdutl snapshot restore` writes this
+    def _apply_snapshot(self, index: int, term: int, members: records.RaftMembers | None) -> int:
+        self._is_restored |= (
+            term == 1
+        )  # the first leader has the term 2, so only `etcdutl snapshot restore` writes this
         if index >= self._snapshot[0]:
             self._snapshot = (index, term, members)
-        is_in_log = self._first and (index < self._first or (index <= self.last_index and self._term_at(index) == term))
+        is_in_log = self._first_index and (
+            index < self._first_index or (index <= self.last_index and self._term_at(index) == term)
+        )
         if is_in_log or not index:
             return -1
         # the leader's whole state: the log continues after it, and earlier entries are not part of the log
         self._truncate(0)
-        if self._first:
-            self._first = index + 1
+        if self._first_index:
+            self._first_index = index + 1
         self.last_index = index
         self._terms = [(index, term)]
         return index

@@ -218,7 +218,7 @@ def is_torn(record: bytes, offset: int) -> bool:
     return known < len(record) and _agrees_with_size(record[:known], len(record))
 
 
-def is_begun(frame: bytes, offset: int) -> bool:
+def is_partial_frame(frame: bytes, offset: int) -> bool:
     """Return True if these are the first bytes of an incomplete frame; ``offset`` is the frame's position."""
     size, _ = frame_size(frame, 0)
     known = frame[HEADER:]

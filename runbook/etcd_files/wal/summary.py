@@ -30,7 +30,7 @@ class LogTail(StrEnum):
 
 
 @dataclass(frozen=True)
-class Cut:
+class RecordBoundary:
     """A position between two records where a copy can end: ``index`` is the last entry before it.
 
     ``offset`` is in bytes from the beginning of ``file`` (a name without directory), ``crc`` the checksum so far.
@@ -65,8 +65,8 @@ class Log:
     snapshot_index: int
     snapshot_term: int
     members: records.RaftMembers | None
-    end: Cut
-    cut: Cut
+    end: RecordBoundary
+    cut: RecordBoundary
     tail: LogTail
     why: str
     files: tuple[str, ...]
@@ -90,7 +90,7 @@ class Log:
         """The node IDs of the learners after the last entry."""
         return self.members.learners if self.members else None
 
-    def files_beyond(self, cut: Cut) -> tuple[str, ...]:
+    def files_beyond(self, cut: RecordBoundary) -> tuple[str, ...]:
         """Return the files that must be removed from a copy that ends at ``cut``."""
         return tuple(name for name in self.files if name > cut.file)
 

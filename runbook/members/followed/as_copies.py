@@ -89,7 +89,7 @@ def follow_log(base: BaseSnapshot, snapshot: ReadBackup | None, identities: Sequ
     if snapshot:
         copy = replace(copy, raft=replace(snapshot.copy.raft, term=0))  # a shipped log has no terms
         with contextlib.suppress(Locked, Refused, StoreTrouble, OSError):
-            return _apply_log(base, copy, snapshot.intact, identities)
+            return _apply_log(base, copy, snapshot.usable_snapshot, identities)
     end = IntactLog(copy, copy.last_write)
     try:
         for segment in base.read_segments():

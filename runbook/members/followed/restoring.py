@@ -26,7 +26,7 @@ from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.times import parse_time
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import Copy, copy_from_sidecar
-from runbook.sources.copies.in_store import StoreChoice, StoreFiles, warn_of_missing_disks
+from runbook.sources.copies.in_store import StoreChoice, StoreFiles, warnings_about_missing_disks
 from runbook.sources.copies.reading import ReadBackup
 from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.selection import (
@@ -142,7 +142,7 @@ def find_bases(
     names, latest, disk_warnings = (
         sorted(all_names_of(listed.items, good[0].cluster)),
         _parse_until_time(until),
-        warn_of_missing_disks(store),
+        warnings_about_missing_disks(store),
     )
     all_bases = []
     for sidecar in good:
@@ -272,7 +272,7 @@ def _find_foreign_bases(
 
 
 def _base_of_foreign_backup(best: ReadBackup, chosen: StoreChoice) -> BaseSnapshot:
-    entry, facts = best.backup.entry, best.intact.facts
+    entry, facts = best.backup.entry, best.usable_snapshot.facts
     taken = rfc3339(best.copy.last_write or int(best.backup.taken.timestamp()))
     sidecar = Sidecar(entry.name, "", taken, facts.sha256, facts.size, StoredFile(entry.size, ""), facts.revision)
     return BaseSnapshot(best.backup.store, sidecar, (), warnings=chosen.warnings())
@@ -313,7 +313,7 @@ def _skip_covered_bases(newest_first: Sequence[BaseSnapshot], continues: Continu
                     proven.add(older.sidecar.name)
                     break
             else:
-                warnings = [warn_of_skipped_log(older, end, base.sidecar) for older, end in further]
+                warnings = [warning_about_skipped_log(older, end, base.sidecar) for older, end in further]
                 yield replace(base, warnings=(*base.warnings, *warnings)) if warnings else base
 
 
@@ -322,7 +322,7 @@ def _find_end_beyond(older: BaseSnapshot, base: BaseSnapshot) -> segment.Header 
     return end if end and (base.end is None or base.end.revision < end.revision) else None
 
 
-def warn_of_skipped_log(log: BaseSnapshot, end: segment.Header, chosen: Sidecar) -> ChoiceWarning:
+def warning_about_skipped_log(log: BaseSnapshot, end: segment.Header, chosen: Sidecar) -> ChoiceWarning:
     """Return the warning about a log that is passed over, although it has reached the chosen snapshot's revision."""
     saw = f"passing over the shipped log of {log.sidecar.name}, which ends at {rfc3339(end.at)} "
     saw += f"(revision {end.revision}): nothing proves that it continues {chosen.name} (revision {chosen.revision}), "
@@ -336,7 +336,7 @@ def describe_unread(unread: Sequence[catalogue.CatalogueItem]) -> str:
     return f"{plural(len(unread), 'newer snapshot')} cannot be used: {unread[0].name} is {unread[0].why}"
 
 
-def warn_of_faulty(faulty: Sequence[catalogue.CatalogueItem]) -> ChoiceWarning:
+def warning_about_faulty(faulty: Sequence[catalogue.CatalogueItem]) -> ChoiceWarning:
     """Return the warning about faulty snapshots, newest first, that are newer than the selected data."""
     newest = faulty[0]
     saw = f"passing over {plural(len(faulty), 'newer snapshot')}: {newest.name} ({newest.why or 'not verified'})"
@@ -419,7 +419,7 @@ class StoredLog:
             report.add_note(LATER_RELEASE, describe_unread(self.base.unread), formats.UPGRADE)
         faulty = [item for item in self.base.faulty if self._ends_before(item)]
         if faulty and (not until or until.startswith(BEFORE_DELETE)):  # a time or a revision is in this log, or refused
-            warning = warn_of_faulty(faulty)
+            warning = warning_about_faulty(faulty)
             report.add_note(warning.id, warning.saw, warning.do)
         if fault:
             do = formats.UPGRADE if self.has_later_format else "find out who changed the store"

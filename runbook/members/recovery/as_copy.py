@@ -12,7 +12,7 @@ from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import BY_KUBEADM, ClusterMarks
 from runbook.etcd_files.format import inventory, lease_clock
 from runbook.etcd_files.format.protobuf import varint
-from runbook.etcd_files.format.tally import place_of
+from runbook.etcd_files.format.tally import kind_path_of
 from runbook.etcd_files.wal import requests
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery.disks import Disk
@@ -40,17 +40,17 @@ _LAST_ENTRIES = 2000
 
 def describe_disk(source: str, kind: CopyKind, disk: Disk, log: Disk | None = None) -> Copy:
     """Describe a database by what was read of it, and of the ``log`` that continues it. No host is asked."""
-    marks = disk.marks or ClusterMarks(set_up=True)
+    marks = disk.cluster_identity or ClusterMarks(set_up=True)
     evidence = SetupEvidence.WORKLOADS if marks.workloads or marks.set_up else SetupEvidence.NAMESPACES
-    if disk.setup == BY_KUBEADM and (marks.set_up or disk.candidate().is_set_up):
+    if disk.cluster_setup == BY_KUBEADM and (marks.set_up or disk.candidate().is_set_up):
         evidence = SetupEvidence.KUBEADM
-    state = CopyState.UNREAD if disk.skimmed else CopyState.VERIFIED
+    state = CopyState.UNREAD if disk.is_skimmed else CopyState.VERIFIED
     copy = Copy(source, kind, state, disk.revision, last_write(log or disk), marks.readable_uid, evidence)
     raft = raft_of(disk.position)
     if disk.log:
         raft = replace(raft, cluster_id=f"{disk.log.cluster_id:x}", restored_at=int(disk.log.restored))
     copy = replace(copy, raft=raft, authorities=public_keys(marks.authorities))
-    return copy if disk.setup == BY_KUBEADM else without_kubeadm(copy)
+    return copy if disk.cluster_setup == BY_KUBEADM else without_kubeadm(copy)
 
 
 def last_write(disk: Disk) -> int:
@@ -107,7 +107,7 @@ def open_replayed(disk: Disk, log: Disk) -> Iterator[Keyspace]:
 
 def with_writes(copy: Copy, disk: Disk, log: Disk, prefix: str) -> Copy:
     """Add the objects, if the database can be copied and the log applies to it. Raises OSError for this machine."""
-    if disk.skimmed or log.skimmed:
+    if disk.is_skimmed or log.is_skimmed:
         return copy
     try:
         with scratch.create_file(0) as file, scratch.create_file(0) as spool, refusing_damage():
@@ -169,7 +169,7 @@ def _collect_writes(keyspace: Keyspace, etcd_prefix: str, revision: int) -> tupl
         if not change.stored:
             bumped_to = bumped_to or change.revision
         key = usual_prefix + change.key.removeprefix(prefix) if change.key.startswith(prefix) else change.key
-        if key in seen or not place_of(key) or change.revision > revision:
+        if key in seen or not kind_path_of(key) or change.revision > revision:
             continue
         seen.add(key)
         if change.deletes:

@@ -173,7 +173,7 @@ def _count_in_history(
         return LossAtStop(Changes(), newest.name, report.revision)
     readable_member = read_last_keys(history.members)
     if not readable_member:
-        reasons = "; ".join(f"{disk.name}: {disk.why}" for disk in history.members)
+        reasons = "; ".join(f"{disk.name}: {disk.read_error}" for disk in history.members)
         return LossAtStop(why=f"the old data cannot be read: {reasons}")
     disk, last = readable_member
     if _is_another_cluster(last, restored()):
@@ -241,7 +241,7 @@ def _describe_gap_on_other_members(
     if has_winner and has_every_write(election, candidates) and not rivals:
         return ""
     ran = [disk for disk in disks if disk.name not in unstarted_hosts(election, candidates)]
-    missing = [disk for disk in ran if disk not in covered.members or not disk.candidate().intact]
+    missing = [disk for disk in ran if disk not in covered.members or not disk.candidate().is_log_intact]
     names = [disk.name for disk in missing]
     if not report or _is_cut(report):
         return _describe_uncounted(names, "")
@@ -295,7 +295,7 @@ def _describe_gap_beside_rival(missing: Sequence[Disk], report: RecoveryReport) 
     """Return what is not counted if a rival was compared. The restored history can only lose its later writes."""
     noted = [note["data"] for note in report.notes if note["id"] == "disk"]
     restored = {figures["name"] for figures in noted if figures.get("standing") == Standing.SAME}
-    of_restored_history = [disk for disk in missing if disk.name in restored and disk.candidate().intact]
+    of_restored_history = [disk for disk in missing if disk.name in restored and disk.candidate().is_log_intact]
     parts = []
     if others := [disk.name for disk in missing if disk not in of_restored_history]:
         parts.append(f"writes that only {listed(others)} had")
@@ -399,9 +399,9 @@ def read_last_keys(history: Sequence[Disk], *, may_run: bool = False) -> tuple[D
                     index=max(disk.entries.last, disk.applied),
                 )
         except Refused as error:
-            disk.why = error.message
+            disk.read_error = error.message
         except (Unreadable, SourceError) as error:
-            disk.why = str(error)
+            disk.read_error = str(error)
     return None
 
 

@@ -97,7 +97,9 @@ class _RemoteSource(ByteSource):
     def _ask(self, command: Command) -> Result: ...
 
     def list_wal_files(self, directory: str) -> dict[str, int]:
-        return remote_reader.parse_sizes(self._ask(remote_reader.command(remote_reader.LIST, directory)), directory)
+        return remote_reader.parse_sizes(
+            self._ask(remote_reader.command(remote_reader.LIST_SCRIPT, directory)), directory
+        )
 
     def read(self, path: str, offset: int, length: int) -> bytes:
         answer = self._ask(remote_database.piece_command(path, offset, length))

@@ -34,18 +34,18 @@ class Candidate:
     entries: LogEntries = field(compare=False)
     database: Position = field(default_factory=Position)
     why: str = ""
-    shortened: bool = False
+    is_log_shortened: bool = False
     """The log may have been cut, so it is no part of a majority."""
-    setup: identity.Setup = identity.BY_KUBEADM
-    marks: identity.ClusterMarks | None = None
+    cluster_setup: identity.Setup = identity.BY_KUBEADM
+    cluster_identity: identity.ClusterMarks | None = None
     """None if the database's keys were not read."""
     serves: bool = False
     """Whether an etcd is known to run on this data, with a leader."""
     shows_setup: bool | None = None
-    """Whether that etcd has the object of ``setup``; None if it has not answered."""
-    vouched: bool = False
+    """Whether that etcd has the object of ``cluster_setup``; None if it has not answered."""
+    is_vouched_for: bool = False
     """Whether other data shows that this is a real cluster."""
-    continues: frozenset[str] = frozenset()
+    continues_logs_of: frozenset[str] = frozenset()
     """The members whose last request was found in the part of this log that was not read."""
     is_copied: bool = False
     """Whether it was copied from another member, which may have acknowledged more since."""
@@ -53,7 +53,12 @@ class Candidate:
     @property
     def is_set_up(self) -> bool:
         """Whether anything shows that its cluster was set up. A member that lost its log begins a new one."""
-        return bool(self.vouched or self.shows_setup or (self.marks and self.marks.set_up) or self.logs_setup)
+        return bool(
+            self.is_vouched_for
+            or self.shows_setup
+            or (self.cluster_identity and self.cluster_identity.set_up)
+            or self.logs_setup
+        )
 
     @property
     def takes_writes(self) -> bool:
@@ -71,7 +76,7 @@ class Candidate:
         return (self.log.last_term, self.log.last_index) if self.log else (0, 0)
 
     @property
-    def intact(self) -> bool:
+    def is_log_intact(self) -> bool:
         """Whether the log has every entry that this member has acknowledged."""
         return bool(self.log and self.log.tail is not LogTail.CORRUPT)
 
@@ -112,7 +117,7 @@ class Candidate:
     @cached_property
     def logs_setup(self) -> bool:
         """Whether the log has a write that shows the cluster's setup."""
-        key_parts = self.setup.parts
+        key_parts = self.cluster_setup.parts
         for _, data in self.entries.between(0, self.log_end[1]):
             if any(part in data for part in key_parts) and self._puts_setup(data):
                 return True
@@ -121,7 +126,8 @@ class Candidate:
     def _puts_setup(self, entry: bytes) -> bool:
         writes = requests.possible_writes(*requests.parse_request(entry))
         return any(
-            kind == requests.PUT and self.setup.is_shown_by(write.get(requests.KEY, b"")) for kind, write in writes
+            kind == requests.PUT and self.cluster_setup.is_shown_by(write.get(requests.KEY, b""))
+            for kind, write in writes
         )
 
     def is_newer_than(self, log_end: tuple[int, int]) -> bool:
@@ -140,14 +146,14 @@ class Candidate:
         members = f"cluster {log.cluster_id:x} of {size} member{'s' * (size != 1)}" if size else ""
         origin = "restored from a snapshot" if log.restored else ""
         if size == 1 and started_empty(self):
-            origin = f"started alone and empty, without a {self.setup.name}"
+            origin = f"started alone and empty, without a {self.cluster_setup.name}"
         return listed(filter(None, [end, stored or self.why, members, origin, log.why]))
 
 
 def started_empty(candidate: Candidate) -> bool:
     """Return True for a cluster that began on an empty disk, and that was never set up. Only a whole log shows that."""
     log = candidate.log
-    if not log or not candidate.intact or log.first_index != 1 or log.restored:
+    if not log or not candidate.is_log_intact or log.first_index != 1 or log.restored:
         return False
     return not candidate.is_set_up
 
@@ -227,7 +233,7 @@ def relate_logs(candidate: Candidate, other: Candidate) -> LogRelation:
         both = (member.entries.between(max(after, begin - 1), last) for member in (candidate, other))
         return ((entry, other_entry) for (_, entry), (_, other_entry) in zip(*both, strict=False))
 
-    share_request = candidate.name in other.continues or other.name in candidate.continues
+    share_request = candidate.name in other.continues_logs_of or other.name in candidate.continues_logs_of
     for entry, other_entry in pair_entries(committed - COMPARED_ENTRIES, committed):
         if entry != other_entry:
             return LogRelation.DIFFERENT

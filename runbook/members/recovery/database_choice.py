@@ -113,13 +113,13 @@ class Shortlist:
         except Disputed:
             raise
         except Refused as error:
-            if error.reference in _DATA_REFUSALS and not any(disk.silent for disk in ordered):
+            if error.reference in _DATA_REFUSALS and not any(disk.is_host_silent for disk in ordered):
                 raise self._dispute("no database agrees with both the freshest log and the other databases") from error
         return self._require_undisputed(ordered[0])
 
     def _needs_vote(self, ordered: Sequence[Disk]) -> bool:
         winner = self.winner
-        if not any(disk.log for disk in self.disks) or any(disk.skimmed for disk in (winner, *ordered)):
+        if not any(disk.log for disk in self.disks) or any(disk.is_skimmed for disk in (winner, *ordered)):
             return False
         if ordered[0] is not winner and ordered[0].candidate().is_past_its_log:
             return True

@@ -128,7 +128,9 @@ class _Vote:
         agree, differ = self._collect_votes(chosen)
         # Members whose databases could not be copied have still told their revisions.
         unread = [
-            copy.disk for copy in self.copies if copy.fault and not copy.damaged and copy.disk.settled and copy.disk.log
+            copy.disk
+            for copy in self.copies
+            if copy.fault and not copy.damaged and copy.disk.is_position_consistent and copy.disk.log
         ]
         landmarks = () if agree else tuple((disk.applied, disk.revision) for disk in unread)
         replayed = self._load(chosen, landmarks)
@@ -191,7 +193,7 @@ class _Vote:
                 yield
         except (Unreadable, SourceError) as error:
             copy.fault = str(error)
-            copy.disk.silent |= is_host_lost(error)
+            copy.disk.is_host_silent |= is_host_lost(error)
         except Refused as error:
             if error.reference not in _TRY_ANOTHER:
                 raise

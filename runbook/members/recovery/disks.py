@@ -80,10 +80,10 @@ class DiskState(StrEnum):
 
 @dataclass(frozen=True)
 class DiskVerdict:
-    """Whether etcd can start on a disk, with all of its data. ``fault`` is an ID, and ``why`` its explanation."""
+    """Whether etcd can start on a disk, with all of its data. ``fault_id`` is an ID, and ``why`` its explanation."""
 
     state: DiskState
-    fault: str = ""
+    fault_id: str = ""
     why: str = ""
     fingerprint: Fingerprint | None = None
 
@@ -91,33 +91,33 @@ class DiskVerdict:
 class Disk:
     """One member's data: the directory ``snap`` with its database, and ``logs`` with its log.
 
-    ``why`` says what could not be read, and ``silent`` that its host did not answer.
+    ``read_error`` says what could not be read, and ``is_host_silent`` that its host did not answer.
 
-    The figures in ``position`` belong together only if ``settled``. ``changing``: the database could not be read,
+    The figures in ``position`` belong together only if ``is_position_consistent``. ``is_changing``: the database could not be read,
     because etcd kept writing to it. ``old_damage`` is in a file of the log that the database does not need any more;
-    etcd reads that file at its start anyway. ``shortened``: the log's last file lacks the zeros that etcd preallocates.
+    etcd reads that file at its start anyway. ``is_log_shortened``: the log's last file lacks the zeros that etcd preallocates.
     """
 
-    setup = identity.BY_KUBEADM
+    cluster_setup = identity.BY_KUBEADM
     peer_urls: frozenset[str] = frozenset()
     """Those of the member that is meant to run on it, if they are known."""
 
-    def __init__(self, name: str, source: ByteSource, snap: str, logs: str) -> None:
-        self._source, self._snap, self._logs = source, snap, logs
+    def __init__(self, name: str, source: ByteSource, snap_dir: str, wal_dir: str) -> None:
+        self._source, self._snap_dir, self._wal_dir = source, snap_dir, wal_dir
         self.allows_threads = source.allows_threads
-        self.name, self.why, self.silent = name, "", False
-        self.position, self.settled, self.changing = Position(), False, False
+        self.name, self.read_error, self.is_host_silent = name, "", False
+        self.position, self.is_position_consistent, self.is_changing = Position(), False, False
         self.log: Log | None = None
         self.entries = Entries()
-        self.old_damage, self.shortened = "", False
-        self.marks: identity.ClusterMarks | None = None
+        self.old_damage, self.is_log_shortened = "", False
+        self.cluster_identity: identity.ClusterMarks | None = None
         self.serves = False
-        self.detached = False
+        self.is_detached = False
         """Whether no running etcd uses these files, so that none may be asked about them."""
-        self.skimmed = False
+        self.is_skimmed = False
         """Whether its database is left unread, and its log may be only the end."""
-        self.continues: frozenset[str] = frozenset()
-        self._file = "db"
+        self.continues_logs_of: frozenset[str] = frozenset()
+        self._database_name = "db"
         self._fingerprint: Fingerprint | None = None
         self._contradicted: dict[Disk, bool] = {}
 
@@ -152,29 +152,35 @@ class Disk:
     @property
     def database_path(self) -> str:
         """The database's file."""
-        return f"{self._snap}/{self._file}"
+        return f"{self._snap_dir}/{self._database_name}"
 
     def log_paths(self) -> list[str]:
         """Return the log's files, the oldest first. Raises Unreadable."""
-        return [f"{self._logs}/{name}" for name in sorted(self._wal_files())]
+        return [f"{self._wal_dir}/{name}" for name in sorted(self._list_wal_files())]
 
     def candidate(self) -> Candidate:
         """Return what was read, for the election."""
-        candidate = Candidate(self.name, self.log, self.entries, self.position, self.why, self.shortened, self.setup)
+        candidate = Candidate(
+            self.name, self.log, self.entries, self.position, self.read_error, self.is_log_shortened, self.cluster_setup
+        )
         return replace(
-            candidate, marks=self.marks, serves=self.serves, continues=self.continues, is_copied=bool(self.copied_from)
+            candidate,
+            cluster_identity=self.cluster_identity,
+            serves=self.serves,
+            continues_logs_of=self.continues_logs_of,
+            is_copied=bool(self.copied_from),
         )
 
-    def read_marks(self) -> None:
+    def read_cluster_identity(self) -> None:
         """Read which cluster the database holds, if it can be read. That takes a copy of it."""
-        if self.marks or self.silent or self.skimmed or self.revision <= 1:
+        if self.cluster_identity or self.is_host_silent or self.is_skimmed or self.revision <= 1:
             return
         with contextlib.suppress(Refused, *_NOT_COPIED), self._open_keyspace() as keyspace:
-            self.marks = keyspace.marks(self.setup)
+            self.cluster_identity = keyspace.marks(self.cluster_setup)
 
-    def fingerprint(self) -> Fingerprint | None:
+    def read_fingerprint(self) -> Fingerprint | None:
         """Return the checksums of the database, if it can be read. That takes a copy, unless it was verified."""
-        if not (self._fingerprint or self.silent or self.skimmed):
+        if not (self._fingerprint or self.is_host_silent or self.is_skimmed):
             with contextlib.suppress(Refused, *_NOT_COPIED), self._open_keyspace() as keyspace:
                 self._fingerprint = keyspace.fingerprint(self.compacted)
         return self._fingerprint
@@ -182,7 +188,7 @@ class Disk:
     def may_contradict(self, other: Disk) -> bool:
         """Return True if the database may have other writes than another member's log. That takes a copy of it."""
         if other not in self._contradicted:
-            self._contradicted[other] = self.silent or self._may_contradict(other.entries)
+            self._contradicted[other] = self.is_host_silent or self._may_contradict(other.entries)
         return self._contradicted[other]
 
     def _may_contradict(self, entries: Entries) -> bool:
@@ -200,13 +206,18 @@ class Disk:
 
     def has_grown(self, applied: int) -> bool:
         """Return True if a copy that ends at this entry shows that a running etcd went on since the first look."""
-        return self.changing or 0 < self.applied < applied
+        return self.is_changing or 0 < self.applied < applied
 
     def read_position(self) -> None:
         """Read how far the database is."""
         try:
-            if position := self._position_at_once():
-                self.position, self.settled, self.changing, self.why = position, True, False, ""
+            if position := self._read_position_in_one_request():
+                self.position, self.is_position_consistent, self.is_changing, self.read_error = (
+                    position,
+                    True,
+                    False,
+                    "",
+                )
                 return
             for _ in range(ATTEMPTS):
                 database, fault = self._open_database(), ""
@@ -215,80 +226,83 @@ class Disk:
                 except NotBolt as error:
                     fault = f"the database {error}"
                 unchanged = self._open_database().meta.txid == database.meta.txid
-                self.settled, self.changing = unchanged and not fault, not unchanged and not self.revision
-                self.why = "the database changed while it was read" if self.changing else fault * unchanged
+                self.is_position_consistent, self.is_changing = (
+                    unchanged and not fault,
+                    not unchanged and not self.revision,
+                )
+                self.read_error = "the database changed while it was read" if self.is_changing else fault * unchanged
                 if unchanged:
                     return
         except NotBolt as error:
-            self.why = f"the database {error}"
+            self.read_error = f"the database {error}"
         except Unreadable as error:
-            self.why, self.silent = str(error), isinstance(error, Unanswered)
+            self.read_error, self.is_host_silent = str(error), isinstance(error, Unanswered)
 
     def revision_now(self) -> int:
         """Return the revision that a running etcd has reached since the database was read; 0 if that is unknown."""
         with contextlib.suppress(Unreadable):
-            if not self.silent and (position := self._position_at_once()):
+            if not self.is_host_silent and (position := self._read_position_in_one_request()):
                 return position.revision
         return 0
 
-    def _position_at_once(self) -> Position | None:
+    def _read_position_in_one_request(self) -> Position | None:
         """Return the position of one commit, if there is a faster way than page by page."""
         return None
 
     def is_blank(self) -> bool:
         """Return True if there is no usable log, and a database that has never held anything. Both were read."""
         try:
-            return not (self.silent or self.log or self.applied) and is_blank(self._open_database())
+            return not (self.is_host_silent or self.log or self.applied) and is_blank(self._open_database())
         except (NotBolt, Unreadable):
             return False
 
     def read_log(self, after: int = 0) -> None:
         """Read the log, without files that end before the entry ``after``. Raises OSError for this machine's disk."""
-        self._read_log(after)
+        self._read_log_with_retries(after)
         if started_empty(self.candidate()):  # the database may be older than the log
-            self.read_marks()
+            self.read_cluster_identity()
 
-    def _read_log(self, after: int) -> None:
+    def _read_log_with_retries(self, after: int) -> None:
         damage, damaged_after = "", 0
-        for _ in range(0 if self.silent else ATTEMPTS):
+        for _ in range(0 if self.is_host_silent else ATTEMPTS):
             try:
-                self.silent = False
-                names = sorted(self._wal_files())
+                self.is_host_silent = False
+                names = sorted(self._list_wal_files())
                 begun = [number for number, name in enumerate(names) if remote_reader.first_index(name) <= after]
                 skipped = names[: max(begun, default=0)]
-                log = self._read_log_files(names[len(skipped) :])
+                log = self._load_entries(names[len(skipped) :])
                 if log.tail is LogTail.CORRUPT and not after:
                     # It may be in a file that the database does not need, or be a record that etcd was just writing.
                     after, damage, damaged_after = self.applied, log.why, log.last_index
-                if log.tail is not LogTail.CORRUPT and max(self._wal_files(), default="") == names[-1]:
+                if log.tail is not LogTail.CORRUPT and max(self._list_wal_files(), default="") == names[-1]:
                     self.old_damage = damage if skipped and damaged_after < log.first_index else ""
                     return
             except (Unreadable, SourceError) as error:
-                self.log, self.silent = None, is_host_lost(error)
-                replaces_reason = self.applied or self.silent or not self.why
-                self.why = str(error) if replaces_reason else self.why
+                self.log, self.is_host_silent = None, is_host_lost(error)
+                replaces_reason = self.applied or self.is_host_silent or not self.read_error
+                self.read_error = str(error) if replaces_reason else self.read_error
                 if isinstance(error, Unanswered):
                     return
                 if isinstance(error, _NoEntries) and not after:
                     after, damage = self.applied, str(error)
 
-    def scan_log(self, upto: int | None = None, known: int | None = None) -> Log:
+    def summarize_log(self, upto: int | None = None, certain_upto: int | None = None) -> Log:
         """Return the figures of the log, and keep no entry. The arguments are those of :class:`WalReader`.
 
         Raises Unreadable and SourceTrouble.
         """
-        names = sorted(self._wal_files())
+        names = sorted(self._list_wal_files())
         for attempts_left in reversed(range(ATTEMPTS)):
             try:
-                log, _ = self._parse_log_files(names, WalReader(upto, known))
+                log, _ = self._feed_wal_files(names, WalReader(upto, certain_upto))
             except Unreadable as error:
-                if is_host_lost(error) or not attempts_left or names == (names := sorted(self._wal_files())):
+                if is_host_lost(error) or not attempts_left or names == (names := sorted(self._list_wal_files())):
                     raise
             else:  # a running etcd begins new files, and removes old ones
-                if names[-1:] == (names := sorted(self._wal_files()))[-1:]:
+                if names[-1:] == (names := sorted(self._list_wal_files()))[-1:]:
                     break
         if not log.end.file:
-            raise Unreadable(f"{self._logs}: {log.why or 'there is no write-ahead log'}")
+            raise Unreadable(f"{self._wal_dir}: {log.why or 'there is no write-ahead log'}")
         return log
 
     def take_log(self, log: Log, size: int) -> Log:
@@ -296,7 +310,7 @@ class Disk:
 
         Its last file has at least ``size`` bytes. Raises Unreadable.
         """
-        self.shortened = log.tail is not LogTail.CORRUPT and (
+        self.is_log_shortened = log.tail is not LogTail.CORRUPT and (
             size <= log.end.offset or size < self._find_end_of_torn_record(log)
         )
         if log.snapshot_index > self.applied:
@@ -308,23 +322,37 @@ class Disk:
 
     def _take_leaders_snapshot(self, index: int) -> None:
         """A member logs the leader's snapshot before it renames the file. etcd finishes that at its next start."""
-        before = self._file, self.position, self.settled, self.changing, self.why, self.silent
-        self._file = f"{index:016x}.snap.db"
+        before = (
+            self._database_name,
+            self.position,
+            self.is_position_consistent,
+            self.is_changing,
+            self.read_error,
+            self.is_host_silent,
+        )
+        self._database_name = f"{index:016x}.snap.db"
         self.read_position()
         if self.applied < index:
-            self._file, self.position, self.settled, self.changing, self.why, self.silent = before
+            (
+                self._database_name,
+                self.position,
+                self.is_position_consistent,
+                self.is_changing,
+                self.read_error,
+                self.is_host_silent,
+            ) = before
 
-    def verify(self, horizon: int | None = None) -> DiskVerdict:
+    def verify(self, compacted_revision: int | None = None) -> DiskVerdict:
         """Copy the database, and check it and the log. Both were read. Raises OSError for this machine's disk.
 
-        With the members' last compaction as ``horizon``, a verified database gets a fingerprint.
+        With the members' last compaction as ``compacted_revision``, a verified database gets a fingerprint.
         """
-        if self.skimmed and not self.silent:
+        if self.is_skimmed and not self.is_host_silent:
             return DiskVerdict(DiskState.UNKNOWN)
         try:
-            if self.silent:
-                raise Unanswered(self.why)
-            applied, fingerprint = self._verify_database(horizon)
+            if self.is_host_silent:
+                raise Unanswered(self.read_error)
+            applied, fingerprint = self._verify_database(compacted_revision)
         except DatabaseChanging as error:
             return DiskVerdict(DiskState.UNKNOWN, "changed-while-read", str(error))
         except (Unreadable, SourceError) as error:
@@ -337,7 +365,7 @@ class Disk:
         """Judge what was read of the log, beside a sound database that ends at the entry ``applied``."""
         log = self.log
         if not log:
-            return DiskVerdict(DiskState.DAMAGED, "no-log", self.why)
+            return DiskVerdict(DiskState.DAMAGED, "no-log", self.read_error)
         if log.tail is LogTail.CORRUPT:
             return DiskVerdict(DiskState.DAMAGED, "log-damaged", log.why)
         if self.old_damage:
@@ -347,7 +375,7 @@ class Disk:
             return DiskVerdict(DiskState.DAMAGED, "database-behind-snap-file", why)
         return DiskVerdict(DiskState.VERIFIED, fingerprint=fingerprint)
 
-    def _verify_database(self, horizon: int | None) -> tuple[int, Fingerprint | None]:
+    def _verify_database(self, compacted_revision: int | None) -> tuple[int, Fingerprint | None]:
         """Return the index of its last entry and its fingerprint, and keep its marks. Raises Refused for damage."""
         with (
             scratch.create_file(0) as copy,
@@ -362,25 +390,25 @@ class Disk:
             if database.has_auth_enabled():  # then the log does not show which requests were refused
                 collections.deque(verified_changes(database), 0)
                 return database.applied(), None
-            keyspace = Keyspace(database, spool, horizon)
+            keyspace = Keyspace(database, spool, compacted_revision)
             if self.log and database.term() <= self.log.last_term:
                 comparison.verify_end_against_log(keyspace, self.entries, grown=self.has_grown(keyspace.applied))
                 comparison.require_logged_values(keyspace, self.entries)
-            self._fingerprint = None if horizon is None else keyspace.fingerprint(horizon)
-            self.marks = keyspace.marks(self.setup)
+            self._fingerprint = None if compacted_revision is None else keyspace.fingerprint(compacted_revision)
+            self.cluster_identity = keyspace.marks(self.cluster_setup)
             return database.applied(), self._fingerprint
 
-    def _read_log_files(self, names: Sequence[str]) -> Log:
+    def _load_entries(self, names: Sequence[str]) -> Log:
         self.entries.truncate(0)
         with self._source.cache_reads():
-            log, size = self._parse_log_files(names, WalReader(sink=self.entries))
+            log, size = self._feed_wal_files(names, WalReader(sink=self.entries))
             if not log.last_index:
                 raise _NoEntries(log.why or "there is no write-ahead log")
             if log.tail is not LogTail.WHOLE or not self._source.sends_zeros:
                 log = judge_holes(log, self._read_wal_file(log.end.file))
             return self.take_log(log, size)
 
-    def _parse_log_files(self, names: Sequence[str], reader: WalReader) -> tuple[Log, int]:
+    def _feed_wal_files(self, names: Sequence[str], reader: WalReader) -> tuple[Log, int]:
         """Feed these files to a reader, up to any damage. Also return the bytes that it has needed of the last one."""
         size = 0
         for name in names:
@@ -397,14 +425,14 @@ class Disk:
         try:
             return reader.log(names), size
         except ValueError as error:
-            raise Unreadable(f"{self._logs}: {error}") from None
+            raise Unreadable(f"{self._wal_dir}: {error}") from None
 
     def _find_end_of_torn_record(self, log: Log) -> int:
         """Return where the torn record would end; 0 if there is none."""
         if log.tail is not LogTail.TORN:
             return 0
         return end_of_next_record(
-            log, self._source.read(f"{self._logs}/{log.end.file}", log.end.offset, records.HEADER)
+            log, self._source.read(f"{self._wal_dir}/{log.end.file}", log.end.offset, records.HEADER)
         )
 
     def close(self) -> None:
@@ -433,10 +461,10 @@ class Disk:
                 return
         raise DatabaseChanging(f"a running etcd writes to {self.database_path}")
 
-    def read_log_files(self) -> Iterator[tuple[str, bytes]]:
+    def raw_wal_files(self) -> Iterator[tuple[str, bytes]]:
         """Yield name and content of each file of the log, unchecked. Raises Unanswered, SourceTrouble and OSError."""
         try:
-            names = sorted(self._wal_files())
+            names = sorted(self._list_wal_files())
         except Unanswered:
             raise
         except Unreadable:
@@ -457,11 +485,11 @@ class Disk:
     def _open_database(self) -> Database:
         return self._source.open_database(self.database_path)
 
-    def _wal_files(self) -> list[str]:
-        return list(self._source.list_wal_files(self._logs))
+    def _list_wal_files(self) -> list[str]:
+        return list(self._source.list_wal_files(self._wal_dir))
 
     def _read_wal_file(self, name: str) -> Generator[bytes, None, None]:
-        return self._source.read_blocks(f"{self._logs}/{name}")
+        return self._source.read_blocks(f"{self._wal_dir}/{name}")
 
 
 class CopiedDisk(Disk):
@@ -487,24 +515,24 @@ class HostDisk(Disk):
         member = member_dir or f"{self._paths.data_dir}/member"
         logs = (wal_dir if member_dir else self._paths.wal_dir) or f"{member}/wal"
         super().__init__(target.name, self.stream, f"{member}/snap", logs)
-        self.setup, self.peer_urls = identity.setup_of(target.plan), frozenset(target.node.peer_urls)
-        self.detached = bool(member_dir)
+        self.cluster_setup, self.peer_urls = identity.setup_of(target.plan), frozenset(target.node.peer_urls)
+        self.is_detached = bool(member_dir)
         self._open_twin = partial(type(self), target, window, member_dir=member_dir, wal_dir=wal_dir)
-        self._other_logs: list[str] = []
+        self._other_wal_dirs: list[str] = []
         if member_dir and not wal_dir and self._paths.wal_dir:  # where a repair and a restore put a separate log
-            hidden = PurePosixPath(member_dir).parent
-            if hidden.name.startswith("."):
-                self._other_logs = [f"{hidden}/wal", f"{self._paths.wal_dir}/{hidden.name}"]
+            parent = PurePosixPath(member_dir).parent
+            if parent.name.startswith("."):
+                self._other_wal_dirs = [f"{parent}/wal", f"{self._paths.wal_dir}/{parent.name}"]
             elif member_dir.endswith("/member") and is_within(self._paths.wal_dir, self._paths.data_dir):
                 # A copy of the whole data directory. The log beside a `member.bak` belongs to other data.
-                self._other_logs = [f"{hidden}{self._paths.wal_dir.removeprefix(self._paths.data_dir)}"]
+                self._other_wal_dirs = [f"{parent}{self._paths.wal_dir.removeprefix(self._paths.data_dir)}"]
 
     def close(self) -> None:
         """Also drop the connection."""
         self._link.drop()
         super().close()
 
-    def _position_at_once(self) -> Position | None:
+    def _read_position_in_one_request(self) -> Position | None:
         path = self.database_path
         with contextlib.suppress(SourceError):
             return ask_position(self.ask, path) or parse_position(self.files.run_task("position", path))
@@ -514,16 +542,16 @@ class HostDisk(Disk):
         """See :class:`Disk`."""
         return shared_copy.has_database(self._link.address.host)
 
-    def copy_over_second_link(self, out: IO[bytes], *, if_serving: bool) -> None:
+    def copy_over_second_link(self, out: IO[bytes], *, even_if_serving: bool) -> None:
         """Copy the database over a second connection, while another thread uses this disk."""
         with contextlib.closing(self._open_twin()) as twin:
-            twin.detached = self.detached
-            if not twin.has_quorum() or if_serving:
+            twin.is_detached = self.is_detached
+            if not twin.has_quorum() or even_if_serving:
                 twin.copy_database(out)
 
     def has_quorum(self) -> bool:
         """A linearizable read needs quorum. Unlike `endpoint health`, it also works during an alarm."""
-        if self.detached:
+        if self.is_detached:
             return False
         self._no_quorum = not self.ask(etcdctl(self._target, "get", "health", "--keys-only", timeout=4, early=True)).ok
         return not self._no_quorum
@@ -550,7 +578,7 @@ class HostDisk(Disk):
             if self._no_quorum
             else (self._try_etcd_snapshot, self._try_file_copy)
         )
-        is_copied = self._try_file_copy(out) if self.detached else any(method(out) for method in methods)
+        is_copied = self._try_file_copy(out) if self.is_detached else any(method(out) for method in methods)
         if not is_copied:
             raise DatabaseChanging("etcd writes to its database, and gives no snapshot; use a snapshot with until=")
         shared_copy.note_database(self._link.address.host)
@@ -586,13 +614,13 @@ class HostDisk(Disk):
         """Put a read-only question to the host."""
         return self.files.ask(command)
 
-    def _wal_files(self) -> list[str]:
-        for directory in self._other_logs:
+    def _list_wal_files(self) -> list[str]:
+        for directory in self._other_wal_dirs:
             with contextlib.suppress(Unreadable):
                 if names := list(self.stream.list_wal_files(directory)):
-                    self._logs = directory
+                    self._wal_dir = directory
                     return names
-        return super()._wal_files()
+        return super()._list_wal_files()
 
 
 def in_parallel(disks: Sequence[D], work: Callable[[D], T]) -> list[T]:
@@ -604,16 +632,16 @@ def in_parallel(disks: Sequence[D], work: Callable[[D], T]) -> list[T]:
     return [future.result() for future in futures]
 
 
-def read_whole_logs(disks: Sequence[Disk], member: str = "", *, if_serving: bool = True, after: int = 0) -> None:
+def read_whole_logs(disks: Sequence[Disk], member: str = "", *, even_if_serving: bool = True, after: int = 0) -> None:
     """Read all logs, for a caller that then copies a database: that of ``member``, if this names one. Raises OSError.
 
-    Without ``if_serving``, the caller needs no database of a cluster with quorum. ``after`` is for ``read_log``.
+    Without ``even_if_serving``, the caller needs no database of a cluster with quorum. ``after`` is for ``read_log``.
     """
     remote = [disk for disk in disks if isinstance(disk, HostDisk)]
     with contextlib.ExitStack() as stack:
         if stored := [disk for disk in remote if disk.applied]:
             best = max(stored, key=lambda disk: (disk.name == member, disk.is_cached(), disk.applied))
-            values = StoredValues(partial(best.copy_over_second_link, if_serving=if_serving))
+            values = StoredValues(partial(best.copy_over_second_link, even_if_serving=even_if_serving))
             stack.callback(values.close)
             for disk in remote:
                 disk.stream.values = values

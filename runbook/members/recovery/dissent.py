@@ -122,7 +122,7 @@ def describe_difference(holdings: Holdings, other: Holdings) -> str:
 
 def point_of(disk: Disk) -> RevisionPoint:
     """Return where a database is in its log. That is unknown unless the log has its last entry."""
-    if not disk.settled or disk.candidate().is_past_its_log:
+    if not disk.is_position_consistent or disk.candidate().is_past_its_log:
         return RevisionPoint()
     return RevisionPoint(disk.applied, disk.revision)
 
@@ -150,12 +150,12 @@ def fingerprint_at(disk: Disk, log: Entries, index: int, horizon: int) -> Finger
 def _read_holdings(disk: Disk, log: Entries, index: int) -> Holdings:
     with contextlib.suppress(*_NOT_READ), _open_at_index(disk, log, index) as keyspace:
         point = RevisionPoint(keyspace.applied, keyspace.revision)
-        if keyspace.applied > index and disk.settled and disk.revision >= keyspace.database.compacted():
+        if keyspace.applied > index and disk.is_position_consistent and disk.revision >= keyspace.database.compacted():
             point = RevisionPoint(disk.applied, disk.revision)  # it runs, and all positions were read at one moment
         changes = (change for change, _ in keyspace.surviving_changes(point.revision, point.revision))
         live = (change for change in changes if change.stored and not change.deletes)
         objects = {change.key: Version(change.revision, hash(change.parse().value)) for change in live}
-        return Holdings(disk.name, point, objects, any(map(disk.setup.is_shown_by, objects)))
+        return Holdings(disk.name, point, objects, any(map(disk.cluster_setup.is_shown_by, objects)))
     return Holdings(disk.name, point_of(disk))
 
 

@@ -106,7 +106,7 @@ def gather_evidence(disks: Sequence[Disk]) -> None:
 
 def _ask_member(disk: Disk) -> None:
     disk.serves = disk.has_quorum()
-    disk.read_marks()
+    disk.read_cluster_identity()
 
 
 def choose(disks: Sequence[Disk], member: str, report: RecoveryReport) -> Election:
@@ -198,7 +198,9 @@ def _precedes(candidate: Candidate, later: Candidate) -> bool:
     else:
         ids = membership(candidate).voters
         is_whole_log = (
-            bool(candidate.log and candidate.log.first_index == 1) and candidate.intact and not candidate.shortened
+            bool(candidate.log and candidate.log.first_index == 1)
+            and candidate.is_log_intact
+            and not candidate.is_log_shortened
         )
         is_earlier = is_whole_log and len(ids) > 1 and candidate.logs_setup
     return (
@@ -219,7 +221,8 @@ def _doubt_serving_cluster(ballot: Ballot) -> str:
     """
     serving_members = [candidate for candidate in ballot.running if candidate.serves and candidate.log]
     if not serving_members or any(
-        candidate.setup is BY_KUBEADM and candidate.is_set_up and not candidate.vouched for candidate in serving_members
+        candidate.cluster_setup is BY_KUBEADM and candidate.is_set_up and not candidate.is_vouched_for
+        for candidate in serving_members
     ):
         return ""
     was_restored = any(candidate.log and candidate.log.restored for candidate in serving_members)
@@ -238,9 +241,9 @@ def _doubt_serving_cluster(ballot: Ballot) -> str:
 
 def _cluster_uids(ballot: Ballot) -> dict[str, str]:
     return {
-        candidate.name: candidate.marks.real_uid
+        candidate.name: candidate.cluster_identity.real_uid
         for candidate in ballot.running
-        if candidate.marks and candidate.marks.real_uid
+        if candidate.cluster_identity and candidate.cluster_identity.real_uid
     }
 
 
@@ -307,7 +310,9 @@ def group_as_sources(history: Sequence[Candidate], with_database: Sequence[Candi
     A named member gets no other member's log. So a log that goes beyond all those ``with_database`` stands apart.
     """
     ranked = sorted(
-        history, key=lambda candidate: (candidate in with_database, candidate.end, candidate.intact), reverse=True
+        history,
+        key=lambda candidate: (candidate in with_database, candidate.end, candidate.is_log_intact),
+        reverse=True,
     )
     covered = tuple(candidate.name for candidate in ranked if candidate.end <= ranked[0].end)
     beyond = tuple(candidate.name for candidate in ranked if candidate.name not in covered)
@@ -333,8 +338,8 @@ def has_every_write(election: Election, candidates: Sequence[Candidate]) -> bool
     if election.winner != election.best or not names:
         return False
     if not all(
-        candidate.intact
-        and not (candidate.shortened or candidate.is_copied)
+        candidate.is_log_intact
+        and not (candidate.is_log_shortened or candidate.is_copied)
         and election.standing[candidate.name] is Standing.SAME
         for candidate in ran
     ):

@@ -33,9 +33,9 @@ def note_election(
             saw = f"{disk.name} has diverged, up to revision {disk.revision}; its writes are not restored"
             report.add_note("other-history", saw, "no action needed if it started with an empty disk", name=disk.name)
     if election.is_empty and len(disks) > 1:
-        saw = f"{winner.name} started on an empty disk, and its cluster never had a {winner.setup.name}"
+        saw = f"{winner.name} started on an empty disk, and its cluster never had a {winner.cluster_setup.name}"
         report.add_note("empty", saw, "this is what a wiped node looks like; use another member, or a snapshot")
-    if winner.shortened and not election.complete:
+    if winner.is_log_shortened and not election.complete:
         saw = f"the log of {winner.name} may have been cut after entry {winner.entries.last}: its last file lacks the "
         report.add_note(
             "shortened", f"{saw}zeros that etcd preallocates", "if this is a copy, make sure that it is whole"
@@ -125,7 +125,7 @@ def note_given_up(others: Sequence[Disk], snapshot: IO[bytes], report: RecoveryR
             disk, diverged = readable_member
             _note_diverged_writes(hosts, disk.name, diverged, restored, report)
         else:
-            saw = f"the writes that are only on {listed(hosts)} cannot be named: {history[0].why}"
+            saw = f"the writes that are only on {listed(hosts)} cannot be named: {history[0].read_error}"
             report.add_note("given-up", saw, "make sure that you need none of them", hosts=hosts)
 
 

@@ -29,12 +29,14 @@ def with_witnesses(candidates: Sequence[Candidate], snapshot: ClusterMarks) -> l
 
     def is_real(candidate: Candidate) -> bool:
         peers = _find_peers(candidate, candidates)
-        if snapshot.real_uid and any(peer.marks and peer.marks.uid == snapshot.real_uid for peer in peers):
+        if snapshot.real_uid and any(
+            peer.cluster_identity and peer.cluster_identity.uid == snapshot.real_uid for peer in peers
+        ):
             return True
         return any(peer.is_set_up for peer in peers)
 
     return [
-        replace(candidate, vouched=True) if started_empty(candidate) and is_real(candidate) else candidate
+        replace(candidate, is_vouched_for=True) if started_empty(candidate) and is_real(candidate) else candidate
         for candidate in candidates
     ]
 
@@ -53,15 +55,19 @@ def looks_empty(candidate: Candidate, candidates: Sequence[Candidate]) -> bool:
 def is_proven(candidate: Candidate, candidates: Sequence[Candidate], snapshot: ClusterMarks) -> bool:
     """Return True if data that looks empty cannot be a young cluster that never had the object of its setup."""
     peers = _find_peers(candidate, candidates)
-    peer_marks = [peer.marks for peer in peers if peer.marks]
+    peer_marks = [peer.cluster_identity for peer in peers if peer.cluster_identity]
     in_use = any(marks.workloads for marks in peer_marks)
-    if (candidate.setup is BY_KUBEADM and not in_use) or _is_apart_or_unused(candidate, candidates):
+    if (candidate.cluster_setup is BY_KUBEADM and not in_use) or _is_apart_or_unused(candidate, candidates):
         return True
     uids, reach = {marks.uid for marks in peer_marks if marks.uid}, max(peer.revision_bound for peer in peers)
-    others = [other for other in candidates if other not in peers and not (other.marks and other.marks.uid in uids)]
+    others = [
+        other
+        for other in candidates
+        if other not in peers and not (other.cluster_identity and other.cluster_identity.uid in uids)
+    ]
     behind_snapshot = snapshot.uid not in uids and snapshot.revision > reach
     is_another = behind_snapshot or bool(
-        candidate.setup is BY_KUBEADM and uids and snapshot.uid and snapshot.uid not in uids
+        candidate.cluster_setup is BY_KUBEADM and uids and snapshot.uid and snapshot.uid not in uids
     )
     if in_use:  # only data that has the setup shows that this cluster should have it too
         return any(other.is_set_up for other in others) or (is_another and snapshot.set_up)
@@ -71,7 +77,7 @@ def is_proven(candidate: Candidate, candidates: Sequence[Candidate], snapshot: C
 def _is_apart_or_unused(candidate: Candidate, candidates: Sequence[Candidate]) -> bool:
     if not is_wiped(candidate):
         return False
-    if candidate.marks and candidate.marks.workloads:
+    if candidate.cluster_identity and candidate.cluster_identity.workloads:
         return any(other is not candidate and (other.log or other.database.applied) for other in candidates)
     return len(candidates) > 1 or candidate.database.revision == 1
 

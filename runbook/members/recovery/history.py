@@ -57,7 +57,7 @@ def read_newest_log(disks: Sequence[Disk]) -> Disk:
         disk.read_log()
         if disk.log:
             return disk
-    raise Refused("; ".join(f"{disk.name}: {disk.why}" for disk in disks), reference="member-data-unreadable")
+    raise Refused("; ".join(f"{disk.name}: {disk.read_error}" for disk in disks), reference="member-data-unreadable")
 
 
 def read_events(disk: Disk, *, uncertain: bool = False) -> Iterator[LogEvent]:
@@ -72,7 +72,7 @@ def read_events(disk: Disk, *, uncertain: bool = False) -> Iterator[LogEvent]:
         for index, data in disk.entries.between(0, last):
             with contextlib.suppress(IndexError, ValueError, TypeError, AttributeError, RecursionError):
                 tracker.take(*pb.parse_request(data))
-            if index == disk.applied and disk.settled:
+            if index == disk.applied and disk.is_position_consistent:
                 tracker.hint(tracker.writes, tracker.guesses, disk.revision)
         _confirm_hints(db)
         yield from _number_events(db)

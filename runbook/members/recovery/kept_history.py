@@ -146,7 +146,7 @@ def _find_kept_data(nodes: Sequence[Target], disks: Sequence[HostDisk]) -> list[
     """Return what the hosts have, the newest first."""
     kept_data = []
     for target, disk in zip(nodes, disks, strict=True):
-        if not disk.silent:
+        if not disk.is_host_silent:
             hits = search.Listing.parse(disk.ask(search.search_command("of_runs", target.node.paths))).hits_of_kind(
                 "kept", "history", "old"
             )

@@ -16,7 +16,7 @@ from runbook.cluster.identity import BY_KUBEADM, Setup
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, name_of
 from runbook.etcd_files.wal import records, requests
 from runbook.etcd_files.wal.reader import ZEROS_AFTER_END, WalReader
-from runbook.etcd_files.wal.summary import Cut, LogTail
+from runbook.etcd_files.wal.summary import LogTail, RecordBoundary
 from runbook.etcd_files.wal.writes import printable_key
 from runbook.members import remote_reader
 from runbook.members.recovery.byte_sources import CommandSource
@@ -107,8 +107,8 @@ def find_later_writes(
     reported = _ReportedDisks.from_report(report, setup)
     noted = {name: reported.disks.get(name, {}) for name in places}
     asked = {name: data for name, data in noted.items() if data.get("standing") not in (Standing.EMPTY, Standing.OTHER)}
-    ends = {name: Cut(data["index"], *data["end"]) for name, data in asked.items() if "end" in data}
-    commands = {name: [remote_reader.command(remote_reader.LIST, places[name][1])] for name in asked}
+    ends = {name: RecordBoundary(data["index"], *data["end"]) for name, data in asked.items() if "end" in data}
+    commands = {name: [remote_reader.command(remote_reader.LIST_SCRIPT, places[name][1])] for name in asked}
     for name, end in ends.items():
         commands[name].append(_piece_command(places[name][1], end.file, end.offset, _FIRST_PIECE_BYTES))
     by_member = {}
@@ -125,7 +125,7 @@ def _find_on_member(
     name: str,
     place: tuple[str, str],
     answers: Sequence[Result],
-    end: Cut | None,
+    end: RecordBoundary | None,
     reported: _ReportedDisks,
 ) -> LaterWrites:
     """Raises Unanswered."""
@@ -144,16 +144,22 @@ def _find_on_member(
         return writes.summarize()
     data, logs = place
     with contextlib.closing(Disk(name, CommandSource(hosts, name), f"{data}/member/snap", logs)) as disk:
-        disk.setup = reported.setup
+        disk.cluster_setup = reported.setup
         return _find_on_whole_disk(disk, reported)
 
 
 def _piece_command(directory: str, file: str, offset: int, length: int) -> Command:
-    return remote_reader.command(remote_reader.PIECE, directory, file, str(offset + 1), str(length))
+    return remote_reader.command(remote_reader.PIECE_SCRIPT, directory, file, str(offset + 1), str(length))
 
 
 def _read_continuation(
-    hosts: Hosts, name: str, directory: str, files: Sequence[str], end: Cut, first: Result, writes: _WriteCollector
+    hosts: Hosts,
+    name: str,
+    directory: str,
+    files: Sequence[str],
+    end: RecordBoundary,
+    first: Result,
+    writes: _WriteCollector,
 ) -> bool:
     """Read the log after ``end``. Return False if something else follows there. Raises Unreadable."""
     reader = WalReader(sink=writes)
@@ -183,15 +189,15 @@ def _find_on_whole_disk(disk: Disk, reported: _ReportedDisks) -> LaterWrites:
     """For a log that was unreadable then, or is damaged or replaced now. Raises Unanswered."""
     disk.read_position()
     disk.read_log(ALL_FILES)
-    if disk.silent:
-        raise Unanswered(disk.why)
+    if disk.is_host_silent:
+        raise Unanswered(disk.read_error)
     noted, candidate, writes = reported.disks.get(disk.name, {}), disk.candidate(), _WriteCollector(reported.end)
     if disk.log and reported.cluster_id not in ("", f"{disk.log.cluster_id:x}"):
         return LaterWrites()
     if "end" in noted or "index" not in noted:
         if started_empty(candidate):
             return LaterWrites()
-    elif candidate.intact and candidate.log_end < (noted["term"], noted["index"]):
+    elif candidate.is_log_intact and candidate.log_end < (noted["term"], noted["index"]):
         return LaterWrites()
     if candidate.log_end > reported.end:
         for index, data in disk.entries.between(reported.end[1], disk.entries.last):

@@ -33,7 +33,7 @@ def search_events(
         "restless": [key.decode() for key in CONSTANTLY_WRITTEN_KEYS],
         "counted": counted,
         "last": max(disk.applied, disk.log.known_commit if disk.log else 0),
-        "applied": disk.applied if disk.settled else 0,
+        "applied": disk.applied if disk.is_position_consistent else 0,
         "revision": disk.revision,
     }
     entries, revisions = [], {}

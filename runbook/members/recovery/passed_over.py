@@ -60,7 +60,7 @@ def is_rival(disk: Disk, winner: Disk, election: Election) -> bool:
     candidate = disk.candidate()
     if _is_ahead(disk, winner):
         return True
-    if not candidate.is_past_its_log or disk.skimmed:
+    if not candidate.is_past_its_log or disk.is_skimmed:
         return False
     if election.standing[disk.name] is Standing.SAME and not candidate.may_hide_a_fork:
         return False
@@ -94,5 +94,5 @@ def _has_same_data(disk: Disk, used: Disk) -> bool:
     """Return True if this disk has exactly the data of the database that is used."""
     if disk.position != used.position or disk.candidate().log_end[1] > used.applied:
         return False
-    fingerprint = disk.fingerprint()
-    return bool(fingerprint and (used_fingerprint := used.fingerprint()) and fingerprint.agrees(used_fingerprint))
+    fingerprint = disk.read_fingerprint()
+    return bool(fingerprint and (used_fingerprint := used.read_fingerprint()) and fingerprint.agrees(used_fingerprint))

@@ -81,7 +81,7 @@ def elect_by_logs(candidates: Sequence[Candidate], member: str, emptied: frozens
     }
     best = _pick_best(history)
     members = membership(
-        max(history, key=lambda candidate: (candidate.intact, candidate.log_end, candidate.database.applied))
+        max(history, key=lambda candidate: (candidate.is_log_intact, candidate.log_end, candidate.database.applied))
     )
     has_newest_log = winner.log_end == best.log_end
     majority = _has_majority(history, winner)
@@ -111,7 +111,11 @@ def describe_figures(candidates: Sequence[Candidate]) -> str:
 def _pick_best(candidates: Sequence[Candidate]) -> Candidate:
     def rank(candidate: Candidate) -> tuple[object, ...]:
         end = candidate.log_end if candidate.log else (candidate.database.term, candidate.database.applied)
-        return end, candidate.intact, bool(candidate.log and candidate.log.first_index <= candidate.log.last_index)
+        return (
+            end,
+            candidate.is_log_intact,
+            bool(candidate.log and candidate.log.first_index <= candidate.log.last_index),
+        )
 
     return max(sorted(candidates, key=lambda candidate: candidate.name), key=rank)
 
@@ -161,7 +165,7 @@ def _judge_standing(candidate: Candidate, history: Sequence[Candidate], emptied:
         return Standing.EMPTY
     if any(relate_logs(candidate, known) is LogRelation.DIFFERENT for known in history):
         return Standing.OTHER
-    if not (log := candidate.log if candidate.intact else None):
+    if not (log := candidate.log if candidate.is_log_intact else None):
         return Standing.NO_LOG
     return Standing.BEHIND if _may_precede(candidate, log, history) else Standing.OTHER
 
@@ -256,11 +260,11 @@ def _has_majority(history: Sequence[Candidate], winner: Candidate) -> bool:
     intact = {
         candidate.log.node_id
         for candidate in history
-        if candidate.log and candidate.intact and not (candidate.shortened or candidate.is_copied)
+        if candidate.log and candidate.is_log_intact and not (candidate.is_log_shortened or candidate.is_copied)
     }
-    informed = [candidate for candidate in history if candidate.log_end == winner.log_end and candidate.intact] or [
-        winner
-    ]
+    informed = [
+        candidate for candidate in history if candidate.log_end == winner.log_end and candidate.is_log_intact
+    ] or [winner]
     newest = max(informed, key=lambda candidate: (bool(candidate.database.members), candidate.database.applied))
     if newest.is_unknown_to_its_database and newest.log and newest.log.voters == frozenset(intact):
         return True

@@ -41,7 +41,7 @@ def measure_disk(disk: HostDisk, small: int) -> DiskSize:
     """Measure a disk. It is large if log and database have at least ``small`` bytes after compression."""
     database: list[HostFile] = []
     log: list[HostFile] = []
-    if not disk.silent:
+    if not disk.is_host_silent:
         missing = contextlib.suppress(Unreadable, SourceError)  # reading the disk then shows what is wrong
         with missing:
             database = disk.files.measure([disk.database_path], small)
@@ -53,21 +53,21 @@ def measure_disk(disk: HostDisk, small: int) -> DiskSize:
 
 def skim(disk: HostDisk, *, serves: bool) -> bool:
     """Read the end of the log. Return True if it is intact, and fits the database, whose position was read."""
-    disk.skimmed = True
+    disk.is_skimmed = True
     attempts = ATTEMPTS if serves else 1
-    for _ in range(0 if disk.silent else attempts):
+    for _ in range(0 if disk.is_host_silent else attempts):
         try:
             if _read_end(disk, serves):
                 return bool(disk.applied) and (serves or _is_ordinary(disk))
         except (Unreadable, SourceError, OSError) as error:
-            disk.why, disk.silent = disk.why or str(error), isinstance(error, Unanswered)
+            disk.read_error, disk.is_host_silent = disk.read_error or str(error), isinstance(error, Unanswered)
         disk.log = None
     return False
 
 
 def _is_ordinary(disk: HostDisk) -> bool:
     """Apply the rules for a whole log to the end of a stopped member's."""
-    return disk.judge_log(disk.applied).state is DiskState.VERIFIED and not disk.shortened
+    return disk.judge_log(disk.applied).state is DiskState.VERIFIED and not disk.is_log_shortened
 
 
 def _read_end(disk: HostDisk, serves: bool) -> bool:
@@ -113,7 +113,7 @@ def share_one_history(disks: Sequence[HostDisk]) -> bool:
         return all(
             _continues(newer, older)
             for older, newer in pairs
-            if newer.skimmed or older.skimmed
+            if newer.is_skimmed or older.is_skimmed
             if relate_logs(older.candidate(), newer.candidate()) is LogRelation.UNKNOWN
         )
     except (Unreadable, SourceError):
@@ -129,13 +129,13 @@ def _continues(newer: HostDisk, older: HostDisk) -> bool:
         return bool(cluster := _read_kube_system(newer)) and cluster == _read_kube_system(older)
     # All bytes of a number but its last are above 127, so none of them ends a line.
     if has_request := _file_contains(newer, records.encode_varint(request[1])[:-1], paths[-1]):
-        newer.continues |= {older.name}
+        newer.continues_logs_of |= {older.name}
     return has_request
 
 
 def was_set_up(disk: HostDisk) -> bool:
     """Return True if the database has, or has had, the key that a cluster which started empty lacks."""
-    return _file_contains(disk, disk.setup.key.encode(), disk.database_path)
+    return _file_contains(disk, disk.cluster_setup.key.encode(), disk.database_path)
 
 
 def _file_contains(disk: HostDisk, wanted: bytes, path: str) -> bool:

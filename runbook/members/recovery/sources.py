@@ -30,7 +30,7 @@ def build_from_members(disks: Sequence[Disk], recovery: Recovery, out: IO[bytes]
 def _build_from_members(
     disks: Sequence[Disk], recovery: Recovery, out: IO[bytes], early: Mapping[str, IO[bytes]]
 ) -> RecoveryReport:
-    read_whole_logs(disks, recovery.member, if_serving=bool(recovery.until or recovery.force))
+    read_whole_logs(disks, recovery.member, even_if_serving=bool(recovery.until or recovery.force))
     report = RecoveryReport()
     election = choose(disks, recovery.member or FRESHEST, report)
     # An etcd that was started on a database without its log answers reads, and drops writes.
@@ -91,7 +91,7 @@ def build_from_snapshot(base: IO[bytes], disks: Sequence[Disk], recovery: Recove
     for disk in _read_logs_intact_first(disks, database.applied()):
         try:
             if not disk.log:
-                raise Refused(disk.why, reference="member-data-unreadable")
+                raise Refused(disk.read_error, reference="member-data-unreadable")
             shares_member = any(b"%x" % member in members for member in (disk.log.node_id, *(disk.log.voters or ())))
             if not shares_member or disk.log.last_term < database.term() or disk.log.last_index < database.applied():
                 raise Refused("its log does not continue this snapshot", reference="wal-of-other-cluster")
@@ -99,7 +99,7 @@ def build_from_snapshot(base: IO[bytes], disks: Sequence[Disk], recovery: Recove
             election_notes.note_damage(disk, report)
             report.add_note("log", f"applies the log of {disk.name} to the snapshot of revision {database.revision()}")
             committed = min(max(disk.applied, disk.log.known_commit), disk.log.last_index)
-            landmarks = ((disk.applied, disk.revision),) if disk.settled else ()
+            landmarks = ((disk.applied, disk.revision),) if disk.is_position_consistent else ()
             out.truncate(out.seek(0))
             rebuild(base, LogToApply(disk.entries, committed, landmarks), recovery, out, report)
             return report

@@ -67,8 +67,8 @@ def _choose_disk(disks: Sequence[Disk], recovery: Recovery) -> Disk:
         message = f"a salvage reads one disk; name its member, as in member://{disks[0].name}?salvage=true"
         raise Refused(message, reference="recovery-url-invalid")
     (disk,) = named
-    if disk.silent:
-        raise Refused(f"{disk.name}: {disk.why}", reference="member-data-unreadable")
+    if disk.is_host_silent:
+        raise Refused(f"{disk.name}: {disk.read_error}", reference="member-data-unreadable")
     if recovery.force:
         return disk
     if disk.has_quorum():
@@ -88,7 +88,7 @@ def _read_disk(disk: Disk, copy: IO[bytes], spool: IO[bytes]) -> tuple[database.
         if any(read_bucket(commit, b"auth").get(b"authEnabled") == b"\x01" for commit in newest):
             raise auth_refusal()
         alarms = {pair for commit in newest for key in read_bucket(commit, b"alarm") for pair in _parse_pair(key)}
-        logged = log.read(disk.read_log_files(), spool, alarms)
+        logged = log.read(disk.raw_wal_files(), spool, alarms)
     except Unreadable as error:
         raise Refused(f"{disk.name}: {error}", reference="member-data-unreadable") from error
     is_only_member = [len(read_bucket(commit, b"members")) for commit in newest] == [1]

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from runbook.base.errors import Refused
-from runbook.etcd_files.format.tally import ENCRYPTED, place_of
+from runbook.etcd_files.format.tally import ENCRYPTED, kind_path_of
 from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import PROTOBUF, Json, decode, has_unknown_kind
 from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt
@@ -103,12 +103,12 @@ def _judge_undecodable(
             survivors.drop(key)
         elif ENCRYPTED.match(encoding):
             objects.undecoded.add(key)
-        elif not (encoding or survivor.is_verified) and place_of(key) and len(objects.outlines) > len(failed):
+        elif not (encoding or survivor.is_verified) and kind_path_of(key) and len(objects.outlines) > len(failed):
             survivors.stale.add(key)
 
 
 def _directory_of(key: bytes) -> bytes:
-    return place_of(key) or key.rpartition(b"/")[0]
+    return kind_path_of(key) or key.rpartition(b"/")[0]
 
 
 def _shares_prefix(key: bytes, objects: SalvagedObjects) -> bool:

@@ -15,7 +15,7 @@ from runbook.cluster import kubeadm_objects
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.kubernetes import PLACEHOLDER
 from runbook.etcd_files.format.object_names import parts_of
-from runbook.etcd_files.format.tally import ENCRYPTED, place_of
+from runbook.etcd_files.format.tally import ENCRYPTED, kind_path_of
 from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.controlled import has_ended
 from runbook.etcd_files.objects.decoding import Json, decode
@@ -82,7 +82,7 @@ class DeletionProtection:
 
     def _find_absent(self) -> None:
         for key, outline in sorted(self._outlines.items()):
-            group, _, plural = place_of(key).partition(b"/")
+            group, _, plural = kind_path_of(key).partition(b"/")
             needed = list(map(self._key, outline.needs))
             if plural and group not in _WITHOUT_CRD:
                 needed.append(self._key(f"{_CRDS}/") + plural + b"." + group)

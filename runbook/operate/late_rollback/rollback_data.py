@@ -105,7 +105,9 @@ class RollbackData:
             source = set_aside.choose_source(requested_host)
         except Refused as error:
             refusal_reference = error.reference
-        silent_reasons = {disk.name: disk.why or "it does not answer" for disk in set_aside.disks if disk.silent}
+        silent_reasons = {
+            disk.name: disk.read_error or "it does not answer" for disk in set_aside.disks if disk.is_host_silent
+        }
         may_be_elsewhere = silent_reasons or active_run.history.absent
         has_only_empty_cluster = set_aside.wiped_hosts and not set_aside.hosts_with_data
         restorable = bool(source or may_be_elsewhere or set_aside.usable_hosts or has_only_empty_cluster)

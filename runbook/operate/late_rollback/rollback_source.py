@@ -72,7 +72,7 @@ class SetAsideData:
         return [
             disk.name
             for disk in self.disks
-            if (disk.log or disk.applied or disk.silent) and disk.name not in self.wiped_hosts
+            if (disk.log or disk.applied or disk.is_host_silent) and disk.name not in self.wiped_hosts
         ]
 
     @property
@@ -129,7 +129,7 @@ class SetAsideData:
                 if error.reference != "member-data-unreadable":
                     raise
                 self.unusable_reasons[disk.name] = error.message
-                if disk.silent:
+                if disk.is_host_silent:
                     raise
 
     def find_passed_over_hosts(self, source: RollbackSource) -> list[str]:
@@ -169,7 +169,9 @@ def read_set_aside_data(hosts: Hosts, members: Sequence[Target]) -> Iterator[Set
         read_whole_logs(disks, after=ALL_FILES)  # as the etcd that makes the rollback's snapshot will
         gather_evidence(disks)
         wiped_hosts = [
-            disk.name for disk in disks if is_wiped(disk.candidate()) and not (disk.marks and disk.marks.workloads)
+            disk.name
+            for disk in disks
+            if is_wiped(disk.candidate()) and not (disk.cluster_identity and disk.cluster_identity.workloads)
         ]
         yield SetAsideData(disks, wiped_hosts)
 
@@ -180,7 +182,7 @@ def _open_set_aside_disk(hosts: Hosts, target: Target, *, streamed: bool) -> Dis
     if streamed:
         return HostDisk(target, member_dir=member_dir, wal_dir=wal_dir)
     disk = Disk(target.name, CommandSource(hosts, target.name), f"{member_dir}/snap", wal_dir)
-    disk.setup = setup_of(target.plan)
+    disk.cluster_setup = setup_of(target.plan)
     return disk
 
 
@@ -202,6 +204,6 @@ def _is_worth_streaming(hosts: Hosts, members: Sequence[Target]) -> bool:
 def scan_host_log(
     hosts: Hosts, host: str, wal_dir: str, last_index: int | None = None, committed_index: int | None = None
 ) -> Log:
-    """Return :meth:`Disk.scan_log` of a directory on a host. Raises Unreadable."""
+    """Return :meth:`Disk.summarize_log` of a directory on a host. Raises Unreadable."""
     with contextlib.closing(Disk(host, CommandSource(hosts, host), "", wal_dir)) as disk:
-        return disk.scan_log(last_index, committed_index)
+        return disk.summarize_log(last_index, committed_index)

@@ -58,7 +58,7 @@ from runbook.supervisors.kubeadm.stored_bundle import find_first_that_fits, read
 from runbook.view.progress import waiting
 
 _FILE_KIND_SCRIPT = Script(
-    "snapshot.KIND", f'f=$1; [ ! -d "$f" ] || echo directory; [ -f "$f" ] || exit 0{file_kind.LOOK}'
+    "snapshot.KIND", f'f=$1; [ ! -d "$f" ] || echo directory; [ -f "$f" ] || exit 0{file_kind.LOOK_SCRIPT}'
 )
 _UNREADABLE_REFERENCES = ("snapshot-unavailable", "snapshot-invalid", "member-data-unreadable", "hosts-unknown")
 _HISTORY_GONE_REFERENCES = (*COMPACTION_REFUSALS, "member-data-unreadable", "snapshot-unavailable")
@@ -192,7 +192,7 @@ def _build_on_stored_base(
             snapshot_with_base = replace(plan.snapshot, base=replace(source, name=name))
             built_plan = _build_from_log(replace(plan, snapshot=snapshot_with_base), recovery, stack, stream, log)
             with translating_recovery_errors():
-                warnings = tuple(dict.fromkeys((*base.warnings, *in_store.warn_of_strange_owner(store, name))))
+                warnings = tuple(dict.fromkeys((*base.warnings, *in_store.warnings_about_strange_owner(store, name))))
             if log and base.segments and plan.fresh_hosts:
                 with translating_store_errors(required_store_location(source), name):
                     bundle, bundle_warnings = _choose_bundle_for_end_of_log(built_plan, log)
@@ -206,7 +206,7 @@ def _build_on_stored_base(
     problems = [error.problem for error in failures]
     remedy = failures[0].remedy
     if newest_base.faulty:
-        warning = restoring.warn_of_faulty(newest_base.faulty)
+        warning = restoring.warning_about_faulty(newest_base.faulty)
         problems.append(warning.saw)
         remedy = f"{remedy.removesuffix('.')}; also {warning.do}"
     raise SnapshotUnavailable("; ".join(problems), remedy, failures[0].next_steps, failures[0].reference)

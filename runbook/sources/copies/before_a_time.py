@@ -70,7 +70,7 @@ class LaterFiles:
         return 0 < copy.last_write <= self.until.timestamp()
 
 
-def warn_of_unfetched(files: Sequence[str]) -> Iterator[ChoiceWarning]:
+def warnings_about_unfetched(files: Sequence[str]) -> Iterator[ChoiceWarning]:
     """Yield a warning if files were left out by their dates alone."""
     if files:
         saw = (
@@ -80,7 +80,7 @@ def warn_of_unfetched(files: Sequence[str]) -> Iterator[ChoiceWarning]:
         yield ChoiceWarning("backups-unread", saw, "if the dates are not in UTC, name the file that you mean")
 
 
-def warn_of_later_date(chosen: ReadBackup, until: datetime | None) -> Iterator[ChoiceWarning]:
+def warnings_about_later_date(chosen: ReadBackup, until: datetime | None) -> Iterator[ChoiceWarning]:
     """Yield a warning if only its Leases say that the chosen file is old enough."""
     if until and chosen.backup.taken > until:
         saw = f"{chosen.backup.entry.name} is dated after {utc(until)}, but its Leases were last renewed before that"

@@ -172,16 +172,16 @@ class StoreChoice:
 
     def warnings(self) -> tuple[ChoiceWarning, ...]:
         """Return the warnings about what was passed over, and about the places that were not searched."""
-        newer = warn_of_newer(self.ranking.newer, self.ranking)
+        newer = warnings_about_newer(self.ranking.newer, self.ranking)
         return (
-            *warn_of_skipped(self.reading, self.ranking),
+            *warnings_about_skipped(self.reading, self.ranking),
             *newer,
-            *warn_of_clones(self.ranking),
+            *warnings_about_clones(self.ranking),
             *self.store_warnings,
         )
 
 
-def warn_of_skipped(reading: BackupReader, ranking: Ranking) -> Iterator[ChoiceWarning]:
+def warnings_about_skipped(reading: BackupReader, ranking: Ranking) -> Iterator[ChoiceWarning]:
     """Yield the warnings about files that claim to be newer than the chosen copy, and were of no use or not read."""
     if skipped := [file for file in reading.find_skipped(ranking) if file.copy.unusable]:
         saw = (
@@ -189,12 +189,12 @@ def warn_of_skipped(reading: BackupReader, ranking: Ranking) -> Iterator[ChoiceW
             f"{describe_faults(skipped)}"
         )
         yield ChoiceWarning("newer-faulty", saw, "if you have a good copy of a newer backup, name that instead")
-    yield from warn_of_deltas(reading.deltas, ranking.chosen)
+    yield from warnings_about_deltas(reading.deltas, ranking.chosen)
     for saw in reading.describe_limits():
         yield ChoiceWarning("backups-unread", saw, "if you know the newest file, name it instead")
 
 
-def warn_of_deltas(deltas: Sequence[Backup], chosen: Copy | None) -> Iterator[ChoiceWarning]:
+def warnings_about_deltas(deltas: Sequence[Backup], chosen: Copy | None) -> Iterator[ChoiceWarning]:
     """Yield a warning if another tool's delta files go beyond the chosen copy."""
     ends = {delta.place: names.delta_end(delta.entry.name) for delta in deltas}
     if newer := [place for place, end in ends.items() if not chosen or end > chosen.revision]:
@@ -212,7 +212,7 @@ def describe_faults(skipped: Sequence[ReadBackup]) -> str:
     )
 
 
-def warn_of_newer(newer: Sequence[Copy], ranking: Ranking) -> Iterator[ChoiceWarning]:
+def warnings_about_newer(newer: Sequence[Copy], ranking: Ranking) -> Iterator[ChoiceWarning]:
     """Yield a warning if usable copies have writes that the chosen one lacks."""
     if newer:
         named = [
@@ -223,7 +223,7 @@ def warn_of_newer(newer: Sequence[Copy], ranking: Ranking) -> Iterator[ChoiceWar
         )
 
 
-def warn_of_clones(ranking: Ranking) -> Iterator[ChoiceWarning]:
+def warnings_about_clones(ranking: Ranking) -> Iterator[ChoiceWarning]:
     """Yield a warning if only a date has chosen between backups that may be of two clusters."""
     chosen = ranking.chosen
     others = [rival.source for rival in ranking.rivals if chosen and lineage.may_be_two_clusters(rival, chosen)]
@@ -235,20 +235,20 @@ def warn_of_clones(ranking: Ranking) -> Iterator[ChoiceWarning]:
         yield ChoiceWarning("several-clusters", saw, "name this cluster's file or folder")
 
 
-def warn_of_unsearched(places: Sequence[str]) -> Iterator[ChoiceWarning]:
+def warnings_about_unsearched(places: Sequence[str]) -> Iterator[ChoiceWarning]:
     """Yield a warning if there are such places."""
     if places:
         saw = f"these folders or links were not searched, and may have newer backups: {list_first_few(places)}"
         yield ChoiceWarning(UNSEARCHED, saw, NAME_ONE)
 
 
-def warn_of_missing_disks(store: Store) -> tuple[ChoiceWarning, ...]:
+def warnings_about_missing_disks(store: Store) -> tuple[ChoiceWarning, ...]:
     """Return the warnings about a store's disks that are not mounted, whoever wrote it. Raises StoreTrouble."""
     do = "note the date of the newest backup there, mount the disk, and compare"
     return tuple(ChoiceWarning(UNSEARCHED, saw, do) for saw in store.missing_disks())
 
 
-def warn_of_strange_owner(store: Store, name: str) -> tuple[ChoiceWarning, ...]:
+def warnings_about_strange_owner(store: Store, name: str) -> tuple[ChoiceWarning, ...]:
     """Return a warning if somebody else has put this file into a store that the user has named. Raises StoreTrouble."""
     if not (owner := store.untrusted_owner(name)):
         return ()

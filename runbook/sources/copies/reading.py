@@ -72,7 +72,7 @@ class ReadBackup:
     unrelated: bool = False
 
     @property
-    def intact(self) -> OpenedSnapshot:
+    def usable_snapshot(self) -> OpenedSnapshot:
         """The snapshot of a file that is known to be usable."""
         if not self.opened:
             raise AssertionError(f"{self.backup.place} was not opened")

@@ -33,7 +33,7 @@ WORK_DIRECTORIES = ("/root", "/home/*", "/opt", "/tmp", "/var/tmp")  # noqa: S10
 SEARCHED_PLACES = f"etcd's data directory, and names like /var/backups or /etcd-backup in /{listed(_PARENTS)}"
 MAX_FILES = 4000
 """Files that one host lists."""
-SEARCH = Script("copies.SEARCH", mounts.FUNCTIONS + writers.FUNCTIONS + load(__file__, "search"))
+SEARCH_SCRIPT = Script("copies.SEARCH", mounts.FUNCTIONS + writers.FUNCTIONS + load(__file__, "search"))
 _LINE = re.compile(r"(?P<what>[a-z]+) (?:(?P<at>\d{1,10})(?:\.\d+)? )?(?:(?P<size>\d{1,18}) )?(?P<path>/.*)", re.ASCII)
 _TIMEOUT = 20.0
 
@@ -47,7 +47,7 @@ def search_command(
         for directories in ((paths.workspace, *workspaces), BACKUP_DIRECTORIES, WORK_DIRECTORIES)
     )
     command = script(
-        SEARCH, part, paths.data_dir, str(etcd_user), *lists, str(SEARCH_DEPTH), str(MAX_FILES), timeout=_TIMEOUT
+        SEARCH_SCRIPT, part, paths.data_dir, str(etcd_user), *lists, str(SEARCH_DEPTH), str(MAX_FILES), timeout=_TIMEOUT
     )
     return replace(command, changes=False, large_output=True)
 
@@ -111,7 +111,7 @@ class Listing:
         links = (hit.path for hit in self.hits_of_kind("broken") if names.may_be_backup(hit.path))
         return sorted({path for path in links if names.suggests_cluster(path) or may_be_folder(path)})
 
-    def warn_of_untrusted(self, host: str, known: Collection[str] = ()) -> Iterator[str]:
+    def describe_untrusted(self, host: str, known: Collection[str] = ()) -> Iterator[str]:
         """Yield a warning about the backups that an unprivileged account could have written, but for ``known`` URLs."""
         if untrusted := [hit for hit in self.backups(exposed=True) if f"host://{host}{hit.path}" not in known]:
             newest, *older = untrusted
@@ -119,10 +119,10 @@ class Listing:
             more = f", and the same holds for {list_first_few([hit.path for hit in older])}" if older else ""
             yield f"{saw}{more}: if you trust such a file, name it with --snapshot"
 
-    def warn_of_gaps(self, host: str) -> Iterator[str]:
+    def describe_gaps(self, host: str) -> Iterator[str]:
         """Yield a warning for each reason why the host may have copies that are not listed."""
         advice = f"if backups are there, name their directory with --snapshot host://{host}/DIRECTORY"
-        yield from (mounts.warn_of_hidden_backups(mount, host) for mount in self.unmounted)
+        yield from (mounts.describe_hidden_backups(mount, host) for mount in self.unmounted)
         if links := [f"host://{host}{path}" for path in self.broken_links]:
             yield f"these links lead to nothing; if backups belong there, mount their disk: {list_first_few(links)}"
         if (slow := [hit.path for hit in self.hits_of_kind("slow")]) or not self.finished:

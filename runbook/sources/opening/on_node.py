@@ -37,9 +37,9 @@ from runbook.stores.copying.host_files import HostFiles
 from runbook.stores.copying.wire import CannotSend
 
 GONE = 3
-"""The exit code of ``LOOK`` if the file does not exist."""
+"""The exit code of ``LOOK_SCRIPT`` if the file does not exist."""
 
-LOOK = load(__file__, "look_at_snapshot", "on_node.LOOK")
+LOOK_SCRIPT = load(__file__, "look_at_snapshot", "on_node.LOOK")
 """Prints the mode; the attributes that change when the file is written to or replaced, as in
 ``content.file_attributes``, with the date repeated for its fractions; then the magic number of bbolt at offset 16."""
 
@@ -113,7 +113,7 @@ def fetch(snapshot: HostSnapshot) -> Fetched:
 
 
 def _ask(link: Link, path: Path) -> Result:
-    command = Command(("sh", "-c", LOOK, "runbook", str(path)), 20.0, changes=False)
+    command = Command(("sh", "-c", LOOK_SCRIPT, "runbook", str(path)), 20.0, changes=False)
     return remote_command.ask(link, [command])[0]
 
 

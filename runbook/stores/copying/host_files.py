@@ -32,8 +32,8 @@ from runbook.stores.copying.on_host import BLOCK
 from runbook.stores.copying.shared_copy import Blocks
 from runbook.stores.copying.wire import CannotSend
 
-SEND = load(__file__, "send", "copying.SEND")
-MEASURE = load(__file__, "measure", "copying.MEASURE")
+SEND_SCRIPT = load(__file__, "send", "copying.SEND")
+MEASURE_SCRIPT = load(__file__, "measure", "copying.MEASURE")
 LARGE_FILE_BYTES = 4 * BLOCK
 """Bytes from which a file is kept for the next command, and a lost host is waited for."""
 _TRAILER_BYTES = 32
@@ -95,7 +95,7 @@ class HostFiles:
     def measure(self, paths: Sequence[str], packed: int = 0) -> list[HostFile]:
         """Look at these files. They are compressed on trial until that has given ``packed`` bytes in all."""
         arguments = [f"{self._used.get(path, 0)}:{path}" for path in paths]
-        result = self.ask(script(MEASURE, str(packed), *arguments, timeout=120, changes=False))
+        result = self.ask(script(MEASURE_SCRIPT, str(packed), *arguments, timeout=120, changes=False))
         with contextlib.suppress(ValueError, TypeError):
             rows = zip(paths, result.out.splitlines(), strict=True)
             files = [HostFile(path, *map(int, row.split())) for path, row in rows]
@@ -274,7 +274,7 @@ class HostFiles:
         return remote_command.ask(self._link, [command])[0]
 
     def _output(self, arguments: Sequence[str]) -> Generator[bytes, None, None]:
-        return script_output(self._link, SEND, arguments)
+        return script_output(self._link, SEND_SCRIPT, arguments)
 
 
 def _split_into_blocks(data: Iterable[bytes]) -> Iterator[bytearray]:

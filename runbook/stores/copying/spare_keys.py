@@ -30,7 +30,7 @@ from runbook.hosts.connection import Link
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Result
 
-HOST_KEY = load(__file__, "host_key", "copying.HOST_KEY")
+HOST_KEY_SCRIPT = load(__file__, "host_key", "copying.HOST_KEY")
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 GRACE = 3.0
 """Seconds to wait for the other hosts once one has given its secret."""
@@ -77,7 +77,7 @@ def _start_fetching(plan: Plan, node: Node, link: Link) -> Future[tuple[str, byt
 
 def _ask(link: Link, node: Node) -> Result:
     where = "local" if node.ssh.is_local else "remote"
-    return remote_command.ask(link, [script(HOST_KEY, where, node.paths.etcd_key, timeout=20, changes=False)])[0]
+    return remote_command.ask(link, [script(HOST_KEY_SCRIPT, where, node.paths.etcd_key, timeout=20, changes=False)])[0]
 
 
 def _parse_secret(result: Result, *, is_local: bool) -> bytes:

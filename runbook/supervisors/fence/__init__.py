@@ -19,11 +19,11 @@ KEEPALIVED = "keepalived.service"
 HANDOVER_SECONDS = 10
 """Seconds for keepalived to give its addresses up."""
 
-_ADDRESSES = load(__file__, "addresses")
-DROP_ADDRESS = Script("fence.DROP_ADDRESS", _ADDRESSES + load(__file__, "drop_address"))
-HELD_ADDRESSES = Script("fence.HELD_ADDRESSES", _ADDRESSES + load(__file__, "held_addresses"))
-LEFT = load(__file__, "left", "fence.LEFT")
-LIFT = load(__file__, "lift", "fence.LIFT")
+_ADDRESSES_SCRIPT = load(__file__, "addresses")
+DROP_ADDRESS_SCRIPT = Script("fence.DROP_ADDRESS", _ADDRESSES_SCRIPT + load(__file__, "drop_address"))
+HELD_ADDRESSES_SCRIPT = Script("fence.HELD_ADDRESSES", _ADDRESSES_SCRIPT + load(__file__, "held_addresses"))
+LEFT_SCRIPT = load(__file__, "left", "fence.LEFT")
+LIFT_SCRIPT = load(__file__, "lift", "fence.LIFT")
 
 
 def fence_host(target: Target) -> list[Action]:
@@ -33,14 +33,14 @@ def fence_host(target: Target) -> list[Action]:
     services = [command for editor in reversed(editors(target)) for command in editor.fence()]
     if not target.node.is_api_host:
         return services
-    drop = script(DROP_ADDRESS, *_address_words(target), timeout=target.plan.timeouts.command, optional=True)
+    drop = script(DROP_ADDRESS_SCRIPT, *_address_words(target), timeout=target.plan.timeouts.command, optional=True)
     return [Units(target).fence_units(HANDOVER_SECONDS, KEEPALIVED), *services, drop]
 
 
 def lift(target: Target, *, only_own: bool = False) -> Command:
     """Start all that is still fenced; with ``only_own``, what this run has fenced."""
     return script(
-        LIFT,
+        LIFT_SCRIPT,
         *_fence_paths(target, only_own),
         path_in_run_dir(target, "manifests"),
         timeout=target.plan.timeouts.command,
@@ -51,7 +51,7 @@ def lifted_probe(target: Target, *, only_own: bool = False) -> Probe:
     """Nothing is left that :func:`lift` would start."""
     return script_probe(
         "no fence is left",
-        LEFT,
+        LEFT_SCRIPT,
         *_fence_paths(target, only_own),
         timeout=target.plan.timeouts.command,
         judge=judge_no_output,
@@ -61,7 +61,7 @@ def lifted_probe(target: Target, *, only_own: bool = False) -> Probe:
 def held_addresses(target: Target, *endpoints: str) -> Command:
     """Print each virtual IP that the host has, and its interface. ``endpoints`` are the hosts that clients call."""
     return script(
-        HELD_ADDRESSES, *_address_words(target), *endpoints, timeout=target.plan.timeouts.command, changes=False
+        HELD_ADDRESSES_SCRIPT, *_address_words(target), *endpoints, timeout=target.plan.timeouts.command, changes=False
     )
 
 

@@ -21,7 +21,7 @@ from runbook.supervisors.static_pods.blank_host import KUBEADM_DIRECTORY
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 Edit = Callable[[AddressChange, str], str]
-ADD_NAMES = Script("moving.ADD_NAMES", repair_files.CERTIFICATES + REPLACE_FILE + load(__file__, "add_names"))
+ADD_NAMES_SCRIPT = Script("moving.ADD_NAMES", repair_files.CERTIFICATES + REPLACE_FILE + load(__file__, "add_names"))
 HOSTS_FILE = "/etc/hosts"
 _KUBELET_FLAGS = ("/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet", "/etc/sysconfig/kubelet")
 
@@ -113,4 +113,4 @@ def add_names(target: Target, backup_dir: str = "") -> Command:
     for path, names in new_names(target).items():
         pairs += [path, ",".join(map(alternative_name, names))]
     words = (*repair_files.renewal_directories(target), backup_dir, *pairs)
-    return script(ADD_NAMES, *words, timeout=repair_files.SIGNING_TIMEOUT, changes=bool(backup_dir))
+    return script(ADD_NAMES_SCRIPT, *words, timeout=repair_files.SIGNING_TIMEOUT, changes=bool(backup_dir))

@@ -22,10 +22,10 @@ from runbook.supervisors.mixed import in_turn
 SERVICE = "kubernetes.default.svc"
 _DOMAIN = "cluster.local"
 _TIMEOUT = 5
-_AS_LINE = Script("kubeadm.AS_LINE", 'printf "%s " "$1"; shift; "$@" 2>/dev/null | tr -d "\\n"; echo')
-_STORED = Script(
+_AS_LINE_SCRIPT = Script("kubeadm.AS_LINE", 'printf "%s " "$1"; shift; "$@" 2>/dev/null | tr -d "\\n"; echo')
+_STORED_SCRIPT = Script(
     "kubeadm.STORED",
-    f'{clients.FIND_PREFIX}\nat=$(find_prefix "$@") && "$@" get "$at{KUBEADM_CONFIG}" --consistency=s -w json',
+    f'{clients.FIND_PREFIX_SCRIPT}\nat=$(find_prefix "$@") && "$@" get "$at{KUBEADM_CONFIG}" --consistency=s -w json',
 )
 
 
@@ -38,8 +38,10 @@ def names_question(target: Target) -> Command:
     }
     if target.node.is_member:
         etcdctl = (*clients.etcdctl_words(target, _TIMEOUT), f"--endpoints={target.node.client_urls[0]}")
-        commands["stored"] = ("sh", "-c", _STORED, "runbook", *etcdctl)
-    lines = (script(_AS_LINE, name, *words, timeout=4 * _TIMEOUT, changes=False) for name, words in commands.items())
+        commands["stored"] = ("sh", "-c", _STORED_SCRIPT, "runbook", *etcdctl)
+    lines = (
+        script(_AS_LINE_SCRIPT, name, *words, timeout=4 * _TIMEOUT, changes=False) for name, words in commands.items()
+    )
     return functools.reduce(in_turn, lines)
 
 

@@ -37,7 +37,7 @@ class ControlPlane:
     @property
     def api_address(self) -> ApiServer:
         """Where the API server of the bundle's host listens."""
-        return self.api.listens or ApiServer()
+        return self.api.listen_address or ApiServer()
 
     @property
     def host_endpoint(self) -> str:

@@ -10,14 +10,14 @@ from runbook.cluster.tested_versions import Series, parse_series
 from runbook.model.bundle import Bundle
 from runbook.supervisors.kubeadm import kubelet
 
-READ = load(__file__, "kernel", "kubeadm.KERNEL")
+READ_SCRIPT = load(__file__, "kernel", "kubeadm.KERNEL")
 TURN_SWAP_OFF = "type `swapoff -a`, and remove the swap from /etc/fstab"
 USE_CGROUP_V2 = "boot the host with cgroup v2 (systemd.unified_cgroup_hierarchy=1)"
 
 
 @dataclass(frozen=True)
 class _Refusal:
-    """``sign`` is what :data:`READ` prints. From the version ``since`` on, ``setting`` and ``flag`` default to true."""
+    """``sign`` is what :data:`READ_SCRIPT` prints. From the version ``since`` on, ``setting`` and ``flag`` default to true."""
 
     sign: str
     setting: str

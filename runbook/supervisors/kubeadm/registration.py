@@ -27,7 +27,7 @@ def mark_node(target: Target) -> list[Action]:
 def finalize_kubelet(target: Target) -> list[Action]:
     """The same, and then let the kubelet rotate its certificate. That needs the controllers."""
     rotates = _upload_setting(target, "/var/lib/kubelet/config.yaml", "rotateCertificates")
-    return [_upload_socket(target), rotates, _node_command(target, blank_host.REGISTER)]
+    return [_upload_socket(target), rotates, _node_command(target, blank_host.REGISTER_SCRIPT)]
 
 
 def _upload_socket(target: Target) -> Upload:
@@ -61,7 +61,7 @@ def _node_command(target: Target, text: str) -> Command:
 # without a group, and bind its user in `kubeadm init` and `upgrade apply` (kubernetes/kubernetes#138957). A cluster
 # that an older patch last upgraded lacks that binding, while a new machine usually gets the newest patch.
 BINDING = "kubeadm:apiserver-kubelet-client"
-GRANT = load(__file__, "kubelet_access", "kubeadm.KUBELET_ACCESS")
+GRANT_SCRIPT = load(__file__, "kubelet_access", "kubeadm.KUBELET_ACCESS")
 _RBAC = "rbac.authorization.k8s.io"
 _BINDING_OBJECT = {
     "apiVersion": f"{_RBAC}/v1",
@@ -83,4 +83,6 @@ def grant_kubelet_access(target: Target) -> Command:
         BINDING,
         json.dumps(_BINDING_OBJECT),
     )
-    return script(GRANT, *words, *clients.kubectl_words(target, 15), timeout=timeout + target.plan.timeouts.command)
+    return script(
+        GRANT_SCRIPT, *words, *clients.kubectl_words(target, 15), timeout=timeout + target.plan.timeouts.command
+    )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from runbook.base.shell import Script, load
-from runbook.supervisors.static_pods.blank_host import FUNCTIONS, TAKE_BACK
+from runbook.supervisors.static_pods.blank_host import FUNCTIONS, TAKE_BACK_SCRIPT
 
 
 def _script(name: str, functions: str = "") -> Script:
@@ -17,7 +17,7 @@ CAPTURE_MORE = _script("CAPTURE_MORE", _SHOW)
 EMPTY_KUBELET = _script("EMPTY_KUBELET")
 FIND_RUNTIME = _script("FIND_RUNTIME")
 IN_THE_WAY = _script("IN_THE_WAY", FUNCTIONS)
-MAKE_WAY = _script("MAKE_WAY", FUNCTIONS + TAKE_BACK)
+MAKE_WAY = _script("MAKE_WAY", FUNCTIONS + TAKE_BACK_SCRIPT)
 NOTE_KUBELET = _script("NOTE_KUBELET")
 PUT_BACK = _script("PUT_BACK")
 REMOVE_HIDDEN = _script("REMOVE_HIDDEN")

@@ -1,4 +1,4 @@
-"""Find the static pods that hold a virtual IP. A ``text`` is the output of ``manifest_files.READ``."""
+"""Find the static pods that hold a virtual IP. A ``text`` is the output of ``manifest_files.READ_SCRIPT``."""
 
 from __future__ import annotations
 

@@ -47,7 +47,7 @@ def member_config(pod: StaticPod, directory: str, file_name: str | None = None) 
         **fields,
         config_file=pod.config_file or "",
         command_line=pod.main.settings.command_line,
-        refusals=pod.main.settings.refusals,
+        start_blockers=pod.main.settings.refusals,
         user=pod.user,
         group=pod.group,
         forces_new_cluster=bool(etcd_pod.find_force_new_cluster(pod)),
@@ -68,7 +68,7 @@ def api_server_config(pod: StaticPod, directory: str, file_name: str | None = No
             )
     return ApiServerConfig(
         **_common_fields(pod, directory, API_SERVER, file_name),
-        listens=pod.api_server,
+        listen_address=pod.api_server,
         unclear=(*unclear, *pod.main.settings.faults),
     )
 
@@ -78,7 +78,7 @@ def _common_fields(pod: StaticPod, directory: str, program: str, file_name: str 
     return {
         "origin": f"{directory}/{printable(file_name)}",
         "settings": pod.settings,
-        "readable": pod.main.program == program,
+        "runs_program_directly": pod.main.program == program,
         "on_host": pod.on_host,
         "mounts": tuple(pod.host_mounts()),
         "image": pod.image,
@@ -89,15 +89,15 @@ def _common_fields(pod: StaticPod, directory: str, program: str, file_name: str 
 
 def _account(pod: StaticPod) -> Account:
     """An init container may correct the owner of any volume that it can write to."""
-    prepared = []
+    chowned_paths = []
     for _, source in pod.host_mounts():
         if any(pod.writes_to(container, source) for container in pod.init_containers):
-            prepared.append(source)
+            chowned_paths.append(source)
     return Account(
         user=str(pod.user or 0),
         group=str(pod.group or 0),
         further_groups=pod.further_groups,
         is_limited=bool(pod.user) or not pod.main.has_dac_override,
-        prepared=tuple(prepared),
-        created=tuple(source for _, source in pod.host_mounts()),
+        chowned_paths=tuple(chowned_paths),
+        created_directories=tuple(source for _, source in pod.host_mounts()),
     )

@@ -20,8 +20,8 @@ COMPONENTS_BY_FILE = {f"{name}.yaml": name for name in COMPONENTS}
 READ_TIMEOUT = 20.0
 """Seconds for reading the files."""
 
-READ = load(__file__, "read_manifests", "manifests.READ")
-ELSEWHERE = load(__file__, "read_elsewhere", "manifests.ELSEWHERE")
+READ_SCRIPT = load(__file__, "read_manifests", "manifests.READ")
+ELSEWHERE_SCRIPT = load(__file__, "read_elsewhere", "manifests.ELSEWHERE")
 
 
 def manifest_name(files: Mapping[str, ManifestFile], program: str) -> str:
@@ -42,7 +42,7 @@ def programs_by_name(files: Mapping[str, ManifestFile], programs: Collection[str
 def read_all(target: Target) -> Command:
     """Return the command that reads the manifests directory. Several checks use it, but it runs only once."""
     return replace(
-        script(READ, target.node.paths.manifests, timeout=READ_TIMEOUT, changes=False), sequel=read_references
+        script(READ_SCRIPT, target.node.paths.manifests, timeout=READ_TIMEOUT, changes=False), sequel=read_references
     )
 
 
@@ -54,7 +54,7 @@ def read_references(result: Result) -> Command | None:
     config = next((pod.config_file for pod in pods if pod.config_file and pod.runs("etcd")), "")
     pairs = [word for pod in pods for name in pod.wanted_variables for word in (pod.container_name, name)]
     should_ask = (config or pairs) and "".join([config, *pairs]).isprintable()
-    return script(ELSEWHERE, config, *pairs, timeout=READ_TIMEOUT, changes=False) if should_ask else None
+    return script(ELSEWHERE_SCRIPT, config, *pairs, timeout=READ_TIMEOUT, changes=False) if should_ask else None
 
 
 @dataclass(frozen=True)
@@ -89,7 +89,7 @@ class _Row(NamedTuple):
 
 @lru_cache(maxsize=16)
 def parse_files(text: str) -> Mapping[str, ManifestFile]:
-    """Parse the output of :data:`READ` and its sequel, by name. Raises ParseError if it was cut off.
+    """Parse the output of :data:`READ_SCRIPT` and its sequel, by name. Raises ParseError if it was cut off.
 
     Cached, because a dozen checks parse the same few texts.
     """

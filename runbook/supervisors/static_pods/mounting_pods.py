@@ -16,7 +16,7 @@ from runbook.model.step import Action, Target, Upload
 from runbook.supervisors.static_pods import crictl, manifest_files, repair_scripts
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
-LOOK = Script("repair.PODS", repair_scripts.LIST_RESTARTABLE + manifest_files.READ)
+LOOK = Script("repair.PODS", repair_scripts.LIST_RESTARTABLE + manifest_files.READ_SCRIPT)
 
 
 def restart(target: Target, changed: str, spared: Collection[str]) -> list[Action]:

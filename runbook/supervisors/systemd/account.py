@@ -25,8 +25,8 @@ def account_of(unit: Unit) -> Account:
         further_groups=_words(unit, "SupplementaryGroups"),
         is_limited=user not in ("0", "root") and not overrides,
         managed=_managed_directories(unit),
-        prepared=_paths_before_start(unit, r"\b(chown|setfacl)\b"),
-        created=_paths_before_start(unit, r"\b(mkdir|install)\b"),
+        chowned_paths=_paths_before_start(unit, r"\b(chown|setfacl)\b"),
+        created_directories=_paths_before_start(unit, r"\b(mkdir|install)\b"),
     )
 
 

@@ -73,7 +73,7 @@ def member_config(unit: Unit) -> MemberConfig:
         **_common_fields(unit, ETCD, settings),
         config_file=config.value if config else "",
         command_line=parsed.command_line,
-        refusals=parsed.refusals,
+        start_blockers=parsed.refusals,
         runs_as_configured=unit.runs_as_configured,
         user=unit.owner("user"),
         group=unit.owner("group"),
@@ -116,7 +116,7 @@ def api_server_config(unit: Unit) -> ApiServerConfig:
         parsed = ParsedSettings({}, (str(error),))
     return ApiServerConfig(
         **_common_fields(unit, API_SERVER, parsed.by_name),
-        listens=api_address(parsed.by_name),
+        listen_address=api_address(parsed.by_name),
         unclear=tuple(_describe_unclear(unit, parsed, dangers.NEEDED_API_SETTINGS)),
     )
 
@@ -148,7 +148,7 @@ def _common_fields(unit: Unit, program: str, settings: Mapping[str, Setting]) ->
         "origin": unit.properties.get("FragmentPath") or unit.name,
         "unit": unit.name,
         "settings": settings,
-        "readable": unit.runs(program),
+        "runs_program_directly": unit.runs(program),
         "on_host": on_host,
         "version": unit.version,
         "account": account_of(unit),

@@ -69,7 +69,7 @@ class Units(EditingSupervisor):
             if question := access.access_question(settings.get(name)):
                 questions[f"{name} access"] = question
         member = config.member if ETCD in units else None
-        if member and member.readable and member.command_line and not member.runs_as_configured:
+        if member and member.runs_program_directly and member.command_line and not member.runs_as_configured:
             questions[f"{ETCD} flags"] = flag_trial.flags_question(member.program, member)
         answers = yield questions | {f"{name} files": observing.files_question(files[name]) for name in units}
         services = []

@@ -17,7 +17,7 @@ from runbook.survey.cause import NEEDS_TO_START, Cause, InspectionStep, LogKind,
 from runbook.survey.causes import machine as causes
 from runbook.survey.causes.consequences import ETCD_EFFECTS
 from runbook.survey.facts import Facts, HostFacts, NotChecked
-from runbook.survey.facts.machine import DirectoryUse, Disk, room_for_member
+from runbook.survey.facts.machine import DirectoryUse, FileSystem, room_for_member
 
 _EVICTS_BELOW = 100 << 20
 """The kubelet's default for available memory. Those for a disk are a tenth of the space, and 5% of the inodes."""
@@ -29,13 +29,13 @@ _NOTHING_FITS = 1 << 20
 def disks(facts: Facts) -> Iterator[Problem]:
     """Yield at most one problem for each file system."""
     for host in facts.hosts:
-        mounts: dict[int | str, list[Disk]] = {}
+        mounts: dict[int | str, list[FileSystem]] = {}
         for disk in host.disks.disks if host.disks else ():
             mounts.setdefault(disk.number or disk.mount, []).append(disk)
         yield from filter(None, (_judge_file_system(facts, host, directories) for directories in mounts.values()))
 
 
-def _judge_file_system(facts: Facts, host: HostFacts, directories: Sequence[Disk]) -> Problem | None:
+def _judge_file_system(facts: Facts, host: HostFacts, directories: Sequence[FileSystem]) -> Problem | None:
     disk = next((directory for directory in directories if directory.defect), directories[0])
     uses = {directory.use for directory in directories if directory.defect == disk.defect}
     if not (disk.defect or disk.is_full):
@@ -78,7 +78,7 @@ class _DiskTrouble(NamedTuple):
     command: tuple[str, ...]
 
 
-def _describe_trouble(host: HostFacts, disk: Disk) -> _DiskTrouble:
+def _describe_trouble(host: HostFacts, disk: FileSystem) -> _DiskTrouble:
     """The disk has a defect, or is full."""
     where = f"the disk of {disk.directory} on {host.name}"
     if disk.defect:
@@ -94,7 +94,7 @@ def _describe_trouble(host: HostFacts, disk: Disk) -> _DiskTrouble:
     return _DiskTrouble(causes.DISK_FULL, f"{where} is full: {remaining}", command)
 
 
-def _report_if_nearly_full(host: HostFacts, disk: Disk) -> Problem | None:
+def _report_if_nearly_full(host: HostFacts, disk: FileSystem) -> Problem | None:
     where = f"the disk of {disk.directory} on {host.name}"
     if disk.free < min(disk.size / 10, _PLENTY):
         return causes.DISK_NEARLY_FULL.report(

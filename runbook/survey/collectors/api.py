@@ -21,15 +21,15 @@ from runbook.survey.facts.client import ApiState, RequestAttempt
 from runbook.survey.requests import (
     PATIENT_TIMEOUT,
     QUICK_TIMEOUT,
+    as_parallel_request,
     curl,
     error_of,
-    in_parallel,
     is_quorum_possible,
     kubectl,
     may_run,
 )
 
-READ_SECRETS = load(__file__, "read_secrets", "survey.READ_SECRETS")
+READ_SECRETS_SCRIPT = load(__file__, "read_secrets", "survey.READ_SECRETS")
 FEW_SECRETS = 50
 MANY_SECRETS = 2000
 """How many Secrets are read. One that does not decrypt keeps a new API server from getting ready."""
@@ -97,7 +97,7 @@ def _all_etcd_urls_refuse(visit: Visit, answers: NamedAnswers) -> bool:
 
 
 def _readyz_question(target: Target, seconds: float) -> Command:
-    return in_parallel(clients.kubectl(target, "get", "--raw", "/readyz", timeout=seconds, early=True))
+    return as_parallel_request(clients.kubectl(target, "get", "--raw", "/readyz", timeout=seconds, early=True))
 
 
 def _may_have_etcd(visit: Visit) -> bool:
@@ -137,7 +137,7 @@ def _etcd_urls(visit: Visit) -> list[str]:
 def _names_other_ports(visit: Visit) -> bool:
     """Return True if no member would listen on any port in --etcd-servers. Another host may be a load balancer."""
     member = visit.config.member
-    if visit.target.node.is_member and not (member and member.readable and not member.unclear):
+    if visit.target.node.is_member and not (member and member.runs_program_directly and not member.unclear):
         return False
     urls = [url for node in visit.target.plan.members for url in node.client_urls]
     if member:
@@ -177,8 +177,10 @@ def _describe_failed_checks(failed_checks: tuple[str, ...], first_check: Result 
 
 def _secrets_question(target: Target, count: int) -> Command:
     request = kubectl(target, PATIENT_TIMEOUT, "get", "--raw", f"/api/v1/secrets?limit={count}")
-    return in_parallel(
-        read_only_script(READ_SECRETS, SECRETS_UNREADABLE.pattern, *request.unmasked_argv(), timeout=PATIENT_TIMEOUT)
+    return as_parallel_request(
+        read_only_script(
+            READ_SECRETS_SCRIPT, SECRETS_UNREADABLE.pattern, *request.unmasked_argv(), timeout=PATIENT_TIMEOUT
+        )
     )
 
 

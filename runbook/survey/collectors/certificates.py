@@ -11,7 +11,7 @@ from dataclasses import replace
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError
 from runbook.cluster import certificates, kubeadm_certificates, repair_files
-from runbook.cluster.certificate_files import READ, HostCertificates, decode_base64, parse_host_certificates
+from runbook.cluster.certificate_files import READ_SCRIPT, HostCertificates, decode_base64, parse_host_certificates
 from runbook.hosts.commands import QUERY_TIMEOUT, is_api_host, is_node, read_only_script
 from runbook.model.plan import Node
 from runbook.model.step import Command, Result
@@ -53,7 +53,7 @@ def question(files: Sequence[Credential]) -> Command:
     """Return the command that reads these files, with their keys and CAs."""
     paths = dict.fromkeys(path for file in files for path in (file.path, file.key, file.ca) if path)
     kubeconfigs = [file for file in files if file.kind is CredentialKind.KUBECONFIG]
-    return read_only_script(READ, *paths, timeout=QUERY_TIMEOUT + KUBECTL_START_SECONDS * len(kubeconfigs))
+    return read_only_script(READ_SCRIPT, *paths, timeout=QUERY_TIMEOUT + KUBECTL_START_SECONDS * len(kubeconfigs))
 
 
 def parse_answer(files: Sequence[Credential], answer: Result) -> Certificates:
@@ -199,7 +199,7 @@ def _collect(visit: Visit) -> Collecting[Certificates]:
         return parsed
     words = (*repair_files.renewal_directories(target), *parsed.expired)
     answers = yield {
-        "renewal": read_only_script(repair_files.RENEWAL_LACKS, *words, timeout=repair_files.SIGNING_TIMEOUT)
+        "renewal": read_only_script(repair_files.RENEWAL_LACKS_SCRIPT, *words, timeout=repair_files.SIGNING_TIMEOUT)
     }
     trial = answers["renewal"]
     reasons = tuple(map(printable, trial.out.splitlines()))

@@ -13,20 +13,20 @@ from runbook.hosts.commands import has_pods, is_member, is_node, read_only_scrip
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.facts.machine import DatabaseFile, DirectoryUse, Disk, Disks
+from runbook.survey.facts.machine import DatabaseFile, DirectoryUse, Disks, FileSystem
 
-READ_DISKS = Script("survey.DISKS", STORE_OF + load(__file__, "disks"))
-DATABASES = load(__file__, "databases", "survey.DATABASES")
+READ_DISKS_SCRIPT = Script("survey.DISKS", STORE_OF + load(__file__, "disks"))
+DATABASES_SCRIPT = load(__file__, "databases", "survey.DATABASES")
 _POD_DIRECTORIES = ("/var/lib/kubelet", "/var/lib/containerd", "/var/log/pods")
 Places = Sequence[tuple[DirectoryUse, str]]
 
 
 def question(places: Places) -> Command:
     """Return the question for the file systems of these directories."""
-    return read_only_script(READ_DISKS, *(word for use, directory in places for word in (use.value, directory)))
+    return read_only_script(READ_DISKS_SCRIPT, *(word for use, directory in places for word in (use.value, directory)))
 
 
-def parse_answer(places: Places, result: Result) -> tuple[Disk, ...]:
+def parse_answer(places: Places, result: Result) -> tuple[FileSystem, ...]:
     """Parse the answer to :func:`question`. Raises ParseError."""
     lines = [[printable(word) for word in line.split("\t")] for line in result.out.splitlines()]
     if [len(words) for words in lines] != [11] * len(places):
@@ -38,7 +38,7 @@ def parse_answer(places: Places, result: Result) -> tuple[Disk, ...]:
         if not (block or error):
             raise ParseError(f"cannot read the free space of {directory}")
         disks.append(
-            Disk(
+            FileSystem(
                 use,
                 other_directory or directory,
                 mount,
@@ -81,7 +81,7 @@ def _data_directories(visit: Visit) -> list[str]:
 def _collect(visit: Visit) -> Collecting[Disks]:
     places = list(_list_directories(visit.target))
     directories = _data_directories(visit) if is_member(visit.target) else []
-    answers = yield {"disks": question(places), "databases": read_only_script(DATABASES, *directories)}
+    answers = yield {"disks": question(places), "databases": read_only_script(DATABASES_SCRIPT, *directories)}
     if not answers["databases"].ok:
         raise ParseError(answers["databases"].tail(1) or "no answer in time")
     files: dict[str, DatabaseFile] = {}

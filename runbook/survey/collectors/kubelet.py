@@ -24,8 +24,8 @@ from runbook.survey.facts.kubelet import Complaint, Daemon, Kubelet
 from runbook.survey.requests import error_of
 
 SETTINGS = kubelet_settings.with_kubelet_functions(load(__file__, "kubelet_settings", "survey.KUBELET_SETTINGS"))
-ERRORS = Script("survey.KUBELET_ERRORS", TELLING + load(__file__, "kubelet_errors"))
-PLUGIN_ERRORS = load(__file__, "plugin_errors", "survey.PLUGIN_ERRORS")
+ERRORS_SCRIPT = Script("survey.KUBELET_ERRORS", TELLING + load(__file__, "kubelet_errors"))
+PLUGIN_ERRORS_SCRIPT = load(__file__, "plugin_errors", "survey.PLUGIN_ERRORS")
 UNIT = "kubelet.service"
 _DOCKER = "docker.service"
 _SHIM = "cri-docker"
@@ -45,7 +45,7 @@ def _collect(visit: Visit) -> Collecting[Kubelet | None]:
     answers = yield {
         "unit": state.state_question(UNIT),
         "settings": read_only_script(SETTINGS),
-        "errors": read_only_script(ERRORS),
+        "errors": read_only_script(ERRORS_SCRIPT),
     }
     settings = parse_rows(answers["settings"].out)
     daemon = parse_daemon(UNIT, answers["unit"])
@@ -159,7 +159,7 @@ def _collect_plugin_errors(visit: Visit) -> Collecting[Kubelet | None]:
     services = visit.host_facts.services
     if not (kubelet and kubelet.runtime and kubelet.runtime.is_active and services and services.runtime_error):
         return None
-    answer = (yield {"log": read_only_script(PLUGIN_ERRORS, f"{kubelet.runtime.unit}.service")})["log"]
+    answer = (yield {"log": read_only_script(PLUGIN_ERRORS_SCRIPT, f"{kubelet.runtime.unit}.service")})["log"]
     return replace(kubelet, plugin_errors=last_messages(masked_lines(answer.out)))
 
 

@@ -14,12 +14,12 @@ from runbook.supervisors.observing import parse_rows
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.machine import MachineFacts, clock_offset
 
-READ_MACHINE = Script("survey.MACHINE", load(__file__, "virtual_ips") + load(__file__, "machine"))
+READ_MACHINE_SCRIPT = Script("survey.MACHINE", load(__file__, "virtual_ips") + load(__file__, "machine"))
 
 
 def _collect(_visit: Visit) -> Collecting[MachineFacts]:
     before = time.time()
-    answer = (yield {"machine": read_only_script(READ_MACHINE)})["machine"]
+    answer = (yield {"machine": read_only_script(READ_MACHINE_SCRIPT)})["machine"]
     values = {kind: tuple(map(printable, lines)) for kind, lines in parse_rows(answer.out).items()}
     first_values = {kind: lines[0] for kind, lines in values.items()}
     seconds, _, fraction = first_values.get("now", "").partition(".")

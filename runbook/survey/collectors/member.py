@@ -23,17 +23,17 @@ from runbook.survey.facts.member import DatabaseUsage, KindUsage, MemberMetrics,
 from runbook.survey.requests import (
     PATIENT_TIMEOUT,
     QUICK_TIMEOUT,
+    as_parallel_request,
     curl,
     error_of,
     etcdctl,
-    in_parallel,
     is_quorum_possible,
     may_run,
     parse_member_state,
 )
 
-METRICS = load(__file__, "etcd_metrics", "survey.METRICS")
-SLOW_SYNCS = load(__file__, "slow_syncs", "survey.SLOW_SYNCS")
+METRICS_SCRIPT = load(__file__, "etcd_metrics", "survey.METRICS")
+SLOW_SYNCS_SCRIPT = load(__file__, "slow_syncs", "survey.SLOW_SYNCS")
 SAMPLE_INTERVAL = 3
 """Seconds between two readings of the metrics."""
 _LOST_IN_SYNCS = 5
@@ -41,7 +41,7 @@ _LOST_IN_SYNCS = 5
 _ONE_STALL = 15
 """Seconds from which one sync counts alone: a second one like it would not fit into the recent log."""
 _SYNC = "etcd_disk_wal_fsync_duration_seconds"
-KINDS = load(__file__, "kinds_in_etcd", "survey.KINDS")
+KINDS_SCRIPT = load(__file__, "kinds_in_etcd", "survey.KINDS")
 PAGING_SECONDS = 20
 """Seconds after which no further page is read."""
 
@@ -122,7 +122,7 @@ def _collect_logged_sync(visit: Visit) -> Collecting[float | None]:
     service = visit.host_facts.services and visit.host_facts.services.named(ETCD)
     if not (service and service.recent_log):
         return None
-    answers = yield {"syncs": read_only_script(SLOW_SYNCS, *service.recent_log)}
+    answers = yield {"syncs": read_only_script(SLOW_SYNCS_SCRIPT, *service.recent_log)}
     seconds = []
     for took in re.findall(r'"took": ?"([^"]*)"', answers["syncs"].out):
         with contextlib.suppress(ValueError):
@@ -149,7 +149,7 @@ def _metrics_question(visit: Visit) -> Command:
     paths = node.paths
     tls = ("--cacert", paths.etcd_ca, "--cert", paths.etcd_cert, "--key", paths.etcd_key)
     request = curl(f"{url}/metrics", QUICK_TIMEOUT - 1, *(tls if url.startswith("https:") else ()))
-    return in_parallel(read_only_script(METRICS, *request.unmasked_argv(), timeout=QUICK_TIMEOUT))
+    return as_parallel_request(read_only_script(METRICS_SCRIPT, *request.unmasked_argv(), timeout=QUICK_TIMEOUT))
 
 
 def _parse_samples(answer: Result | None) -> dict[str, float]:
@@ -188,13 +188,15 @@ def _is_first_full(visit: Visit) -> bool:
 def _collect_usage(visit: Visit) -> Collecting[DatabaseUsage]:
     etcdctl = clients.etcdctl(visit.target, timeout=PATIENT_TIMEOUT, early=True).unmasked_argv()
     answers = yield {
-        "kinds": read_only_script(KINDS, str(PAGING_SECONDS), *etcdctl, timeout=PAGING_SECONDS + 2 * PATIENT_TIMEOUT)
+        "kinds": read_only_script(
+            KINDS_SCRIPT, str(PAGING_SECONDS), *etcdctl, timeout=PAGING_SECONDS + 2 * PATIENT_TIMEOUT
+        )
     }
     return parse_usage(answers["kinds"].out)
 
 
 def parse_usage(text: str) -> DatabaseUsage:
-    """Parse the output of :data:`KINDS`. Raises ParseError."""
+    """Parse the output of :data:`KINDS_SCRIPT`. Raises ParseError."""
     kinds: dict[str, KindUsage] = {}
     last_kind = None
     keys_left = 0

@@ -16,10 +16,17 @@ from runbook.model.timeouts import TIMED_OUT
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG, PERSONAL, Credential
 from runbook.survey.facts.client import Route, Routes
-from runbook.survey.requests import PATIENT_TIMEOUT, QUICK_TIMEOUT, error_of, in_parallel, is_quorum_possible, may_run
+from runbook.survey.requests import (
+    PATIENT_TIMEOUT,
+    QUICK_TIMEOUT,
+    as_parallel_request,
+    error_of,
+    is_quorum_possible,
+    may_run,
+)
 
-THROUGH_PROXY = load(__file__, "through_proxy", "survey.THROUGH_PROXY")
-NOT_FOUND = 2
+THROUGH_PROXY_SCRIPT = load(__file__, "through_proxy", "survey.THROUGH_PROXY")
+GETENT_NOT_FOUND = 2
 """The exit code of getent."""
 
 
@@ -45,16 +52,18 @@ def _request(visit: Visit, file: Credential, seconds: float) -> Command:
 
     A person's kubeconfig may name a program, which must not run as root. So only its server is tried.
     """
-    words = clients.with_kubeconfig(file.path, seconds)
+    argv = clients.with_kubeconfig(file.path, seconds)
     if file.role == PERSONAL:
-        words = (*clients.with_kubeconfig(visit.target.node.paths.kubeconfig, seconds), f"--server={file.server}")
-    return in_parallel(Command((*words, "get", "--raw", "/api"), seconds, changes=False))
+        argv = (*clients.with_kubeconfig(visit.target.node.paths.kubeconfig, seconds), f"--server={file.server}")
+    return as_parallel_request(Command((*argv, "get", "--raw", "/api"), seconds, changes=False))
 
 
 def _proxied_request(visit: Visit, file: Credential, seconds: float) -> Command:
-    whose = ("process", file.service[:15]) if file.service else ("login", visit.target.host.ssh.user)
-    return in_parallel(
-        read_only_script(THROUGH_PROXY, *whose, *_request(visit, file, seconds).unmasked_argv(), timeout=seconds)
+    environment_source = ("process", file.service[:15]) if file.service else ("login", visit.target.host.ssh.user)
+    return as_parallel_request(
+        read_only_script(
+            THROUGH_PROXY_SCRIPT, *environment_source, *_request(visit, file, seconds).unmasked_argv(), timeout=seconds
+        )
     )
 
 
@@ -113,7 +122,7 @@ def _lookup_question(server: str) -> Command | None:
 
 
 def _parse_addresses(answer: Result | None) -> tuple[str, ...] | None:
-    if not answer or answer.code not in (0, NOT_FOUND, TIMED_OUT):
+    if not answer or answer.code not in (0, GETENT_NOT_FOUND, TIMED_OUT):
         return None
     return tuple(dict.fromkeys(printable(line).partition(" ")[0] for line in answer.out.splitlines()))
 

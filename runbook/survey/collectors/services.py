@@ -17,7 +17,7 @@ from runbook.survey.cause import LogKind
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.services import LoggedError, Services
 
-RECENT_ERRORS = load(__file__, "recent_errors", "survey.RECENT_ERRORS")
+RECENT_ERRORS_SCRIPT = load(__file__, "recent_errors", "survey.RECENT_ERRORS")
 WATCH_SECONDS = 5
 """Seconds in which an error must come again. A controller asks for its Lease at least that often."""
 _NAMED_IN_ADVICE = ("force-new-cluster", "proxy", "data-dir", "initial-advertise-peer-urls")
@@ -93,7 +93,7 @@ def _find_settled_services(visit: Visit) -> list[Service]:
 
 
 def _question(service: Service, after: int) -> Command:
-    return replace(read_only_script(RECENT_ERRORS, str(after), *service.recent_log), parallel=True)
+    return replace(read_only_script(RECENT_ERRORS_SCRIPT, str(after), *service.recent_log), parallel=True)
 
 
 def _find_known_errors(log: str) -> list[str]:

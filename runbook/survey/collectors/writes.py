@@ -19,9 +19,16 @@ from runbook.model.step import Command, Result, Target
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.client import AdmissionWebhook, ClusterRequests, RequestAttempt
 from runbook.survey.facts.kubelet import KUBELET
-from runbook.survey.requests import PATIENT_TIMEOUT, QUICK_TIMEOUT, error_of, in_parallel, kubectl, speaks_for_cluster
+from runbook.survey.requests import (
+    PATIENT_TIMEOUT,
+    QUICK_TIMEOUT,
+    as_parallel_request,
+    error_of,
+    kubectl,
+    speaks_for_cluster,
+)
 
-DRY_RUN = load(__file__, "dry_run", "survey.DRY_RUN")
+DRY_RUN_SCRIPT = load(__file__, "dry_run", "survey.DRY_RUN")
 SLOWEST_WEBHOOK = 38.0
 """Seconds for a write. A webhook may take 30, and only then does the error name it."""
 NAME = "runbook-dry-run"
@@ -62,7 +69,7 @@ def _dry_run_question(target: Target, kind: str) -> Command:
     group = "api/v1" if body["apiVersion"] == "v1" else f"apis/{body['apiVersion']}"
     path = f"/{group}/namespaces/default/{kind.lower()}s?dryRun=All"
     words = (*clients.kubectl_words(target, SLOWEST_WEBHOOK), "create", "--raw", path, "-f", "-")
-    return in_parallel(read_only_script(DRY_RUN, json.dumps(body), *words, timeout=SLOWEST_WEBHOOK))
+    return as_parallel_request(read_only_script(DRY_RUN_SCRIPT, json.dumps(body), *words, timeout=SLOWEST_WEBHOOK))
 
 
 def _collect(visit: Visit) -> Collecting[ClusterRequests]:

@@ -20,14 +20,14 @@ from runbook.survey.facts.certificates import Certificates
 from runbook.survey.facts.setup import DatabaseOnDisk, FileStat
 from runbook.survey.requests import QUICK_TIMEOUT, TOOL_SEARCH_SECONDS, etcdctl
 
-STAT = load(__file__, "file_facts", "survey.STAT")
-SECRET_NAMES = load(__file__, "secret_names", "survey.SECRET_NAMES")
-KIND = f"f=$1\n{file_kind.LOOK}"
+STAT_SCRIPT = load(__file__, "file_facts", "survey.STAT")
+SECRET_NAMES_SCRIPT = load(__file__, "secret_names", "survey.SECRET_NAMES")
+KIND = f"f=$1\n{file_kind.LOOK_SCRIPT}"
 MAX_SECRETS = 100
 
 
 def parse_stats(paths: tuple[str, ...], result: Result) -> dict[str, FileStat | None]:
-    """Parse the output of :data:`STAT`."""
+    """Parse the output of :data:`STAT_SCRIPT`."""
     file_stats: dict[str, FileStat | None] = {}
     for path, line in zip(paths, result.out.splitlines(), strict=False):
         match line.split(" ", 6):
@@ -50,7 +50,7 @@ def _collect_revision(target: Target, path: str, seconds: float) -> Collecting[i
 def _collect_data(visit: Visit) -> Collecting[DatabaseOnDisk]:
     directory = visit.host_facts.setup.paths.data_dir
     database = f"{directory}/member/snap/db"
-    answers = yield {"stat": read_only_script(STAT, directory, database, timeout=QUICK_TIMEOUT)}
+    answers = yield {"stat": read_only_script(STAT_SCRIPT, directory, database, timeout=QUICK_TIMEOUT)}
     file_stats = parse_stats((directory, database), answers["stat"])
     if visit.host_facts.statuses or not file_stats.get(database):
         return DatabaseOnDisk(file_stats)
@@ -63,7 +63,7 @@ def named_file_collector(host: str, path: str) -> Collector:
 
     def collect(visit: Visit) -> Collecting[DatabaseOnDisk]:
         answers = yield {
-            "stat": read_only_script(STAT, path, timeout=QUICK_TIMEOUT),
+            "stat": read_only_script(STAT_SCRIPT, path, timeout=QUICK_TIMEOUT),
             "kind": read_only_script(KIND, path, timeout=QUICK_TIMEOUT),
         }
         kind = file_kind.parse(dict(line.split(" ", 1) for line in answers["kind"].out.splitlines() if " " in line))
@@ -82,7 +82,7 @@ def _collect_secret_names(visit: Visit) -> Collecting[dict[str, int] | None]:
     prefix = etcd_prefix(visit.known.hosts)
     words = ("get", f"{prefix}/secrets/", "--prefix", f"--limit={MAX_SECRETS}", "--consistency=s")
     question = read_only_script(
-        SECRET_NAMES,
+        SECRET_NAMES_SCRIPT,
         *etcdctl(visit.target, *words, form="fields").unmasked_argv(),
         timeout=QUICK_TIMEOUT + TOOL_SEARCH_SECONDS,
     )

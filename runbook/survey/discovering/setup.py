@@ -29,7 +29,7 @@ from runbook.survey.facts.setup import HostSetup
 
 _SETUP = KUBECONFIG + load(__file__, "only_etcd_manifest") + load(__file__, "setup")
 READ_SETUP = k3s_server.with_k3s_questions(kubelet_settings.with_kubelet_functions(Script("survey.SETUP", _SETUP)))
-READ_LOCK = load(__file__, "read_lock", "locks.READ")
+READ_LOCK_SCRIPT = load(__file__, "read_lock", "locks.READ")
 MAX_SETUP_READS = 10
 """How often a host gets the first question at most: once more for each stray manifest."""
 _NO_DIRECTORY = 3
@@ -42,7 +42,7 @@ def _collect(visit: Visit) -> Collecting[HostSetup]:
     volumes = dict[str, None]()
     setup_question = _setup_question(usual, configured)
     manifests_question = _manifests_question(visit.target, usual.manifests)
-    read_lock = read_only_script(READ_LOCK, HOST_LOCK_PATH, usual.workspace)
+    read_lock = read_only_script(READ_LOCK_SCRIPT, HOST_LOCK_PATH, usual.workspace)
     answers = dict((yield {"look": setup_question, "lock": read_lock, "manifests": manifests_question}))
     for _ in range(MAX_SETUP_READS):
         first_values = _parse_first_values(answers["look"])

@@ -50,7 +50,7 @@ class DirectoryUse(StrEnum):
 
 
 @dataclass(frozen=True)
-class Disk:
+class FileSystem:
     """The file system of one directory. Sizes are in bytes; ``inodes`` is 0 if it has no limit."""
 
     use: DirectoryUse
@@ -99,12 +99,12 @@ class DatabaseFile:
 class Disks:
     """The directories that the control plane writes to."""
 
-    disks: tuple[Disk, ...] = ()
+    disks: tuple[FileSystem, ...] = ()
     database: DatabaseFile | None = None
     former: DatabaseFile | None = None
     """One in the directory that etcd has by default, if its settings name another."""
 
-    def used_for(self, *uses: DirectoryUse) -> list[Disk]:
+    def used_for(self, *uses: DirectoryUse) -> list[FileSystem]:
         """Return those with one of these uses."""
         return [disk for disk in self.disks if disk.use in uses]
 

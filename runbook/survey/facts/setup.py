@@ -74,12 +74,12 @@ class HostSetup:
     @property
     def member(self) -> MemberConfig | None:
         """The settings of its etcd, also if the manifest was moved to another directory."""
-        return self.config.member if self.config.member and self.config.member.readable else None
+        return self.config.member if self.config.member and self.config.member.runs_program_directly else None
 
     @property
     def api(self) -> ApiServerConfig | None:
         """The settings of its API server."""
-        return self.config.api if self.config.api and self.config.api.readable else None
+        return self.config.api if self.config.api and self.config.api.runs_program_directly else None
 
     @property
     def name(self) -> str:
@@ -106,7 +106,7 @@ class HostSetup:
     @property
     def api_server(self) -> ApiServer:
         """Where its API server listens; kubeadm's default if the manifest does not say."""
-        return (self.api.listens if self.api else None) or ApiServer()
+        return (self.api.listen_address if self.api else None) or ApiServer()
 
     @property
     def etcd_user(self) -> int:

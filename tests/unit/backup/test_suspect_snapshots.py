@@ -24,7 +24,7 @@ from runbook.cli.snapshot.push import push
 from runbook.cli.snapshot.verify import verify
 from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, OTHER, UNIDENTIFIED, Identity
 from runbook.etcd_files.format.content import read
-from runbook.members.choice_warnings import warn_of_newer_suspects
+from runbook.members.choice_warnings import warning_about_newer_suspects
 from runbook.members.followed import restoring
 from runbook.model.plan_digest import plan_digest
 from runbook.model.retention import RetentionCounts
@@ -285,7 +285,7 @@ def test_only_a_newer_good_push_moves_the_restorable_time(backups: Backups) -> N
 
 @pytest.mark.parametrize(("suspect", "is_newer"), [(EMPTY, False), (OTHER, True)])
 def test_an_empty_snapshot_is_no_newer_data(backups: Backups, suspect: str, is_newer: bool) -> None:
-    warning = warn_of_newer_suspects([replace(backups.push(empty()), suspect=suspect)])
+    warning = warning_about_newer_suspects([replace(backups.push(empty()), suspect=suspect)])
     plan = restore(**{"from": f"{backups.shelf.url}?latest"})
     plan = replace(plan, snapshot=replace(plan.snapshot, warnings=(warning,)))
     (finding,) = SnapshotChoice().judge(plan, RunInputs(run="run"), {})

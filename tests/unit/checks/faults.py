@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.moving.addresses import NAMING_FILES
-from runbook.checks.repair.hosts import RENEWAL_LACKS
+from runbook.checks.moving.addresses import NAMING_FILES_SCRIPT
+from runbook.checks.repair.hosts import RENEWAL_LACKS_SCRIPT
 from runbook.checks.repair.newcomers import BlankHosts
 from runbook.checks.runner import inspect
 from runbook.cluster import api_leases
@@ -203,9 +203,9 @@ def answering(words: Mapping[str, Result]) -> Callable[[Target, Command], Result
 
 def move(addresses: str) -> Fault:
     """m1 moves to 10.0.2.10. It has these addresses, and an etcd answers at its old one."""
-    old_manifests = where(manifest_files.READ, says(framed(four(NODES[0]))), on="m1")
-    machine = where(machine_facts.READ_MACHINE, lambda *_: moving.machine(addresses), on="m1")
-    return Fault(moving.plan(), [old_manifests, machine], answer=answering({NAMING_FILES: YES}))
+    old_manifests = where(manifest_files.READ_SCRIPT, says(framed(four(NODES[0]))), on="m1")
+    machine = where(machine_facts.READ_MACHINE_SCRIPT, lambda *_: moving.machine(addresses), on="m1")
+    return Fault(moving.plan(), [old_manifests, machine], answer=answering({NAMING_FILES_SCRIPT: YES}))
 
 
 def on_a_cluster_in_use(entries: str, *changes: Change) -> Fault:
@@ -299,8 +299,8 @@ def workload_without_pods(_: Bench) -> Fault:
 STATUS = "etcdctl endpoint status -w json"
 BAD_VARIABLE = ("    image: ", "    env: [{name: ETCD_MAX_REQUEST_BYTES, value: 10k}]\n    image: ")
 STRANGER_ON_A_PORT = Case(hosts={"m2": REPAIR_FAULTS["port"][1]}).change
-FULL_DISK = {disks.READ_DISKS.name: {"replace": {"2000000": "1"}}}
-FENCED = {manifest_files.READ.name: {"append": f"fenced {b64('etcd.yaml')} \n"}}
+FULL_DISK = {disks.READ_DISKS_SCRIPT.name: {"replace": {"2000000": "1"}}}
+FENCED = {manifest_files.READ_SCRIPT.name: {"append": f"fenced {b64('etcd.yaml')} \n"}}
 M3_IS_DOWN = (
     where("--cluster", lambda target, _: Result(1, status_json(target.plan, ["m1", "m2"])), on=""),
     where("etcdctl", lambda *_: NO, on="m3"),
@@ -329,7 +329,9 @@ IGNORABLE = {
     "repair-unit": Row("ETCD_PRE_VOTE", lambda _: changed_unit(repair_unit.REFUSED, repair_unit.PLAN)),
     "renewal": Row(
         "no ca.key",
-        lambda _: Fault(repair("renewCertificates: m2"), answer=answering({RENEWAL_LACKS: Result(0, "no ca.key")})),
+        lambda _: Fault(
+            repair("renewCertificates: m2"), answer=answering({RENEWAL_LACKS_SCRIPT: Result(0, "no ca.key")})
+        ),
     ),
     "repair-room": Row("free, and needs", lambda _: on_m2(repair("replace: m2"), answers=FULL_DISK)),
     "new-machines": Row(

@@ -72,7 +72,7 @@ def test_one_empty_member_is_named(tmp_path: Path) -> None:
 
 def test_the_prefix_is_the_api_servers(tmp_path: Path) -> None:
     def prefixed(target: Target, command: Command, result: Result) -> Result:
-        if manifest_files.READ not in command.unmasked_argv():
+        if manifest_files.READ_SCRIPT not in command.unmasked_argv():
             return result
         files = four(target.node)
         api = str(files["kube-apiserver.yaml"]).replace(

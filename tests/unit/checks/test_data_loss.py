@@ -62,10 +62,10 @@ def plan(tmp_path: Path) -> Plan:
 
 def serves(objects: dict[str, tuple[int, int]], revision: int = 99) -> Change:
     rows = [name.replace(" ", f" {create} {mod} ", 1) for name, (create, mod) in objects.items()]
-    return where(key_listing.LIST, says("\n".join(["plain", *rows, f"page {revision} 1 end 1 x"])), on="m1")
+    return where(key_listing.LIST_SCRIPT, says("\n".join(["plain", *rows, f"page {revision} 1 end 1 x"])), on="m1")
 
 
-DEAD = where(key_listing.LIST, says("plain\nfailed no answer\n"), on="")
+DEAD = where(key_listing.LIST_SCRIPT, says("plain\nfailed no answer\n"), on="")
 
 
 def named(plan: Plan, *changes: Change) -> dict[str, list[str]]:
@@ -123,7 +123,7 @@ def test_the_revision_at_stake_is_not_that_of_another_cluster(plan: Plan) -> Non
     def is_foreign(member, _):
         return "empty" if member.revision == 5000 else ""
 
-    other = where(key_listing.LIST, says("plain\nnamespaces 3 3 default\npage 5000 2 end 1 x"), on="m2")
+    other = where(key_listing.LIST_SCRIPT, says("plain\nnamespaces 3 3 default\npage 5000 2 end 1 x"), on="m2")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(running_keys, "find_mismatch", is_foreign)
         figures, *_ = of("WhatIsLost", plan, serves(UNCHANGED), other)

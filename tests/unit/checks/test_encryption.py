@@ -69,7 +69,7 @@ def with_config(names: str) -> list[Change]:
         return Result(0, "\n".join(lines) + "\n")
 
     return [
-        where(manifest_files.READ, manifests_of, on=""),
+        where(manifest_files.READ_SCRIPT, manifests_of, on=""),
         where(encryption.KEY_NAMES_SCRIPT, says(good), on=""),
         where(encryption.KEY_NAMES_SCRIPT, says(names)),
     ]

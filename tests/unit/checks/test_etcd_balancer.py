@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from runbook.cluster import member_behind
-from runbook.cluster.ports import REACH
+from runbook.cluster.ports import REACH_SCRIPT
 from runbook.model.finding import Severity
 from runbook.model.step import Result, Target
 from runbook.operate.nodes.changed_manifests import Manifest, find_problems
@@ -36,7 +36,7 @@ def test_an_open_port(address: str, member_reply: str, behind: str | None, sever
 
     all_findings = findings(
         api_yaml("--etcd-servers=https://127.0.0.1:2379", f"--etcd-servers=https://{address}"),
-        where(REACH, lambda _, result: Result(0, f"{result.out}0 {address.replace(':', ' ')} \n")),
+        where(REACH_SCRIPT, lambda _, result: Result(0, f"{result.out}0 {address.replace(':', ' ')} \n")),
         where(member_behind.ASK, reply, on=""),
     )
     (finding,) = [finding for finding in all_findings if (finding.check, finding.host) == ("ApiServerManifest", "m2")]
@@ -50,5 +50,7 @@ def test_an_accepted_manifest_may_keep_its_balancer(knock: int, is_new: bool, bl
     api = saved["kube-apiserver.yaml"].replace(b"127.0.0.1:2379", BALANCER.encode())
     current = saved | {"kube-apiserver.yaml": api}
     manifests = [Manifest("m1", name, text, saved[name] if is_new else text) for name, text in current.items()]
-    hosts = FakeHosts(PLAN, [where(REACH, lambda *_: Result(0, f"{knock} {BALANCER.replace(':', ' ')} \n"), on="")])
+    hosts = FakeHosts(
+        PLAN, [where(REACH_SCRIPT, lambda *_: Result(0, f"{knock} {BALANCER.replace(':', ' ')} \n"), on="")]
+    )
     assert bool(find_problems(PLAN, Target(PLAN, BOUND, NODES[0]), manifests, hosts)) is blocks

@@ -25,10 +25,10 @@ def test_it_is_counted_before_the_question_and_after_the_stop(prefix):
             member.put(f"{prefix}/{name}")
         member.delete(f"{prefix}/secrets/shop/9")
         words = (member.url, "", "600", "0", key_listing.CONSTANTLY_WRITTEN_KINDS, member.program.with_name("etcdctl"))
-        listed = subprocess.check_output(["sh", "-c", key_listing.LIST, "sh", *words], text=True)
+        listed = subprocess.check_output(["sh", "-c", key_listing.LIST_SCRIPT, "sh", *words], text=True)
         stop([member])
         plan = replace(PLAN, snapshot=Snapshot(str(snapshot), snapshot), verify=Verify())
-        before = of("WhatIsLost", plan, where(key_listing.LIST, says(listed), on="m1"))[0].data
+        before = of("WhatIsLost", plan, where(key_listing.LIST_SCRIPT, says(listed), on="m1"))[0].data
         after = count([member], snapshot).changes.summary()
     assert [[one.get(verb) for verb in ("created", "changed", "deleted")] for one in (before, after)] == [[1, 1, 1]] * 2
     assert after["named"]["jobs"]["names"] == ["jobs/shop/bill"]

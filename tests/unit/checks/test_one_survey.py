@@ -101,13 +101,13 @@ def test_facts_count_only_for_the_host_as_the_plan_has_it(urls, blocked):
 
 @pytest.mark.parametrize("answer", [says("?"), says(code=124), says(code=None)])
 def test_an_unknown_fact_blocks(answer):
-    hosts = Hosts(repair_plans.plan("renewCertificates: m2"), [where(machine.READ_MACHINE, answer)])
+    hosts = Hosts(repair_plans.plan("renewCertificates: m2"), [where(machine.READ_MACHINE_SCRIPT, answer)])
     assert [(found.host, found.severity) for found in checked("Renewal", hosts, group="repair")] == [("m2", "blocks")]
 
 
 def test_what_follows_from_a_late_answer_is_collected_anew():
     late = [Result(124)]
-    hosts = Hosts(PLAN, [where(manifest_files.READ, lambda _, well: late.pop() if late else well)])
+    hosts = Hosts(PLAN, [where(manifest_files.READ_SCRIPT, lambda _, well: late.pop() if late else well)])
     assert checked("Manifests Certificates ServicesStart", hosts) == []
     assert not late
 

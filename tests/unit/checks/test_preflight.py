@@ -12,7 +12,7 @@ from runbook.checks.preflight import (
     client_access,
     distribution,
 )
-from runbook.cluster.ports import REACH
+from runbook.cluster.ports import REACH_SCRIPT
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Paths, Plan
 from runbook.model.step import Result, Target
@@ -48,7 +48,7 @@ BLOCKS, WARNS = Severity.BLOCKS, Severity.WARNS
 
 def unreachable(text: str) -> Change:
     """What m2 says of m3's peer port."""
-    return where(REACH, says(f"0 10.0.1.10 2380 \n{text}\n"))
+    return where(REACH_SCRIPT, says(f"0 10.0.1.10 2380 \n{text}\n"))
 
 
 @pytest.mark.slow
@@ -78,7 +78,7 @@ def test_a_lost_manifest_does_not_make_an_external_etcd() -> None:
 
     def refused(api: str) -> bool:
         signs = where(distribution.SIGNS_SCRIPT, says("pod kube-apiserver\n"))
-        files = where(manifest_files.READ, says(framed({"kube-apiserver.yaml": api})))
+        files = where(manifest_files.READ_SCRIPT, says(framed({"kube-apiserver.yaml": api})))
         return any(f.check == "Distribution" for f in bad(findings(signs, files)))
 
     assert not refused(own)
@@ -99,7 +99,7 @@ def refusing(name: str, on: str) -> Change:
         refused = f"1 {pair}bash: connect: Connection refused"
         return Result(0, "".join(f"{refused if pair in row else row}\n" for row in result.out.splitlines()))
 
-    return where(REACH, answer, on)
+    return where(REACH_SCRIPT, answer, on)
 
 
 ALL_REFUSED = [refusing(name, on="") for name in ("m1", "m2", "m3")]
@@ -123,7 +123,7 @@ def test_a_refused_port_is_an_answer_and_a_dead_hosts_is_not_asked_for() -> None
             [no_etcd(), *ALL_REFUSED, where(tail("status", "-w", "json"), says(status_json(PLAN, ["m3"])), "m3")],
             {"m1", "m2"},
         ),
-        ([no_etcd(), *ALL_REFUSED, where(REACH, says("none\n"), "m3")], set()),
+        ([no_etcd(), *ALL_REFUSED, where(REACH_SCRIPT, says("none\n"), "m3")], set()),
     ],
     ids=["m1 gets through", "m3 itself gets through", "its etcd answers m3", "m3 has no bash"],
 )

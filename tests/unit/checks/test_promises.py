@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from runbook.checks.moving.addresses import NAMING_FILES
+from runbook.checks.moving.addresses import NAMING_FILES_SCRIPT
 from runbook.checks.preflight import disk_space, running_keys
 from runbook.checks.preflight.revision_bump import sufficient_bump
 from runbook.checks.runner import inspect
@@ -252,7 +252,10 @@ def test_the_preview_knows_every_further_question() -> None:
     def ask(asks):
         trips.append(asks["m2"])
         return {
-            "m2": [changed.get(c) or (Result(0) if NAMING_FILES in c.argv else healthy(target, c)) for c in asks["m2"]]
+            "m2": [
+                changed.get(c) or (Result(0) if NAMING_FILES_SCRIPT in c.argv else healthy(target, c))
+                for c in asks["m2"]
+            ]
         }
 
     for check in (check for check in all_checks("preflight") if check.id() != "Signing"):

@@ -39,7 +39,7 @@ from runbook.model import host_lock
 from runbook.model.plan import Snapshot
 from runbook.model.step import Command, Result
 from runbook.supervisors.static_pods import manifest_files
-from runbook.survey.discovering.setup import READ_LOCK
+from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
 from tests.patience import patient
 from tests.support.check_scripts import sh
 from tests.support.golden import golden
@@ -59,7 +59,7 @@ def test_manifests_are_read_whole_with_odd_names(tmp_path: Path) -> None:
     (tmp_path / "dir").mkdir()
     (tmp_path / "dangling").symlink_to("nowhere")
     (tmp_path / "link.yaml").symlink_to("etcd.yaml")
-    result = sh(manifest_files.READ, tmp_path)
+    result = sh(manifest_files.READ_SCRIPT, tmp_path)
     assert result.ok
     found = manifest_files.parse_files(result.out)
     assert set(found) == {*four(NODES[1]), odd, "-n", "dir", "dangling", "link.yaml"}
@@ -83,8 +83,8 @@ def test_the_way_up_from_a_workspace_follows_its_links(tmp_path: Path) -> None:
 
 
 def test_manifests_that_are_not_there(tmp_path: Path) -> None:
-    assert sh(manifest_files.READ, tmp_path / "none").code == 3
-    assert manifest_files.parse_files(sh(manifest_files.READ, tmp_path).out) == {}
+    assert sh(manifest_files.READ_SCRIPT, tmp_path / "none").code == 3
+    assert manifest_files.parse_files(sh(manifest_files.READ_SCRIPT, tmp_path).out) == {}
 
 
 def test_each_address_is_asked_and_only_what_answers_is_printed(tmp_path: Path) -> None:
@@ -92,10 +92,10 @@ def test_each_address_is_asked_and_only_what_answers_is_printed(tmp_path: Path) 
     tool.write_text("#!/bin/sh\ncase $* in *--endpoints=https://10.0.1.12:2379*) echo '[]' ;; *) exit 1 ;; esac\n")
     tool.chmod(0o755)
     urls = "https://10.0.1.12:2379 https://10.0.1.13:2379 $(touch${IFS}owned) *"
-    result = sh(outside_members.ASK, urls, tool)
+    result = sh(outside_members.ASK_SCRIPT, urls, tool)
     assert (result.code, result.out) == (0, "https://10.0.1.12:2379 []\n")
     assert not (tmp_path / "owned").exists()
-    assert sh(outside_members.ASK, "", tool) == Result(0)
+    assert sh(outside_members.ASK_SCRIPT, "", tool) == Result(0)
 
 
 def test_a_mount_point_inside_a_member(tmp_path: Path) -> None:
@@ -277,7 +277,7 @@ def pki(tmp_path: Path) -> Path:
 @pytest.mark.usefixtures("kubectl")
 def test_certificates_are_read_and_keys_are_not(pki: Path) -> None:
     names = ["etcd/ca.crt", "sa.pub", "sa.key", "admin.conf", "broken.crt", "both.crt", "none.crt"]
-    result = sh(certificate_files.READ, *(pki / n for n in names))
+    result = sh(certificate_files.READ_SCRIPT, *(pki / n for n in names))
     assert result.ok
     assert "PRIVATE" not in result.out
     assert "c2VjcmV0" not in result.out
@@ -316,9 +316,9 @@ def test_a_data_directory_and_what_is_left_in_it(tmp_path: Path) -> None:
 
 def test_a_lock_and_its_holders_last_sign_of_life(tmp_path: Path) -> None:
     lock, workspace = tmp_path / "lock", tmp_path / "work"
-    assert host_lock.parse_lock_output(sh(READ_LOCK, lock, workspace).out) is None
+    assert host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out) is None
     lock.write_text(json.dumps({"run": "prod-20260401t000000z-ffff", "holder": "ada@desk", "since": "x"}) + "\n")
-    seen = host_lock.parse_lock_output(sh(READ_LOCK, lock, workspace).out)
+    seen = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out)
     assert seen
     assert (seen.run, seen.user_at_machine, seen.last_sign_of_life, seen.silent_seconds) == (
         "prod-20260401t000000z-ffff",
@@ -331,16 +331,16 @@ def test_a_lock_and_its_holders_last_sign_of_life(tmp_path: Path) -> None:
     (commands / "1.rc").write_text("0")
     for path, at in ((workspace / seen.run, 900), (commands, 950), (commands / "1.rc", 1000)):
         os.utime(path, (at, at))
-    seen = host_lock.parse_lock_output(sh(READ_LOCK, lock, workspace).out)
+    seen = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out)
     assert seen
     assert seen.last_sign_of_life == "1970-01-01T00:16:40Z"
     lock.write_text(json.dumps({"run": seen.run, "holder": "ada@desk", "since": "x", "dir": f"{workspace}/{seen.run}"}))
-    elsewhere = host_lock.parse_lock_output(sh(READ_LOCK, lock, "/var/lib/etcd-runbook").out)
+    elsewhere = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, "/var/lib/etcd-runbook").out)
     assert elsewhere
     assert (elsewhere.last_sign_of_life, elsewhere.workspace) == ("1970-01-01T00:16:40Z", str(workspace))
     for odd in ("", "garbage", '{"run": "../../etc"}', '{"run": 3}', '{"run": "a", "dir": "/etc"}'):
         lock.write_text(odd)
-        seen = host_lock.parse_lock_output(sh(READ_LOCK, lock, workspace).out)
+        seen = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out)
         assert seen is not None
 
 
@@ -369,9 +369,9 @@ def test_hashes_are_asked_at_the_members_present_revision(tmp_path: Path) -> Non
         f"*'--rev 4711 '*) echo '{hash_json(PLAN)}' ;;\n*) exit 9 ;;\nesac\n"
     )
     tool.chmod(0o755)
-    assert sh(etcd.HASHES, "--cluster", tool, "--endpoints=x").out.strip() == hash_json(PLAN)
+    assert sh(etcd.HASHES_SCRIPT, "--cluster", tool, "--endpoints=x").out.strip() == hash_json(PLAN)
     tool.write_text("#!/bin/sh\nexit 1\n")
-    assert sh(etcd.HASHES, "--cluster", tool).code == 3
+    assert sh(etcd.HASHES_SCRIPT, "--cluster", tool).code == 3
 
 
 def test_a_local_check_that_outlives_its_time_leaves_nothing_behind(tmp_path: Path) -> None:

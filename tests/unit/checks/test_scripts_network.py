@@ -13,7 +13,7 @@ import pytest
 
 from runbook.checks.facts.host import API_URLS_SCRIPT
 from runbook.checks.preflight import client_access, data_directory, distribution, host_locks
-from runbook.cluster.ports import REACH
+from runbook.cluster.ports import REACH_SCRIPT
 from runbook.model.plan import Node
 from runbook.model.step import Result
 from runbook.model.timeouts import TIMED_OUT, has_timed_out
@@ -43,7 +43,7 @@ def test_ports_that_are_open_refused_and_silent(listening: tuple[str, int]) -> N
             filler.setblocking(False)
             filler.connect_ex(("127.0.0.1", silent))
         ports = [str(p) for p in (listening[1], refused, silent)]
-        result = sh(REACH, "1", *(word for port in ports for word in ("127.0.0.1", port)))
+        result = sh(REACH_SCRIPT, "1", *(word for port in ports for word in ("127.0.0.1", port)))
     tried = peers.parse_connections(
         [Node("m1", "cp1", tuple(f"https://127.0.0.1:{port}" for port in ports), ())], result
     )
@@ -55,20 +55,20 @@ def test_ports_that_are_open_refused_and_silent(listening: tuple[str, int]) -> N
 def test_what_a_host_says_of_a_port_is_in_english(monkeypatch: pytest.MonkeyPatch) -> None:
     """A dead cluster's ports are refused in the host's own tongue, and a host abroad must not block for that."""
     monkeypatch.setenv("LC_ALL", "de_DE.UTF-8")
-    said = sh(f'bash() {{ echo "LC_ALL=$LC_ALL"; }}; timeout() {{ shift; "$@"; }}\n{REACH}', "1", "h", "1")
+    said = sh(f'bash() {{ echo "LC_ALL=$LC_ALL"; }}; timeout() {{ shift; "$@"; }}\n{REACH_SCRIPT}', "1", "h", "1")
     assert said.out == "0 h 1 LC_ALL=C\n"
 
 
 def test_a_name_that_nobody_knows_is_no_answer() -> None:
     node = Node("m1", "cp1", ("https://no-such-host.invalid:2380",), ())
-    (tried,) = peers.parse_connections([node], sh(REACH, "2", "no-such-host.invalid", "2380"))
+    (tried,) = peers.parse_connections([node], sh(REACH_SCRIPT, "2", "no-such-host.invalid", "2380"))
     assert tried.error
     assert not tried.refused
 
 
 def test_a_host_without_bash_says_so(tmp_path: Path) -> None:
     done = subprocess.run(
-        ["/bin/sh", "-c", REACH, "x", "1", "127.0.0.1", "1"],
+        ["/bin/sh", "-c", REACH_SCRIPT, "x", "1", "127.0.0.1", "1"],
         env={"PATH": str(tmp_path)},
         capture_output=True,
         text=True,

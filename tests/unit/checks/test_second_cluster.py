@@ -37,7 +37,7 @@ def node(label: bytes) -> bytes:
 
 
 def replies(*lines: str):
-    return where(outside_members.LISTS, says("\n".join(lines)))
+    return where(outside_members.LISTS_SCRIPT, says("\n".join(lines)))
 
 
 def lists(address: str):

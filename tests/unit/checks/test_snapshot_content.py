@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.preflight import running_keys, snapshot_content
-from runbook.cluster.key_listing import CONSTANTLY_WRITTEN_KINDS, LIST
+from runbook.cluster.key_listing import CONSTANTLY_WRITTEN_KINDS, LIST_SCRIPT
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import read_only_script
 from runbook.model.finding import Severity
@@ -152,7 +152,7 @@ def test_at_most_so_many_are_named() -> None:
 
 
 def lists(text: str) -> Change:
-    return where(LIST, says(text), on="m1")
+    return where(LIST_SCRIPT, says(text), on="m1")
 
 
 def test_nothing_was_written_but_leases_and_events() -> None:
@@ -208,7 +208,7 @@ def test_the_same_in_a_packed_list() -> None:
     ids=["no tool", "no etcd", "nothing", "late", "half", "another"],
 )
 def test_what_cannot_be_compared_is_told_with_the_age(text: str) -> None:
-    (told,) = of("WhatIsLost", where(LIST, says(text), on=""))
+    (told,) = of("WhatIsLost", where(LIST_SCRIPT, says(text), on=""))
     assert told.severity is WARNS
     golden(timeless(told.saw))
     assert told.do
@@ -230,7 +230,7 @@ def test_a_cluster_that_was_restored_since() -> None:
 
 def test_a_dead_cluster_and_a_fresh_snapshot(tmp_path: Path) -> None:
     fresh = json.dumps({"spec": {"renewTime": f"{time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime())}.000000Z"}})
-    dead = where(LIST, says("plain\nfailed no\n"), on="")
+    dead = where(LIST_SCRIPT, says("plain\nfailed no\n"), on="")
     (told,) = of("WhatIsLost", dead, plan=planned(tmp_path, [(2, LEASE, fresh.encode())]))
     assert told.severity is WARNS, "its title would say that nothing is lost"
     plan = planned(tmp_path, [(2, POD, b"v")])
@@ -270,7 +270,7 @@ def ran(
     (tmp_path / "log").write_text("")
     env = os.environ | {"KEYS": str(tmp_path / "keys"), "LOG": str(tmp_path / "log"), "ALIVE": alive, "SIZE": size}
     words = read_only_script(
-        LIST, "https://own", before, str(seconds), "0", CONSTANTLY_WRITTEN_KINDS, str(tool), "--cacert=x y"
+        LIST_SCRIPT, "https://own", before, str(seconds), "0", CONSTANTLY_WRITTEN_KINDS, str(tool), "--cacert=x y"
     ).unmasked_argv()
     done = subprocess.run(words, capture_output=True, text=True, env=env, check=False)
     return Result(done.returncode, done.stdout, done.stderr)
@@ -335,10 +335,10 @@ def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> Non
     assert late is not None
     assert not late.is_complete
     (tmp_path / "bin/etcdctl").unlink()
-    words = read_only_script(LIST, "u", "", "9", "0", "", str(tmp_path / "bin/etcdctl")).unmasked_argv()
+    words = read_only_script(LIST_SCRIPT, "u", "", "9", "0", "", str(tmp_path / "bin/etcdctl")).unmasked_argv()
     gone = subprocess.run(words, capture_output=True, text=True, check=False)
     assert gone.stdout.startswith("none ")
-    failing = read_only_script(LIST, "u", "", "9", "0", "", "false").unmasked_argv()
+    failing = read_only_script(LIST_SCRIPT, "u", "", "9", "0", "", "false").unmasked_argv()
     dead = subprocess.run(failing, capture_output=True, text=True, check=False)
     silent = running_keys.parse_live_keys(Result(0, dead.stdout))
     assert silent is not None

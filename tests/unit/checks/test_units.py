@@ -31,7 +31,7 @@ def bad_findings(
         words = healthy.plain(command)
         if "/registry/masterleases/" in words:
             return Result(0, f"/registry/masterleases/{IPS['m1']}\n")
-        if scripts.READ not in words and healthy.manifest_files.READ not in words:
+        if scripts.READ not in words and healthy.manifest_files.READ_SCRIPT not in words:
             result, group = usual(target, command), f"/system.slice/{holder if target.name == 'm2' else 'etcd.service'}"
             return (
                 replace(result, out=result.out.replace(f"/kubepods/{'e' * 64}", group))

@@ -13,7 +13,7 @@ from runbook.checks.preflight import api_servers, unlisted_members
 from runbook.checks.preflight.members import ADD_MEMBER, NEVER_START
 from runbook.checks.static_pods import listeners
 from runbook.cluster import member_database, outside_members
-from runbook.cluster.ports import REACH
+from runbook.cluster.ports import REACH_SCRIPT
 from runbook.model.finding import Finding, Severity
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.step import Command, Result, Target
@@ -136,9 +136,9 @@ def test_every_address_is_asked_as_it_is_written() -> None:
     hosts = FakeHosts(PLAN, [data(M4), named("https://10.0.1.13:12380,m4=http://[fd00::13]:2380")])
     findings(hosts=hosts)
     asked = [plain(c) for asks in hosts.asked for commands in asks.values() for c in commands]
-    (urls,) = [words[4].split() for words in asked if words[2:3] == (outside_members.ASK,)]
+    (urls,) = [words[4].split() for words in asked if words[2:3] == (outside_members.ASK_SCRIPT,)]
     assert {"https://m4.internal:3379", "https://10.0.1.13:2379", "http://[fd00::13]:2379"} == set(urls)
-    (knocked,) = [words[5:] for words in asked if words[2:3] == (REACH,) and "12380" in words]
+    (knocked,) = [words[5:] for words in asked if words[2:3] == (REACH_SCRIPT,) and "12380" in words]
     pairs = set(zip(knocked[::2], knocked[1::2], strict=True))
     assert pairs == {("10.0.1.13", "12380"), ("fd00::13", "2380"), ("10.0.1.13", "2380")}
 
@@ -158,7 +158,7 @@ def servers(urls: str) -> Change:
 
 
 def resolves(*rows: str) -> Change:
-    return where(api_servers.RESOLVE, says("".join(f"{row}\n" for row in rows)))
+    return where(api_servers.RESOLVE_SCRIPT, says("".join(f"{row}\n" for row in rows)))
 
 
 MEMBERS = ",".join(node.client_urls[0] for node in NODES)

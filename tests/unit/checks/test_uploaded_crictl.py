@@ -26,7 +26,9 @@ def test_the_run_may_begin(tmp_path: Path) -> None:
 class Prepared(FakeHosts):
     def _answer(self, target: Target, command: Command) -> Result:
         return (
-            Result(0, "etcd Version: 3.5.24") if kept_server.ASK in command.argv else super()._answer(target, command)
+            Result(0, "etcd Version: 3.5.24")
+            if kept_server.ASK_SCRIPT in command.argv
+            else super()._answer(target, command)
         )
 
 

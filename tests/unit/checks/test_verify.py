@@ -101,7 +101,7 @@ def test_absent_nodes_are_not_missed() -> None:
         where("/api/v1/nodes?limit=20", says(nodes_json(edit=not_ready)), on=""),
         pods(lambda items: items.pop(4)),
         where("status", says(status_json(PLAN, ["m1", "m3"])), on=""),
-        where(etcd.HASHES, says(hash_json(PLAN, (7, 7), absent=["m2"])), on=""),
+        where(etcd.HASHES_SCRIPT, says(hash_json(PLAN, (7, 7), absent=["m2"])), on=""),
     )
     hosts = FakeHosts(PLAN, changes, silent=["m2"])
     found = findings(group="verify", inputs=inputs, hosts=hosts)
@@ -112,7 +112,7 @@ def test_absent_nodes_are_not_missed() -> None:
         c.unmasked_argv()
         for asks in hosts.asked
         for c in asks["m1"]
-        if ("status" in c.unmasked_argv() and c != status_question(m1)) or etcd.HASHES in c.unmasked_argv()
+        if ("status" in c.unmasked_argv() and c != status_question(m1)) or etcd.HASHES_SCRIPT in c.unmasked_argv()
     ]
     assert all("--cluster" not in w and "--endpoints=https://10.0.1.10:2379,https://10.0.1.12:2379" in w for w in words)
     assert len(words) == 2

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.cluster.clients import ONCE_ALLOWED
+from runbook.cluster.clients import ONCE_ALLOWED_SCRIPT
 
 pytestmark = pytest.mark.slow
 
@@ -26,7 +26,7 @@ def asked(place: Path, says: str, times: int, seconds: int = 3) -> tuple[subproc
     program.write_text(KUBECTL)
     program.chmod(0o755)
     env = {**os.environ, "SAYS": says, "TIMES": str(times)}
-    argv = ["sh", "-c", ONCE_ALLOWED, "runbook", str(seconds), str(program), "get", "--raw", "/a b"]
+    argv = ["sh", "-c", ONCE_ALLOWED_SCRIPT, "runbook", str(seconds), str(program), "get", "--raw", "/a b"]
     done = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=30, check=False)
     return done, (place / "kubectl.count").read_text().count("x")
 

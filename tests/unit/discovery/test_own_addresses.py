@@ -23,7 +23,7 @@ spec: {containers: [{name: kube-vip, image: kube-vip, env: [{name: address, valu
 @pytest.fixture
 def m1(desk, monkeypatch):
     monkeypatch.setattr(this_machine, "resolve", lambda name: {VIP} if name == "api.example" else set())
-    desk.machines[0].surveyed = {virtual_ips.RESOLVE.name: f"inside.example {VIP}\n"}
+    desk.machines[0].surveyed = {virtual_ips.RESOLVE_SCRIPT.name: f"inside.example {VIP}\n"}
     return desk.machines[0]
 
 
@@ -66,7 +66,7 @@ def test_only_the_virtual_ips_of_keepalived_are_read(tmp_path):
         "virtual_ipaddress {\n  10.0.1.100/24 dev eth0\n  ! 10.0.1.9\n}\nunicast_peer {\n  10.0.1.11\n}\n"
         "virtual_ipaddress_excluded { fd00::9 }\nauth_pass secret\n"
     )
-    script = machine.READ_MACHINE.replace("/etc/keepalived/keepalived.conf", str(config))
+    script = machine.READ_MACHINE_SCRIPT.replace("/etc/keepalived/keepalived.conf", str(config))
     lines = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=False).stdout.splitlines()
     assert [line.split()[1] for line in lines if line.startswith("keepalived")] == [VIP, "fd00::9"]
 
@@ -84,7 +84,7 @@ def test_the_includes_of_keepalived_are_followed(tmp_path, line):
     (tmp_path / "main").write_text(line.replace("HERE", str(tmp_path)))
     (tmp_path / "conf.d/a.conf").write_text("virtual_ipaddress {\n  include list\n}\ninclude a.conf\ninclude gone\n")
     (tmp_path / "conf.d/list").write_text(f"{VIP}/24 dev eth0")
-    script = machine.READ_MACHINE.replace("/etc/keepalived/keepalived.conf", str(tmp_path / "main"))
+    script = machine.READ_MACHINE_SCRIPT.replace("/etc/keepalived/keepalived.conf", str(tmp_path / "main"))
     assert set(addresses_of("keepalived", script)) == {VIP}
 
 
@@ -107,5 +107,5 @@ def test_a_running_kube_vip_shows_its_address(tmp_path, flags, variables, config
     (tmp_path / "7/root/config").write_text(config)
     for name, text in {"comm": "kube-vip\n", "cmdline": f"/kube-vip manager {flags} ", "environ": variables}.items():
         (tmp_path / "7" / name).write_text(text.replace(" ", "\0"))
-    script = machine.READ_MACHINE.replace("kube_vip_addresses /proc", f"kube_vip_addresses {tmp_path}")
+    script = machine.READ_MACHINE_SCRIPT.replace("kube_vip_addresses /proc", f"kube_vip_addresses {tmp_path}")
     assert addresses_of("kube-vip", script) == [VIP]

@@ -13,7 +13,7 @@ import pytest
 from runbook.cluster import distributions, member_database, mounts, tools
 from runbook.model.plan import Paths
 from runbook.model.step import Result
-from runbook.sources.copies.search import SEARCH, Hit, Listing
+from runbook.sources.copies.search import SEARCH_SCRIPT, Hit, Listing
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.discovering import data, setup
 from runbook.survey.facts.setup import FileStat, HostSetup
@@ -48,7 +48,7 @@ def look(root: Path, signs: str = "") -> HostSetup:
     def answer(command):
         text, _, *words = command.argv[2:]
         if text != setup.READ_SETUP:
-            return sh(root, text, *words) if text == manifest_files.READ else Result(0)
+            return sh(root, text, *words) if text == manifest_files.READ_SCRIPT else Result(0)
         return sh(root, text.replace("$(id -u)", "0").replace("/run/systemd", f"{root}/run"), signs, *words[1:])
 
     found = setup_of(answer, Paths(manifests=f"{root}/etc/kubernetes/manifests"))
@@ -155,7 +155,7 @@ def test_a_manifest_put_aside_that_is_none() -> None:
 
 
 def test_a_listing_that_was_cut_off_is_told() -> None:
-    said = {setup.READ_SETUP: "uid 0\nuid 1\nmanifests /m\nend\n", manifest_files.READ: "file Zm9v\x1b[31m !!\n"}
+    said = {setup.READ_SETUP: "uid 0\nuid 1\nmanifests /m\nend\n", manifest_files.READ_SCRIPT: "file Zm9v\x1b[31m !!\n"}
     found = setup_of(lambda command: Result(0, said.get(command.argv[2], "")))
     assert not found.why_silent
     golden(found.why_unusable)
@@ -164,13 +164,13 @@ def test_a_listing_that_was_cut_off_is_told() -> None:
 def test_manifests_that_were_not_read_in_time_are_not_missing() -> None:
     m1 = Machine("m1")
     assert setup_of(
-        lambda command: Result(124) if manifest_files.READ in command.argv else m1.answer(command)
+        lambda command: Result(124) if manifest_files.READ_SCRIPT in command.argv else m1.answer(command)
     ).why_silent
 
 
 def test_who_owns_what(tmp_path: Path) -> None:
     paths = (str(tmp_path), f"{tmp_path}/none", str(DB))
-    found = data.parse_stats(paths, sh(tmp_path, data.STAT, *paths))
+    found = data.parse_stats(paths, sh(tmp_path, data.STAT_SCRIPT, *paths))
     own = tmp_path.stat()
     here, none, db = (found[p] for p in paths)
     assert here
@@ -196,7 +196,7 @@ def test_the_newest_snapshots(tmp_path: Path) -> None:
     for name in ("dpkg.status.1.gz", "etcd 4.db.sha256", "backup.log"):
         (tmp_path / name).touch()
     found = Listing.parse(
-        sh(tmp_path, SEARCH, *arguments("backups", places=[tmp_path, "/no/such/directory"]))
+        sh(tmp_path, SEARCH_SCRIPT, *arguments("backups", places=[tmp_path, "/no/such/directory"]))
     ).backups()
     assert found == [Hit(f"{tmp_path}/etcd {n}.db", 20_000, 1000 + n) for n in (4, 3, 2, 1, 0)]
 
@@ -212,7 +212,7 @@ def test_the_search_for_snapshots_names_links_that_lead_to_nothing(tmp_path: Pat
     (tmp_path / "backup/latest").symlink_to("2026-04-09")
     for number in range(50):
         (tmp_path / f"backup/etcd-{number}.db").touch()
-    found = sh(tmp_path, SEARCH, *arguments("backups", places=[f"{tmp_path}/backup*"], most=40))
+    found = sh(tmp_path, SEARCH_SCRIPT, *arguments("backups", places=[f"{tmp_path}/backup*"], most=40))
     found = Result(found.code, found.out.replace(f"{tmp_path}/", "/"))
     assert Listing.parse(found).broken_links == sorted(f"/{name}" for name in (*hiding, "backup/weekly"))
     assert [one.path for one in Listing.parse(found).hits_of_kind("more")] == ["/backup"]
@@ -246,7 +246,7 @@ def missing_disks(host: Path, fstab: str, mounted: str, directory: str) -> list[
     (host / "proc/self").mkdir(exist_ok=True)
     (host / "proc/self/mountinfo").write_text(f"1 1 8:1 / {mounted} source rw\n")
     (host / "etc/fstab").write_text(fstab)
-    found = sh(host, SEARCH.replace("root=''", f"root='{host}'"), *arguments("backups", places=[directory]))
+    found = sh(host, SEARCH_SCRIPT.replace("root=''", f"root='{host}'"), *arguments("backups", places=[directory]))
     assert found.ok
     return [mount.point for mount in mounts.parse_unmounted(found)]
 
@@ -268,7 +268,7 @@ def test_a_mounted_disk_of_the_same_name_is_not_touched(host: Path) -> None:
 def test_the_search_for_snapshots_fails_without_awk(host: Path) -> None:
     (host / "sbin/awk").write_text("#!/bin/sh\nexit 127\n")
     (host / "sbin/awk").chmod(0o755)
-    assert not sh(host, SEARCH, *arguments("backups", places=[f"{host}/backup"])).ok
+    assert not sh(host, SEARCH_SCRIPT, *arguments("backups", places=[f"{host}/backup"])).ok
 
 
 def test_a_database_names_its_members(tmp_path: Path) -> None:
@@ -307,7 +307,7 @@ def test_names_of_secrets(tmp_path: Path) -> None:
     (tmp_path / "printed").write_text(printed + '"More" : false\n"Count" : 7\n')
     etcdctl.write_text(f'#!/bin/sh\necho "$@" > {tmp_path}/words\ncat {tmp_path}/printed\n')
     etcdctl.chmod(0o755)
-    result = sh(tmp_path, data.SECRET_NAMES, str(etcdctl), "get", "/registry/secrets/", "--prefix")
+    result = sh(tmp_path, data.SECRET_NAMES_SCRIPT, str(etcdctl), "get", "/registry/secrets/", "--prefix")
     assert (tmp_path / "words").read_text() == "get /registry/secrets/ --prefix\n"
     assert "k8s" not in result.out
     assert data.parse_secret_names(result, "/registry") == {"default/known": 30, "prod/encrypted": 36}
@@ -316,7 +316,7 @@ def test_names_of_secrets(tmp_path: Path) -> None:
 
 
 def _any_etcdctl(path: Path) -> str:
-    return f'PATH="{path}:$PATH"\nset -- etcdctl /nowhere "" "$@"\n{tools.RUN}'
+    return f'PATH="{path}:$PATH"\nset -- etcdctl /nowhere "" "$@"\n{tools.RUN_SCRIPT}'
 
 
 def test_any_etcdctl_is_the_hosts_own_or_the_containers(tmp_path: Path) -> None:

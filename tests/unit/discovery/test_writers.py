@@ -10,7 +10,7 @@ from runbook.discovery.surveying import describe_missed_backups
 from runbook.hosts.remote_script import CLEAN_SHELL
 from runbook.model.step import Result
 from runbook.sources.copies.in_store import StoreFiles
-from runbook.sources.copies.search import SEARCH, Listing
+from runbook.sources.copies.search import SEARCH_SCRIPT, Listing
 from runbook.sources.opening import held_copy
 from runbook.sources.selection import choose_foreign_backup
 from runbook.stores.files import LocalStore
@@ -41,7 +41,7 @@ def ask(script, *words):
 
 
 def search(root):
-    return ask(SEARCH, *arguments("backups", root / "etcd", [root / "backup"], user=CONFIGURED, most=1000))
+    return ask(SEARCH_SCRIPT, *arguments("backups", root / "etcd", [root / "backup"], user=CONFIGURED, most=1000))
 
 
 @pytest.mark.parametrize(
@@ -104,10 +104,10 @@ def test_a_name_is_not_taken_for_two_lines(tmp_path, separator):
 def test_copied_directories_and_kept_snapshots_too(tmp_path, part):
     prepare(tmp_path, "mkdir -m 777 runs; touch runs/snapshot.db")
     prepare(tmp_path, f"mkdir etcd/old; cd etcd/old; mkdir snap wal; touch snap/db wal/0.wal; chmod o+w ./{part}")
-    found = Listing.parse(ask(SEARCH, *arguments("set_aside", tmp_path / "etcd", workspace=tmp_path / "runs")))
+    found = Listing.parse(ask(SEARCH_SCRIPT, *arguments("set_aside", tmp_path / "etcd", workspace=tmp_path / "runs")))
     exposed = [one.path for one in found.hits_of_kind("data", "kept") if one.exposed]
     assert exposed == [f"{tmp_path}/etcd/old", f"{tmp_path}/runs/snapshot.db"]
-    assert f"{tmp_path}/runs/snapshot.db" in next(found.warn_of_untrusted("m1"))
+    assert f"{tmp_path}/runs/snapshot.db" in next(found.describe_untrusted("m1"))
 
 
 @pytest.mark.parametrize(

@@ -97,8 +97,8 @@ def test_live_keys_are_those_of_a_model(
     data = keyspace(compact(history, compacted), fan, page_size, {b"finishedCompactRev": revision(compacted)})
     found = told(data, frozenset([LONG, KEYS[0]]), most)
     kinds = Counter(map(kind_of, live))
-    assert {content.kind_of_place(place.decode()): n for place, n in found.places.items()} == kinds
-    assert {p.encode() for p in found.present} == live & {LONG, KEYS[0]}
+    assert {content.kind_of_place(place.decode()): n for place, n in found.count_by_kind_path.items()} == kinds
+    assert {p.encode() for p in found.wanted_keys_found} == live & {LONG, KEYS[0]}
 
 
 def compact(history: History, at: int) -> History:
@@ -112,7 +112,7 @@ def test_the_mark_of_a_bump_is_no_key() -> None:
     writer = Writer()
     entries = [(0, revision(2), key_value(b"/registry/pods/a/b", b"v")), (0, revision(1_000_000_002), b"")]
     inner = struct.pack("<QQ", writer.add(*leaf(entries)), 0)
-    assert told(writer.file(writer.tree([(1, b"key", inner)], 2))).places == {b"pods": 1}
+    assert told(writer.file(writer.tree([(1, b"key", inner)], 2))).count_by_kind_path == {b"pods": 1}
 
 
 def test_a_real_etcds_file() -> None:

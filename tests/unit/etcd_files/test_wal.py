@@ -72,7 +72,7 @@ def test_a_later_record_of_an_entry_takes_all_after_it_away() -> None:
     files = grown(begun(), 2, 20, term=2, commit=10)
     files.change(21, 2, records.ADD_NODE, 0xB2)
     files.entry(15, 3, put("/other")).state(3, 0, 12)
-    log = read(files.files, known=12)
+    log = read(files.files, certain_upto=12)
     assert (log.last_index, log.last_term, log.commit) == (15, 3, 12)
     assert log.voters == ids(NODE)
     assert log.uncertain.entries == 3
@@ -367,7 +367,7 @@ def test_writes_are_named_by_verb_and_key_and_never_by_value() -> None:
     files = grown(begun(), 2, 5)
     files.entry(6, 2, proto((6, ops))).entry(7, 2, proto((5, delete))).entry(8, 2).entry(9, 2, proto((9, b"")))
     files.entry(10, 2, proto((6, nested))).entry(11, 2, b"\xff\xff").entry(12, 2, put("/odd\x1b[0m\n"))
-    found = read(files.files, known=5).uncertain
+    found = read(files.files, certain_upto=5).uncertain
     assert found.writes == (
         Write(6, "put", "/a"),
         Write(6, "delete", "/b"),
@@ -382,12 +382,12 @@ def test_writes_are_named_by_verb_and_key_and_never_by_value() -> None:
 
 def test_many_writes_are_counted_and_few_are_named() -> None:
     files = grown(begun(), 2, 100, term=2, commit=50)
-    found = read(files.files, known=50, names=7).uncertain
+    found = read(files.files, certain_upto=50, max_listed_writes=7).uncertain
     assert (found.entries, found.writing, len(found.writes)) == (50, 50, 7)
     files.entry(90, 3)
-    found = read(files.files, known=50, names=100).uncertain
+    found = read(files.files, certain_upto=50, max_listed_writes=100).uncertain
     assert (found.entries, found.writing, len(found.writes)) == (40, 39, 39)
-    assert read(files.files, known=95).uncertain.entries == 0
+    assert read(files.files, certain_upto=95).uncertain.entries == 0
 
 
 def test_another_record_never_passes_as_a_snapshot() -> None:

@@ -18,7 +18,7 @@ from tests.support.snapshot_file import database, keyspace
 
 def facts(hosts: Local, directory: str) -> tuple[int, str]:
     disk = read_database(hosts, directory)
-    assert not disk.why
+    assert not disk.read_error
     return disk.applied, disk.position.series
 
 
@@ -60,10 +60,10 @@ def test_a_version_that_is_none(tmp_path: Path, version: bytes) -> None:
 
 
 def test_what_cannot_be_read_is_told(tmp_path: Path) -> None:
-    assert "member/snap/db" in read_database(Local(), str(tmp_path)).why
+    assert "member/snap/db" in read_database(Local(), str(tmp_path)).read_error
     for number, data in enumerate((b"", b"no database" * 1000, etcds()[:9000])):
         found = read_database(Local(), laid(tmp_path / str(number), data))
-        assert (bool(found.why), found.revision, found.silent) == (True, 0, False)
+        assert (bool(found.read_error), found.revision, found.is_host_silent) == (True, 0, False)
 
 
 @pytest.mark.parametrize(
@@ -80,10 +80,10 @@ def test_a_host_that_lies_is_bounded(tmp_path: Path, answer: str) -> None:
     def meddle(host: str, command: Command, result: Result) -> Result:
         return Result(0, answer)
 
-    assert read_database(Local(meddle), laid(tmp_path, etcds())).why
+    assert read_database(Local(meddle), laid(tmp_path, etcds())).read_error
 
 
 def test_a_file_whose_pages_lead_everywhere_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(remote_database, "MAX_PIECES", 1)
     found = read_database(Local(), laid(tmp_path, etcds(size=6000)))
-    golden(found.why)
+    golden(found.read_error)

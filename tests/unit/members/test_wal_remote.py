@@ -13,8 +13,8 @@ from runbook.checks.runner import run_locally
 from runbook.etcd_files.wal.summary import Log, LogTail
 from runbook.members import remote_reader
 from runbook.members.recovery import byte_sources
-from runbook.members.remote_database import PIECE
-from runbook.members.remote_reader import LIST, Unreadable
+from runbook.members.remote_database import PIECE_SCRIPT
+from runbook.members.remote_reader import LIST_SCRIPT, Unreadable
 from runbook.model.step import Command, Result
 from runbook.operate.late_rollback.rollback_source import scan_host_log
 from tests.support.golden import golden
@@ -62,7 +62,7 @@ def test_logs_of_several_hosts_are_read_to_the_end_of_their_records(tmp_path: Pa
     found = {name: scanned(hosts, place, name) for name, place in places.items()}
     assert a_log(found["m1"]) == read(files.files, 1 << 20)
     assert a_log(found["m2"]).last_index == 2
-    pieces = [c for c in hosts.asked if c.argv[2] == PIECE]
+    pieces = [c for c in hosts.asked if c.argv[2] == PIECE_SCRIPT]
     assert len(pieces) < sum(map(len, files.files.values())) / (1 << 20) + 3 * byte_sources.PIECES_PER_ROUND_TRIP, (
         "preallocated zeros stay where they are"
     )
@@ -133,7 +133,7 @@ def test_hostile_pieces(tmp_path: Path, answer: Result) -> None:
     """What a host says instead of a piece is refused, and never quoted."""
 
     def meddle(host: str, command: Command, result: Result) -> Result:
-        return replace(answer, out=f"9\n{answer.out}") if command.argv[2] == PIECE else result
+        return replace(answer, out=f"9\n{answer.out}") if command.argv[2] == PIECE_SCRIPT else result
 
     found = scanned(Local(meddle), laid(tmp_path, big().files))
     assert isinstance(found, str)
@@ -147,7 +147,7 @@ def test_hostile_listings(tmp_path: Path) -> None:
     listed = "".join(f"{'9' * 400} ../../etc/shadow\n-1 {name}\n99999999999999 {name}\n" for name in files.files)
 
     def meddle(host: str, command: Command, result: Result) -> Result:
-        return Result(0, listed) if command.argv[2] == LIST else result
+        return Result(0, listed) if command.argv[2] == LIST_SCRIPT else result
 
     hosts = Local(meddle)
     assert a_log(scanned(hosts, place)).last_index == 20
@@ -170,7 +170,7 @@ def test_a_running_etcd_begins_a_file_and_removes_another(tmp_path: Path) -> Non
 
     def meddle(host: str, command: Command, result: Result) -> Result:
         asked.append(command.unmasked_argv()[2])
-        if asked.count(LIST) == 2 and asked[-1] == LIST:
+        if asked.count(LIST_SCRIPT) == 2 and asked[-1] == LIST_SCRIPT:
             laid(tmp_path, files.files)
             (tmp_path / names[0]).unlink()
             return Result(0, "".join(f"1 {name}\n" for name in names))
@@ -197,7 +197,7 @@ def test_a_piece_is_compressed_if_the_host_can(tmp_path: Path, monkeypatch, has_
         (tmp_path / "gzip").write_text("#!/bin/sh\nexit 127\n")
         (tmp_path / "gzip").chmod(0o755)
         monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
-    text = run_locally(remote_reader.command(remote_reader.PIECE, str(tmp_path), "log", "9", "100000")).out
+    text = run_locally(remote_reader.command(remote_reader.PIECE_SCRIPT, str(tmp_path), "log", "9", "100000")).out
     assert (remote_reader.decode_piece(text, "log"), len(text) < 2000) == (data[8:], has_gzip)
     with pytest.raises(remote_reader.Unreadable):
         remote_reader.decode_piece(text, "log", 1000)

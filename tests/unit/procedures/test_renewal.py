@@ -16,7 +16,7 @@ import yaml
 from cryptography import x509
 
 from runbook.checks.repair.walk import API_IS_INTERRUPTED
-from runbook.cluster.repair_files import RENEWAL_LACKS, UNRENEW
+from runbook.cluster.repair_files import RENEWAL_LACKS_SCRIPT, UNRENEW_SCRIPT
 from runbook.lab.pki import CLIENT, SERVER, Authority
 from runbook.model.repairs import repairs_for_journal
 from runbook.model.step import RunInputs, Target
@@ -83,7 +83,7 @@ def test_a_wrong_result_of_openssl_replaces_no_file(more: str, tmp_path: Path, m
     (tmp_path / "openssl").write_text(f'#!/bin/sh\n{wrong}\nexec {shutil.which("openssl")} "$@"\n')
     (tmp_path / "openssl").chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
-    assert str(file) in host.run(RENEWAL_LACKS, *host.places).stdout
+    assert str(file) in host.run(RENEWAL_LACKS_SCRIPT, *host.places).stdout
     assert (host.renew().returncode, read(file)) == (1, old)
 
 
@@ -105,7 +105,7 @@ def test_of_a_kubeconfig_only_the_current_users_certificate_changes(tmp_path: Pa
     assert {(one.not_valid_after_utc - datetime.now(UTC)).days for one in (new, read(pem))} == {364}
     assert (ca, own["client-key-data"], other["client-certificate-data"]) == (host.ca.certificate, secret, "b3RoZXI=")
     assert (admin.is_symlink(), admin.stat().st_mode & 0o777, key in pem.read_bytes()) == (True, 0o640, True)
-    assert host.run(UNRENEW, tmp_path / "old", tmp_path / "done").returncode == 0
+    assert host.run(UNRENEW_SCRIPT, tmp_path / "old", tmp_path / "done").returncode == 0
     assert admin.read_text() == text
 
 

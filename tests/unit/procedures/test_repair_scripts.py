@@ -11,7 +11,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
-from runbook.cluster.repair_files import RENEWAL_LACKS, UNRENEW
+from runbook.cluster.repair_files import RENEWAL_LACKS_SCRIPT, UNRENEW_SCRIPT
 from runbook.lab.layout import Host
 from runbook.lab.pki import CLIENT, Authority
 from runbook.procedures.etcd.repair import scripts
@@ -79,13 +79,13 @@ def test_a_renewal_keeps_names_usages_and_key_replaces_a_lost_key_and_its_undo_s
     for kind in (x509.SubjectAlternativeName, x509.ExtendedKeyUsage, x509.BasicConstraints):
         assert new.extensions.get_extension_for_class(kind) == old.extensions.get_extension_for_class(kind)
     (of_etcd / "peer.crt").write_bytes(rekeyed := ca.issue("m1", usages)[0])
-    assert sh(UNRENEW, tmp_path / "old", tmp_path / "done") == 0
+    assert sh(UNRENEW_SCRIPT, tmp_path / "old", tmp_path / "done") == 0
     assert (read("server"), (of_etcd / "peer.crt").read_bytes()) == (old, rekeyed)
 
     (of_etcd / "server.key").unlink()
     places = (of_etcd, of_etcd.parent, tmp_path)
     away = (of_etcd / "ca.key").rename(tmp_path / "away")
-    assert b"ca.key is missing" in subprocess.check_output(["sh", "-c", RENEWAL_LACKS, "runbook", *places])
+    assert b"ca.key is missing" in subprocess.check_output(["sh", "-c", RENEWAL_LACKS_SCRIPT, "runbook", *places])
     away.rename(of_etcd / "ca.key")
     for named in ("/etc/private/server.key", of_etcd / "server.key"):
         assert (read("server").public_key(), (of_etcd / "server.key").exists()) == (old.public_key(), False)
@@ -106,7 +106,7 @@ def test_of_another_installers_certificates_only_those_that_are_due_are_renewed(
         (tmp_path / f"{name}-key.pem").write_bytes(key)
 
     def lacks(*expired: Path) -> str:
-        return subprocess.check_output(["sh", "-c", RENEWAL_LACKS, "runbook", *words, *expired], text=True)
+        return subprocess.check_output(["sh", "-c", RENEWAL_LACKS_SCRIPT, "runbook", *words, *expired], text=True)
 
     assert (lacks(tmp_path / "member-a.pem"), "own.pem" in lacks(tmp_path / "own.pem")) == ("", True)
     away = (tmp_path / "ca-key.pem").rename(tmp_path / "away")

@@ -43,15 +43,15 @@ from tests.support.step_scripts import HOMES, all_scripts
 
 STEPS = kubeadm.STEPS
 TEXTS = set(all_scripts().values())
-TEXTS |= {'"$@" > /dev/null', clients.ONCE_ALLOWED, clients.WITHOUT_ETCD}
+TEXTS |= {'"$@" > /dev/null', clients.ONCE_ALLOWED_SCRIPT, clients.WITHOUT_ETCD_SCRIPT}
 TEXTS |= {
-    tools.RUN,
-    tools.GATHER,
-    tools.WITH_CRICTL,
+    tools.RUN_SCRIPT,
+    tools.GATHER_SCRIPT,
+    tools.WITH_CRICTL_SCRIPT,
     file_edits.BEGIN_EDIT,
     file_edits.END_EDIT,
-    fence.LIFT,
-    fence.LEFT,
+    fence.LIFT_SCRIPT,
+    fence.LEFT_SCRIPT,
 }
 """The shell texts that a command may hold: constants, every one."""
 

@@ -305,7 +305,7 @@ def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> N
     assert len(concerned) > 5
 
     def reply(command):
-        return Result(0, text) if manifest_files.READ in command.unmasked_argv() else Result(1, "", "refused")
+        return Result(0, text) if manifest_files.READ_SCRIPT in command.unmasked_argv() else Result(1, "", "refused")
 
     cheaply(lambda: judges_itself(concerned, 1, reply), seconds=5)
 

@@ -59,7 +59,7 @@ class Bastion:
     def _ask(self, _link, node):
         if node.name not in self.up:
             return Result(None, err="no answer")
-        argv = ["sh", "-c", spare_keys.HOST_KEY, "-", "remote", self.home / f"{node.name}.key"]
+        argv = ["sh", "-c", spare_keys.HOST_KEY_SCRIPT, "-", "remote", self.home / f"{node.name}.key"]
         done = subprocess.run(argv, capture_output=True, text=True, check=False)
         return Result(done.returncode, done.stdout)
 

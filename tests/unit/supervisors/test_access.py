@@ -152,7 +152,7 @@ def test_a_directory_is_handed_over_and_back_but_never_through_a_link(tmp_path):
     [
         ("SupplementaryGroups=ssl-cert 77", {"further_groups": ("ssl-cert", "77")}),
         ("StateDirectory=%p", {"managed": ("/var/lib/etcd",)}),
-        ("ExecStartPre=+/bin/chown -R etcd ${ETCD_DATA_DIR}", {"prepared": ("/var/lib/etcd/default",)}),
+        ("ExecStartPre=+/bin/chown -R etcd ${ETCD_DATA_DIR}", {"chowned_paths": ("/var/lib/etcd/default",)}),
         ("AmbientCapabilities=CAP_DAC_OVERRIDE", {"is_limited": False}),
     ],
 )

@@ -26,8 +26,8 @@ def test_only_a_start_that_lifts_gives_it_to_the_kubelet_and_the_undo_hides_it_a
     after(scripts.PARK, *places, "", "etcd")
     assert after(repair_scripts.PUT_BACK, scripts.START, *places, "run", "etcd") == hidden
     assert after(repair_scripts.RETIRE, *places) == hidden
-    assert after(fence.LIFT, manifests, tmp_path, tmp_path / "of-another-run", tmp_path) == hidden
-    assert after(fence.LIFT, manifests, tmp_path, "", tmp_path) == ["etcd.yaml", "vip.yaml"]
+    assert after(fence.LIFT_SCRIPT, manifests, tmp_path, tmp_path / "of-another-run", tmp_path) == hidden
+    assert after(fence.LIFT_SCRIPT, manifests, tmp_path, "", tmp_path) == ["etcd.yaml", "vip.yaml"]
 
 
 def test_a_missing_crictl_is_not_taken_for_a_stopped_runtime(tmp_path: Path) -> None:

@@ -41,7 +41,7 @@ def host(request, tmp_path):
 @pytest.mark.parametrize("left", ["nothing", "link", "file"])
 def test_a_link_returns_as_a_link_also_after_an_interrupted_attempt(host, left):
     host.run(pod_scripts.SAVE, "etcd.yaml")
-    assert manifest_files.parse_files(host.run(manifest_files.READ))["etcd.yaml"].kind == "link"
+    assert manifest_files.parse_files(host.run(manifest_files.READ_SCRIPT))["etcd.yaml"].kind == "link"
     host.manifest.unlink()
     if left == "link":
         (host.manifests / ".etcd.yaml.run-1").symlink_to(host.target)

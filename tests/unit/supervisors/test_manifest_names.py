@@ -73,7 +73,7 @@ class Host:
         return {file.name: file.read_text() for file in self.live.iterdir()}
 
     def read(self) -> dict[str, manifest_files.ManifestFile]:
-        return dict(manifest_files.parse_files(self.run(manifest_files.READ)))
+        return dict(manifest_files.parse_files(self.run(manifest_files.READ_SCRIPT)))
 
 
 def sh(script: str, *words: object) -> str:
@@ -94,7 +94,7 @@ def test_a_similar_pod_does_not_stand_in_for_a_missing_manifest(tmp_path: Path) 
 def test_a_long_manifest_of_another_pod_does_not_hold_up_the_search(tmp_path: Path) -> None:
     variables = "".join(f"    - name: VARIABLE_{number}\n      value: text\n" for number in range(1000))
     host = Host(tmp_path, {"backup.yaml": f"{OTHER_PODS['backup']}    env:\n{variables}", "store": ETCD})
-    listing = sh('timeout 10 sh -c "$1" runbook "$2"', manifest_files.READ, host.live)
+    listing = sh('timeout 10 sh -c "$1" runbook "$2"', manifest_files.READ_SCRIPT, host.live)
     assert manifest_files.manifest_name(manifest_files.parse_files(listing), "etcd") == "store"
 
 
@@ -157,7 +157,7 @@ def test_a_fence_and_its_undo_keep_the_name(tmp_path: Path) -> None:
     host.run(scripts.PARK, "", "etcd")
     assert host.files() == {".store.fenced": ETCD}
     assert host_config.from_manifests(host.read(), "/live").fenced
-    sh(fence.LIFT, host.live, tmp_path, host.saved, tmp_path)
+    sh(fence.LIFT_SCRIPT, host.live, tmp_path, host.saved, tmp_path)
     assert host.files() == {"store": ETCD}
 
 
@@ -177,8 +177,8 @@ def test_a_removed_member_is_added_again_under_its_name(tmp_path: Path) -> None:
 def test_a_former_manifest_gets_the_name_of_the_one_that_it_replaces(tmp_path: Path) -> None:
     host = Host(tmp_path, {"store": ETCD})
     (tmp_path / "etcd.yml").write_text(FORMS["path"])
-    sh(exchange.STAGE, host.live, host.saved.parent, "stacked", tmp_path, "etcd")
-    sh(exchange.IF_RESTARTS, scripts.SAVE, host.live, host.saved, "etcd", "true")
+    sh(exchange.STAGE_SCRIPT, host.live, host.saved.parent, "stacked", tmp_path, "etcd")
+    sh(exchange.IF_RESTARTS_SCRIPT, scripts.SAVE, host.live, host.saved, "etcd", "true")
     host.run(scripts.PARK, "", "etcd")
     sh(scripts.START, host.live, host.saved.parent / exchange.FORMER, "run", "", "", "etcd")
     assert host.files() == {"store": FORMS["path"]}

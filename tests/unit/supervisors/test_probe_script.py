@@ -7,7 +7,7 @@ import threading
 
 import pytest
 
-from runbook.supervisors.static_pods.observer.probes import PROBE
+from runbook.supervisors.static_pods.observer.probes import PROBE_SCRIPT
 
 
 class StatusFromPath(http.server.BaseHTTPRequestHandler):
@@ -30,7 +30,7 @@ def test_each_status_keeps_its_place_if_others_hang_or_are_not_asked():
             *("127.0.0.1", "http://127.0.0.1:port/"),
             *("127.0.0.1", f"{url}/500"),
         ]
-        patient = PROBE.replace("--max-time 0.5", "--max-time 4")
+        patient = PROBE_SCRIPT.replace("--max-time 0.5", "--max-time 4")
         output = subprocess.check_output(["sh", "-c", patient, "runbook", *pairs], text=True)
         server.shutdown()
     assert list(map(int, output.split())) == [404, 0, 0, 0, 500]

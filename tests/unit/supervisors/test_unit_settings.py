@@ -87,7 +87,7 @@ def behind_shell(text: str):
 )
 def test_etcd_behind_a_shell(text: str, data: str) -> None:
     member = host_config.member_config(behind_shell(text))
-    assert (member.readable, member.data_dir, member.unclear) == (True, data, ())
+    assert (member.runs_program_directly, member.data_dir, member.unclear) == (True, data, ())
 
 
 def test_a_shell_takes_flags_from_variables() -> None:

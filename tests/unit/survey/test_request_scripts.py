@@ -10,9 +10,9 @@ from runbook.model.step import Result
 from runbook.survey.causes.client import SECRETS_UNREADABLE
 from runbook.survey.certificate_flaws import find_flaws
 from runbook.survey.collectors import certificates
-from runbook.survey.collectors.api import READ_SECRETS
+from runbook.survey.collectors.api import READ_SECRETS_SCRIPT
 from runbook.survey.collectors.member import parse_usage
-from runbook.survey.collectors.routes import THROUGH_PROXY
+from runbook.survey.collectors.routes import THROUGH_PROXY_SCRIPT
 from runbook.survey.facts.certificates import (
     ADMIN,
     API_SERVING,
@@ -72,7 +72,9 @@ def test_a_kubeconfig_leads_to_the_kubelets_certificate(tmp_path):
 @pytest.mark.parametrize(("code", "out"), [(0, ""), (1, "no matching prefix found\n")])
 def test_no_secret_is_printed(code, out):
     client = f"echo hunter2; echo 'hunter2: no matching prefix found: hunter2' >&2; exit {code}"
-    assert run("sh", "-c", READ_SECRETS, "x", SECRETS_UNREADABLE.pattern, "sh", "-c", client) == Result(code, out)
+    assert run("sh", "-c", READ_SECRETS_SCRIPT, "x", SECRETS_UNREADABLE.pattern, "sh", "-c", client) == Result(
+        code, out
+    )
 
 
 @pytest.mark.parametrize(
@@ -85,7 +87,7 @@ def test_no_secret_is_printed(code, out):
 )
 def test_a_logins_proxy_is_tried_without_showing_its_password(tmp_path, more, is_tried):
     (tmp_path / ".bashrc").write_text(f'export https_proxy="http://me:hunter2@squid:3128"\n{more}\n')
-    script = f"getent() {{ echo :::::{tmp_path}; }}\n" + THROUGH_PROXY.replace("/etc/", f"{tmp_path}/")
+    script = f"getent() {{ echo :::::{tmp_path}; }}\n" + THROUGH_PROXY_SCRIPT.replace("/etc/", f"{tmp_path}/")
     client = '[ "$HTTPS_PROXY $NO_PROXY" = "http://me:hunter2@squid:3128 a,b" ]'
     said = run("sh", "-c", script, "x", "login", "me", "sh", "-c", client)
     assert said == Result(0, f"{tmp_path}/.bashrc\nsquid:3128\n" if is_tried else "")

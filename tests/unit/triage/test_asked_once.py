@@ -15,7 +15,7 @@ from runbook.discovery import init, surveying
 from runbook.model.check import CheckList
 from runbook.model.plan import Ssh
 from runbook.model.step import Target
-from runbook.sources.copies.search import SEARCH
+from runbook.sources.copies.search import SEARCH_SCRIPT
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey import saved
 from runbook.survey.discovering import data
@@ -55,9 +55,9 @@ def test_healthy_hosts_get_no_question_twice_and_none_for_a_plan(monkeypatch):
     assert max(asked.values()) == 1
     assert [times(asked, word) for word in ("status", "list", node_listing.FIRST_PAGE)] == [3, 3, 1]
     for script in (
-        data.STAT,
-        data.SECRET_NAMES,
-        SEARCH,
+        data.STAT_SCRIPT,
+        data.SECRET_NAMES_SCRIPT,
+        SEARCH_SCRIPT,
         etcd_tools.MISSING_TOOLS_SCRIPT,
         client_access.TRY_CERTIFICATES_SCRIPT,
     ):
@@ -66,7 +66,7 @@ def test_healthy_hosts_get_no_question_twice_and_none_for_a_plan(monkeypatch):
 
 def test_answers_from_before_a_long_prompt_do_not_count(monkeypatch):
     _, asked = triage(monkeypatch, waited=2000)
-    assert [times(asked, word) for word in ("status", "list", manifest_files.READ)] == [6, 6, 6]
+    assert [times(asked, word) for word in ("status", "list", manifest_files.READ_SCRIPT)] == [6, 6, 6]
 
 
 def test_the_settings_are_not_saved(monkeypatch):

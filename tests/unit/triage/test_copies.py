@@ -201,7 +201,7 @@ def test_no_limit_of_the_search_is_silent(tmp_path):
     write(tmp_path, {f"{USUAL}/etcd.db": b"", "var/backups/1/2/3/4/5/6/7/8/etcd.db": b""})
     write(tmp_path, {f"var/backups/app/part-{number}.sql": b"" for number in range(60)})
     found = listing("backups", tmp_path, most=30)
-    deep, crowded = found.warn_of_gaps("m1")
+    deep, crowded = found.describe_gaps("m1")
     assert [one.path for one in found.backups()] == [f"/{USUAL}/etcd.db"]
     assert ("/7/8" in deep, "/var/backups/app" in crowded) == (True, True)
 

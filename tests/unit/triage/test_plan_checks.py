@@ -7,7 +7,7 @@ import pytest
 
 from runbook.checks.preflight.services_start import ServicesStart
 from runbook.checks.repair.quorum import TRIAGE, Quorum
-from runbook.cluster.ports import REACH
+from runbook.cluster.ports import REACH_SCRIPT
 from runbook.model.finding import Finding, Severity
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey import saved
@@ -53,7 +53,7 @@ def test_a_control_plane_outside_the_plan_is_to_be_named(monkeypatch):
 
 
 def test_a_running_member_outside_the_plan_is_found_without_the_snapshot(monkeypatch):
-    listens = where(REACH, lambda _, said: replace(said, out=f"{said.out}0 10.0.1.12 2380\n"), on="")
+    listens = where(REACH_SCRIPT, lambda _, said: replace(said, out=f"{said.out}0 10.0.1.12 2380\n"), on="")
     found, _ = blockers(monkeypatch, "member://freshest", planned=PLAN.nodes[:2], changes=[listens])
     assert "peers" in {one.id for one in found}
 
@@ -61,7 +61,9 @@ def test_a_running_member_outside_the_plan_is_found_without_the_snapshot(monkeyp
 def test_a_lost_encryption_configuration_is_found_without_the_snapshot(monkeypatch):
     flag = "- --encryption-provider-config=/etc/kubernetes/pki/keys.yaml\n    - --secure-port"
     files = edited("m2", "kube-apiserver.yaml", ("- --secure-port", flag))
-    found, _ = blockers(monkeypatch, "host://m1/etcd.db", changes=[where(manifest_files.READ, says(framed(files)))])
+    found, _ = blockers(
+        monkeypatch, "host://m1/etcd.db", changes=[where(manifest_files.READ_SCRIPT, says(framed(files)))]
+    )
     assert [(one.id, one.host) for one in found] == [("encryption", "m2")]
 
 

@@ -30,9 +30,14 @@ class Read(CopiedDisk):
     def __init__(self, found) -> None:
         super().__init__(Path("/nonexistent"), found.name)
         self.close()
-        self.log, self.entries, self.position, self.setup = found.log, found.entries, found.database, BY_WORKLOADS
+        self.log, self.entries, self.position, self.cluster_setup = (
+            found.log,
+            found.entries,
+            found.database,
+            BY_WORKLOADS,
+        )
 
-    def verify(self, horizon=None):
+    def verify(self, compacted_revision=None):
         return DiskVerdict(DiskState.VERIFIED) if self.log else DiskVerdict(DiskState.DAMAGED, "no-log")
 
     def may_contradict(self, other):

@@ -30,7 +30,7 @@ def sign_certificates(target: Target) -> Command:
 def restore_certificates(target: Target, marker: str) -> Command:
     """Put the old certificates back, and remove the step's marker."""
     return script(
-        repair_files.UNRENEW,
+        repair_files.UNRENEW_SCRIPT,
         path_in_run_dir(target, OLD_CERTIFICATES_DIR),
         marker,
         timeout=repair_files.SIGNING_TIMEOUT,

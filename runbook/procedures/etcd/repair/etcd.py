@@ -205,6 +205,9 @@ def probe_no_alarm(target: Target, kind: str) -> Probe:
 def probe_same_hashes(target: Target) -> Probe:
     """All members have the same hash at the current revision."""
     query = script(
-        clients.HASHES, "--cluster", *etcdctl_argv(target, membership.HASH_TIMEOUT), timeout=3 * membership.HASH_TIMEOUT
+        clients.HASHES_SCRIPT,
+        "--cluster",
+        *etcdctl_argv(target, membership.HASH_TIMEOUT),
+        timeout=3 * membership.HASH_TIMEOUT,
     )
     return probe("all members have the same hash", query, membership.judge_hashes, slow=True)

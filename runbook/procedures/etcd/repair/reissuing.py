@@ -55,7 +55,7 @@ class ReissueCertificates(RepairStep, id="ReissueCertificates"):
     def do(self, target: Target) -> Sequence[Action]:
         timeout = target.plan.timeouts.command
         work_dir = path_in_run_dir(target, pairs.WORK_DIRECTORY)
-        read_files = script(certificate_files.READ, *pairs.files_to_read(target), timeout=timeout)
+        read_files = script(certificate_files.READ_SCRIPT, *pairs.files_to_read(target), timeout=timeout)
         print_separator = Command(("echo", _OUTPUT_SEPARATOR), timeout)
         read_names = configured_names.names_question(target) if target.node.is_api_host else Command(("echo",), timeout)
         read_all = reduce(

@@ -107,7 +107,7 @@ class RenewCertificates(RepairStep, id="RenewCertificates"):
     def undo(self, target: Target) -> Sequence[Action]:
         """An API server that stays down does not hold the rollback up: it may have been down before the repair."""
         unrenew = script(
-            repair_files.UNRENEW,
+            repair_files.UNRENEW_SCRIPT,
             path_in_run_dir(target, OLD_CERTIFICATES_DIR),
             self.marker_path(target),
             timeout=target.plan.timeouts.command,

@@ -16,7 +16,7 @@ from runbook.base.shell import load, load_folder
 from runbook.cluster import kept_server
 from runbook.procedures import file_digest
 
-SERVER = kept_server.ASK
+SERVER = kept_server.ASK_SCRIPT
 DIGEST = file_digest.DIGEST
 MARK = load(__file__, "MARK", "repair.MARK")
 

@@ -22,10 +22,10 @@ from runbook.supervisors.kubeadm.reverting.host import parse_files, read_files
 from runbook.supervisors.static_pods import edits, scripts
 from runbook.supervisors.static_pods.supervisor import StaticPods
 
-STAGE = load(__file__, "stage", "revert.STAGE")
-IF_RESTARTS = load(__file__, "if_restarts", "revert.IF_RESTARTS")
-PUT_IN_PLACE = load(__file__, "put_in_place", "revert.PUT_IN_PLACE")
-UNCHANGED = load(__file__, "unchanged", "revert.UNCHANGED")
+STAGE_SCRIPT = load(__file__, "stage", "revert.STAGE")
+IF_RESTARTS_SCRIPT = load(__file__, "if_restarts", "revert.IF_RESTARTS")
+PUT_IN_PLACE_SCRIPT = load(__file__, "put_in_place", "revert.PUT_IN_PLACE")
+UNCHANGED_SCRIPT = load(__file__, "unchanged", "revert.UNCHANGED")
 FORMER = "former"
 REPLACED = "replaced"
 UNDONE = "undone"
@@ -52,7 +52,7 @@ def stage(target: Target) -> Sequence[Action]:
         if entry.local_file:
             uploads.append(Upload(path_in_run_dir(target, f"{name}.uploaded"), entry.sha256, entry.local_file))
         words += [uploads[-1].dest if entry.local_file else entry.source, name]
-    return [*uploads, script(STAGE, *words, timeout=target.plan.timeouts.command)]
+    return [*uploads, script(STAGE_SCRIPT, *words, timeout=target.plan.timeouts.command)]
 
 
 def harmless_probe(target: Target) -> Probe:
@@ -82,7 +82,7 @@ def stop(target: Target, into: str) -> list[Command]:
     commands = list(pods.start_runtime())
     for name in reversed(target.plan.pod_services(target.node)):
         for command in pods.stop_into(directories, [name]):
-            commands.append(guarded(command, IF_RESTARTS, scripts.SAVE, *directories, name))
+            commands.append(guarded(command, IF_RESTARTS_SCRIPT, scripts.SAVE, *directories, name))
     return commands
 
 
@@ -105,7 +105,7 @@ def start_replaced(target: Target) -> list[Action]:
 
 def _put_in_place(target: Target, *directories: str) -> Command:
     words = (scripts.START, target.node.paths.manifests, target.run_dir, *directories)
-    return with_crictl(target, script(PUT_IN_PLACE, *words, timeout=target.plan.timeouts.command + 15))
+    return with_crictl(target, script(PUT_IN_PLACE_SCRIPT, *words, timeout=target.plan.timeouts.command + 15))
 
 
 def unchanged_probe(target: Target) -> Probe:
@@ -113,5 +113,10 @@ def unchanged_probe(target: Target) -> Probe:
     description = "the manifests are as this run has left them"
     timeout = target.plan.timeouts.command
     return script_probe(
-        description, UNCHANGED, target.node.paths.manifests, target.run_dir, timeout=timeout, judge=judge_no_output
+        description,
+        UNCHANGED_SCRIPT,
+        target.node.paths.manifests,
+        target.run_dir,
+        timeout=timeout,
+        judge=judge_no_output,
     )

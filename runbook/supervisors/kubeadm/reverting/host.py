@@ -82,7 +82,7 @@ def preview_questions(target: Target) -> list[Command]:
         _encryption_question("$DATA"),
         read_only_script(NEWER_DATABASES, "$DATA"),
         _wal_question("$LOG"),
-        remote_reader.command(remote_database.PAGES, "$DATABASE"),
+        remote_reader.command(remote_database.PAGES_SCRIPT, "$DATABASE"),
         remote_database.piece_command("$DATABASE", 0, remote_database.PIECE_BYTES),
     ]
 

@@ -15,16 +15,16 @@ def _script(name: str, functions: str = "") -> Script:
 
 
 FUNCTIONS = load(__file__, "blank_host")
-TAKE_BACK = load(__file__, "take_back")
+TAKE_BACK_SCRIPT = load(__file__, "take_back")
 
 CONFIGURE_KUBELET = _script("CONFIGURE_KUBELET")
 HAS_FILES = _script("HAS_FILES", FUNCTIONS)
-IS_BLANK = Script("repair.IS_BLANK", f"{FUNCTIONS}is_blank\n")
-ISSUE_FILES = _script("ISSUE_FILES", FUNCTIONS + TAKE_BACK)
+IS_BLANK_SCRIPT = Script("repair.IS_BLANK", f"{FUNCTIONS}is_blank\n")
+ISSUE_FILES = _script("ISSUE_FILES", FUNCTIONS + TAKE_BACK_SCRIPT)
 MARK_NODE = _script("MARK_NODE")
-REGISTER = Script("repair.REGISTER", MARK_NODE + load(__file__, "finalize_kubelet"))
+REGISTER_SCRIPT = Script("repair.REGISTER", MARK_NODE + load(__file__, "finalize_kubelet"))
 START_OTHERS = _script("START_OTHERS", FUNCTIONS)
-UNISSUE = _script("UNISSUE", TAKE_BACK)
+UNISSUE = _script("UNISSUE", TAKE_BACK_SCRIPT)
 
 KUBEADM_DIRECTORY = "/etc/kubernetes"
 """Where kubeadm writes the kubeconfigs, whatever its configuration says."""

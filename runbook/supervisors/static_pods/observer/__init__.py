@@ -27,7 +27,9 @@ SURROUNDINGS = load(__file__, "surroundings", "observe.SURROUNDINGS")
 CONTAINERS = load(__file__, "containers", "observe.CONTAINERS")
 LAST_EXIT = Script("observe.LAST_EXIT", observing.TELLING + load(__file__, "last_exit"))
 ERRORS = Script("observe.ERRORS", observing.TELLING + load(__file__, "errors"))
-FLAGS_OF_IMAGE = Script("observe.FLAGS_OF_IMAGE", tools.FIND + flag_trial.TRY_FLAGS + load(__file__, "flags_of_image"))
+FLAGS_OF_IMAGE = Script(
+    "observe.FLAGS_OF_IMAGE", tools.FIND + flag_trial.TRY_FLAGS_SCRIPT + load(__file__, "flags_of_image")
+)
 _NOT_INSTALLED = 127
 _NO_DIRECTORY = 3
 _RECENT_SECONDS = 600
@@ -52,7 +54,7 @@ def further_questions(target: Target) -> list[Command]:
         read_only_script(observing.FILE_KINDS, "$FILES"),
         access.PREVIEW_QUESTION,
         read_only_script(LAST_EXIT, "$CONTAINER"),
-        read_only_script(probes.PROBE, "$ADDRESS", "$URL"),
+        read_only_script(probes.PROBE_SCRIPT, "$ADDRESS", "$URL"),
         image_question("$IMAGE"),
         read_only_script(FLAGS_OF_IMAGE, "$IMAGE", "$ETCD", "$FLAGS"),
         flag_trial.PREVIEW_QUESTION,
@@ -79,7 +81,7 @@ def lacks_image(answer: Result) -> bool:
 
 def _blank_host_questions(target: Target) -> dict[str, Command]:
     return {
-        "blank": read_only_script(blank_host.IS_BLANK, *blank_host.script_directories(target.node)),
+        "blank": read_only_script(blank_host.IS_BLANK_SCRIPT, *blank_host.script_directories(target.node)),
         "kubeadm": read_only_command("kubeadm", "version"),
     }
 
@@ -244,7 +246,7 @@ class _Pod:
 
     def _flags_question(self) -> Command | None:
         member = self._settings
-        if not isinstance(member, MemberConfig) or not member.readable or self._has_started_from_manifest:
+        if not isinstance(member, MemberConfig) or not member.runs_program_directly or self._has_started_from_manifest:
             return None
         program = printable(self._pod.command[0]) if self._pod else ETCD
         if program.startswith("/") and (mounted_program := member.on_host(program)):

@@ -15,7 +15,7 @@ from runbook.model.step import Command, Result
 from runbook.supervisors.observation import HealthProbe
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
-PROBE = load(__file__, "probe", "observe.PROBE")
+PROBE_SCRIPT = load(__file__, "probe", "observe.PROBE")
 SECURE_PORTS = {"kube-apiserver": 6443, "kube-controller-manager": 10257, "kube-scheduler": 10259}
 
 
@@ -62,7 +62,9 @@ def _hosts_by_url(probes: Sequence[HealthProbe]) -> dict[str, str]:
 
 def probes_question(probes: Sequence[HealthProbe]) -> Command:
     """Return the question that sends these probes."""
-    return read_only_script(PROBE, *(word for url, host in _hosts_by_url(probes).items() for word in (host, url)))
+    return read_only_script(
+        PROBE_SCRIPT, *(word for url, host in _hosts_by_url(probes).items() for word in (host, url))
+    )
 
 
 def parse_statuses(probes: Sequence[HealthProbe], result: Result) -> dict[str, int]:

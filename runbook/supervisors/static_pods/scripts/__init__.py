@@ -6,5 +6,5 @@ from runbook.base.shell import Script, load, load_folder
 from runbook.cluster import host_yaml, tools
 
 KEEP_SERVER = Script("KEEP_SERVER", "set -u" + tools.FIND + load(__file__, "KEEP_SERVER"))
-UNCONTAINED = Script("UNCONTAINED", "set -u" + host_yaml.IN_YAML + load(__file__, "UNCONTAINED"))
+UNCONTAINED = Script("UNCONTAINED", "set -u" + host_yaml.IN_YAML_SCRIPT + load(__file__, "UNCONTAINED"))
 __getattr__ = load_folder(__file__)

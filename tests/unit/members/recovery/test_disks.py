@@ -230,7 +230,7 @@ def verdict(member: Member) -> tuple[str, str]:
     with disks_of([member]) as (disk,):
         disk.read_log()
         found = disk.verify()
-    return found.state, found.fault
+    return found.state, found.fault_id
 
 
 @pytest.mark.parametrize("damaged", range(3))

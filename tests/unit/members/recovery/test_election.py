@@ -161,4 +161,4 @@ def test_a_forced_new_cluster_is_another_history_and_a_requested_removal_is_not(
 
 
 def test_a_log_that_may_have_been_cut_is_no_part_of_a_majority():
-    assert not elect([replace(member(1, 46), shortened=True), member(2, 45), lost(3)]).complete
+    assert not elect([replace(member(1, 46), is_log_shortened=True), member(2, 45), lost(3)]).complete

@@ -61,8 +61,11 @@ def test_a_database_ahead_wins_unless_a_member_takes_writes(guarded):
 
 @either
 def test_only_a_restore_shows_the_choice_between_two_kubernetes_clusters(guarded):
-    ours = replace(member(1, 30, restored=not guarded), marks=ClusterMarks("a", set_up=True))
-    assert is_disputed(ours, replace(without_log(member(2, 20)), marks=ClusterMarks("b", set_up=True))) == guarded
+    ours = replace(member(1, 30, restored=not guarded), cluster_identity=ClusterMarks("a", set_up=True))
+    assert (
+        is_disputed(ours, replace(without_log(member(2, 20)), cluster_identity=ClusterMarks("b", set_up=True)))
+        == guarded
+    )
 
 
 @pytest.mark.parametrize(

@@ -38,21 +38,21 @@ IN_USE = ClusterMarks("a", workloads=True)
     ],
 )
 def test_a_whole_log_without_the_setup(database: ClusterMarks, snapshot: ClusterMarks, result: str) -> None:
-    field = make_ballot([replace(wiped(), marks=database, shows_setup=database.set_up)], snapshot)
+    field = make_ballot([replace(wiped(), cluster_identity=database, shows_setup=database.set_up)], snapshot)
     assert ("empty" if field.emptied else "suspected" if field.suspected else "real") == result
 
 
 @pytest.mark.parametrize("marks", [ClusterMarks("a"), IN_USE])
 def test_an_empty_majority_loses_to_the_last_real_disk(marks: ClusterMarks) -> None:
-    new = [replace(member(n, 900, 9, history="masterleases"), marks=marks, serves=True) for n in (1, 2)]
+    new = [replace(member(n, 900, 9, history="masterleases"), cluster_identity=marks, serves=True) for n in (1, 2)]
     chosen = elect([*new, member(3, 50, configured=True)])
     assert (chosen.winner, chosen.dispute, chosen.standing["m1"]) == ("m3", "", Standing.EMPTY)
 
 
 @pytest.mark.parametrize(("uid", "histories"), [("a", ()), ("b", (("m2", "m1"), ("m3",)))])
 def test_a_database_without_its_log_is_judged_by_its_uid(uid: str, histories: tuple) -> None:
-    logs = [replace(member(n, 90 + n), marks=ClusterMarks("a", set_up=True)) for n in (1, 2)]
-    last = replace(member(3, 50), log=None, entries=Kept(), marks=ClusterMarks(uid, set_up=True))
+    logs = [replace(member(n, 90 + n), cluster_identity=ClusterMarks("a", set_up=True)) for n in (1, 2)]
+    last = replace(member(3, 50), log=None, entries=Kept(), cluster_identity=ClusterMarks(uid, set_up=True))
     assert elect([*logs, last]).histories == histories
     named = elect([*logs, last], "m1")
     assert (named.dispute, named.standing["m3"]) == ("", Standing.OTHER if histories else Standing.NO_LOG)
@@ -60,12 +60,17 @@ def test_a_database_without_its_log_is_judged_by_its_uid(uid: str, histories: tu
 
 @pytest.mark.parametrize("marks", [ClusterMarks("a"), ClusterMarks("a", set_up=True)], ids=["empty", "built anew"])
 def test_a_rollback_takes_no_new_cluster_for_a_database_that_it_cannot_restore(marks: ClusterMarks) -> None:
-    new = [replace(member(n, 90, history="masterleases"), marks=marks) for n in (1, 2)]
-    last = replace(member(3, 50), log=None, entries=Kept(), marks=ClusterMarks("b", set_up=True))
+    new = [replace(member(n, 90, history="masterleases"), cluster_identity=marks) for n in (1, 2)]
+    last = replace(member(3, 50), log=None, entries=Kept(), cluster_identity=ClusterMarks("b", set_up=True))
     disks = [CopiedDisk(Path("/nonexistent"), one.name) for one in (*new, last)]
     for disk, one in zip(disks, (*new, last), strict=True):
         disk.close()
-        disk.log, disk.entries, disk.position, disk.marks = one.log, one.entries, one.database, one.marks
+        disk.log, disk.entries, disk.position, disk.cluster_identity = (
+            one.log,
+            one.entries,
+            one.database,
+            one.cluster_identity,
+        )
     with pytest.raises(Refused) as caught:
         SetAsideData(disks, []).choose_source()
     assert caught.value.reference == "members-disagree"

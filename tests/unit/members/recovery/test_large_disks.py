@@ -203,7 +203,9 @@ def test_the_ends_of_busy_members_show_one_history(host):
         writer = pool.submit(write)
         try:
             disks = [host.disk(m.data) for m in members]
-            assert [(disk.settled, skimming.skim(disk, serves=True)) for disk in disks] == [(True, True)] * 3
+            assert [(disk.is_position_consistent, skimming.skim(disk, serves=True)) for disk in disks] == [
+                (True, True)
+            ] * 3
             assert skimming.share_one_history(disks)
         finally:
             over.set()
@@ -336,12 +338,12 @@ def test_a_rollback_fetches_each_value_once_and_keeps_no_copy(set_aside, host):
 def test_a_rollback_reads_large_data_compressed_and_knows_a_lost_host(set_aside, host, monkeypatch):
     with set_aside as kept:
         (disk,) = kept.disks
-        assert (disk.verify().state, disk.shortened) == ("verified", False)
+        assert (disk.verify().state, disk.is_log_shortened) == ("verified", False)
         assert host.spent() < 11_000_000
         monkeypatch.setattr(WAITS, "lost_host", 0)
         host.cuts = [1000] * 3
         disk.read_log()
-        assert disk.silent
+        assert disk.is_host_silent
 
 
 @pytest.mark.slow
