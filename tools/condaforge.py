@@ -34,7 +34,7 @@ GO = Package("go", "1.26.3", "h1a1113d_0", "79ca91d63d14f0eb151a6e3e199b880e277e
 
 
 def provide_go() -> None:
-    """On a machine without Go, install it into the cache, and put it on this process's PATH. Raises Missing."""
+    """On a machine without Go, install it into the cache, and put it on this process's PATH. Raises MissingProgram."""
     if on_path("go") is None:
         home = cache_dir() / f"go-{GO.version}"
         with locked(home):
@@ -46,7 +46,7 @@ def provide_go() -> None:
 def install(
     what: str, packages: Sequence[Package], programs: Sequence[str], folder: Path, *, otherwise: str, below: str = "bin"
 ) -> None:
-    """Put these programs, or directories, of the packages into the folder, and leave nothing else. Raises Missing.
+    """Put these programs, or directories, of the packages into the folder, and leave nothing else. Raises MissingProgram.
 
     Dependencies are not installed. `otherwise` says what to do on a machine that cannot use conda-forge's build.
     """
@@ -66,7 +66,7 @@ def obstacle() -> str:
 def environment(
     what: str, packages: Sequence[Package], folder: Path, *, otherwise: str, subdir: str = "linux-64"
 ) -> Iterator[Path]:
-    """Yield a temporary environment in the folder, with exactly these packages. Raises Missing."""
+    """Yield a temporary environment in the folder, with exactly these packages. Raises MissingProgram."""
     if (sys.platform, platform.machine()) != ("linux", "x86_64"):
         raise MissingProgram(f"{what} is pinned for Linux on x86-64 only: {otherwise}")
     micromamba = on_path("micromamba")

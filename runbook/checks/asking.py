@@ -185,7 +185,7 @@ class Survey:
         self._send(late, with_longer_timeout)
 
     def repeat_timeouts(self, checks: Sequence[Check]) -> bool:
-        """Repeat questions that timed out, because a timeout is not a "no". If so, return True: ``ask`` must follow."""
+        """Repeat questions that timed out. Return True if there were any; the caller must then call ``ask`` again."""
         results = {question: result for check in checks for question, result in self._results_of(check).items()}
         late = [
             question for question, result in results.items() if has_timed_out(result) and question not in self._repeated

@@ -78,7 +78,7 @@ class Workstation:
                     os.killpg(process.pid, signal.SIGKILL)
 
     def output(self, *argv: str) -> str:
-        """Return the output of a command. Raises Failed unless it ends with 0."""
+        """Return the output of a command. Raises DemoFailed unless it ends with 0."""
         with self.start(*argv) as process:
             try:
                 out, _ = process.communicate(timeout=COMMAND_TIMEOUT)

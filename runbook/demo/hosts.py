@@ -77,7 +77,7 @@ class PlainHost:
 
 @contextlib.contextmanager
 def reserve_hosts(top: Path) -> Iterator[list[PlainHost]]:
-    """Yield hosts with ports that nothing on this machine uses, at any address. Raises Missing."""
+    """Yield hosts with ports that nothing on this machine uses, at any address. Raises MissingProgram."""
     network = f"127.{64 + secrets.randbelow(128)}.{secrets.randbelow(256)}"
     if not _is_free(f"{network}.10", 0):
         raise MissingProgram("the hosts need addresses in 127.0.0.0/8, and this machine's loopback does not have them.")

@@ -52,7 +52,7 @@ class DemoMachine:
 
 
 def examine() -> DemoMachine:
-    """Choose the directory and the user. Raises Missing if the hosts cannot run here, or not safely."""
+    """Choose the directory and the user. Raises MissingProgram if the hosts cannot run here, or not safely."""
     if platform.system() != "Linux":
         raise MissingProgram(f"the hosts need Linux, and this is {platform.system()}. Use a Linux container or VM.")
     _require_programs()

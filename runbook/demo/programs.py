@@ -60,7 +60,7 @@ KUBECTL = Release(
 
 
 def provide(spare: Path) -> dict[str, Path]:
-    """Return etcd's three programs and kubectl, by name. ``spare`` stands in for an unusable cache. Raises Missing."""
+    """Return etcd's three programs and kubectl, by name. ``spare`` stands in for an unusable cache. Raises MissingProgram."""
     etcd_programs = {name: path for name in toolchain.ETCD if (path := _real_binary(name, on_path(name)))}
     if not toolchain.is_good_etcd(etcd_programs):
         etcd_programs = obtain(ETCD, lambda cache: toolchain.cached_etcd("3.5", cache), spare)
@@ -92,7 +92,7 @@ def _real_binary(name: str, path: Path | None) -> Path | None:
 
 
 def obtain(release: Release, from_debian: Callable[[Path], Path], spare: Path) -> dict[str, Path]:
-    """Return the programs from the cache, into which they are downloaded once. Raises Missing."""
+    """Return the programs from the cache, into which they are downloaded once. Raises MissingProgram."""
     cache = _usable_cache() or spare
     folder = cache / f"{release.name}-{platform.machine()}"
     if not all(shutil.which(name, path=folder) for name in release.programs):

@@ -17,7 +17,7 @@ SAMPLES = Path(__file__).parent / "samples"
 
 
 def show(narrator: Narrator) -> dict[str, object]:
-    """Run the demo, and return its outcome for programs. Raises Failed."""
+    """Run the demo, and return its outcome for programs. Raises DemoFailed."""
     try:
         with cluster.running_cluster() as running:
             proofs = Story(running, narrator).tell()

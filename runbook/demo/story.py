@@ -92,7 +92,7 @@ class Story:
         self._narrator = narrator
 
     def tell(self) -> list[Proof]:
-        """Return the members' answers after the resume and after the rollback. Raises Failed."""
+        """Return the members' answers after the resume and after the rollback. Raises DemoFailed."""
         narrator = self._narrator
         first = self._cluster.hosts[0]
         self._take_snapshot()
@@ -169,7 +169,7 @@ class Story:
         narrator.show_lines([*table, lines[-1]])
 
     def _follow(self, *words: str, kill_in: str = "", shows_steps: bool = True) -> None:
-        """Run a command, and print each step once it is done. Raises Missing if the checks refuse this machine."""
+        """Run a command, and print each step once it is done. Raises MissingProgram if the checks refuse this machine."""
         self._narrator.show_command("runbook", *words)
         steps: dict[str, str] = {}
         event: dict[str, Any] = {}

@@ -68,6 +68,7 @@ def record_declined(hop: Hop) -> None:
 def ask_and_record(hop: Hop, key: UnknownKey) -> None:
     """Ask, and add the key to known_hosts or remember the refusal. Raises :class:`Unreachable`."""
     with _LOCK:
+        # A copy of the hop has no cached known_keys, so known_hosts is read again.
         if not may_ask(replace(hop)):  # another login through the same jump host has asked
             return
         if not _ask_whether_to_trust(hop, key):

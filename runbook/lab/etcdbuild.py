@@ -43,7 +43,7 @@ def find_built(cache: Path, series: str) -> dict[str, Path] | None:
 
 
 def require_compiler(series: str) -> Path:
-    """Return the Go compiler. Raises Missing if there is none."""
+    """Return the Go compiler. Raises MissingProgram if there is none."""
     go = on_path("go")
     if go is None:
         raise MissingProgram(
@@ -55,7 +55,7 @@ def require_compiler(series: str) -> Path:
 
 
 def ensure(cache: Path, series: str) -> dict[str, Path]:
-    """Build the programs if necessary. Raises Missing; the caller holds the cache's lock."""
+    """Build the programs if necessary. Raises MissingProgram; the caller holds the cache's lock."""
     if programs := find_built(cache, series):
         return programs
     go = require_compiler(series)

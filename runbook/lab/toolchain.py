@@ -84,7 +84,7 @@ def is_good_kubectl(program: Path | None) -> bool:
 
 
 def ensure(etcd: str = "") -> Toolchain:
-    """Find or download every program; raises `Missing` with one plain sentence.
+    """Find or download every program; raises `MissingProgram` with one plain sentence.
 
     `etcd`: "3.6" or "3.7" to build that series, or a directory with the three programs. For "", RUNBOOK_LAB_ETCD
     decides in the same way; if that is not set, use PATH or the distribution's packages (3.5).
@@ -109,7 +109,7 @@ def ensure(etcd: str = "") -> Toolchain:
 
 
 def cached_etcd(series: str, cache: Path | None = None) -> Path:
-    """Return the directory with the lab's own etcd 3.5 to 3.7, which is downloaded or built once. Raises Missing."""
+    """Return the directory with the lab's own etcd 3.5 to 3.7, which is downloaded or built once. Raises MissingProgram."""
     cache = cache or cache_dir()
     with locked(cache):
         programs = etcdbuild.ensure(cache, series) if series in etcdbuild.SERIES else _ensure_etcd(cache)
@@ -117,7 +117,7 @@ def cached_etcd(series: str, cache: Path | None = None) -> Path:
 
 
 def cached_kubectl(cache: Path | None = None) -> Path:
-    """Return the lab's own kubectl, which is downloaded once. Raises Missing."""
+    """Return the lab's own kubectl, which is downloaded once. Raises MissingProgram."""
     cache = cache or cache_dir()
     with locked(cache):
         return _ensure_kubectl(cache)
@@ -138,7 +138,7 @@ def _find_etcd(cache: Path, wanted: str) -> dict[str, Path]:
 def ensure_unpacked(cache: Path, name: str, packages: list[str], *, purpose: str) -> Path:
     """Return the tree below `cache` with these packages of the machine's own release, and their missing dependencies.
 
-    The caller holds the cache's lock. Raises Missing.
+    The caller holds the cache's lock. Raises MissingProgram.
     """
     home = cache / name
     if not _is_stamped(home, packages):

@@ -126,7 +126,10 @@ def _route_to_member(
 
 
 def _with_logged_hashes(cluster: ClusterFacts, hosts: Hosts, reachable_targets: Mapping[str, Target]) -> ClusterFacts:
-    """A hash covers what the compaction before it has left, so both revisions must be the same."""
+    """Vote on the hashes that the members logged at a compaction.
+
+    Two hashes are comparable only if their revision and that of the previous compaction are the same.
+    """
     rounds: dict[tuple[int, int], dict[str, int]] = defaultdict(dict)
     recent = set()
     questions = {

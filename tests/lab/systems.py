@@ -88,7 +88,7 @@ SYSTEMS = {"gnu": _gnu, "rust": _rust, "debian": None, "old": _old}
 
 
 def layer(name: str) -> str:
-    """Return the directory to lay over a host; "" for this machine's own programs. Raises Missing."""
+    """Return the directory to lay over a host; "" for this machine's own programs. Raises MissingProgram."""
     make = {**SYSTEMS, "skopeo": _skopeo, "sshd": _current_sshd}[name]
     return str(building.made(f"layer-{name}", inspect.getsource(make).encode(), make)) if make else ""
 

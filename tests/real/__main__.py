@@ -80,7 +80,7 @@ def main(argv: list[str]) -> int:
 def selection(scenarios: list[str]) -> list[str]:
     """Return pytest's arguments for these scenarios. None: all. `rest`: those that the last whole run did not pass.
 
-    Raises Missing for an unknown name.
+    Raises MissingProgram for an unknown name.
     """
     passed = passed_file()
     if not scenarios:

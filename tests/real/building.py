@@ -45,7 +45,7 @@ class Parts:
 
 
 def ensure(kubernetes: str = releases.DEFAULT, etcd: str = "") -> Parts:
-    """Get what is not there yet. Raises Missing with one sentence.
+    """Get what is not there yet. Raises MissingProgram with one sentence.
 
     `kubernetes` is one of `versions()`. `etcd` is the series, such as 3.6; by default the one that kubeadm installs.
     """
@@ -80,7 +80,7 @@ def lab_tools(etcd: str) -> toolchain.Toolchain:
 
 
 def apiserver(kubernetes: str = releases.DEFAULT) -> Path:
-    """Get only kube-apiserver, and put it where drills look for it. Raises Missing."""
+    """Get only kube-apiserver, and put it where drills look for it. Raises MissingProgram."""
     target = cached_apiserver()
     target.parent.mkdir(parents=True, exist_ok=True)
     if _lacking(kubernetes, [target.name]):  # a build of another version holds this lock for half an hour

@@ -51,7 +51,7 @@ def up(
     units: bool = False,
     spares: int = 0,
 ) -> Lab:
-    """Build what is missing, boot the hosts, and make a cluster of them. Raises Missing or LabError.
+    """Build what is missing, boot the hosts, and make a cluster of them. Raises MissingProgram or LabError.
 
     `units`: etcd runs as Kubespray installs it. `spares`: further machines behind the load balancer, which have only
     the programs and the images. The lab that is returned does not show them.

@@ -41,7 +41,7 @@ class Source:
         return found[1]
 
     def programs(self) -> dict[str, Path]:
-        """Return all programs from the cache. They are built again if the directory has changed. Raises Missing."""
+        """Return all programs from the cache. They are built again if the directory has changed. Raises MissingProgram."""
         texts = b"".join(path.read_bytes() for path in sorted(self.path.rglob("*")) if path.is_file())
         folder = cache_dir() / "real" / f"{self.directory}-{hashlib.sha256(texts).hexdigest()[:12]}"
         folder.mkdir(parents=True, exist_ok=True)
@@ -51,7 +51,7 @@ class Source:
         return {name: folder / name for name in self.packages}
 
     def build(self, name: str, folder: Path) -> None:
-        """Build one program into the folder. Raises Missing."""
+        """Build one program into the folder. Raises MissingProgram."""
         condaforge.provide_go()
         package, beside = self.packages[name], folder / f"{name}.new"
         major, minor, _ = self.version().split(".")

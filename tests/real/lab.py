@@ -43,7 +43,7 @@ class Part(Lab):
 
 
 def check_machine() -> None:
-    """Say what this machine lacks. Raises Missing."""
+    """Say what this machine lacks. Raises MissingProgram."""
     if os.geteuid() != 0:
         raise MissingProgram("the real cluster needs root, for its namespaces, mounts and cgroups")
     if sys.platform != "linux":

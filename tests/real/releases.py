@@ -61,7 +61,7 @@ DEFAULT = "1.34.3"
 
 
 def install(version: str, programs: Sequence[str], folder: Path, *, otherwise: str) -> None:
-    """Put these programs of a pinned release into the folder, and leave nothing else. Raises Missing.
+    """Put these programs of a pinned release into the folder, and leave nothing else. Raises MissingProgram.
 
     `otherwise` says what to do on a machine that cannot use conda-forge's build.
     """

@@ -40,13 +40,13 @@ LONGEST = 1800
 
 
 def go_program(name: str) -> Path:
-    """One of the programs that are built with Go. Raises Missing."""
+    """One of the programs that are built with Go. Raises MissingProgram."""
     pins = (HERE / "gosource/go.mod").read_bytes() + (HERE / "gosource/go.sum").read_bytes()
     return made("go-" + name, pins, lambda to: _go(name, to)) / name
 
 
 def azurite() -> list[str]:
-    """The command that runs Azurite's blob server. Raises Missing."""
+    """The command that runs Azurite's blob server. Raises MissingProgram."""
     node, npm = on_path("node"), on_path("npm")
     if not node or not npm:
         raise MissingProgram(
@@ -58,7 +58,7 @@ def azurite() -> list[str]:
 
 
 def minio() -> Path:
-    """The S3 server: conda-forge's build, or the program that RUNBOOK_TEST_MINIO names. Raises Missing."""
+    """The S3 server: conda-forge's build, or the program that RUNBOOK_TEST_MINIO names. Raises MissingProgram."""
     if own := os.environ.get("RUNBOOK_TEST_MINIO"):
         return Path(own)
     otherwise = "set RUNBOOK_TEST_MINIO to a minio program"
@@ -67,12 +67,12 @@ def minio() -> Path:
 
 
 def ceph() -> Path:
-    """The tree with Debian 13's Ceph 18 and all that it depends on; Debian 12's Ceph is too old. Raises Missing."""
+    """The tree with Debian 13's Ceph 18 and all that it depends on; Debian 12's Ceph is too old. Raises MissingProgram."""
     return debian("ceph", "trixie", CEPH)
 
 
 def debian(name: str, suite: str, packages: list[str]) -> Path:
-    """The tree with packages of another release of Debian, and all that they depend on. Raises Missing."""
+    """The tree with packages of another release of Debian, and all that they depend on. Raises MissingProgram."""
     return made(name, " ".join(packages).encode(), partial(_unpack, name, suite, packages))
 
 

@@ -291,7 +291,7 @@ def closed_port() -> Iterator[int]:
 
 @contextmanager
 def running(scheme: str, room: Path) -> Iterator[Server]:
-    """A server with an empty bucket, ended at the end. Raises Missing where it cannot be had here."""
+    """A server with an empty bucket, ended at the end. Raises MissingProgram where it cannot be had here."""
     server = KINDS[scheme](room)
     server.start()
     try:

@@ -23,7 +23,7 @@ exec "$@"
 
 
 def command(room: Path) -> list[str]:
-    """The words to put before a command. ``room`` is an empty directory. Raises Missing."""
+    """The words to put before a command. ``room`` is an empty directory. Raises MissingProgram."""
     tree = building.debian("uutils", "forky", ["rust-coreutils"])
     loader = next(tree.glob("usr/lib/*/ld-linux*"))
     words = ["--library-path", str(loader.parent), str(tree / "usr/bin/coreutils")]

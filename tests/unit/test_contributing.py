@@ -17,21 +17,13 @@ pytestmark = pytest.mark.slow
 
 PLAN = Path(__file__).parents[2] / "plans" / "ha.yaml"
 PAGE = Path(__file__).parents[2] / "CONTRIBUTING.md"
-CHECK = '''"""A check from scratch."""
-
-from runbook.model.check import Check
-from runbook.hosts.commands import read_only_command
-
-
-class ToyCheck(Check, id="ToyCheck"):
-    """The hosts have a name."""
-
-    def host_commands(self, target):
-        return [read_only_command("hostname")]
-
-    def judge(self, plan, inputs, answers):
-        yield self.ok("", "they have")
-'''
+CHECK_IMPORTS = """from collections.abc import Iterator, Sequence
+from runbook.hosts.commands import is_node, read_only_command
+from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.step import Command, RunInputs, Target
+"""
 STEP = '''class ToyStep(Step, id="ToyStep"):
     """Say that all is done."""
 
@@ -69,6 +61,7 @@ other.until("SwapData", "DONE")
 print("rolled back", other.session("backward"))
 """
 IMPORTS = """from runbook.cluster.commands import path_in_generation_dir
+from runbook.hosts.commands import read_only_command
 from runbook.model.step import EMPTY_PROBE, Command, probe
 """
 STORE = '''"""A store from scratch."""
@@ -76,7 +69,7 @@ STORE = '''"""A store from scratch."""
 from runbook.stores.files import LocalStore
 
 
-def open_store(place, hosts, tell):
+def open_store(location, hosts, tell):
     return LocalStore(DIRECTORY)
 '''
 VERB = '''"""Say hello."""
@@ -156,12 +149,12 @@ def copy(tmp_path: Path) -> Copy:
 
 
 def test_a_check_is_one_file_and_a_line_in_a_list(copy: Copy) -> None:
-    copy.add("checks/preflight/toy.py", CHECK)
+    copy.add("checks/preflight/toy.py", CHECK_IMPORTS + examples("check")[0])
     lists = copy.package / "procedures/etcd/check_lists.py"
-    text = lists.read_text().replace("PREFLIGHT = ", "from runbook.checks.preflight.toy import ToyCheck\nPREFLIGHT = ")
-    lists.write_text(text.replace("Webhooks()", "Webhooks(), ToyCheck()"))
+    text = lists.read_text().replace("PREFLIGHT = ", "from runbook.checks.preflight.toy import MyCheck\nPREFLIGHT = ")
+    lists.write_text(text.replace("Webhooks()", "Webhooks(), MyCheck()"))
     first = json.loads(copy.type("preview", "--output", "json", str(PLAN)))["steps"][0]
-    assert "ToyCheck" in [check["id"] for check in first["checks"]]
+    assert "MyCheck" in [check["id"] for check in first["checks"]]
 
 
 def test_a_step_is_one_class_in_its_phase(copy: Copy) -> None:
@@ -201,9 +194,9 @@ def test_a_step_that_leaves_a_file_behind_fails_its_test(copy: Copy) -> None:
     assert [fault.rpartition("/")[2] for fault in ast.literal_eval(left)] == ["note"] * 3
 
 
-def examples() -> list[str]:
-    """The Python texts of the recipe for a step."""
-    recipe = PAGE.read_text().partition("### Add a step")[2].partition("\n### ")[0]
+def examples(subject: str = "step") -> list[str]:
+    """The Python texts of the recipe for a step, or for another subject."""
+    recipe = PAGE.read_text().partition(f"### Add a {subject}")[2].partition("\n### ")[0]
     return [part.partition("```")[0] for part in recipe.split("```python\n")[1:]]
 
 

@@ -261,7 +261,7 @@ class Follower:
         return replace(metadata, new_cluster=self._is_new_base_requested or self._is_superseded())
 
     def _require_same_cluster(self, needs_proof: bool, metadata: SnapshotMetadata) -> None:
-        """Raise Suspect unless a snapshot is of the cluster that the store has."""
+        """Raise SuspectData unless a snapshot is of the cluster that the store has."""
         if self._is_new_base_requested:
             return
         if self.tail and self.chain and self.chain.base.identity == Identity():

@@ -70,7 +70,7 @@ class ManifestCheck(Surveyed):
 
 
 def _advise_unless_moved(advice: str) -> TriageAdvice:
-    """An etcd.yaml that a person puts back starts an empty cluster if the data is gone. Triage's repair does not."""
+    """Advise triage first: if the data is gone, an etcd.yaml that is put back by hand starts an empty cluster."""
     moved = "if the manifests were moved away, type `runbook triage`, which writes a plan that puts them back safely"
     return TriageAdvice(f"{moved}. Otherwise {advice}", advice)
 

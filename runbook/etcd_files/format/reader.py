@@ -35,7 +35,7 @@ _LOCK = threading.Lock()
 def begin(path: Path, wanted: Sequence[str] = ()) -> Future[Content]:
     """Start to read a snapshot's contents, unless this program has done so since the file last changed.
 
-    The future raises NotBolt or Changed (the message continues a sentence that begins with "it"), or OSError.
+    The future raises NotBolt or FileChanged (the message continues a sentence that begins with "it"), or OSError.
     """
     try:
         key = (path, tuple(sorted(wanted)), file_attributes(path.stat()))

@@ -40,8 +40,8 @@ class _BadRecord(Exception):
 class WalReader:
     """Read one member's log. For each file in name order: ``begin``, ``feed`` while it wants more, ``finish``.
 
-    ``upto``: find the position after this entry (``Log.cut``). ``known``: entries above this index are uncertain, and
-    at most ``names`` of their writes are listed (``Log.uncertain``). ``sink`` gets every entry.
+    ``upto``: find the position after this entry (``Log.cut``). ``certain_upto``: entries above this index are uncertain, and
+    at most ``max_listed_writes`` of their writes are listed (``Log.uncertain``). ``sink`` gets every entry.
     """
 
     def __init__(
@@ -179,7 +179,7 @@ class WalReader:
         return True
 
     def _take_zero_length(self) -> bool:
-        """Handle a length of zero, which ends the file's records. Raises _Bad if anything but zeros follows."""
+        """Handle a length of zero, which ends the file's records. Raises _BadRecord if anything but zeros follows."""
         rest = self._buffer[self._buffer_position : self._buffer_position + ZEROS_AFTER_END]
         if not records.is_zero(rest):
             raise _BadRecord("there are zeros between the records")
@@ -263,7 +263,7 @@ class _RaftState:
     def parse_record(self, kind: int, data: bytes) -> Callable[[], int]:
         """Parse a record. Return a function that applies it and returns the log's new last index, or -1 if unchanged.
 
-        Raises _Bad, IndexError or ValueError for a record that etcd would not write here.
+        Raises _BadRecord, IndexError or ValueError for a record that etcd would not write here.
         """
         if kind == records.ENTRY:
             entry = records.parse_entry(data)
@@ -286,7 +286,7 @@ class _RaftState:
         raise _BadRecord(f"a record has the unknown type {kind}")
 
     def _require_may_follow(self, entry: records.RaftEntry) -> None:
-        """Raise _Bad for an entry that Raft would not write after the previous ones."""
+        """Raise _BadRecord for an entry that Raft would not write after the previous ones."""
         if not entry.index or (self._first_index and entry.index > self.last_index + 1):
             raise _BadRecord(f"entry {entry.index} comes after entry {self.last_index}")
         before = self._term_at(entry.index - 1)

@@ -96,7 +96,7 @@ def _read_last_writes(disk: Disk) -> list[tuple[bytes, bytes]]:
 
 @contextlib.contextmanager
 def open_replayed(disk: Disk, log: Disk) -> Iterator[Keyspace]:
-    """Copy a database, and apply a log to it. Raises Refused, Unreadable, SourceTrouble and OSError."""
+    """Copy a database, and apply a log to it. Raises Refused, Unreadable, SourceError and OSError."""
     with scratch.create_file(0) as file, scratch.create_file(0) as spool, refusing_damage():
         disk.copy_database(file)
         keyspace = Keyspace(open_database(file), spool)

@@ -119,7 +119,7 @@ def count_loss(
     """Count the loss. ``disks``: all members, also unread ones; the others have their positions and the logs' ends.
 
     ``snapshot`` opens the restored snapshot, and ``report`` is its own if it was built from a log. ``set_aside``:
-    that log was in a directory that had been set aside, and so is none of these. Raises Refused, SourceTrouble and
+    that log was in a directory that had been set aside, and so is none of these. Raises Refused, SourceError and
     OSError.
     """
     restored_keys = functools.cache(lambda: read_stored_keys(snapshot()))
@@ -485,6 +485,6 @@ class LogEnd:
 
 
 def ask_log_end(disk: HostDisk) -> LogEnd:
-    """Ask the host. No checksum is verified. Raises SourceTrouble and Unreadable."""
+    """Ask the host. No checksum is verified. Raises SourceError and Unreadable."""
     (row,) = disk.files.run_task("log_end", *disk.log_paths()[-2:])
     return LogEnd(*row)

@@ -27,7 +27,7 @@ MAX_FILE_BYTES = 16 << 30
 
 
 class ByteSource(ABC):
-    """The methods raise Unreadable and SourceTrouble, and OSError for this machine's disk."""
+    """The methods raise Unreadable and SourceError, and OSError for this machine's disk."""
 
     allows_threads = True
     """Whether it may be read in another thread."""

@@ -89,7 +89,7 @@ class DiskVerdict:
 
 
 class Disk:
-    """One member's data: the directory ``snap`` with its database, and ``logs`` with its log.
+    """One member's data: the directory ``snap_dir`` with its database, and ``wal_dir`` with its log.
 
     ``read_error`` says what could not be read, and ``is_host_silent`` that its host did not answer.
 
@@ -289,7 +289,7 @@ class Disk:
     def summarize_log(self, upto: int | None = None, certain_upto: int | None = None) -> Log:
         """Return the figures of the log, and keep no entry. The arguments are those of :class:`WalReader`.
 
-        Raises Unreadable and SourceTrouble.
+        Raises Unreadable and SourceError.
         """
         names = sorted(self._list_wal_files())
         for attempts_left in reversed(range(ATTEMPTS)):
@@ -452,7 +452,7 @@ class Disk:
         self.copy_database(out)
 
     def copy_database(self, out: IO[bytes]) -> None:
-        """Write a consistent copy of the database. Raises Unreadable, SourceTrouble, NotBolt and OSError."""
+        """Write a consistent copy of the database. Raises Unreadable, SourceError, NotBolt and OSError."""
         for _ in range(ATTEMPTS):
             before = self._open_database().meta.txid
             out.truncate(out.seek(0))
@@ -462,7 +462,7 @@ class Disk:
         raise DatabaseChanging(f"a running etcd writes to {self.database_path}")
 
     def raw_wal_files(self) -> Iterator[tuple[str, bytes]]:
-        """Yield name and content of each file of the log, unchecked. Raises Unanswered, SourceTrouble and OSError."""
+        """Yield name and content of each file of the log, unchecked. Raises Unanswered, SourceError and OSError."""
         try:
             names = sorted(self._list_wal_files())
         except Unanswered:
@@ -477,7 +477,7 @@ class Disk:
             yield name, b"".join(blocks)
 
     def copy_raw_database(self, out: IO[bytes]) -> None:
-        """Write the database's file, however damaged; nothing if there is none. Raises SourceTrouble and OSError."""
+        """Write the database's file, however damaged; nothing if there is none. Raises SourceError and OSError."""
         with contextlib.suppress(FileNotFoundError):
             out.writelines(self._source.read_blocks(self.database_path))
         out.flush()
@@ -557,7 +557,7 @@ class HostDisk(Disk):
         return not self._no_quorum
 
     def download(self, path: str, out: IO[bytes]) -> None:
-        """Replace the content of ``out`` with a file of the host. Raises SourceTrouble and OSError."""
+        """Replace the content of ``out`` with a file of the host. Raises SourceError and OSError."""
         self.files.download(path, out)
 
     def download_keys(self, path: str, prefix: str, out: IO[bytes]) -> None:
@@ -594,7 +594,11 @@ class HostDisk(Disk):
         out.flush()
 
     def _try_file_copy(self, out: IO[bytes]) -> bool:
-        """Each commit changes one of the first two pages. One before these were read may have made the file longer."""
+        """Copy the file, and return True if etcd committed nothing meanwhile.
+
+        Each commit changes one of the first two pages. The size is compared too, because a commit just before those
+        pages were copied may have made the file longer.
+        """
         for _ in range(ATTEMPTS):
             file = self.files.download(self.database_path, out)
             length = min(2 * open_database(out).meta.page_size, file.size)

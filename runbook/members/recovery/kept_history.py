@@ -67,7 +67,7 @@ def build_with_kept_history(
 ) -> RecoveryReport:
     """Return ``build(disks)``. If those disks have forgotten the deletion, try what was kept, the newest first.
 
-    Raises the first refusal if nothing has it; also SourceTrouble and OSError.
+    Raises the first refusal if nothing has it; also SourceError and OSError.
     """
     try:
         return build(disks)

@@ -25,7 +25,7 @@ def search_events(
     """Return the committed puts and deletes of keys that begin so. The deletion of any range counts too.
 
     Times and revisions are right only if all entries are ``counted``, which takes the host ten times as long. Raises
-    Unreadable and SourceTrouble, also for a host without Python.
+    Unreadable and SourceError, also for a host without Python.
     """
     order = {
         "put": put,

@@ -38,7 +38,7 @@ _VERSION = re.compile(rb"3\.\d{1,2}\.0")
 def salvage(
     disks: Sequence[Disk], recovery: Recovery, out: IO[bytes], keys: Sequence[EncryptionKey] = ()
 ) -> RecoveryReport:
-    """Write the snapshot to ``out``. ``keys`` are the API server's. Raises Refused, SourceTrouble and OSError."""
+    """Write the snapshot to ``out``. ``keys`` are the API server's. Raises Refused, SourceError and OSError."""
     disk = _choose_disk(disks, recovery)
     with scratch.create_file(0) as copy, scratch.create_file(0) as spool:
         remains, logged = _read_disk(disk, copy, spool)

@@ -31,7 +31,7 @@ def build_snapshot(
 ) -> RestorePlan:
     """Return the plan with its snapshot, until ``stack`` is closed. A ``base`` from a store is fetched already.
 
-    With a ``log`` from the store, no host is asked. Raises Refused, SourceTrouble, StoreTrouble and OSError.
+    With a ``log`` from the store, no host is asked. Raises Refused, SourceError, StoreTrouble and OSError.
     """
     output, path = stack.enter_context(scratch.file_with_path(0, runs.state_dir))
     if base and log:

@@ -27,7 +27,7 @@ _USUAL_BLOCK, _LARGEST_BLOCK = 64 << 10, 4 << 20
 
 
 def decompress(stream: Stream, kind: str) -> Iterator[bytes]:
-    """Yield the data of one of the ``DECOMPRESSORS``. Raises Damaged, and what the stream raises."""
+    """Yield the data of one of the ``DECOMPRESSORS``. Raises DamagedStream, and what the stream raises."""
     zeros = 0
     while detect_format(stream.peek(HEAD_BYTES)) == kind:
         yield from filter(None, DECOMPRESSORS[kind](stream))
@@ -97,7 +97,7 @@ class DamagedStream(Exception):
 
 
 def require_harmless_end(*, zeros: int, stray: int, padded_to: int) -> None:
-    """Raise Damaged unless these bytes are a short message, or fill a block. A power cut can leave zeros for data."""
+    """Raise DamagedStream unless these bytes are a short message, or fill a block. A power cut can leave zeros for data."""
     if stray > MAX_STRAY_BYTES:
         raise DamagedStream("has other data behind its end: it is damaged, or two in a row")
     largest_power_of_two = padded_to & -padded_to

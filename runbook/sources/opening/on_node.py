@@ -151,7 +151,7 @@ def _parse_stat(text: str) -> tuple[tuple[int, ...], int, str]:
 
 
 def _stream(link: Link, path: Path, copy: IO[bytes], before: tuple[int, ...]) -> None:
-    """Copy the whole file. If it changed meanwhile, raise Changed, whatever else went wrong."""
+    """Copy the whole file. If it changed meanwhile, raise FileChanged, whatever else went wrong."""
     trouble = None
     try:
         HostFiles(link).download(str(path), copy)

@@ -132,7 +132,7 @@ def _make_route(file: Credential, answer: Result) -> Route:
 
 
 def _error(answer: Result) -> str:
-    """Return why the request has not arrived. One that the API server forbids or puts off has."""
+    """Return why the request did not reach the API server; "" if it did, even if it was forbidden or throttled."""
     return "" if "(Forbidden)" in answer.err or "(TooManyRequests)" in answer.err else error_of(answer)
 
 

@@ -66,7 +66,7 @@ class FileSystem:
     device: str = ""
     """The name of its block device, as in the kernel's log."""
     number: int = 0
-    """The same for all directories on one file system."""
+    """The ID of its file system: the same for all directories on it."""
 
     @property
     def defect(self) -> str:

@@ -1,4 +1,7 @@
-"""A host's services, and the former manifests that triage has found. Texts may have credentials, and are no facts."""
+"""A host's services, and the former manifests that triage has found.
+
+The manifests' texts are left out, because they may have credentials and facts are saved.
+"""
 
 from __future__ import annotations
 
@@ -68,4 +71,4 @@ class FormerManifestChoice:
     chosen: tuple[FormerManifest, ...] = ()
     refused: tuple[str, ...] = ()
     other_data: str = ""
-    """Both directories with their revisions, if etcd would get another one."""
+    """A sentence that names both data directories and their revisions, if these manifests give etcd another one."""

@@ -165,7 +165,7 @@ class NonBlockingStream(io.TextIOBase):
 
 
 class Relay:
-    """A view that gets its calls through a queue, from a separate thread. Implements ``progress.Progress``."""
+    """A view that gets its calls through a queue, from a separate thread. Implements ``ProgressView``."""
 
     def __init__(self, view: ProgressView) -> None:
         self._view = view
