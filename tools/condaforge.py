@@ -46,7 +46,7 @@ def provide_go() -> None:
 def install(
     what: str, packages: Sequence[Package], programs: Sequence[str], folder: Path, *, otherwise: str, below: str = "bin"
 ) -> None:
-    """Put these programs, or directories, of the packages into the folder, and leave nothing else. Raises MissingProgram.
+    """Put these programs, or directories, of the packages into the folder, and no more. Raises MissingProgram.
 
     Dependencies are not installed. `otherwise` says what to do on a machine that cannot use conda-forge's build.
     """

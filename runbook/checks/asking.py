@@ -54,7 +54,7 @@ class _Collection:
             if unanswered := [question for question in questions.values() if question not in results]:
                 return unanswered
             self.asked += questions.values()
-            if "pause" in questions:
+            if "pause" in questions:  # a collector's name for its `sleep`; later questions are put anew
                 self._pauses += 1
             self.job.advance({name: results[question] for name, question in questions.items()})
         return []
@@ -246,14 +246,15 @@ class Survey:
         client_results = self._client_results(results)
         have_all_waited = all(any(map(_has_waited_in_vain, host_results)) for host_results in client_results.values())
         if have_all_waited and self._has_seen_quorum():
-            hosts += client_results
+            hosts += client_results.keys()
         return list(dict.fromkeys(hosts))
 
     def _client_results(self, results: Mapping[_Question, Result]) -> dict[str, list[Result]]:
         """Return the results of etcdctl and kubectl by host, but not of a host on which one has found no server."""
         results_by_host: dict[str, list[Result]] = {}
         for question, result in results.items():
-            if question.command.retry_variant and question.host not in self.silent:
+            is_client = question.command.retry_variant is not None  # only clients have a time limit of their own
+            if is_client and question.host not in self.silent:
                 results_by_host.setdefault(question.host, []).append(result)
         return {
             host: host_results

@@ -36,8 +36,8 @@ LEADER_CHECK_SECONDS = 2.0
 def kubectl(target: Target, *args: str, timeout: float = 10.0, early: bool = False) -> Command:
     """Return a read-only kubectl command for the host's own API server. The host ends it after ``timeout`` seconds.
 
-    It retries forbidden requests briefly, see :data:`ONCE_ALLOWED_SCRIPT`. ``early``: the cluster may be dead, and an API
-    server that has no etcd is not waited for.
+    It retries forbidden requests briefly, see :data:`ONCE_ALLOWED_SCRIPT`. ``early``: the cluster may be dead, and an
+    API server that has no etcd is not waited for.
     """
     wrapper = ("sh", "-c", WITHOUT_ETCD_SCRIPT, "runbook", etcd_socket_filter(target)) if early else ()
 

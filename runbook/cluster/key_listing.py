@@ -29,7 +29,7 @@ CONSTANTLY_WRITTEN_KINDS = " ".join(kinds.CONSTANTLY_WRITTEN)
 
 
 def parse_lines(result: Result) -> tuple[list[str], str]:
-    """Return the lines that :data:`LIST_SCRIPT` printed, or why there are none: "" if this host's etcd does not answer."""
+    """Return the lines of :data:`LIST_SCRIPT`, or why there are none: "" if this host's etcd does not answer."""
     header, _, body = result.out.partition("\n")
     if header == "packed":
         try:

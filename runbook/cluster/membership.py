@@ -63,7 +63,10 @@ def describe_difference(members: Sequence[etcd.Member], nodes: Sequence[Node]) -
 
 
 def judge_hashes(result: Result) -> str:
-    """Judge the output of ``clients.HASHES_SCRIPT``: "" if all members have answered with the same hash. Raises ParseError."""
+    """Judge the output of ``clients.HASHES_SCRIPT``: "" if all members have answered with the same hash.
+
+    Raises ParseError.
+    """
     if not result.ok:
         return f"cannot compare the members' data: {result.tail(1)}"
     hashes = etcd.parse_hashkv(result.out)

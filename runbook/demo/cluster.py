@@ -62,7 +62,10 @@ class DemoCluster:
 
 @contextlib.contextmanager
 def running_cluster() -> Iterator[DemoCluster]:
-    """Yield a healthy cluster, of which nothing is left afterwards. Raises MissingProgram if this machine cannot have one."""
+    """Yield a healthy cluster, of which nothing is left afterwards.
+
+    Raises MissingProgram if this machine cannot have one.
+    """
     this_machine = machine.examine()
     with _directory_with_keeper(this_machine.parent) as (top, keeper), hosts.reserve_hosts(top / "hosts") as reserved:
         tools = programs.provide(spare=top / "cache")

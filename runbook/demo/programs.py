@@ -60,7 +60,10 @@ KUBECTL = Release(
 
 
 def provide(spare: Path) -> dict[str, Path]:
-    """Return etcd's three programs and kubectl, by name. ``spare`` stands in for an unusable cache. Raises MissingProgram."""
+    """Return etcd's three programs and kubectl, by name.
+
+    ``spare`` stands in for an unusable cache. Raises MissingProgram.
+    """
     etcd_programs = {name: path for name in toolchain.ETCD if (path := _real_binary(name, on_path(name)))}
     if not toolchain.is_good_etcd(etcd_programs):
         etcd_programs = obtain(ETCD, lambda cache: toolchain.cached_etcd("3.5", cache), spare)

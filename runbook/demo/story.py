@@ -169,7 +169,10 @@ class Story:
         narrator.show_lines([*table, lines[-1]])
 
     def _follow(self, *words: str, kill_in: str = "", shows_steps: bool = True) -> None:
-        """Run a command, and print each step once it is done. Raises MissingProgram if the checks refuse this machine."""
+        """Run a command, and print each step once it is done.
+
+        Raises MissingProgram if the checks refuse this machine.
+        """
         self._narrator.show_command("runbook", *words)
         steps: dict[str, str] = {}
         event: dict[str, Any] = {}

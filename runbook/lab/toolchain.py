@@ -109,7 +109,10 @@ def ensure(etcd: str = "") -> Toolchain:
 
 
 def cached_etcd(series: str, cache: Path | None = None) -> Path:
-    """Return the directory with the lab's own etcd 3.5 to 3.7, which is downloaded or built once. Raises MissingProgram."""
+    """Return the directory with the lab's own etcd 3.5 to 3.7, which is downloaded or built once.
+
+    Raises MissingProgram.
+    """
     cache = cache or cache_dir()
     with locked(cache):
         programs = etcdbuild.ensure(cache, series) if series in etcdbuild.SERIES else _ensure_etcd(cache)

@@ -31,7 +31,7 @@ from runbook.triage import hashes
 LOGGED_HASHES_SCRIPT = load(__file__, "kept_hashes", "triage.KEPT_HASHES")
 _LOG_LINES = 20_000
 RECENT_SECONDS = 15 * 60
-"""Seconds for which a kept hash counts. It says nothing about later writes, or later damage."""
+"""Seconds for which a logged hash counts. It says nothing about later writes, or later damage."""
 HASH_FAILED = "hash-failed"
 """The fault of an unread member that gave no hash. A damaged page can do that."""
 
@@ -52,8 +52,10 @@ def compare_revisions(cluster: ClusterFacts, hosts: Hosts, nodes: Sequence[Targe
         by_id = {status.member_id: status for answer in answers for status in answering_endpoints(answer)}
         return {member.name: by_id[member.id] for member in serving if member.id in by_id}
 
-    by_id = {(host.name, status.member_id): status for host in facts.hosts for status in host.statuses}
-    known = {member.name: by_id[member.name, member.id] for member in serving if (member.name, member.id) in by_id}
+    surveyed = {(host.name, status.member_id): status for host in facts.hosts for status in host.statuses}
+    known = {
+        member.name: surveyed[member.name, member.id] for member in serving if (member.name, member.id) in surveyed
+    }
     points = divergence.points_from_statuses(known)
     all_agree = len(points) == len(serving) and len(set(points.values())) == 1
     return hashes.vote_on_statuses(cluster, divergence.confirm_divergence(known if all_agree else ask(), ask))
@@ -68,10 +70,10 @@ def compare_hashes(
     for_repair: bool = False,
     is_healthy: bool = False,
 ) -> ClusterFacts:
-    """Return the facts with the hashes. Without ``fresh``, as for a monitor, only the kept ones are used.
+    """Return the facts with the hashes. Without ``fresh``, as for a monitor, only the logged ones are used.
 
     ``for_repair``: the check of the repair that is due will take fresh hashes, so they are taken here too, even if the
-    quorum needs every member. ``is_healthy``: nothing is to be done, so recent kept hashes of all members are enough.
+    quorum needs every member. ``is_healthy``: nothing is to be done, so recent logged hashes of all are enough.
     """
     serving = [member for member in cluster.members if member.serves and not member.is_broken]
     has_all_hashes = all(member.hash is not None for member in serving)
@@ -81,7 +83,8 @@ def compare_hashes(
     with_logged_hashes = (
         _with_logged_hashes(cluster, hosts, reachable_targets) if any(member.unread for member in serving) else cluster
     )
-    if with_logged_hashes.hashes_disagree or len(with_logged_hashes.broken_members) > len(cluster.broken_members):
+    shows_more_broken = len(with_logged_hashes.broken_members) > len(cluster.broken_members)
+    if with_logged_hashes.hashes_disagree or shows_more_broken:
         return with_logged_hashes
     if (
         is_healthy

@@ -255,7 +255,7 @@ def _describe_age(history: RunHistory) -> str:
 
 def _describe_no_open_run(all_closed: int) -> list[str]:
     which, are = ("the only one", "is") if all_closed == 1 else (f"all {all_closed}", "are")
-    return [f"no run is open: {which} known on this machine {are} closed"] * bool(all_closed)
+    return [f"no run is open: {which} known on this machine {are} closed"] if all_closed else []
 
 
 def _labelled(label: str, lines: Sequence[str]) -> list[tuple[str, str]]:

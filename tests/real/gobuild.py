@@ -41,7 +41,10 @@ class Source:
         return found[1]
 
     def programs(self) -> dict[str, Path]:
-        """Return all programs from the cache. They are built again if the directory has changed. Raises MissingProgram."""
+        """Return all programs from the cache.
+
+        They are built again if the directory has changed. Raises MissingProgram.
+        """
         texts = b"".join(path.read_bytes() for path in sorted(self.path.rglob("*")) if path.is_file())
         folder = cache_dir() / "real" / f"{self.directory}-{hashlib.sha256(texts).hexdigest()[:12]}"
         folder.mkdir(parents=True, exist_ok=True)

@@ -67,7 +67,10 @@ def minio() -> Path:
 
 
 def ceph() -> Path:
-    """The tree with Debian 13's Ceph 18 and all that it depends on; Debian 12's Ceph is too old. Raises MissingProgram."""
+    """The tree with Debian 13's Ceph 18 and all that it depends on; Debian 12's Ceph is too old.
+
+    Raises MissingProgram.
+    """
     return debian("ceph", "trixie", CEPH)
 
 

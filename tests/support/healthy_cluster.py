@@ -308,7 +308,7 @@ def _credential(node: Node, path: str, at: int) -> str:
 
 
 def certificates_text(node: Node, changes: Mapping[str, str] | None = None, at: int = 0) -> str:
-    """What ``certificates.READ_SCRIPT`` prints, now or ``at`` a time; ``changes`` by the path's end replaces a file's text."""
+    """What ``certificates.READ_SCRIPT`` prints, now or ``at`` a time; ``changes`` has texts by the path's end."""
     text = f"now {at or int(time.time())}\n"
     files = (
         *credentials.list_expected_files(PLAN, node, HostConfig()),

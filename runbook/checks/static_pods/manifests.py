@@ -42,6 +42,8 @@ class ManifestCheck(Surveyed):
     """A check that only needs the manifests."""
 
     collectors = (CONFIG,)
+    reports_unreadable_directory = False
+    """True for one of these checks, so that the fault is reported once."""
 
     def applies(self, plan: Plan) -> bool:
         """Unless everything is a unit."""
@@ -58,7 +60,7 @@ class ManifestCheck(Surveyed):
             files = parse_if_readable(result)
             if files is not None:
                 yield from self.judge_host(plan, node, files)
-            elif isinstance(self, Manifests):
+            elif self.reports_unreadable_directory:
                 saw = f"cannot read {node.paths.manifests}: {result.tail() or 'the listing is incomplete'}"
                 do = "set spec.paths.manifests to the kubelet's staticPodPath; if it is that already, "
                 do += f"look at the files: {ssh_command(node, 'ls', '-la', node.paths.manifests)}"
@@ -78,6 +80,7 @@ def _advise_unless_moved(advice: str) -> TriageAdvice:
 class Manifests(ManifestCheck, id="Manifests"):
     """The static pod manifests exist and are readable."""
 
+    reports_unreadable_directory = True
     advice = "Put kubeadm's manifests back, or correct `spec.paths.manifests`."
     if_ignored = "the run cannot stop or start that pod, and halts, possibly with the cluster down"
     guards = "the run could not save a manifest, or etcd could start with unread settings that destroy its data"
@@ -85,7 +88,6 @@ class Manifests(ManifestCheck, id="Manifests"):
     def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Each must run its program: the steps move these files away and back."""
         faults: dict[str, str] = {}
-        etcd_name = manifest_name(files, ETCD)
         programs = programs_by_name(files, plan.pod_services(node))
         for name, program in programs.items():
             file = files.get(name)
@@ -96,32 +98,45 @@ class Manifests(ManifestCheck, id="Manifests"):
             elif file.pod.main.program != program:
                 faults[name] = f"{name} {describe_other_program(file.pod, program)}"
         if faults:
-            parsed = [name for name in programs if (file := files.get(name)) and file.pod]
-            command = ssh_command(node, "ls", "-la", node.paths.manifests)
-            do = f"put kubeadm's manifests back, or correct spec.paths.manifests; to see the directory: {command}"
-            if len(parsed) == len(programs):  # all are present, but one starts its program in another way
-                name = next(iter(faults))
-                edit = ssh_command(node, "vi", f"{node.paths.manifests}/{name}")
-                do = f"change {name} so that it starts {programs[name]} directly, without a shell: {edit}"
-            elif parsed == [etcd_name] and node.is_api_host:
-                do += "; if etcd is external, list the API servers in spec.controlPlane.hosts"
-            elif etcd_name in programs and etcd_name not in files:
-                do = _advise_unless_moved(do)
-            # With only etcd's manifest here, the API servers may run on hosts that the plan does not stop.
-            endangers_data = etcd_name in faults or parsed == [etcd_name]
-            can_be_saved = all(name in files and files[name].kind in ("file", "link") for name in programs)
-            report = self.predicts if can_be_saved and not endangers_data else self.blocks
-            yield report(node.name, f"{node.paths.manifests}: {'; '.join(faults.values())}", do)
+            yield self._report_faults(plan, node, files, faults)
         else:
-            which = (
-                "all four manifests"
-                if len(programs) == len(COMPONENTS_BY_FILE)
-                else f"the host's manifests, {listed(programs)},"
-            )
-            yield self.ok(node.name, f"{which} are in {node.paths.manifests}")
-            if plan.uses_new_directory and node.is_member and files[etcd_name].kind == "link":
-                saw = f"{etcd_name} is a symbolic link; new-directory replaces it with an edited plain file"
-                yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
+            yield from self._report_sound_manifests(plan, node, files)
+
+    def _report_faults(
+        self, plan: Plan, node: Node, files: Mapping[str, ManifestFile], faults: Mapping[str, str]
+    ) -> Finding:
+        """``faults`` says what is wrong, by the file's name."""
+        etcd_name = manifest_name(files, ETCD)
+        programs = programs_by_name(files, plan.pod_services(node))
+        parsed = [name for name in programs if (file := files.get(name)) and file.pod]
+        command = ssh_command(node, "ls", "-la", node.paths.manifests)
+        do = f"put kubeadm's manifests back, or correct spec.paths.manifests; to see the directory: {command}"
+        if len(parsed) == len(programs):  # all are present, but one starts its program in another way
+            name = next(iter(faults))
+            edit = ssh_command(node, "vi", f"{node.paths.manifests}/{name}")
+            do = f"change {name} so that it starts {programs[name]} directly, without a shell: {edit}"
+        elif parsed == [etcd_name] and node.is_api_host:
+            do += "; if etcd is external, list the API servers in spec.controlPlane.hosts"
+        elif etcd_name in programs and etcd_name not in files:
+            do = _advise_unless_moved(do)
+        # With only etcd's manifest here, the API servers may run on hosts that the plan does not stop.
+        endangers_data = etcd_name in faults or parsed == [etcd_name]
+        can_be_saved = all(name in files and files[name].kind in ("file", "link") for name in programs)
+        report = self.predicts if can_be_saved and not endangers_data else self.blocks
+        return report(node.name, f"{node.paths.manifests}: {'; '.join(faults.values())}", do)
+
+    def _report_sound_manifests(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
+        etcd_name = manifest_name(files, ETCD)
+        programs = programs_by_name(files, plan.pod_services(node))
+        which = (
+            "all four manifests"
+            if len(programs) == len(COMPONENTS_BY_FILE)
+            else f"the host's manifests, {listed(programs)},"
+        )
+        yield self.ok(node.name, f"{which} are in {node.paths.manifests}")
+        if plan.uses_new_directory and node.is_member and files[etcd_name].kind == "link":
+            saw = f"{etcd_name} is a symbolic link; new-directory replaces it with an edited plain file"
+            yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
 
 
 class OtherManifests(ManifestCheck, id="OtherManifests"):
@@ -144,7 +159,8 @@ class OtherManifests(ManifestCheck, id="OtherManifests"):
             saw = f"{node.paths.manifests} has another manifest for the control plane, "
             saw += f"which the kubelet reads: {descriptions}"
             handled = concerns.stopped_services(plan, node) | ({ETCD} if concerns.handles_etcd(plan, node) else set())
-            report = self.blocks if not plan.repair or handled & {*duplicates.values()} else self.warns
+            is_in_the_way = not plan.repair or not handled.isdisjoint(duplicates.values())
+            report = self.blocks if is_in_the_way else self.warns
             yield report(node.name, saw, _advise_on_duplicates(plan, node, files, duplicates))
         if unrelated:
             saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(unrelated)}"
@@ -171,7 +187,10 @@ def _advise_on_duplicates(
         do = f"keep one manifest for each program; to keep {listed(renamed_manifests)}, {do}"
     absent = programs.keys() - files.keys()
     if missing_manifests := [f"{component}.yaml" for component in duplicates.values() if f"{component}.yaml" in absent]:
-        do = f"the host has no {listed(dict.fromkeys(missing_manifests))}: give the right file that name, and keep no other"
+        do = (
+            f"the host has no {listed(dict.fromkeys(missing_manifests))}: "
+            "give the right file that name, and keep no other"
+        )
     if next(iter(duplicates)) not in programs_by_name(files):
         return do
     if plan.unit_services(node):
@@ -189,7 +208,9 @@ class EtcdManifest(ManifestCheck, id="EtcdManifest"):
     def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""
         file = find_manifest(files, ETCD)
-        if ETCD not in plan.pod_services(node) or file is None or file.pod is None or file.pod.main.program != "etcd":
+        if ETCD not in plan.pod_services(node):
+            return
+        if file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
         if list(file.pod.settings) == ["config-file"]:
             return  # the file could not be read; reported by the check of etcd's flags
@@ -274,7 +295,7 @@ class PodNames(ManifestCheck, id="PodNames"):
                 if program == ETCD:
                     report = self.blocks
         if differences_by_file:
-            first_file = next(iter(differences_by_file)).partition(":")[0]
+            first_file = next(iter(differences_by_file))
             edit = ssh_command(node, "vi", f"{node.paths.manifests}/{first_file}")
             saw = "; ".join(differences_by_file.values())
             yield report(node.name, saw, f"use kubeadm's names in the manifest: {edit}")

@@ -15,7 +15,9 @@ PAGE = 4096
 _LEAF_SIZE = 8 * PAGE
 """Bytes of a full leaf. Several pages, because typical objects would leave half of a single page empty."""
 _MAX_CHILDREN = 100
-_FREELIST_PAGE_NUMBER, _FREELIST_PAGE_FLAG = 2, 0x10
+_FREELIST_PAGE_NUMBER = 2
+_FREELIST_PAGE_FLAG = 0x10
+_CHECKSUM_BYTES = 8
 Pair = tuple[bytes, bytes]
 
 
@@ -28,14 +30,23 @@ def write_snapshot(file: IO[bytes], buckets: Mapping[bytes, Iterable[Pair]]) -> 
     pages = file.tell() // PAGE
     file.seek(0)
     for txid in (0, 1):
-        meta = bolt.META.pack(bolt.MAGIC, bolt.VERSION, PAGE, 0, root, 0, _FREELIST_PAGE_NUMBER, pages, txid, 0)[:-8]
-        _write_page(file, bolt.META_PAGE, 0, [meta, bolt.fnv1a(meta).to_bytes(8, "little")])
+        _write_page(file, bolt.META_PAGE, 0, [_pack_meta(root, pages, txid)])
     file.seek(0)
     digest = hashlib.sha256()
     while block := file.read(1 << 20):
         digest.update(block)
     file.write(digest.digest())
     file.flush()
+
+
+def _pack_meta(root: int, pages: int, txid: int) -> bytes:
+    """Return the content of a meta page. Its last field is the checksum of the others."""
+    flags = sequence = blank_checksum = 0
+    packed = bolt.META.pack(
+        bolt.MAGIC, bolt.VERSION, PAGE, flags, root, sequence, _FREELIST_PAGE_NUMBER, pages, txid, blank_checksum
+    )
+    fields = packed[:-_CHECKSUM_BYTES]
+    return fields + bolt.fnv1a(fields).to_bytes(_CHECKSUM_BYTES, "little")
 
 
 def _write_tree(file: IO[bytes], pairs: Iterable[Pair]) -> int:
@@ -54,7 +65,7 @@ def _write_tree(file: IO[bytes], pairs: Iterable[Pair]) -> int:
     level.reverse()
     while len(level) > 1:
         # Equal shares, because bbolt panics on a branch with one child.
-        count = -(-len(level) // _MAX_CHILDREN)
+        count = (len(level) + _MAX_CHILDREN - 1) // _MAX_CHILDREN
         shares = [level[len(level) * i // count : len(level) * (i + 1) // count] for i in range(count)]
         level = [(share[0][0], _write_branch(file, share)) for share in shares]
     return level[0][1]

@@ -28,6 +28,11 @@ _MAX_SAME_KIND = 20_000
 """At most this many names of the wanted kinds are compared with the wanted keys."""
 _IDENTIFYING = (KUBE_SYSTEM.encode(), KUBEADM_CONFIG.encode(), PUBLISHED_CAS_KEY.encode(), CLUSTER_INFO.encode())
 _NAMESPACE_BYTES = 1 << 15
+_KEY_FIELD_TAG = 0x0A
+"""The first byte of a ``KeyValue``: protobuf's tag of its key."""
+_VARINT_CONTINUES = 0x80
+"""A length below this takes one byte."""
+_TOMBSTONE_REVISION_BYTES = 18
 _SPECIAL_KIND_PATHS = frozenset(
     [b"leases", b"jobs", b"persistentvolumes", b"namespaces", *kept_values.KIND_PATHS, *controllers.KIND_PATHS]
 )
@@ -167,7 +172,7 @@ class _Pass:
             if not size:  # written by a restore with --bump-revision, only so that the revision exists
                 self.tally.bumped_to = self.tally.bumped_to or int.from_bytes(revision[:8])
                 continue
-            if size > 2 and head[0] == 0x0A and head[1] < 0x80 and head[1] + 2 <= len(head):
+            if size > 2 and head[0] == _KEY_FIELD_TAG and head[1] < _VARINT_CONTINUES and head[1] + 2 <= len(head):
                 end = head[1] + 2
                 key = head[2:end]
             else:
@@ -181,7 +186,7 @@ class _Pass:
                     raise _TooManyKeys
             if prefix and key.startswith(prefix):
                 key = b"/registry/" + key.removeprefix(prefix)
-            if len(revision) == 18:
+            if len(revision) == _TOMBSTONE_REVISION_BYTES:
                 deleted.append(revision[:8] + key)
                 if len(deleted) == inventory.CHUNK:
                     self.tally.deleted.append(inventory.pack(deleted))
@@ -264,7 +269,7 @@ class _Pass:
     def _parse_long_key(self, head: bytes, offset: int, size: int) -> tuple[bytes, int, bytes]:
         """Return a key of more than 127 bytes, its end, and enough of the entry. Raises NotBolt for other data."""
         try:
-            if head[0] != 0x0A:
+            if head[0] != _KEY_FIELD_TAG:
                 raise IndexError
             length, start = varint(head, 1)
             end = start + length

@@ -18,6 +18,11 @@ MAX_CHANGES = 10_000
 ZEROS_AFTER_END = 64 * 1024
 """Bytes after the last record that must be zero, as far as the file has them."""
 
+_LEADING_RECORDS = 2
+"""Each file begins with a checksum and the metadata."""
+_NO_NEW_INDEX = -1
+"""The result of applying a record that leaves the log's last index as it is."""
+
 
 class Sink(Protocol):
     """Receives the entries of a log, each after its checksum was verified."""
@@ -40,8 +45,9 @@ class _BadRecord(Exception):
 class WalReader:
     """Read one member's log. For each file in name order: ``begin``, ``feed`` while it wants more, ``finish``.
 
-    ``upto``: find the position after this entry (``Log.cut``). ``certain_upto``: entries above this index are uncertain, and
-    at most ``max_listed_writes`` of their writes are listed (``Log.uncertain``). ``sink`` gets every entry.
+    ``upto``: find the position after this entry (``Log.cut``). ``certain_upto``: entries above this index are
+    uncertain, and at most ``max_listed_writes`` of their writes are listed (``Log.uncertain``). ``sink`` gets every
+    entry.
     """
 
     def __init__(
@@ -98,12 +104,12 @@ class WalReader:
 
     def skip_to(self, after: RecordBoundary) -> None:
         """Go on at a later record of the current file."""
-        self._file_offset, self._crc, self._records_read = after.offset, after.crc, 2
+        self._file_offset, self._crc, self._records_read = after.offset, after.crc, _LEADING_RECORDS
         self._end = (after.file, after.offset, after.crc)
 
     def feed(self, piece: bytes) -> bool:
         """Read the next bytes of the file. Return False when no further piece of this file is needed."""
-        if bool(self._is_file_done):
+        if bool(self._is_file_done):  # without bool(), mypy takes it for False in the rest of the method
             return False
         self._buffer = self._buffer[self._buffer_position :] + piece
         self._buffer_position = 0
@@ -173,7 +179,7 @@ class WalReader:
         self._buffer_position = stop + padding
         self._file_offset += records.HEADER + size + padding
         self._end = (self._files[-1], self._file_offset, self._crc)
-        index = apply() if apply else -1
+        index = apply() if apply else _NO_NEW_INDEX
         if self._upto is not None and index == self._upto:
             self._cut = RecordBoundary(index, *self._end)
         return True
@@ -188,9 +194,8 @@ class WalReader:
 
     def _check_record(self, kind: int, crc: int, data: bytes) -> Callable[[], int] | None:
         """Check a record against the checksums so far, and add its own. Return the function that applies the record."""
-        if (self._records_read == 0) != (kind == records.CRC) or (self._records_read == 1) != (
-            kind == records.METADATA
-        ):
+        is_first, is_second = self._records_read == 0, self._records_read == 1
+        if is_first != (kind == records.CRC) or is_second != (kind == records.METADATA):
             raise _BadRecord(f"record {self._records_read + 1} of the file has the unexpected type {kind}")
         apply = None
         if kind == records.CRC:
@@ -226,19 +231,22 @@ class _RaftState:
 
     def log(self, end: RecordBoundary, cut: RecordBoundary, tail: LogTail, why: str, files: tuple[str, ...]) -> Log:
         """Return the log from all records applied."""
+        node_id, cluster_id = self._ids
+        term, vote, commit = self._state
+        snapshot_index, snapshot_term, _ = self._snapshot
         return Log(
-            cluster_id=self._ids[1],
-            node_id=self._ids[0],
+            cluster_id=cluster_id,
+            node_id=node_id,
             first_index=self._first_index,
             last_index=self.last_index,
             last_term=self._terms[-1][1] if self._terms else 0,
-            term=self._state[0],
-            vote=self._state[1],
-            commit=self._state[2],
-            snapshot_index=self._snapshot[0],
-            snapshot_term=self._snapshot[1],
+            term=term,
+            vote=vote,
+            commit=commit,
+            snapshot_index=snapshot_index,
+            snapshot_term=snapshot_term,
             members=self._members(self.last_index),
-            committed_members=self._members(self._state[2]),
+            committed_members=self._members(commit),
             end=end,
             cut=cut,
             tail=tail,
@@ -261,7 +269,7 @@ class _RaftState:
         return members
 
     def parse_record(self, kind: int, data: bytes) -> Callable[[], int]:
-        """Parse a record. Return a function that applies it and returns the log's new last index, or -1 if unchanged.
+        """Parse a record. Return a function that applies it and returns the log's new last index, if any.
 
         Raises _BadRecord, IndexError or ValueError for a record that etcd would not write here.
         """
@@ -297,11 +305,11 @@ class _RaftState:
 
     def _apply_ids(self, ids: tuple[int, ...]) -> int:
         self._ids = ids
-        return -1
+        return _NO_NEW_INDEX
 
     def _apply_state(self, state: tuple[int, ...]) -> int:
         self._state = state
-        return -1
+        return _NO_NEW_INDEX
 
     def _apply_entry(self, entry: records.RaftEntry, changed: tuple[records.MemberChange, ...]) -> int:
         if entry.index <= self.last_index:
@@ -327,7 +335,7 @@ class _RaftState:
             index < self._first_index or (index <= self.last_index and self._term_at(index) == term)
         )
         if is_in_log or not index:
-            return -1
+            return _NO_NEW_INDEX
         # the leader's whole state: the log continues after it, and earlier entries are not part of the log
         self._truncate(0)
         if self._first_index:

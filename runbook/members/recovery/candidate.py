@@ -143,7 +143,7 @@ class Candidate:
             return listed(filter(None, [self.why, stored, applied]))
         end = f"term {log.last_term}, entries {log.first_index} to {log.last_index}, commit {log.known_commit}"
         size = len(membership(self).voters)
-        members = f"cluster {log.cluster_id:x} of {size} member{'s' * (size != 1)}" if size else ""
+        members = f"cluster {log.cluster_id:x} of {size} member{'' if size == 1 else 's'}" if size else ""
         origin = "restored from a snapshot" if log.restored else ""
         if size == 1 and started_empty(self):
             origin = f"started alone and empty, without a {self.cluster_setup.name}"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import collections
 import contextlib
 import os
 import threading
@@ -93,9 +92,10 @@ class Disk:
 
     ``read_error`` says what could not be read, and ``is_host_silent`` that its host did not answer.
 
-    The figures in ``position`` belong together only if ``is_position_consistent``. ``is_changing``: the database could not be read,
-    because etcd kept writing to it. ``old_damage`` is in a file of the log that the database does not need any more;
-    etcd reads that file at its start anyway. ``is_log_shortened``: the log's last file lacks the zeros that etcd preallocates.
+    The figures in ``position`` belong together only if ``is_position_consistent``. ``is_changing``: the database could
+    not be read, because etcd kept writing to it. ``old_damage`` is in a file of the log that the database does not need
+    any more; etcd reads that file at its start anyway. ``is_log_shortened``: the log's last file lacks the zeros that
+    etcd preallocates.
     """
 
     cluster_setup = identity.BY_KUBEADM
@@ -230,7 +230,10 @@ class Disk:
                     unchanged and not fault,
                     not unchanged and not self.revision,
                 )
-                self.read_error = "the database changed while it was read" if self.is_changing else fault * unchanged
+                if self.is_changing:
+                    self.read_error = "the database changed while it was read"
+                else:
+                    self.read_error = fault if unchanged else ""
                 if unchanged:
                     return
         except NotBolt as error:
@@ -264,7 +267,9 @@ class Disk:
 
     def _read_log_with_retries(self, after: int) -> None:
         damage, damaged_after = "", 0
-        for _ in range(0 if self.is_host_silent else ATTEMPTS):
+        if self.is_host_silent:
+            return
+        for _ in range(ATTEMPTS):
             try:
                 self.is_host_silent = False
                 names = sorted(self._list_wal_files())
@@ -296,10 +301,14 @@ class Disk:
             try:
                 log, _ = self._feed_wal_files(names, WalReader(upto, certain_upto))
             except Unreadable as error:
-                if is_host_lost(error) or not attempts_left or names == (names := sorted(self._list_wal_files())):
+                if is_host_lost(error) or not attempts_left:
+                    raise
+                names_before, names = names, sorted(self._list_wal_files())
+                if names == names_before:
                     raise
             else:  # a running etcd begins new files, and removes old ones
-                if names[-1:] == (names := sorted(self._list_wal_files()))[-1:]:
+                names_before, names = names, sorted(self._list_wal_files())
+                if names[-1:] == names_before[-1:]:
                     break
         if not log.end.file:
             raise Unreadable(f"{self._wal_dir}: {log.why or 'there is no write-ahead log'}")
@@ -388,7 +397,8 @@ class Disk:
             database = open_database(copy)
             comparison.require_logged_term(database, self.log)
             if database.has_auth_enabled():  # then the log does not show which requests were refused
-                collections.deque(verified_changes(database), 0)
+                for _ in verified_changes(database):
+                    pass  # reading them verifies them
                 return database.applied(), None
             keyspace = Keyspace(database, spool, compacted_revision)
             if self.log and database.term() <= self.log.last_term:
@@ -455,7 +465,8 @@ class Disk:
         """Write a consistent copy of the database. Raises Unreadable, SourceError, NotBolt and OSError."""
         for _ in range(ATTEMPTS):
             before = self._open_database().meta.txid
-            out.truncate(out.seek(0))
+            out.seek(0)
+            out.truncate(0)
             self.copy_raw_database(out)
             if before == self._open_database().meta.txid:
                 return

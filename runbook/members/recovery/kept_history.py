@@ -119,7 +119,8 @@ def _build_from_database(
                 report.add_note("saved", f"etcd has compacted; the old revisions are from {kept}", path=kept.path)
                 return report
             report = RecoveryReport(kept.disk.name)
-            out.truncate(out.seek(0))
+            out.seek(0)
+            out.truncate(0)
             with contextlib.closing(Entries()) as no_entries:
                 rebuild(file, LogToApply(no_entries, 0), recovery, out, report)
             return _note_later_changes_lost(report, str(kept))

@@ -60,7 +60,8 @@ def _write_snapshot(
     member = recovery.member or FRESHEST
     with Shortlist(disks, disks, election, is_named=member != FRESHEST).open_best() as choice:
         election_notes.note_election(election, choice, disks, member, report)
-        out.truncate(out.seek(0))
+        out.seek(0)
+        out.truncate(0)
         try:
             write_moment(choice.replayed, recovery, out, report)
         except Refused as error:
@@ -100,7 +101,8 @@ def build_from_snapshot(base: IO[bytes], disks: Sequence[Disk], recovery: Recove
             report.add_note("log", f"applies the log of {disk.name} to the snapshot of revision {database.revision()}")
             committed = min(max(disk.applied, disk.log.known_commit), disk.log.last_index)
             landmarks = ((disk.applied, disk.revision),) if disk.is_position_consistent else ()
-            out.truncate(out.seek(0))
+            out.seek(0)
+            out.truncate(0)
             rebuild(base, LogToApply(disk.entries, committed, landmarks), recovery, out, report)
             return report
         except Refused as error:

@@ -154,7 +154,8 @@ def write(
     buckets = {
         name: sorted(small_buckets.get(name, {}).items(), reverse=True) for name in (*small_buckets, *_EMPTY_BUCKETS)
     }
-    out.truncate(out.seek(0))
+    out.seek(0)
+    out.truncate(0)
     write_snapshot(out, {b"key": _key_entries(salvaged, changed, revision), **buckets})
     return revision
 

@@ -97,7 +97,10 @@ class DamagedStream(Exception):
 
 
 def require_harmless_end(*, zeros: int, stray: int, padded_to: int) -> None:
-    """Raise DamagedStream unless these bytes are a short message, or fill a block. A power cut can leave zeros for data."""
+    """Raise DamagedStream unless these bytes are a short message, or fill a block.
+
+    A power cut can leave zeros for data.
+    """
     if stray > MAX_STRAY_BYTES:
         raise DamagedStream("has other data behind its end: it is damaged, or two in a row")
     largest_power_of_two = padded_to & -padded_to

@@ -225,7 +225,8 @@ class _Search:
             raise self._damaged(f"the database in it {error}", entry) from None
         if used > MAX_UNPACKED_BYTES:
             raise self._too_large(f"the database in it has {size(used)}, but the limit is {size(MAX_UNPACKED_BYTES)}")
-        self._into.truncate(self._into.seek(0))
+        self._into.seek(0)
+        self._into.truncate(0)
         scratch.require_room(self._where, used)
         scratch.write(itertools.islice(stream, (used + MAX_UNUSED_BYTES) // _PIECE + 1), self._into, self._where)
         if stream.peek(1):

@@ -119,7 +119,8 @@ def download_plain(
             return Unpacked()
         with scratch.create_file(backup.entry.size) as packed:
             scratch.write(read_from_start(into), packed, scratch.directory())
-            into.truncate(into.seek(0))
+            into.seek(0)
+            into.truncate(0)
             return unpack(read_from_start(packed), backup.place, into, directory)
     with contextlib.closing(backup.read_pieces()) as pieces:
         return unpack(_count_progress(pieces, progress), backup.place, into, directory, only_snapshots=only_snapshots)

@@ -173,7 +173,8 @@ class HostFiles:
         kept = self.kept_blocks(size)
 
         def attempt() -> bool:
-            out.truncate(out.seek(0))
+            out.seek(0)
+            out.truncate(0)
             digest = hashlib.sha256()
             last = b""
             try:
@@ -289,7 +290,8 @@ def _split_into_blocks(data: Iterable[bytes]) -> Iterator[bytearray]:
 
 
 def _make_room(out: IO[bytes], size: int) -> None:
-    out.truncate(out.seek(0))
+    out.seek(0)
+    out.truncate(0)
     if size >= LARGE_FILE_BYTES:
         scratch.require_room(scratch.directory(), size)
 

@@ -17,7 +17,10 @@ USE_CGROUP_V2 = "boot the host with cgroup v2 (systemd.unified_cgroup_hierarchy=
 
 @dataclass(frozen=True)
 class _Refusal:
-    """``sign`` is what :data:`READ_SCRIPT` prints. From the version ``since`` on, ``setting`` and ``flag`` default to true."""
+    """``sign`` is what :data:`READ_SCRIPT` prints.
+
+    From the version ``since`` on, ``setting`` and ``flag`` default to true.
+    """
 
     sign: str
     setting: str

@@ -28,6 +28,8 @@ from runbook.survey.requests import (
 THROUGH_PROXY_SCRIPT = load(__file__, "through_proxy", "survey.THROUGH_PROXY")
 GETENT_NOT_FOUND = 2
 """The exit code of getent."""
+_PROCESS_NAME_LENGTH = 15
+"""The kernel cuts the name of a process to this length."""
 
 
 def _is_needed(visit: Visit) -> bool:
@@ -43,7 +45,8 @@ def _list_kubeconfigs(visit: Visit) -> Iterator[Credential]:
     admin = certificates.with_role(ADMIN)
     for file in certificates.files:
         is_ours = file.role == PERSONAL and admin and {*file.public_keys} & {*admin.public_keys}
-        if file.server and (file.role in (ADMIN, KUBELET_CONFIG) or file.service in CONTROLLERS or is_ours):
+        is_used_by_cluster = file.role in (ADMIN, KUBELET_CONFIG) or file.service in CONTROLLERS
+        if file.server and (is_used_by_cluster or is_ours):
             yield file
 
 
@@ -59,7 +62,9 @@ def _request(visit: Visit, file: Credential, seconds: float) -> Command:
 
 
 def _proxied_request(visit: Visit, file: Credential, seconds: float) -> Command:
-    environment_source = ("process", file.service[:15]) if file.service else ("login", visit.target.host.ssh.user)
+    environment_source = (
+        ("process", file.service[:_PROCESS_NAME_LENGTH]) if file.service else ("login", visit.target.host.ssh.user)
+    )
     return as_parallel_request(
         read_only_script(
             THROUGH_PROXY_SCRIPT, *environment_source, *_request(visit, file, seconds).unmasked_argv(), timeout=seconds
@@ -68,6 +73,7 @@ def _proxied_request(visit: Visit, file: Credential, seconds: float) -> Command:
 
 
 def _collect(visit: Visit) -> Collecting[Routes]:
+    """A question's name is a kubeconfig's path, "proxy" and that path, or a server's URL for the lookup of its name."""
     files = list(_list_kubeconfigs(visit))
     direct = _choose_direct(files)
     proxied = {f"proxy {file.path}": file for file in files if file.role != PERSONAL}
