@@ -197,7 +197,7 @@ class Database:
     def _mark_used(self, used: bytearray, page: _Page) -> None:
         """Mark a page as used. Raises NotBolt if it already was, so no page is read twice."""
         first, odd = divmod(page.offset, self.meta.page_size)
-        last = -(-page.end // self.meta.page_size)
+        last = (page.end + self.meta.page_size - 1) // self.meta.page_size
         if odd:  # an inline page is part of another page's value
             return
         if any(used[first:last]):

@@ -34,7 +34,7 @@ class SimilarNames:
         least = min(self._scores.values()) if len(self._scores) == MAX_NAMES else -1.0
         # A word that is no kind may be a name that was typed alone.
         typed_name = self._name or ("" if self._wanted.built_in_kind else self._kind)
-        can_beat_least = score + 2 * bool(typed_name) > least
+        can_beat_least = score + (2 if typed_name else 0) > least
         if not can_beat_least:
             return
         score += 2 * _likeness(typed_name, name)

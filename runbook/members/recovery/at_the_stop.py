@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import collections
 import functools
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -268,7 +267,8 @@ def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[byte
                 return None
         with scratch.create_file(0) as copy, refusing_damage():
             copy_outline(best, copy)
-            collections.deque(verified_changes(open_database(copy)), 0)
+            for _ in verified_changes(open_database(copy)):
+                pass  # reading them verifies them
             last = read_stored_keys(copy, with_values=False)
     except (Refused, Unreadable, SourceError):
         return None

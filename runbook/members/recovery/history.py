@@ -261,7 +261,8 @@ class _Tracker:
         self.db.execute("INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row)
 
     def _remember(self, key: bytes, alive: bool, lease: int = 0) -> None:
-        write = _GUESSED if self.guessed else (self.writes + 1) * (key in self.compared)
+        number_if_compared = self.writes + 1 if key in self.compared else 0
+        write = _GUESSED if self.guessed else number_if_compared
         seen = max(self._look_up_key(key)[1], self.compared.get(key, (0, 0))[1])
         row = (
             key,

@@ -84,7 +84,7 @@ class Pages:
 
     def __init__(self, data: mmap.mmap, file: int, size: int) -> None:
         self.data, self.file, self.size = data, file, size
-        self.count = -(-len(data) // size)
+        self.count = (len(data) + size - 1) // size
         self.mended: dict[int, int | None] = {}
         """The pages that were searched for a changed bit, with its byte's offset if it was found."""
 
@@ -121,7 +121,8 @@ class Pages:
                     stack += reversed(children)
                     continue
                 leaf.entries = entries
-                leaf.pages = range(leaf.page, -(-max((entry.end for entry in entries), default=offset) // self.size))
+                last_end = max((entry.end for entry in entries), default=offset)
+                leaf.pages = range(leaf.page, (last_end + self.size - 1) // self.size)
             if leaf.entries:
                 last = leaf.entries[-1].revision
             elif find_flipped_bit(first_name := self._first_name(offset), first[: REVISION_NAME.size]) is not None:
