@@ -318,7 +318,7 @@ def _capture_and_store(
     at: datetime,
     tell: Tell,
 ) -> _StoredSnapshot:
-    """Take a snapshot on this member, and store it. Raises Damaged if another member's may be better."""
+    """Take a snapshot on this member, and store it. Raises DamagedSnapshot if another member's may be better."""
     bundle_reading = bundling.read(chosen.target, chosen.prefix) if backup.bundle else bundling.BundleReading()
     bundle_failures = [bundle_reading.why]
     key = load_key(backup.sign) if backup.sign else None
@@ -458,7 +458,14 @@ def _ask_for_content(chosen: ChosenMember, program: str, revision: int) -> _Clus
         identity = identity_keys.parse_identity(_ask(target, gets))
         return _ClusterContent(identity, {}, "the objects could not be counted by kind without a leader")
     list_keys = read_only_script(
-        key_listing.LIST, url, "", str(LISTING_TIMEOUT), str(revision), "", *etcdctl, timeout=LISTING_TIMEOUT + 30
+        key_listing.LIST_SCRIPT,
+        url,
+        "",
+        str(LISTING_TIMEOUT),
+        str(revision),
+        "",
+        *etcdctl,
+        timeout=LISTING_TIMEOUT + 30,
     )
     *answers, listing = _ask(target, [*gets, replace(list_keys, large_output=True)])
     identity = identity_keys.parse_identity(answers)

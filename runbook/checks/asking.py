@@ -28,20 +28,20 @@ class _Question(NamedTuple):
 class _Collection:
     """One collector on one host, with all that it has asked."""
 
-    def __init__(self, fact: Fact[Any], visit: Visit) -> None:
-        self.fact = fact
+    def __init__(self, collector: Fact[Any], visit: Visit) -> None:
+        self.collector = collector
         self.visit = visit
         self.asked: list[_Question] = []
         self._pauses = 0
-        known = getattr(visit.host_facts, fact.field, None)
-        self.job = CollectorJob(fact if known is None else replace(fact, is_needed=lambda _: False), visit)
+        known = getattr(visit.host_facts, collector.field, None)
+        self.job = CollectorJob(collector if known is None else replace(collector, is_needed=lambda _: False), visit)
         if known is not None:
             self.job.fact = known
 
     @property
     def gap(self) -> NotChecked | None:
         """Why the host does not show the fact; None if it does."""
-        if self.fact.keeps_failures and self.job.fact is not None:
+        if self.collector.keeps_failures and self.job.fact is not None:
             return None
         return self.job.gap
 
@@ -54,7 +54,7 @@ class _Collection:
             if unanswered := [question for question in questions.values() if question not in results]:
                 return unanswered
             self.asked += questions.values()
-            if "pause" in questions:
+            if "pause" in questions:  # a collector's name for its `sleep`; later questions are put anew
                 self._pauses += 1
             self.job.advance({name: results[question] for name, question in questions.items()})
         return []
@@ -185,7 +185,7 @@ class Survey:
         self._send(late, with_longer_timeout)
 
     def repeat_timeouts(self, checks: Sequence[Check]) -> bool:
-        """Repeat questions that timed out, because a timeout is not a "no". If so, return True: ``ask`` must follow."""
+        """Repeat questions that timed out. Return True if there were any; the caller must then call ``ask`` again."""
         results = {question: result for check in checks for question, result in self._results_of(check).items()}
         late = [
             question for question, result in results.items() if has_timed_out(result) and question not in self._repeated
@@ -193,7 +193,7 @@ class Survey:
         if late:
             for key, collection in self._collections.items():
                 if not set(collection.asked).isdisjoint(late):
-                    self._collections[key] = _Collection(collection.fact, collection.visit)
+                    self._collections[key] = _Collection(collection.collector, collection.visit)
             self._repeat(late)
         return bool(late)
 
@@ -220,7 +220,7 @@ class Survey:
         for target in self._targets:
             for collection in self._collections_on(check, target.name):
                 if target.name not in lost and collection.job.fact is not None:
-                    facts[collection.fact.field][target.host] = collection.job.fact
+                    facts[collection.collector.field][target.host] = collection.job.fact
         return SurveyAnswers(results_by_host, facts)
 
     def gaps(self, check: Check) -> dict[Node | Worker, str]:
@@ -246,14 +246,15 @@ class Survey:
         client_results = self._client_results(results)
         have_all_waited = all(any(map(_has_waited_in_vain, host_results)) for host_results in client_results.values())
         if have_all_waited and self._has_seen_quorum():
-            hosts += client_results
+            hosts += client_results.keys()
         return list(dict.fromkeys(hosts))
 
     def _client_results(self, results: Mapping[_Question, Result]) -> dict[str, list[Result]]:
         """Return the results of etcdctl and kubectl by host, but not of a host on which one has found no server."""
         results_by_host: dict[str, list[Result]] = {}
         for question, result in results.items():
-            if question.command.retry_variant and question.host not in self.silent:
+            is_client = question.command.retry_variant is not None  # only clients have a time limit of their own
+            if is_client and question.host not in self.silent:
                 results_by_host.setdefault(question.host, []).append(result)
         return {
             host: host_results

@@ -42,6 +42,8 @@ class ManifestCheck(Surveyed):
     """A check that only needs the manifests."""
 
     collectors = (CONFIG,)
+    reports_unreadable_directory = False
+    """True for one of these checks, so that the fault is reported once."""
 
     def applies(self, plan: Plan) -> bool:
         """Unless everything is a unit."""
@@ -58,7 +60,7 @@ class ManifestCheck(Surveyed):
             files = parse_if_readable(result)
             if files is not None:
                 yield from self.judge_host(plan, node, files)
-            elif isinstance(self, Manifests):
+            elif self.reports_unreadable_directory:
                 saw = f"cannot read {node.paths.manifests}: {result.tail() or 'the listing is incomplete'}"
                 do = "set spec.paths.manifests to the kubelet's staticPodPath; if it is that already, "
                 do += f"look at the files: {ssh_command(node, 'ls', '-la', node.paths.manifests)}"
@@ -70,7 +72,7 @@ class ManifestCheck(Surveyed):
 
 
 def _advise_unless_moved(advice: str) -> TriageAdvice:
-    """An etcd.yaml that a person puts back starts an empty cluster if the data is gone. Triage's repair does not."""
+    """Advise triage first: if the data is gone, an etcd.yaml that is put back by hand starts an empty cluster."""
     moved = "if the manifests were moved away, type `runbook triage`, which writes a plan that puts them back safely"
     return TriageAdvice(f"{moved}. Otherwise {advice}", advice)
 
@@ -78,6 +80,7 @@ def _advise_unless_moved(advice: str) -> TriageAdvice:
 class Manifests(ManifestCheck, id="Manifests"):
     """The static pod manifests exist and are readable."""
 
+    reports_unreadable_directory = True
     advice = "Put kubeadm's manifests back, or correct `spec.paths.manifests`."
     if_ignored = "the run cannot stop or start that pod, and halts, possibly with the cluster down"
     guards = "the run could not save a manifest, or etcd could start with unread settings that destroy its data"
@@ -85,7 +88,6 @@ class Manifests(ManifestCheck, id="Manifests"):
     def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Each must run its program: the steps move these files away and back."""
         faults: dict[str, str] = {}
-        etcd_name = manifest_name(files, ETCD)
         programs = programs_by_name(files, plan.pod_services(node))
         for name, program in programs.items():
             file = files.get(name)
@@ -96,32 +98,45 @@ class Manifests(ManifestCheck, id="Manifests"):
             elif file.pod.main.program != program:
                 faults[name] = f"{name} {describe_other_program(file.pod, program)}"
         if faults:
-            parsed = [name for name in programs if (file := files.get(name)) and file.pod]
-            command = ssh_command(node, "ls", "-la", node.paths.manifests)
-            do = f"put kubeadm's manifests back, or correct spec.paths.manifests; to see the directory: {command}"
-            if len(parsed) == len(programs):  # all are present, but one starts its program in another way
-                name = next(iter(faults))
-                edit = ssh_command(node, "vi", f"{node.paths.manifests}/{name}")
-                do = f"change {name} so that it starts {programs[name]} directly, without a shell: {edit}"
-            elif parsed == [etcd_name] and node.is_api_host:
-                do += "; if etcd is external, list the API servers in spec.controlPlane.hosts"
-            elif etcd_name in programs and etcd_name not in files:
-                do = _advise_unless_moved(do)
-            # With only etcd's manifest here, the API servers may run on hosts that the plan does not stop.
-            endangers_data = etcd_name in faults or parsed == [etcd_name]
-            can_be_saved = all(name in files and files[name].kind in ("file", "link") for name in programs)
-            report = self.predicts if can_be_saved and not endangers_data else self.blocks
-            yield report(node.name, f"{node.paths.manifests}: {'; '.join(faults.values())}", do)
+            yield self._report_faults(plan, node, files, faults)
         else:
-            which = (
-                "all four manifests"
-                if len(programs) == len(COMPONENTS_BY_FILE)
-                else f"the host's manifests, {listed(programs)},"
-            )
-            yield self.ok(node.name, f"{which} are in {node.paths.manifests}")
-            if plan.uses_new_directory and node.is_member and files[etcd_name].kind == "link":
-                saw = f"{etcd_name} is a symbolic link; new-directory replaces it with an edited plain file"
-                yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
+            yield from self._report_sound_manifests(plan, node, files)
+
+    def _report_faults(
+        self, plan: Plan, node: Node, files: Mapping[str, ManifestFile], faults: Mapping[str, str]
+    ) -> Finding:
+        """``faults`` says what is wrong, by the file's name."""
+        etcd_name = manifest_name(files, ETCD)
+        programs = programs_by_name(files, plan.pod_services(node))
+        parsed = [name for name in programs if (file := files.get(name)) and file.pod]
+        command = ssh_command(node, "ls", "-la", node.paths.manifests)
+        do = f"put kubeadm's manifests back, or correct spec.paths.manifests; to see the directory: {command}"
+        if len(parsed) == len(programs):  # all are present, but one starts its program in another way
+            name = next(iter(faults))
+            edit = ssh_command(node, "vi", f"{node.paths.manifests}/{name}")
+            do = f"change {name} so that it starts {programs[name]} directly, without a shell: {edit}"
+        elif parsed == [etcd_name] and node.is_api_host:
+            do += "; if etcd is external, list the API servers in spec.controlPlane.hosts"
+        elif etcd_name in programs and etcd_name not in files:
+            do = _advise_unless_moved(do)
+        # With only etcd's manifest here, the API servers may run on hosts that the plan does not stop.
+        endangers_data = etcd_name in faults or parsed == [etcd_name]
+        can_be_saved = all(name in files and files[name].kind in ("file", "link") for name in programs)
+        report = self.predicts if can_be_saved and not endangers_data else self.blocks
+        return report(node.name, f"{node.paths.manifests}: {'; '.join(faults.values())}", do)
+
+    def _report_sound_manifests(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
+        etcd_name = manifest_name(files, ETCD)
+        programs = programs_by_name(files, plan.pod_services(node))
+        which = (
+            "all four manifests"
+            if len(programs) == len(COMPONENTS_BY_FILE)
+            else f"the host's manifests, {listed(programs)},"
+        )
+        yield self.ok(node.name, f"{which} are in {node.paths.manifests}")
+        if plan.uses_new_directory and node.is_member and files[etcd_name].kind == "link":
+            saw = f"{etcd_name} is a symbolic link; new-directory replaces it with an edited plain file"
+            yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
 
 
 class OtherManifests(ManifestCheck, id="OtherManifests"):
@@ -144,7 +159,8 @@ class OtherManifests(ManifestCheck, id="OtherManifests"):
             saw = f"{node.paths.manifests} has another manifest for the control plane, "
             saw += f"which the kubelet reads: {descriptions}"
             handled = concerns.stopped_services(plan, node) | ({ETCD} if concerns.handles_etcd(plan, node) else set())
-            report = self.blocks if not plan.repair or handled & {*duplicates.values()} else self.warns
+            is_in_the_way = not plan.repair or not handled.isdisjoint(duplicates.values())
+            report = self.blocks if is_in_the_way else self.warns
             yield report(node.name, saw, _advise_on_duplicates(plan, node, files, duplicates))
         if unrelated:
             saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(unrelated)}"
@@ -165,13 +181,16 @@ def _advise_on_duplicates(
     programs = programs_by_name(files, plan.pod_services(node))
     move = ssh_command(node, "mv", *(f"{node.paths.manifests}/{name}" for name in duplicates), "/root/")
     do = f"move each such file to another directory: {move}"
-    if kept := [
+    if renamed_manifests := [
         name for name, program in programs.items() if name not in COMPONENTS_BY_FILE and program in duplicates.values()
     ]:
-        do = f"keep one manifest for each program; to keep {listed(kept)}, {do}"
+        do = f"keep one manifest for each program; to keep {listed(renamed_manifests)}, {do}"
     absent = programs.keys() - files.keys()
-    if lost := [f"{component}.yaml" for component in duplicates.values() if f"{component}.yaml" in absent]:
-        do = f"the host has no {listed(dict.fromkeys(lost))}: give the right file that name, and keep no other"
+    if missing_manifests := [f"{component}.yaml" for component in duplicates.values() if f"{component}.yaml" in absent]:
+        do = (
+            f"the host has no {listed(dict.fromkeys(missing_manifests))}: "
+            "give the right file that name, and keep no other"
+        )
     if next(iter(duplicates)) not in programs_by_name(files):
         return do
     if plan.unit_services(node):
@@ -189,7 +208,9 @@ class EtcdManifest(ManifestCheck, id="EtcdManifest"):
     def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""
         file = find_manifest(files, ETCD)
-        if ETCD not in plan.pod_services(node) or file is None or file.pod is None or file.pod.main.program != "etcd":
+        if ETCD not in plan.pod_services(node):
+            return
+        if file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
         if list(file.pod.settings) == ["config-file"]:
             return  # the file could not be read; reported by the check of etcd's flags
@@ -230,19 +251,19 @@ class EtcdFlags(ManifestCheck, id="EtcdFlags"):
         edit = ssh_command(node, "vi", file.pod.config_file or f"{node.paths.manifests}/{file.name}")
         settings_file = file.pod.config_file or file.name
         dangers = list(etcd_pod.describe_destructive_settings(file.pod))
-        unknown = list(etcd_pod.describe_unclear_settings(file.pod))
+        unclear_settings = list(etcd_pod.describe_unclear_settings(file.pod))
         weaknesses = list(etcd_pod.describe_risky_settings(file.pod))
         if dangers:
             yield self.blocks(node.name, "; ".join(dangers), f"remove this setting from {settings_file}: {edit}")
-        if unknown:
+        if unclear_settings:
             do = f"in {settings_file}, give every setting once, with a plain value: {edit}"
-            report = self.predicts if set(unknown) <= set(file.pod.main.settings.refusals) else self.blocks
-            yield report(node.name, f"{file.name}: {'; '.join(unknown)}", do)
+            report = self.predicts if set(unclear_settings) <= set(file.pod.main.settings.refusals) else self.blocks
+            yield report(node.name, f"{file.name}: {'; '.join(unclear_settings)}", do)
         if weaknesses:
             yield self.warns(
                 node.name, "; ".join(weaknesses), f"remove this setting from {settings_file} unless you need it: {edit}"
             )
-        if not dangers and not unknown and not weaknesses:
+        if not dangers and not unclear_settings and not weaknesses:
             yield self.ok(node.name, f"etcd's settings in {settings_file} are clear, and none endangers the data")
 
 
@@ -274,7 +295,7 @@ class PodNames(ManifestCheck, id="PodNames"):
                 if program == ETCD:
                     report = self.blocks
         if differences_by_file:
-            first_file = next(iter(differences_by_file)).partition(":")[0]
+            first_file = next(iter(differences_by_file))
             edit = ssh_command(node, "vi", f"{node.paths.manifests}/{first_file}")
             saw = "; ".join(differences_by_file.values())
             yield report(node.name, saw, f"use kubeadm's names in the manifest: {edit}")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import collections
 import functools
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -119,7 +118,7 @@ def count_loss(
     """Count the loss. ``disks``: all members, also unread ones; the others have their positions and the logs' ends.
 
     ``snapshot`` opens the restored snapshot, and ``report`` is its own if it was built from a log. ``set_aside``:
-    that log was in a directory that had been set aside, and so is none of these. Raises Refused, SourceTrouble and
+    that log was in a directory that had been set aside, and so is none of these. Raises Refused, SourceError and
     OSError.
     """
     restored_keys = functools.cache(lambda: read_stored_keys(snapshot()))
@@ -173,7 +172,7 @@ def _count_in_history(
         return LossAtStop(Changes(), newest.name, report.revision)
     readable_member = read_last_keys(history.members)
     if not readable_member:
-        reasons = "; ".join(f"{disk.name}: {disk.why}" for disk in history.members)
+        reasons = "; ".join(f"{disk.name}: {disk.read_error}" for disk in history.members)
         return LossAtStop(why=f"the old data cannot be read: {reasons}")
     disk, last = readable_member
     if _is_another_cluster(last, restored()):
@@ -241,7 +240,7 @@ def _describe_gap_on_other_members(
     if has_winner and has_every_write(election, candidates) and not rivals:
         return ""
     ran = [disk for disk in disks if disk.name not in unstarted_hosts(election, candidates)]
-    missing = [disk for disk in ran if disk not in covered.members or not disk.candidate().intact]
+    missing = [disk for disk in ran if disk not in covered.members or not disk.candidate().is_log_intact]
     names = [disk.name for disk in missing]
     if not report or _is_cut(report):
         return _describe_uncounted(names, "")
@@ -268,7 +267,8 @@ def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[byte
                 return None
         with scratch.create_file(0) as copy, refusing_damage():
             copy_outline(best, copy)
-            collections.deque(verified_changes(open_database(copy)), 0)
+            for _ in verified_changes(open_database(copy)):
+                pass  # reading them verifies them
             last = read_stored_keys(copy, with_values=False)
     except (Refused, Unreadable, SourceError):
         return None
@@ -295,7 +295,7 @@ def _describe_gap_beside_rival(missing: Sequence[Disk], report: RecoveryReport) 
     """Return what is not counted if a rival was compared. The restored history can only lose its later writes."""
     noted = [note["data"] for note in report.notes if note["id"] == "disk"]
     restored = {figures["name"] for figures in noted if figures.get("standing") == Standing.SAME}
-    of_restored_history = [disk for disk in missing if disk.name in restored and disk.candidate().intact]
+    of_restored_history = [disk for disk in missing if disk.name in restored and disk.candidate().is_log_intact]
     parts = []
     if others := [disk.name for disk in missing if disk not in of_restored_history]:
         parts.append(f"writes that only {listed(others)} had")
@@ -399,9 +399,9 @@ def read_last_keys(history: Sequence[Disk], *, may_run: bool = False) -> tuple[D
                     index=max(disk.entries.last, disk.applied),
                 )
         except Refused as error:
-            disk.why = error.message
+            disk.read_error = error.message
         except (Unreadable, SourceError) as error:
-            disk.why = str(error)
+            disk.read_error = str(error)
     return None
 
 
@@ -485,6 +485,6 @@ class LogEnd:
 
 
 def ask_log_end(disk: HostDisk) -> LogEnd:
-    """Ask the host. No checksum is verified. Raises SourceTrouble and Unreadable."""
+    """Ask the host. No checksum is verified. Raises SourceError and Unreadable."""
     (row,) = disk.files.run_task("log_end", *disk.log_paths()[-2:])
     return LogEnd(*row)

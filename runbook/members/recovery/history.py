@@ -57,7 +57,7 @@ def read_newest_log(disks: Sequence[Disk]) -> Disk:
         disk.read_log()
         if disk.log:
             return disk
-    raise Refused("; ".join(f"{disk.name}: {disk.why}" for disk in disks), reference="member-data-unreadable")
+    raise Refused("; ".join(f"{disk.name}: {disk.read_error}" for disk in disks), reference="member-data-unreadable")
 
 
 def read_events(disk: Disk, *, uncertain: bool = False) -> Iterator[LogEvent]:
@@ -72,7 +72,7 @@ def read_events(disk: Disk, *, uncertain: bool = False) -> Iterator[LogEvent]:
         for index, data in disk.entries.between(0, last):
             with contextlib.suppress(IndexError, ValueError, TypeError, AttributeError, RecursionError):
                 tracker.take(*pb.parse_request(data))
-            if index == disk.applied and disk.settled:
+            if index == disk.applied and disk.is_position_consistent:
                 tracker.hint(tracker.writes, tracker.guesses, disk.revision)
         _confirm_hints(db)
         yield from _number_events(db)
@@ -261,7 +261,8 @@ class _Tracker:
         self.db.execute("INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row)
 
     def _remember(self, key: bytes, alive: bool, lease: int = 0) -> None:
-        write = _GUESSED if self.guessed else (self.writes + 1) * (key in self.compared)
+        number_if_compared = self.writes + 1 if key in self.compared else 0
+        write = _GUESSED if self.guessed else number_if_compared
         seen = max(self._look_up_key(key)[1], self.compared.get(key, (0, 0))[1])
         row = (
             key,

@@ -67,7 +67,7 @@ def build_with_kept_history(
 ) -> RecoveryReport:
     """Return ``build(disks)``. If those disks have forgotten the deletion, try what was kept, the newest first.
 
-    Raises the first refusal if nothing has it; also SourceTrouble and OSError.
+    Raises the first refusal if nothing has it; also SourceError and OSError.
     """
     try:
         return build(disks)
@@ -119,7 +119,8 @@ def _build_from_database(
                 report.add_note("saved", f"etcd has compacted; the old revisions are from {kept}", path=kept.path)
                 return report
             report = RecoveryReport(kept.disk.name)
-            out.truncate(out.seek(0))
+            out.seek(0)
+            out.truncate(0)
             with contextlib.closing(Entries()) as no_entries:
                 rebuild(file, LogToApply(no_entries, 0), recovery, out, report)
             return _note_later_changes_lost(report, str(kept))
@@ -146,7 +147,7 @@ def _find_kept_data(nodes: Sequence[Target], disks: Sequence[HostDisk]) -> list[
     """Return what the hosts have, the newest first."""
     kept_data = []
     for target, disk in zip(nodes, disks, strict=True):
-        if not disk.silent:
+        if not disk.is_host_silent:
             hits = search.Listing.parse(disk.ask(search.search_command("of_runs", target.node.paths))).hits_of_kind(
                 "kept", "history", "old"
             )

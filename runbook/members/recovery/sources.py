@@ -30,7 +30,7 @@ def build_from_members(disks: Sequence[Disk], recovery: Recovery, out: IO[bytes]
 def _build_from_members(
     disks: Sequence[Disk], recovery: Recovery, out: IO[bytes], early: Mapping[str, IO[bytes]]
 ) -> RecoveryReport:
-    read_whole_logs(disks, recovery.member, if_serving=bool(recovery.until or recovery.force))
+    read_whole_logs(disks, recovery.member, even_if_serving=bool(recovery.until or recovery.force))
     report = RecoveryReport()
     election = choose(disks, recovery.member or FRESHEST, report)
     # An etcd that was started on a database without its log answers reads, and drops writes.
@@ -60,7 +60,8 @@ def _write_snapshot(
     member = recovery.member or FRESHEST
     with Shortlist(disks, disks, election, is_named=member != FRESHEST).open_best() as choice:
         election_notes.note_election(election, choice, disks, member, report)
-        out.truncate(out.seek(0))
+        out.seek(0)
+        out.truncate(0)
         try:
             write_moment(choice.replayed, recovery, out, report)
         except Refused as error:
@@ -91,7 +92,7 @@ def build_from_snapshot(base: IO[bytes], disks: Sequence[Disk], recovery: Recove
     for disk in _read_logs_intact_first(disks, database.applied()):
         try:
             if not disk.log:
-                raise Refused(disk.why, reference="member-data-unreadable")
+                raise Refused(disk.read_error, reference="member-data-unreadable")
             shares_member = any(b"%x" % member in members for member in (disk.log.node_id, *(disk.log.voters or ())))
             if not shares_member or disk.log.last_term < database.term() or disk.log.last_index < database.applied():
                 raise Refused("its log does not continue this snapshot", reference="wal-of-other-cluster")
@@ -99,8 +100,9 @@ def build_from_snapshot(base: IO[bytes], disks: Sequence[Disk], recovery: Recove
             election_notes.note_damage(disk, report)
             report.add_note("log", f"applies the log of {disk.name} to the snapshot of revision {database.revision()}")
             committed = min(max(disk.applied, disk.log.known_commit), disk.log.last_index)
-            landmarks = ((disk.applied, disk.revision),) if disk.settled else ()
-            out.truncate(out.seek(0))
+            landmarks = ((disk.applied, disk.revision),) if disk.is_position_consistent else ()
+            out.seek(0)
+            out.truncate(0)
             rebuild(base, LogToApply(disk.entries, committed, landmarks), recovery, out, report)
             return report
         except Refused as error:

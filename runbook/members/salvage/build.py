@@ -38,7 +38,7 @@ _VERSION = re.compile(rb"3\.\d{1,2}\.0")
 def salvage(
     disks: Sequence[Disk], recovery: Recovery, out: IO[bytes], keys: Sequence[EncryptionKey] = ()
 ) -> RecoveryReport:
-    """Write the snapshot to ``out``. ``keys`` are the API server's. Raises Refused, SourceTrouble and OSError."""
+    """Write the snapshot to ``out``. ``keys`` are the API server's. Raises Refused, SourceError and OSError."""
     disk = _choose_disk(disks, recovery)
     with scratch.create_file(0) as copy, scratch.create_file(0) as spool:
         remains, logged = _read_disk(disk, copy, spool)
@@ -67,8 +67,8 @@ def _choose_disk(disks: Sequence[Disk], recovery: Recovery) -> Disk:
         message = f"a salvage reads one disk; name its member, as in member://{disks[0].name}?salvage=true"
         raise Refused(message, reference="recovery-url-invalid")
     (disk,) = named
-    if disk.silent:
-        raise Refused(f"{disk.name}: {disk.why}", reference="member-data-unreadable")
+    if disk.is_host_silent:
+        raise Refused(f"{disk.name}: {disk.read_error}", reference="member-data-unreadable")
     if recovery.force:
         return disk
     if disk.has_quorum():
@@ -88,7 +88,7 @@ def _read_disk(disk: Disk, copy: IO[bytes], spool: IO[bytes]) -> tuple[database.
         if any(read_bucket(commit, b"auth").get(b"authEnabled") == b"\x01" for commit in newest):
             raise auth_refusal()
         alarms = {pair for commit in newest for key in read_bucket(commit, b"alarm") for pair in _parse_pair(key)}
-        logged = log.read(disk.read_log_files(), spool, alarms)
+        logged = log.read(disk.raw_wal_files(), spool, alarms)
     except Unreadable as error:
         raise Refused(f"{disk.name}: {error}", reference="member-data-unreadable") from error
     is_only_member = [len(read_bucket(commit, b"members")) for commit in newest] == [1]
@@ -154,7 +154,8 @@ def write(
     buckets = {
         name: sorted(small_buckets.get(name, {}).items(), reverse=True) for name in (*small_buckets, *_EMPTY_BUCKETS)
     }
-    out.truncate(out.seek(0))
+    out.seek(0)
+    out.truncate(0)
     write_snapshot(out, {b"key": _key_entries(salvaged, changed, revision), **buckets})
     return revision
 

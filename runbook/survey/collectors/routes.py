@@ -16,11 +16,20 @@ from runbook.model.timeouts import TIMED_OUT
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG, PERSONAL, Credential
 from runbook.survey.facts.client import Route, Routes
-from runbook.survey.requests import PATIENT_TIMEOUT, QUICK_TIMEOUT, error_of, in_parallel, is_quorum_possible, may_run
+from runbook.survey.requests import (
+    PATIENT_TIMEOUT,
+    QUICK_TIMEOUT,
+    as_parallel_request,
+    error_of,
+    is_quorum_possible,
+    may_run,
+)
 
-THROUGH_PROXY = load(__file__, "through_proxy", "survey.THROUGH_PROXY")
-NOT_FOUND = 2
+THROUGH_PROXY_SCRIPT = load(__file__, "through_proxy", "survey.THROUGH_PROXY")
+GETENT_NOT_FOUND = 2
 """The exit code of getent."""
+_PROCESS_NAME_LENGTH = 15
+"""The kernel cuts the name of a process to this length."""
 
 
 def _is_needed(visit: Visit) -> bool:
@@ -36,7 +45,8 @@ def _list_kubeconfigs(visit: Visit) -> Iterator[Credential]:
     admin = certificates.with_role(ADMIN)
     for file in certificates.files:
         is_ours = file.role == PERSONAL and admin and {*file.public_keys} & {*admin.public_keys}
-        if file.server and (file.role in (ADMIN, KUBELET_CONFIG) or file.service in CONTROLLERS or is_ours):
+        is_used_by_cluster = file.role in (ADMIN, KUBELET_CONFIG) or file.service in CONTROLLERS
+        if file.server and (is_used_by_cluster or is_ours):
             yield file
 
 
@@ -45,20 +55,25 @@ def _request(visit: Visit, file: Credential, seconds: float) -> Command:
 
     A person's kubeconfig may name a program, which must not run as root. So only its server is tried.
     """
-    words = clients.with_kubeconfig(file.path, seconds)
+    argv = clients.with_kubeconfig(file.path, seconds)
     if file.role == PERSONAL:
-        words = (*clients.with_kubeconfig(visit.target.node.paths.kubeconfig, seconds), f"--server={file.server}")
-    return in_parallel(Command((*words, "get", "--raw", "/api"), seconds, changes=False))
+        argv = (*clients.with_kubeconfig(visit.target.node.paths.kubeconfig, seconds), f"--server={file.server}")
+    return as_parallel_request(Command((*argv, "get", "--raw", "/api"), seconds, changes=False))
 
 
 def _proxied_request(visit: Visit, file: Credential, seconds: float) -> Command:
-    whose = ("process", file.service[:15]) if file.service else ("login", visit.target.host.ssh.user)
-    return in_parallel(
-        read_only_script(THROUGH_PROXY, *whose, *_request(visit, file, seconds).unmasked_argv(), timeout=seconds)
+    environment_source = (
+        ("process", file.service[:_PROCESS_NAME_LENGTH]) if file.service else ("login", visit.target.host.ssh.user)
+    )
+    return as_parallel_request(
+        read_only_script(
+            THROUGH_PROXY_SCRIPT, *environment_source, *_request(visit, file, seconds).unmasked_argv(), timeout=seconds
+        )
     )
 
 
 def _collect(visit: Visit) -> Collecting[Routes]:
+    """A question's name is a kubeconfig's path, "proxy" and that path, or a server's URL for the lookup of its name."""
     files = list(_list_kubeconfigs(visit))
     direct = _choose_direct(files)
     proxied = {f"proxy {file.path}": file for file in files if file.role != PERSONAL}
@@ -113,7 +128,7 @@ def _lookup_question(server: str) -> Command | None:
 
 
 def _parse_addresses(answer: Result | None) -> tuple[str, ...] | None:
-    if not answer or answer.code not in (0, NOT_FOUND, TIMED_OUT):
+    if not answer or answer.code not in (0, GETENT_NOT_FOUND, TIMED_OUT):
         return None
     return tuple(dict.fromkeys(printable(line).partition(" ")[0] for line in answer.out.splitlines()))
 
@@ -123,7 +138,7 @@ def _make_route(file: Credential, answer: Result) -> Route:
 
 
 def _error(answer: Result) -> str:
-    """Return why the request has not arrived. One that the API server forbids or puts off has."""
+    """Return why the request did not reach the API server; "" if it did, even if it was forbidden or throttled."""
     return "" if "(Forbidden)" in answer.err or "(TooManyRequests)" in answer.err else error_of(answer)
 
 
