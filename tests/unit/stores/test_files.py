@@ -187,7 +187,8 @@ def test_a_trial_on_such_a_disk(tmp_path: Path, options: str) -> None:
     """As root, who may do everything but this."""
     mounted = 'mount -t tmpfs -o "$1" none "$2" && exec "$3" -c "$4" "$2"'
     program = "import os, sys; from pathlib import Path; from runbook.stores.files import LocalStore\n"
-    program += "try: Files(Path(sys.argv[1])).trial()\nexcept Exception as e: print(e, os.listdir(sys.argv[1]))"
+    program += "try: LocalStore(Path(sys.argv[1])).require_writable()\n"
+    program += "except Exception as e: print(e, os.listdir(sys.argv[1]))"
     argv = ["unshare", "-m", "sh", "-c", mounted, "sh", options, str(tmp_path), sys.executable, program]
     done = subprocess.run(argv, capture_output=True, text=True, check=False)
     if done.returncode:
