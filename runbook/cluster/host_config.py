@@ -106,6 +106,16 @@ class ServiceConfig:
     """The path of its program on the host; "" for a container."""
     working_dir: str = ""
     """The host's directory without which it is not started."""
+    find_files: Callable[[str], tuple[str, ...]] = field(default=lambda _: (), compare=False)
+    """Returns the files that have a flag or a variable, if the service has more files than ``origin``."""
+
+    def locate_setting(self, name: str) -> SettingPlace:
+        """Return where a setting is written, or else where it can be added."""
+        setting = self.settings.get(name)
+        spelling = f"--{name}"
+        if setting and (setting.is_variable or setting.spelling.startswith("-")):
+            spelling = setting.spelling
+        return SettingPlace(name, spelling, self.find_files(spelling) or (self.origin,))
 
     @property
     def file_name(self) -> str:
@@ -147,18 +157,12 @@ class MemberConfig(ServiceConfig):
     """Those of ``unclear`` that only keep it from starting."""
     runs_as_configured: bool = field(default=False, compare=False)
     """Whether its unit's process is known to have this very program and this command line."""
-    find_files: Callable[[str], tuple[str, ...]] = field(default=lambda _: (), compare=False)
-    """Returns the files that have a flag or a variable, if the service has more files than ``origin``."""
 
     def locate_setting(self, name: str) -> SettingPlace:
-        """Return where a setting is written, or else where it can be added."""
+        """With a configuration file, no other place counts."""
         if self.config_file:
             return SettingPlace(name, name, (self.config_file,))
-        setting = self.settings.get(name)
-        spelling = f"--{name}"
-        if setting and (setting.is_variable or setting.spelling.startswith("-")):
-            spelling = setting.spelling
-        return SettingPlace(name, spelling, self.find_files(spelling) or (self.origin,))
+        return super().locate_setting(name)
 
     @property
     def name(self) -> str:

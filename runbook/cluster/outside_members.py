@@ -257,6 +257,8 @@ class Outsider:
     status: etcd.EndpointStatus | None = None
     listens: bool = False
     """Its peer port is open."""
+    lists_at_peer_port: bool = False
+    """An etcd has answered at that very port."""
     members: set[str] = field(default_factory=set)
     """The hosts in its own member list; empty if that could not be read."""
     listed_nodes: tuple[str, ...] = ()
@@ -353,6 +355,7 @@ def find_outsiders(
             outsider.named_in[file] = None
             outsider.sources.add(known.source)
             outsider.listens |= bool(replies.open_ports.intersection(known.peer_addresses()))
+            outsider.lists_at_peer_port |= any(url in replies.lists for url in known.normalized_peer_urls())
             for url in (*known.possible_client_urls(search.target.node), *known.normalized_peer_urls()):
                 outsider.members |= replies.lists.get(url, set())
                 outsider.has_foreign_ca |= url in replies.foreign
@@ -364,7 +367,24 @@ def find_outsiders(
             outsider.listed_nodes = tuple(
                 name for name, node_addresses in addresses.items() if node_addresses & outsider.members
             )
+    for key, outsider in by_urls.items():
+        if any(_is_planned_etcd(outsider, node, addresses[node.name]) for node in plan.members):
+            aliases.add(key)
     return [outsider for key, outsider in by_urls.items() if outsider.status or key not in aliases]
+
+
+def _is_planned_etcd(outsider: Outsider, node: Node, addresses: Collection[str]) -> bool:
+    """Return True if it is the node's own member, under another port or another of the host's addresses.
+
+    A host may run a second etcd. That has ports of its own, and another name unless it answers there.
+    """
+    peer_addresses = outsider.known.peer_addresses()
+    if not peer_addresses or any(host not in addresses for host, _ in peer_addresses):
+        return False
+    own_ports = {port for _, port in _remote_addresses(node.peer_urls, USUAL_PEER_PORT)} | {clients.client_port(node)}
+    if all(port in own_ports for _, port in peer_addresses):
+        return True
+    return outsider.known.name == node.name and not outsider.lists_at_peer_port
 
 
 def _addresses_by_node(plan: Plan, heard: Sequence[tuple[OutsiderSearch, _Replies]]) -> dict[str, set[str]]:

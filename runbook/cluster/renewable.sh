@@ -38,6 +38,13 @@ x509() { printf '%s\n' "$1" | { shift; openssl_x509 "$@"; }; }
 # The date is compared here, because OpenSSL 3.6.0 answers every -checkend with 0.
 end_of() { end=$(x509 "$1" -noout -enddate) && LC_ALL=C date -u -d "${end#*=}" +%s; }
 seconds_left() { end=$(end_of "$1") && echo $(( end - $(date +%s) )); }
+# Argument: a CA's file. Fails, and prints why, if the CA is not valid yet: then nobody accepts what it signs.
+has_begun() {
+  start=$(x509 "$(certificate_in "$1")" -noout -startdate) && start=$(LC_ALL=C date -u -d "${start#*=}" +%s) || return 0
+  [ "$start" -gt "$(date +%s)" ] || return 0
+  echo "$1 is not valid before $(date -u -d "@$start" '+%F %T') UTC: wait until then, or correct the host's clock"
+  return 1
+}
 public_key() { x509 "$1" -noout -pubkey; }
 USES=subjectAltName,keyUsage,extendedKeyUsage,basicConstraints
 identity() { x509 "$1" -noout -subject -issuer -ext "$USES"; }
@@ -61,6 +68,7 @@ signer_of() {
 # Further arguments: its CA's file, and a new public key if it gets one. Prints the certificate, signed again for a year,
 # or for as long as it had left. If the result could not take its place, prints the reason instead, and fails.
 renewed() {
+  has_begun "$2" || return 1
   days=$(( $(seconds_left "$1" || echo 0) / 86400 + 1 )) for_key=${3:-$(public_key "$1")}
   [ "$days" -gt 365 ] || days=365
   if ! made=$(signed_again "$1" "$2" "$for_key" "$days"); then

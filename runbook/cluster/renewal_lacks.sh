@@ -21,6 +21,8 @@ printf '%s\n' "$files" | while IFS= read -r file; do
     echo "$(key_of "$ca") is missing: the key of that CA is elsewhere"
   elif ! lasts "$ca" 0; then
     echo "$ca has expired itself"
+  elif ! why=$(has_begun "$ca"); then
+    echo "$why"
   elif ! why=$(renewed "$was" "$ca"); then
     echo "cannot renew $file: $why"
   fi

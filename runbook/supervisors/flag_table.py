@@ -6,7 +6,7 @@ That is its variables, its configuration file, and its command line if the progr
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from runbook.cluster.host_config import FALSE_VALUES, Setting
 
@@ -90,23 +90,27 @@ def has_flag(version: str, name: str) -> bool:
     return is_listed and not re.fullmatch(_LACKING_BY_SERIES.get(_series(version), _UNTIL_3_4), name)
 
 
-def find_value_error(name: str, setting: Setting, *, in_file: bool = False) -> str | None:
-    """Return why etcd certainly cannot parse the value. In a file, YAML has more forms of a number."""
-    if setting.unresolved:
-        return None
-    value = setting.value
-    quote = f"{setting.spelling} is {value[:80]!r}"
+def find_value_error(
+    name: str, setting: Setting, *, in_file: bool = False, locate: Callable[[str], str] = str
+) -> str | None:
+    """Return why etcd certainly cannot parse the value. ``locate`` adds the setting's file to its spelling."""
+    flaw = "" if setting.unresolved else _find_value_flaw(name, setting.value, in_file=in_file)
+    return f"{locate(setting.spelling)} is {setting.value[:80]!r}, {flaw}" if flaw else None
+
+
+def _find_value_flaw(name: str, value: str, *, in_file: bool) -> str:
+    """In a file, YAML has more forms of a number."""
     if name in ETCD_BOOLEANS and value not in TRUE | FALSE_VALUES:
-        return f"{quote}, neither true nor false"
+        return "neither true nor false"
     if "$" in value:
-        return None
+        return ""
     name = name.removeprefix("experimental-")
     is_no_number = _WITH_A_UNIT.fullmatch(value) if in_file else not _NUMBER.fullmatch(value)
     if name in _ETCD_NUMBERS.split() and is_no_number:
-        return f"{quote}, which is not a plain number"
+        return "which is not a plain number"
     if name in _ETCD_DURATIONS.split() and not in_file and not _DURATION.fullmatch(value):
-        return f"{quote}, which is not a duration such as 5s"
-    return None
+        return "which is not a duration such as 5s"
+    return ""
 
 
 def describe_doubts(command_line: Iterable[Setting], version: str) -> Iterator[str]:

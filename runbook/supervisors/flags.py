@@ -8,9 +8,10 @@ both are set. With a configuration file, it ignores all other flags and all vari
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
+from runbook.base.text import listed
 from runbook.base.untrusted import ParseError, parse_digits
 from runbook.cluster import etcd_config
 from runbook.cluster.host_config import Setting, is_true
@@ -101,13 +102,23 @@ class _FlagReader:
 
 
 def parse_etcd_settings(
-    words: Sequence[Word], variables: Mapping[str, Word], config: str | None = None, version: str = ""
+    words: Sequence[Word],
+    variables: Mapping[str, Word],
+    config: str | None = None,
+    version: str = "",
+    find_files: Callable[[str], Sequence[str]] = lambda _: (),
 ) -> ParsedSettings:
     """Parse etcd's settings; ``words`` are those after the program's name.
 
     ``config`` is the text of its configuration file. Without the text, ``config-file`` is the only setting.
     Variables and keys that this ``version`` ignores are left out. etcd judges its flags itself: see ``flag_trial``.
+    ``find_files`` returns the files that have a variable, for the faults.
     """
+
+    def locate(spelling: str) -> str:
+        files = () if file else find_files(spelling)
+        return f"{spelling} in {listed(files)}" if files else spelling
+
     reader = _FlagReader(words, "etcd")
     command_line = _read_etcd_flags(reader)
     if "version" in reader.settings and is_true(reader.settings["version"].value):
@@ -116,9 +127,11 @@ def parse_etcd_settings(
         reader.settings = {"config-file": file}
         _read_config_file(reader, file.value, config, version)
     else:
-        _read_environment(reader, variables, version)
+        _read_environment(reader, variables, version, locate)
     for name, setting in reader.settings.items():
-        if (file or setting.is_variable) and (error := find_value_error(name, setting, in_file=bool(file))):
+        if (file or setting.is_variable) and (
+            error := find_value_error(name, setting, in_file=bool(file), locate=locate)
+        ):
             reader.refuse(error)
     return ParsedSettings(reader.settings, tuple(reader.faults), tuple(command_line), tuple(reader.refusals))
 
@@ -176,14 +189,16 @@ def _read_config_file(reader: _FlagReader, path: str, text: str | None, version:
         reader.faults.append(f"the configuration file {path} cannot be read: {error}")
 
 
-def _read_environment(reader: _FlagReader, variables: Mapping[str, Word], version: str) -> None:
+def _read_environment(
+    reader: _FlagReader, variables: Mapping[str, Word], version: str, locate: Callable[[str], str]
+) -> None:
     """Add variables; empty ones count as not set, unless their flag is set too."""
     for variable, word in variables.items():
         name = variable.removeprefix("ETCD_").lower().replace("_", "-")
         if variable != f"ETCD_{name.upper().replace('-', '_')}":
             continue
         if name in reader.settings:
-            reader.refuse(f"both {reader.settings[name].spelling} and the variable {variable} are set")
+            reader.refuse(f"both {reader.settings[name].spelling} and the variable {locate(variable)} are set")
         elif (word.text or word.unresolved) and has_flag(version, name):
             reader.store(name, word, variable)
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TypeVar
 
+from runbook.cluster.host_config import SettingPlace
 from runbook.model.step import Command, Result
 
 _Observed = TypeVar("_Observed")
@@ -190,6 +191,8 @@ class Service:
     """Those of a unit's files that have the refused flag."""
     flag_doubts: tuple[str, ...] = ()
     """What speaks against flags that this etcd could not be asked about."""
+    places: tuple[SettingPlace, ...] = ()
+    """Those of a unit's settings that are not only in its main file."""
     probes: tuple[HealthProbe, ...] = ()
     at_boot: str = ""
     """A unit's state in `systemctl is-enabled`."""

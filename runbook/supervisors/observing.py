@@ -9,7 +9,7 @@ from dataclasses import replace
 from runbook.base.redaction import redact
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError
-from runbook.cluster.host_config import MemberConfig, ServiceConfig
+from runbook.cluster.host_config import MemberConfig, ServiceConfig, SettingPlace
 from runbook.hosts.commands import read_only_script
 from runbook.model.network_address import host_and_port
 from runbook.model.services import ETCD
@@ -73,7 +73,14 @@ def with_settings(service: Service, config: ServiceConfig | None) -> Service:
         listens=tuple(dict.fromkeys(filter(None, listens))),
         advertises=config.flag("advertise-address"),
         etcd_urls=tuple(map(redact, etcd_urls)),
+        places=_locate_settings(config),
     )
+
+
+def _locate_settings(config: ServiceConfig) -> tuple[SettingPlace, ...]:
+    """Return the places of the settings that are in a unit's drop-ins, or in its files of variables."""
+    places = map(config.locate_setting, config.settings if config.unit else ())
+    return tuple(place for place in places if place.files != (config.origin,))
 
 
 def needed_files(config: ServiceConfig | None) -> list[MissingFile]:

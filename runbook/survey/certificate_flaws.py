@@ -35,6 +35,8 @@ class CertificateFlaw:
     file: Credential
     path: str
     description: str
+    wait_until: int = 0
+    """If its CA is not valid yet, the time from which all of the host's certificates are; else 0."""
 
     def __str__(self) -> str:
         return f"{self.path} {self.description}"
@@ -45,7 +47,7 @@ def find_flaws(certificates: Certificates) -> Iterator[CertificateFlaw]:
     for file in certificates.files:
         yield from _find_content_flaws(file)
         if file.not_after:
-            yield from _find_validity_flaws(file, certificates.now)
+            yield from _find_validity_flaws(file, certificates)
         yield from _find_issuer_flaws(file, certificates)
 
 
@@ -90,7 +92,8 @@ def find_name_flaws(file: Credential, hosts: Sequence[str]) -> Iterator[Certific
         yield CertificateFlaw(causes.WRONG_NAMES, file, file.path, description)
 
 
-def _find_validity_flaws(file: Credential, now: int) -> Iterator[CertificateFlaw]:
+def _find_validity_flaws(file: Credential, certificates: Certificates) -> Iterator[CertificateFlaw]:
+    now = certificates.now
     seconds_left = file.not_after - now
     warning_seconds = EXPIRY_WARNING_SECONDS
     if file.role == KUBELET_CLIENT:  # a kubelet renews its own before the last tenth of its time
@@ -99,7 +102,9 @@ def _find_validity_flaws(file: Credential, now: int) -> Iterator[CertificateFlaw
         yield CertificateFlaw(causes.EXPIRED, file, file.path, f"expired on {_format_date(file.not_after)}")
     elif file.not_before > now:
         description = f"is not valid before {_format_date(file.not_before)}; the host's clock shows {_format_date(now)}"
-        yield CertificateFlaw(causes.PREMATURE, file, file.path, description)
+        has_premature_ca = file.kind is CredentialKind.AUTHORITY or file.ca in certificates.premature
+        wait_until = certificates.valid_from if has_premature_ca else 0
+        yield CertificateFlaw(causes.PREMATURE, file, file.path, description, wait_until)
     elif seconds_left < warning_seconds:
         description = f"expires in {plural(seconds_left // DAY, 'day')}, on {_format_date(file.not_after)}"
         yield CertificateFlaw(causes.EXPIRES_SOON, file, file.path, description)
@@ -160,7 +165,7 @@ def describe_remedy(place: Node | Worker, flaw: CertificateFlaw, node_name: str 
     if file.service == KUBELET and node_name and not file.subject:
         file = replace(file, subject=f"system:node:{node_name}")
     if cause is causes.PREMATURE:
-        return f"check the clock: {ssh_command(place, 'timedatectl')}; if it is right, renew the certificate"
+        return _advise_waiting(place, flaw)
     if cause in VALIDITY_CAUSES:
         return _advise_renewal(place, file)
     if cause is causes.WRONG_NAMES:
@@ -170,6 +175,22 @@ def describe_remedy(place: Node | Worker, flaw: CertificateFlaw, node_name: str 
     if cause is causes.OTHER_CA:
         return f"copy the cluster's CA to {flaw.path} on {place.name}, and issue that host's certificates from it"
     return _advise_putting_back(place, flaw, file)
+
+
+def find_premature_ca(certificates: Certificates, path: str = "") -> CertificateFlaw | None:
+    """Return the flaw of a CA that is not valid yet: that at ``path``, or any."""
+    for flaw in find_flaws(certificates):
+        is_authority = flaw.file.kind is CredentialKind.AUTHORITY
+        if flaw.cause is causes.PREMATURE and is_authority and path in ("", flaw.path):
+            return flaw
+    return None
+
+
+def _advise_waiting(place: Node | Worker, flaw: CertificateFlaw) -> str:
+    check_clock = f"check the clock: {ssh_command(place, 'timedatectl')}; if it is right"
+    if flaw.wait_until:
+        return f"{check_clock}, wait until {_format_date(flaw.wait_until)}: no renewal helps before the CA is valid"
+    return f"{check_clock}, wait until {_format_date(flaw.file.not_before)}, or renew the certificate"
 
 
 def _advise_putting_back(place: Node | Worker, flaw: CertificateFlaw, file: Credential) -> str:

@@ -9,7 +9,13 @@ from runbook.base.text import listed
 from runbook.cluster import kubeadm_certificates
 from runbook.cluster.repair_files import RESET_ADVICE
 from runbook.model.plan import Node
-from runbook.survey.certificate_flaws import REISSUE_WITH_INSTALLER, find_disagreeing_hosts, find_shared_files
+from runbook.survey.certificate_flaws import (
+    REISSUE_WITH_INSTALLER,
+    describe_remedy,
+    find_disagreeing_hosts,
+    find_premature_ca,
+    find_shared_files,
+)
 from runbook.survey.facts import certificates as roles
 from runbook.survey.facts.certificates import Certificates, Credential, CredentialKind
 
@@ -74,6 +80,8 @@ def find_obstacles(
             yield f"{donor_ca.key} on {donor} is missing, or is not the key of that CA", provide_ca
         elif donor_ca.not_after <= certificates.now:
             yield f"{donor_ca.path} on {donor} has expired itself", "replace the CA; kubeadm does not renew CAs"
+        elif flaw := find_premature_ca(hosts[donor], donor_ca.path):
+            yield f"{flaw.path} on {donor} {flaw.description}", describe_remedy(node, flaw)
         elif role == roles.CA and (others := _find_kubeconfigs_with_other_ca(certificates, donor_ca)):
             saw = f"{listed(others)} on {node.name} trust another CA than {donor_ca.path} on {donor}"
             yield (

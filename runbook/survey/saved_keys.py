@@ -102,7 +102,7 @@ FORMS: Forms = {
     gaps.Blocker: Form("way id host saw do commands", when_set="if_ignored"),
     services.Services: Form(
         "services runtime_error blank upgrade_backup upgrade_left fenced dangers forces_new_cluster config_file",
-        when_set="setting_places listen_peer_urls",
+        when_set="setting_places listen_peer_urls refusals",
     ),
     SettingPlace: Form("name spelling files"),
     services.LoggedError: Form("service line goes_on"),
@@ -131,7 +131,8 @@ FORMS: Forms = {
         "name origin is_unit show_log recent_log halt configured moved_to lookalikes invalid copies changed_ago image "
         "version memory_limit has_host_network listens advertises etcd_urls missing probes at_boot running frozen age "
         "restarts switched_off has_container has_image node_name differences exit log uncontained before_crictl "
-        "access flag_error flag_files flag_doubts"
+        "access flag_error flag_files flag_doubts",
+        when_set="places",
     ),
     observation.MissingFile: Form("path named_by is_mounted is_volume is_tls wanted found"),
     observation.Access: Form("user owner uid gid denials has_log unknown_user unknown_group untested"),

@@ -161,7 +161,7 @@ def _report_missing_file(view: ServiceView, file: MissingFile) -> Problem:
     host = view.host.name
     state = _FILE_STATES.get(file.found, f"is no {file.wanted}")
     evidence = f"{file.path} on {host} {state}, but {service.name} needs that {file.wanted} for {file.named_by}"
-    remedy = f"put {file.path} back on {host}, or correct its path in {service.origin}"
+    remedy = f"put {file.path} back on {host}, or correct its path in {view.locate_settings(file.named_by)}"
     problem = view.report_start_obstacle(causes.VOLUME_MISSING if file.is_volume else FILE_MISSING, evidence, remedy)
     return replace(
         problem,
@@ -205,15 +205,16 @@ def _judge_listen_addresses(view: ServiceView) -> Iterator[Problem]:
     if not lost or not host.machine:
         return
     evidence = f"{service.name} on {host.name} listens on {lost}, but the host does not have that address"
+    files = view.locate_settings("--listen-peer-urls --listen-client-urls --bind-address")
     remedy = f"give {host.name} the address {lost} back; the certificates and the member list name it too"
     is_in_peer_url = any(address in url for address in addresses for url in _peer_urls(view))
     if service.name != ETCD or not is_in_peer_url:
-        remedy = f"correct {service.origin} on {host.name}, or give the host the address {lost}"
+        remedy = f"correct {files} on {host.name}, or give the host the address {lost}"
     consequences = ["peer-unreachable", "probe-fails", "killed-repeatedly"]
     has_moved = any(move.name == host.name for move in find_moved_hosts(view.facts))
     for other in view.facts.hosts:
         if not has_moved and other.machine and set(other.machine.addresses) & set(addresses):
-            remedy = f"correct {service.origin} on {host.name}: it names another host's address, and may be a copy"
+            remedy = f"correct {files} on {host.name}: it names another host's address, and may be a copy"
             consequences.append("certificate-names")
     problem = view.report_start_obstacle(
         ADDRESS_MISSING, f"{evidence}: it has {listed(host.addresses[:3]) or 'none'}", remedy

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from runbook.base.errors import NextStep
+from runbook.base.text import listed, printable
+from runbook.cluster.host_config import SettingPlace
 from runbook.hosts.commands import ssh_command
 from runbook.model.services import API_SERVER, ETCD
 from runbook.supervisors.observation import Service
@@ -25,6 +28,14 @@ _NEEDS = {ETCD: frozenset(Need) - {Need.START_API}, API_SERVER: frozenset({Need.
 def step_to_show_unit_log(host: HostFacts, unit: str) -> NextStep:
     """Return the command that shows the log of the kubelet or the runtime."""
     return InspectionStep(ssh_command(host.place, *show_log(unit)), f"shows the log of {unit} on {host.name}")
+
+
+def _is_flag_named(name: str, text: str) -> bool:
+    return bool(re.search(rf"(?<![\w-])--?{re.escape(name)}(?![\w-])", text))
+
+
+def _list_files(places: Iterable[SettingPlace]) -> str:
+    return listed(dict.fromkeys(printable(file) for place in places for file in place.files))
 
 
 @dataclass(frozen=True)
@@ -73,6 +84,17 @@ class ServiceView:
             return True
         return complaint.ago <= 20 < (service.changed_ago or 0)
 
+    def locate_settings(self, text: str) -> str:
+        """Return the files with the settings that this text names. If it names none, any of the files may be meant."""
+        service = self.service
+        if service.name == ETCD and self.host_services.config_file:
+            return self.host_services.config_file
+        words = set(re.findall(r"\w[\w-]*", text))
+        named = [place for place in service.places if place.spelling in words or _is_flag_named(place.name, text)]
+        if named:
+            return _list_files(named)
+        return f"{service.origin}, with {_list_files(service.places)}" if service.places else service.origin
+
     def report_fault(self, cause: Cause, evidence: str, remedy: str = "", *, in_kubelet_log: bool = False) -> Problem:
         """Return a problem that keeps the service down. It explains and prevents only what depends on this service."""
         service = self.service
@@ -80,11 +102,7 @@ class ServiceView:
         log = InspectionStep(
             ssh_command(host.place, *service.show_log), f"shows the log of {service.name} on {host.name}"
         )
-        settings = (
-            self.host_services.config_file
-            if service.name == ETCD and self.host_services.config_file
-            else service.origin
-        )
+        settings = self.locate_settings(evidence)
         crictl_hint = ""
         if service.before_crictl and cause in _REMEDIED_WITH_CRICTL:
             crictl_hint = f"; before crictl, type `{service.before_crictl}`"

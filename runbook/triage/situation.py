@@ -33,7 +33,8 @@ class Situation:
     def from_facts(cls, facts: Facts) -> Situation:
         """Run the analyzers."""
         cluster = facts.etcd or cluster_of(facts)
-        facts = replace(facts, etcd=cluster, hosts=tuple(_reduce_if_retired(host, cluster) for host in facts.hosts))
+        hosts = (_reduce_if_retired(host, cluster) for host in facts.hosts)
+        facts = replace(facts, etcd=cluster, hosts=tuple(_drop_foreign_objects(host, cluster) for host in hosts))
         return cls(facts, cluster, analyze(facts, analyzers()))
 
     def without(self, roots: Collection[Problem]) -> Situation:
@@ -135,6 +136,16 @@ class Situation:
             for problem in self.problems_on(member)
         )
         return was_refused or (self.process(member).is_stopped and not fails)
+
+
+def _drop_foreign_objects(host: HostFacts, cluster: ClusterFacts) -> HostFacts:
+    """Return the host without the objects of an empty or another cluster. They say nothing about the real one."""
+    if cluster.stacked:
+        shows_other_cluster = any(member.name == host.name and member.has_own_cluster for member in cluster.members)
+    else:
+        answering = [member for member in cluster.members if member.answers]
+        shows_other_cluster = any(member.has_own_cluster for member in answering) and not cluster.has_quorum
+    return replace(host, requests=None, nodes=None) if shows_other_cluster else host
 
 
 def _reduce_if_retired(host: HostFacts, cluster: ClusterFacts) -> HostFacts:

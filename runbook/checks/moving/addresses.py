@@ -244,7 +244,7 @@ class Signing(Surveyed, id="Signing"):
             if not machine.may_sign:
                 yield self.blocks(node.name, f"the host's clock is {machine.clock_difference}", SET_THE_CLOCK)
             elif not trial.ok:
-                do = "give the host openssl and the CAs with their keys, or certificates that have the new names"
+                do = "give the host openssl and valid CAs with their keys, or certificates that have the new names"
                 yield self.blocks(node.name, f"the host cannot sign its certificates: {trial.tail(1)}", do)
             else:
                 yield self.ok(node.name, "the host can sign its certificates")

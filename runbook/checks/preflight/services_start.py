@@ -68,7 +68,9 @@ def _find_further_flag_problems(facts: Facts, host: HostFacts, known: list[Probl
     yield from service_settings.find_refused_flags(view)
     if etcd.flag_doubts:
         evidence = f"etcd may not start, and could not be asked about its flags: {'; '.join(etcd.flag_doubts)}"
-        remedy = f"correct {etcd.origin} on {host.name}, unless you know that its etcd takes these flags"
+        remedy = (
+            f"correct {view.locate_settings(evidence)} on {host.name}, unless you know that its etcd takes these flags"
+        )
         yield replace(view.report_fault(FLAG_INVALID, evidence, remedy), prevents=frozenset())
 
 

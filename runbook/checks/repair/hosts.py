@@ -9,6 +9,7 @@ from runbook.base.shell import Script
 from runbook.base.text import listed, size
 from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
+from runbook.checks.facts import host as host_facts
 from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.facts.host import CONFIG, DISKS, MACHINE
 from runbook.checks.repair.walk import CHOOSE_A_TIME, EDITED_FLAGS, describe_force_removal, warn_of_last_api_server
@@ -30,6 +31,7 @@ from runbook.supervisors.static_pods.edits import mend_etcd
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 from runbook.supervisors.static_pods.repair_scripts import SOURCE_OF
 from runbook.survey import credentials
+from runbook.survey.certificate_flaws import describe_remedy, find_premature_ca
 from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.facts.certificates import CredentialKind
 from runbook.survey.facts.machine import room_for_member
@@ -268,10 +270,10 @@ RENEWAL_OBSTACLES = Fact(
 class Renewal(Surveyed, id="Renewal"):
     """The hosts can sign their certificates again, and their clocks are right."""
 
-    advice = "Correct the clock, or have the owner of the CA issue the certificates."
+    advice = "Correct the clock, wait until the CA is valid, or have the owner of the CA issue the certificates."
     if_ignored = "the signing fails, or the other hosts reject the dates of the new certificates"
     round = 1
-    collectors = (CONFIG, MACHINE, RENEWAL_OBSTACLES)
+    collectors = (CONFIG, MACHINE, host_facts.CERTIFICATES, RENEWAL_OBSTACLES)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan renews certificates."""
@@ -297,7 +299,8 @@ class Renewal(Surveyed, id="Renewal"):
             if not machine.may_sign:
                 yield self.blocks(node.name, f"the host's clock is {machine.clock_difference}", SET_THE_CLOCK)
             elif obstacles:
-                do = "renew these certificates by hand, as kubeadm documents"
+                flaw = find_premature_ca(host_facts.CERTIFICATES.of(answers)[node])
+                do = describe_remedy(node, flaw) if flaw else "renew these certificates by hand, as kubeadm documents"
                 yield self.blocks(node.name, "; ".join(obstacles), do)
             else:
                 yield self.ok(node.name, "the host has the CAs of its certificates, with their keys")

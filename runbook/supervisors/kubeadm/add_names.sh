@@ -24,6 +24,7 @@ while [ "$#" -gt 0 ]; do
   [ -n "$names" ] || continue
   ca=$(signer_of "$was") || fail "no CA on this host has signed $file"
   [ -r "$(key_of "$ca")" ] || fail "$(key_of "$ca") is missing: the key of that CA is elsewhere"
+  why=$(has_begun "$ca") || fail "$why"
   days=$(( $(seconds_left "$was") / 86400 + 1 ))
   [ "$days" -gt 365 ] || days=365
   new=$(signed_again "$was" "$ca" "$(public_key "$was")" "$days" "$names") || fail "openssl cannot sign $file again"

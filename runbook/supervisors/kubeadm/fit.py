@@ -11,7 +11,7 @@ from pathlib import Path
 from cryptography.exceptions import UnsupportedAlgorithm
 
 from runbook.base.errors import Refused
-from runbook.base.text import printable
+from runbook.base.text import printable, utc
 from runbook.base.untrusted import ParseError
 from runbook.cluster.identity import PUBLISHED_CAS_KEY
 from runbook.etcd_files.format.content import Content
@@ -113,6 +113,9 @@ def _key_pair_faults(plane: ControlPlane) -> Iterator[str]:
             yield f"{name}.key is not the key of {name}.{ending}"
         if certificate and certificate.not_valid_after_utc < datetime.now(UTC):
             yield f"{name}.crt has expired"
+        if certificate and certificate.not_valid_before_utc > datetime.now(UTC):
+            start = utc(certificate.not_valid_before_utc)
+            yield f"{name}.crt is not valid before {start}: wait until then, or correct this machine's clock"
 
 
 def _published_cas(index: Index) -> dict[str, bytes]:

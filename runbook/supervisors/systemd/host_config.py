@@ -78,14 +78,15 @@ def member_config(unit: Unit) -> MemberConfig:
         user=unit.owner("user"),
         group=unit.owner("group"),
         forces_new_cluster=bool(dangers.find_force_new_cluster(settings)),
-        find_files=partial(files_with, unit),
         dangers=tuple(dangers.describe_destructive_settings(settings)),
         unclear=tuple(unclear),
     )
 
 
 def _parse_etcd_start(unit: Unit, start: UnitStart) -> ParsedSettings:
-    without_file = parse_etcd_settings(start.arguments, start.variables, version=unit.version)
+    without_file = parse_etcd_settings(
+        start.arguments, start.variables, version=unit.version, find_files=partial(files_with, unit)
+    )
     config = without_file.by_name.get("config-file")
     text = unit.parts_of_kind("config").get(config.value) if config else None
     return without_file if text is None else parse_etcd_settings(start.arguments, start.variables, text, unit.version)
@@ -150,6 +151,7 @@ def _common_fields(unit: Unit, program: str, settings: Mapping[str, Setting]) ->
         "settings": settings,
         "readable": unit.runs(program),
         "on_host": on_host,
+        "find_files": partial(files_with, unit),
         "version": unit.version,
         "account": account_of(unit),
         "program": next(iter(unit.parts_of_kind("program")), unit.program),

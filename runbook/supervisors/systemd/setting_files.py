@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import re
+from collections.abc import Iterator
 
 from runbook.base.untrusted import ParseError
 from runbook.supervisors.systemd import syntax
@@ -11,18 +12,28 @@ from runbook.supervisors.systemd.unit import Unit
 
 
 def files_with(unit: Unit, spelling: str) -> tuple[str, ...]:
-    """Return the files that give this flag or variable its value. What none has belongs beside ``ExecStart``."""
+    """Return the files that give this flag or variable its value. What none has belongs beside ``ExecStart``.
+
+    A flag such as ``--name=${NAME}`` is also in the file of that variable.
+    """
     word = re.compile(rf"(?<![\w${{-]){re.escape(spelling)}(?![\w-])")
     command_files = [path for path, text in unit.parts_of_kind("file").items() if _values(text, "ExecStart")]
-    if any(map(word.search, unit.setting("ExecStart"))):
-        return tuple(command_files[-1:])
-    in_effect = {name: value.text for name, value in unit.start.variables.items()}
-    files = []
-    for path, variables in _variables_by_file(unit).items():
-        for name, value in variables.items():
-            if in_effect.get(name) == value and (name == spelling or word.search(value)):
-                files.append(path)
+    command = " ".join(unit.setting("ExecStart"))
+    variables = list(_find_variables_in_effect(unit))
+    if word.search(command):
+        values = re.findall(rf"{word.pattern}(?:=|\s+(?![-$])|\s+(?=\${{))(\S*)", command)
+        referenced = re.findall(r"\$\{?(\w+)", " ".join(values))
+        files = [*command_files[-1:], *(path for path, name, _ in variables if name in referenced)]
+    else:
+        files = [path for path, name, value in variables if name == spelling or word.search(value)]
     return tuple(dict.fromkeys(files or command_files[-1:]))
+
+
+def _find_variables_in_effect(unit: Unit) -> Iterator[tuple[str, str, str]]:
+    """Yield the file, the name and the value of each."""
+    in_effect = {name: value.text for name, value in unit.start.variables.items()}
+    for path, variables in _variables_by_file(unit).items():
+        yield from ((path, name, value) for name, value in variables.items() if in_effect.get(name) == value)
 
 
 def _values(unit_file: str, key: str) -> list[str]:

@@ -116,7 +116,9 @@ def writes(facts: Facts) -> Iterator[Problem | NotChecked]:
     host = next((host for host in facts.hosts if host.requests), None)
     if not (host and host.requests):
         if any(candidate.api for candidate in facts.hosts):
-            yield NotChecked("requests", "", "writes, Nodes and Leases: no API server has answered the admin")
+            yield NotChecked(
+                "requests", "", "writes, Nodes and Leases: no API server with the cluster's data has answered the admin"
+            )
         return
     results: dict[tuple[str, ...], Problem | NotChecked] = {}
     for attempt in host.requests.attempts:

@@ -109,7 +109,7 @@ def _report_flaws(facts: Facts, host: HostFacts, cause: Cause, group: Sequence[C
         evidence += f"; likewise {listed(others)}"
     node_name = next((node.name for node in facts.nodes.nodes if node.host == host.name), "")
     do = describe_remedy(host.place, first, node_name)
-    if others:
+    if others and not first.wait_until:
         do = f"mend {listed(others)} in the same way as {posixpath.basename(first.path)}: {do}"
     if (
         cause is causes.EXPIRES_SOON

@@ -8,6 +8,7 @@ from runbook.base.ip_versions import with_port
 from runbook.base.text import duration, listed, size
 from runbook.hosts.commands import ssh_command
 from runbook.model.network_address import is_self_url
+from runbook.model.repairs import NOSPACE
 from runbook.model.services import ETCD
 from runbook.survey import peers
 from runbook.survey.analyzing import Analyzer
@@ -166,3 +167,16 @@ def quota(facts: Facts) -> Iterator[Problem]:
         usage = next((host.usage for host in full if host.usage), None)
         filled = f"; {usage.describe(member.status.db_size)}" if usage else ""
         yield causes.QUOTA_NEARLY_FULL.report("", evidence + filled, service=ETCD)
+
+
+@Analyzer
+def live_objects(facts: Facts) -> Iterator[Problem]:
+    """Say beside the alarm how little a compaction can free. With their pages, two thirds of the quota fill it."""
+    if not (facts.etcd and NOSPACE in facts.etcd.alarms):
+        return
+    for host in facts.hosts:
+        limit = host.member.quota if host.member else None
+        if host.usage and limit and 3 * host.usage.live_size >= 2 * limit:
+            evidence = f"current objects take about {size(host.usage.live_size)} of etcd's quota of {size(limit)}"
+            yield causes.QUOTA_FILLED_BY_OBJECTS.report("", f"{evidence}, so the alarm will soon return", service=ETCD)
+            return

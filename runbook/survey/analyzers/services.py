@@ -253,6 +253,8 @@ def _report_failure(view: ServiceView, failure: LogMatch) -> Problem:
     evidence = f"{service.name} fails on {host}: {words}"
     if cause is of_machine.OUT_OF_MEMORY and service.memory_limit:
         evidence += f"; its memory limit is {service.memory_limit}"
+    if cause is of_exits.FLAG_INVALID and service.name == ETCD:
+        evidence = "; ".join((evidence, *view.host_services.refusals))
     is_in_manifest = cause is of_exits.FLAG_INVALID and not (service.is_unit or view.host_services.config_file)
     problem = replace(
         view.report_fault(cause, evidence).with_quote(words),

@@ -48,7 +48,7 @@ PREMATURE = Cause(
     id="certificate-premature",
     layer=Layer.CERTIFICATES,
     title="Certificates are not valid yet",
-    remedy="check the host's clock; if it is right, renew these certificates",
+    remedy="check the host's clock; if it is right, wait until they are valid, or renew them if their CA is valid",
 )
 MISSING = Cause(
     id="certificate-missing",

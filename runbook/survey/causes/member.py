@@ -30,11 +30,25 @@ LEADER_CHANGES = Cause(
     severity=ProblemSeverity.RISK,
     symptoms=("etcdserver: leader changed",),
 )
+
+
+def advise_making_room(quota_setting: str = "--quota-backend-bytes") -> str:
+    """Return what a person does if current objects fill the quota."""
+    return f"stop and delete what fills it, then defragment each member; or raise {quota_setting}"
+
+
 QUOTA_NEARLY_FULL = Cause(
     id="quota-nearly-full",
     layer=Layer.ETCD,
     title="etcd's database is near its quota",
-    remedy="stop and delete what fills it, then defragment each member; or raise --quota-backend-bytes",
+    remedy=advise_making_room(),
+    severity=ProblemSeverity.RISK,
+)
+QUOTA_FILLED_BY_OBJECTS = Cause(
+    id="quota-filled-by-objects",
+    layer=Layer.ETCD,
+    title="Current objects fill etcd's quota, so a cleared alarm soon returns",
+    remedy=f"after the alarm is cleared, {advise_making_room()}",
     severity=ProblemSeverity.RISK,
 )
 PEER_URL_OUTDATED = Cause(

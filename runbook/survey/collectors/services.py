@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from runbook.base.redaction import redact
 from runbook.base.shell import load
+from runbook.base.text import printable
 from runbook.hosts.commands import is_node, read_only_script
 from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, ETCD
 from runbook.model.step import Command
@@ -47,6 +49,7 @@ def _collect(visit: Visit) -> Collecting[Services]:
         config_file=member.config_file if member else "",
         setting_places=tuple(map(member.locate_setting, _NAMED_IN_ADVICE)) if member else (),
         listen_peer_urls=member.urls("listen-peer-urls") if member else (),
+        refusals=tuple(printable(redact(refusal)) for refusal in member.refusals) if member else (),
     )
 
 

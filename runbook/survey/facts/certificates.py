@@ -119,6 +119,11 @@ class Certificates:
         return tuple(dict.fromkeys(file.path for file in self._files_with_expiry if file.not_after <= self.now))
 
     @property
+    def valid_from(self) -> int:
+        """The time at which the last of the cluster's certificates becomes valid."""
+        return max((file.not_before for file in self._files_with_expiry), default=0)
+
+    @property
     def premature(self) -> tuple[str, ...]:
         """The paths of those that are not valid yet."""
         return tuple(dict.fromkeys(file.path for file in self._files_with_expiry if file.not_before > self.now))

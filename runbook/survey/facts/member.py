@@ -36,6 +36,11 @@ class MemberMetrics:
     """The mean seconds of the syncs during the survey. It is only measured if the member seems slow."""
 
 
+def is_near_quota(database: int, quota: int) -> bool:
+    """Return True if a database of this size has four fifths of the quota."""
+    return 5 * database >= 4 * quota
+
+
 @dataclass(frozen=True)
 class MemberState:
     """``status`` is None if the member did not answer, and ``said`` is then etcdctl's error."""
@@ -69,8 +74,8 @@ class MemberState:
 
     @property
     def is_nearly_full(self) -> bool:
-        """Whether the database has four fifths of its quota."""
-        return bool(self.status and self.quota and 5 * self.status.db_size >= 4 * self.quota)
+        """Whether the database is near its quota."""
+        return bool(self.status and self.quota and is_near_quota(self.status.db_size, self.quota))
 
 
 @dataclass(frozen=True)
@@ -96,12 +101,17 @@ class DatabaseUsage:
     kinds: tuple[KindUsage, ...] = ()
     complete: bool = True
 
+    @property
+    def live_size(self) -> int:
+        """The bytes of the current keys, which no compaction frees. Their pages need more."""
+        return sum(kind.size for kind in self.kinds)
+
     def describe(self, database: int) -> str:
         """Say what fills a database of this size."""
         largest = (f"{kind.name} ({plural(kind.keys, 'key')}, about {size(kind.size)})" for kind in self.kinds[:2])
         if not self.complete:
             return f"the largest kinds that were read in time are {listed(largest)}"
-        if self.kinds and 4 * sum(kind.size for kind in self.kinds) < database:
+        if self.kinds and 4 * self.live_size < database:
             busiest = max(self.kinds, key=lambda kind: kind.written)
             return f"most of it is old revisions and free pages, and most was written to {busiest.name}"
         return f"the largest kinds are {listed(largest)}"

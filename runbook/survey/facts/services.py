@@ -23,6 +23,8 @@ class Services(Observation):
     setting_places: tuple[SettingPlace, ...] = ()
     """Those of etcd's settings that advice may name."""
     listen_peer_urls: tuple[str, ...] = ()
+    refusals: tuple[str, ...] = ()
+    """Why etcd does not start with its settings, as far as runbook can tell."""
 
     def named(self, name: str) -> Service | None:
         """Return the service of this name, if the host should run it."""

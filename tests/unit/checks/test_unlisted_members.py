@@ -153,6 +153,26 @@ def test_another_name_of_a_planned_host_is_no_stranger() -> None:
     assert found.severity is not BLOCKS
 
 
+@pytest.mark.parametrize(("name", "port"), [("m1", 2379), ("default", 2379), ("m1", 6443)])
+def test_a_planned_host_under_another_port_is_no_stranger(name: str, port: int) -> None:
+    """Without a quorum, its etcd holds the client port open, and answers nobody."""
+    listed = data({"id": 1, "name": name, "peerURLs": [f"https://10.0.1.10:{port}"]})
+    assert [found.severity for found in told(listed, knocks(f"0 10.0.1.10 {port} \n"))] == [OK]
+
+
+@pytest.mark.parametrize(
+    ("name", "sign_of_life"),
+    [
+        ("m4", knocks("0 10.0.1.10 12380 \n")),
+        ("m1", answers_at("https://10.0.1.10:12379")),
+        ("m1", where(outside_members.LISTS, says("list https://10.0.1.10:12380 10.0.1.10\n"))),
+    ],
+)
+def test_a_second_etcd_on_a_planned_host_is_a_stranger(name: str, sign_of_life: Change) -> None:
+    urls = {"peerURLs": ["https://10.0.1.10:12380"], "clientURLs": ["https://10.0.1.10:12379"]}
+    assert [found.severity for found in told(data({"id": 4, "name": name, **urls}), sign_of_life)] == [BLOCKS]
+
+
 def servers(urls: str) -> Change:
     return api_yaml("--etcd-servers=https://127.0.0.1:2379", f"--etcd-servers={urls}")
 

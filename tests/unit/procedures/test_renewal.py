@@ -17,11 +17,13 @@ from cryptography import x509
 
 from runbook.checks.repair.walk import API_IS_INTERRUPTED
 from runbook.cluster.repair_files import RENEWAL_LACKS, UNRENEW
+from runbook.lab import pki
 from runbook.lab.pki import CLIENT, SERVER, Authority
 from runbook.model.repairs import repairs_for_journal
 from runbook.model.step import RunInputs, Target
 from runbook.procedures.etcd.repair import scripts
 from runbook.procedures.registry import procedure_for_plan, procedure_of_run
+from runbook.supervisors.kubeadm.addresses import ADD_NAMES
 from runbook.supervisors.static_pods import mounting_pods
 from tests.support.healthy_cluster import NODES, four, framed
 from tests.support.kubeconfigs import kubeconfig
@@ -63,6 +65,23 @@ def test_a_ca_in_the_trust_store_does_not_change_the_issuer(tmp_path: Path, monk
     assert host.renew().stderr == ""
     read(file).verify_directly_issued_by(host.ca.certificate)
     assert (read(file).not_valid_after_utc - datetime.now(UTC)).days == 364
+
+
+@pytest.mark.slow
+def test_a_ca_that_is_not_valid_yet_signs_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(pki, "_builder", _builder_of_2090)
+        host = Host(tmp_path)
+    old = read(file := host.issue(-1))
+    why = f"{host.pki}/ca.crt is not valid before 2090-01-01 00:00:00 UTC"
+    assert why in host.run(RENEWAL_LACKS, *host.places).stdout
+    assert why in host.renew().stderr
+    assert why in host.run(ADD_NAMES, *host.places, tmp_path / "old", file, Path("DNS:new")).stderr
+    assert read(file) == old
+
+
+def _builder_of_2090(subject, issuer, key, _days) -> x509.CertificateBuilder:
+    return x509.CertificateBuilder(issuer, subject, key, 1, datetime(2090, 1, 1), datetime(2099, 1, 1))
 
 
 @pytest.mark.slow

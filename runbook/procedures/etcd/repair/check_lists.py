@@ -30,6 +30,7 @@ from runbook.checks.repair.newer_data import NewerData
 from runbook.checks.repair.outcome import AlarmsBefore, NoNewAlarm, Repaired
 from runbook.checks.repair.own_data import OwnData, WholeLog
 from runbook.checks.repair.quorum import Quorum, SameData
+from runbook.checks.repair.quota_room import QuotaRoom
 from runbook.checks.static_pods.listeners import Listeners
 from runbook.checks.static_pods.manifests import OtherManifests, PodNames
 from runbook.checks.systemd.units import RepairUnit
@@ -94,6 +95,7 @@ REPAIRED = CheckList(
         StillReachable(),
         Repaired(),
         NoNewAlarm(),
+        QuotaRoom(),
         Moved(),
         WorkersFollow(),
         FencedAddress(),

@@ -17,6 +17,7 @@ while IFS=$(printf '\t') read -r kind file ca signs subject usages names; do
     # A host that had no key of this CA gets none.
     [ ! -e "$(key_of "$file")" ] || sed -n '/^-----BEGIN.*PRIVATE KEY/,/^-----END/p' "$ca" > "$(key_of "$new")"
   else
+    why=$(has_begun "$ca") || fail "the cluster's CA in $why"
     text=$(openssl x509 -in "$ca" -noout -text) # kubeadm gives all keys of a cluster the same algorithm
     curve=$(printf '%s\n' "$text" | sed -n 's/.*NIST CURVE: //p')
     bits=$(printf '%s\n' "$text" | sed -n 's/.*Public-Key: (\([0-9]*\) bit).*/\1/p')

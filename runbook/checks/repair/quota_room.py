@@ -1,0 +1,71 @@
+"""After NOSPACE was cleared, say how much of etcd's quota is left."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from runbook.base.text import size
+from runbook.checks.facts.cluster import STATUS, member_statuses
+from runbook.checks.facts.host import CONFIG, member_configs
+from runbook.checks.surveyed import Surveyed
+from runbook.cluster.host_config import MemberConfig
+from runbook.model.check import Answers
+from runbook.model.finding import ADVICE_FOR_LATER, Finding
+from runbook.model.plan import Node, Plan, Worker
+from runbook.model.step import RunInputs
+from runbook.survey.causes.member import advise_making_room
+from runbook.survey.facts.member import is_near_quota
+
+
+@dataclass(frozen=True)
+class _Room:
+    """One member's database and quota, in bytes."""
+
+    member: MemberConfig
+    used: int
+    quota: int
+
+    @property
+    def left(self) -> int:
+        return max(0, self.quota - self.used)
+
+
+class QuotaRoom(Surveyed, id="QuotaRoom"):
+    """The database has room below its quota again."""
+
+    advice = (
+        "Delete what fills the database, or raise `--quota-backend-bytes`. `runbook triage` names the largest kinds."
+    )
+    proves = "{saw}"
+    collectors = (CONFIG, STATUS)
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if the plan clears NOSPACE."""
+        return any(repair.defragments for repair in plan.repair)
+
+    def concerns(self, plan: Plan, host: Node | Worker) -> bool:
+        """The members."""
+        return host in plan.members
+
+    def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> None:
+        """This check only informs. Others say that a member does not answer."""
+
+    def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """The member with the least room raises the alarm for all."""
+        statuses = member_statuses(answers)
+        rooms = [
+            _Room(member, statuses[node].db_size, member.quota)
+            for node, member in member_configs(answers).items()
+            if node in statuses and member.quota
+        ]
+        if not rooms:
+            return
+        room = min(rooms, key=lambda candidate: candidate.left)
+        saw = f"etcd has {size(room.left)} left of its quota of {size(room.quota)}"
+        if is_near_quota(room.used, room.quota):
+            advice = advise_making_room(str(room.member.locate_setting("quota-backend-bytes")))
+            do = f"{saw}, so the alarm may soon return: {advice}; `runbook triage` names the largest kinds"
+            yield self.warns("", saw, do, ADVICE_FOR_LATER)
+        else:
+            yield self.ok("", saw)

@@ -1,0 +1,22 @@
+"""After NOSPACE was cleared, the result says how much room the fullest member has."""
+
+import pytest
+
+from runbook.checks.repair.quota_room import QuotaRoom
+from runbook.model.finding import ADVICE_FOR_LATER, Severity
+from tests.unit.checks.faults import changed_status
+
+MIB = 1 << 20
+
+
+@pytest.mark.parametrize(
+    ("used", "left", "severity"), [(1024, "1.0 GiB", Severity.OK), (1848, "200.0 MiB", Severity.WARNS)]
+)
+def test_the_room_that_is_left_is_named(used: int, left: str, severity: Severity) -> None:
+    (found,) = changed_status("clearAlarm: NOSPACE", {"0/Status/dbSize": used * MIB}).findings(QuotaRoom())
+    assert (found.severity, left in found.saw) == (severity, True)
+    assert ("raise --quota-backend-bytes in" in found.do) == found.has_mark(ADVICE_FOR_LATER) == (used > 1024)
+
+
+def test_another_repair_says_nothing_of_it() -> None:
+    assert not changed_status("restart: m2", {"0/Status/dbSize": 2000 * MIB}).findings(QuotaRoom())
