@@ -10,7 +10,7 @@ MIB = 1 << 20
 
 
 @pytest.mark.parametrize(
-    ("used", "left", "severity"), [(1024, "1.0 GiB", Severity.OK), (1848, "200.0 MiB", Severity.WARNS)]
+    ("used", "left", "severity"), [(1024, "1.0 GiB", Severity.OK), (1848, "200 MiB", Severity.WARNS)]
 )
 def test_the_room_that_is_left_is_named(used: int, left: str, severity: Severity) -> None:
     (found,) = changed_status("clearAlarm: NOSPACE", {"0/Status/dbSize": used * MIB}).findings(QuotaRoom())
