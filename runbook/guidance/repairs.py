@@ -110,7 +110,7 @@ def list_statements(history: RunHistory) -> list[str]:
         if leaves_cluster_down(history):
             return [f"{STILL_DOWN}, although the repair's steps are done: {repair_names}", *kept_notes]
         verified_at = format_timestamp(history.done_at(history.step_with_effect(Effect.VERIFIES)))
-        return [f"the repair was verified at {verified_at}: {repair_names}", *kept_notes]
+        return [f"the repair was verified at {verified_at}: {repair_names}", *_describe_room(history), *kept_notes]
     if not has_changed_cluster(history):
         return [UNCHANGED]
     if history.status == RunStatus.ROLLED_BACK:
@@ -138,6 +138,12 @@ def list_statements(history: RunHistory) -> list[str]:
         *irreversible,
         *kept_notes,
     ]
+
+
+def _describe_room(history: RunHistory) -> list[str]:
+    """Say how much of etcd's quota is left after its alarm, and what to do if that is little."""
+    findings = (finding for finding in last_verification(history) if finding.check == check_ids.QUOTA_ROOM)
+    return [f"{finding.saw}: {finding.do}" if finding.do else finding.saw for finding in findings]
 
 
 def describe_etcd_service(history: RunHistory) -> str:
@@ -194,15 +200,14 @@ def refused_undo_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...
 
 
 def _leaves_a_fault(history: RunHistory) -> bool:
-    """Return True if the repair leaves a host stopped by design, or its last verification has warned of one."""
+    """Return True if the repair leaves a host stopped by design, or its last verification has warned of more work."""
     joined = repair_order.newcomers(history.repairs)
     if any(repair.leaves_stopped and repair.target not in joined for repair in history.repairs):
         return True
     if leaves_cluster_down(history):
         return True
-    return any(
-        finding.check == check_ids.REPAIRED and finding.severity != "ok" for finding in last_verification(history)
-    )
+    checks = (check_ids.REPAIRED, check_ids.QUOTA_ROOM)
+    return any(finding.check in checks and finding.severity != "ok" for finding in last_verification(history))
 
 
 def _triage_command(history: RunHistory, note: str) -> NextStep:

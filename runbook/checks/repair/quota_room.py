@@ -10,8 +10,9 @@ from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.facts.host import CONFIG, member_configs
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster.host_config import MemberConfig
+from runbook.model import check_ids
 from runbook.model.check import Answers
-from runbook.model.finding import ADVICE_FOR_LATER, Finding
+from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import RunInputs
 from runbook.survey.causes.member import advise_making_room
@@ -31,13 +32,14 @@ class _Room:
         return max(0, self.quota - self.used)
 
 
-class QuotaRoom(Surveyed, id="QuotaRoom"):
+class QuotaRoom(Surveyed, id=check_ids.QUOTA_ROOM):
     """The database has room below its quota again."""
 
     advice = (
         "Delete what fills the database, or raise `--quota-backend-bytes`. `runbook triage` names the largest kinds."
     )
-    proves = "{saw}"
+    severity = Severity.WARNS
+    always_recorded = True
     collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
@@ -65,7 +67,6 @@ class QuotaRoom(Surveyed, id="QuotaRoom"):
         saw = f"etcd has {size(room.left)} left of its quota of {size(room.quota)}"
         if is_near_quota(room.used, room.quota):
             advice = advise_making_room(str(room.member.locate_setting("quota-backend-bytes")))
-            do = f"{saw}, so the alarm may soon return: {advice}; `runbook triage` names the largest kinds"
-            yield self.warns("", saw, do, ADVICE_FOR_LATER)
+            yield self.warns("", f"{saw}, so the alarm may soon return", advice)
         else:
             yield self.ok("", saw)

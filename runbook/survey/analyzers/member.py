@@ -177,6 +177,7 @@ def live_objects(facts: Facts) -> Iterator[Problem]:
     for host in facts.hosts:
         limit = host.member.quota if host.member else None
         if host.usage and limit and 3 * host.usage.live_size >= 2 * limit:
-            evidence = f"current objects take about {size(host.usage.live_size)} of etcd's quota of {size(limit)}"
+            estimate = min(host.usage.live_size, limit)
+            evidence = f"current objects take about {size(estimate)} of etcd's quota of {size(limit)}"
             yield causes.QUOTA_FILLED_BY_OBJECTS.report("", f"{evidence}, so the alarm will soon return", service=ETCD)
             return

@@ -3,7 +3,7 @@
 import pytest
 
 from runbook.checks.repair.quota_room import QuotaRoom
-from runbook.model.finding import ADVICE_FOR_LATER, Severity
+from runbook.model.finding import Severity
 from tests.unit.checks.faults import changed_status
 
 MIB = 1 << 20
@@ -15,7 +15,7 @@ MIB = 1 << 20
 def test_the_room_that_is_left_is_named(used: int, left: str, severity: Severity) -> None:
     (found,) = changed_status("clearAlarm: NOSPACE", {"0/Status/dbSize": used * MIB}).findings(QuotaRoom())
     assert (found.severity, left in found.saw) == (severity, True)
-    assert ("raise --quota-backend-bytes in" in found.do) == found.has_mark(ADVICE_FOR_LATER) == (used > 1024)
+    assert ("raise --quota-backend-bytes in" in found.do) == (used > 1024)
 
 
 def test_another_repair_says_nothing_of_it() -> None:
