@@ -135,3 +135,13 @@ def test_a_repair_that_leaves_the_cluster_down_is_not_called_verified(is_down) -
     lines = at("renewCertificates: m1", "VerifyRepair", "complete").lines
     first, *_ = repairs.list_statements(replay([*lines, finding, step(4, "VerifyRepair", "DONE")]))
     assert (first.startswith(STILL_DOWN), "verified" in first) == (is_down, not is_down)
+
+
+@pytest.mark.parametrize(("severity", "do", "verb"), [("ok", "", "report"), ("warns", "raise the quota", "triage")])
+def test_the_result_of_a_cleared_alarm_names_the_room(severity: str, do: str, verb: str) -> None:
+    room = line("check", 3, step="VerifyRepair", check="QuotaRoom", severity=severity, saw="4 MiB left", do=do)
+    history = replay(
+        [*at("clearAlarm: NOSPACE", "VerifyRepair", "complete").lines, room, step(4, "VerifyRepair", "DONE")]
+    )
+    assert any("4 MiB left" in text and do in text for text in repairs.list_statements(history))
+    assert run_commands.advice_for_run(history, "r")[0].verb == verb
