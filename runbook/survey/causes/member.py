@@ -34,7 +34,7 @@ LEADER_CHANGES = Cause(
 
 def advise_making_room(quota_setting: str = "--quota-backend-bytes") -> str:
     """Return what a person does if current objects fill the quota."""
-    return f"stop and delete what fills it, then defragment each member; or raise {quota_setting}"
+    return f"stop and delete what fills it, then compact and defragment etcd; or raise {quota_setting}"
 
 
 QUOTA_NEARLY_FULL = Cause(

@@ -139,7 +139,9 @@ def test_a_repair_that_leaves_the_cluster_down_is_not_called_verified(is_down) -
 
 @pytest.mark.parametrize(("severity", "do", "verb"), [("ok", "", "report"), ("warns", "raise the quota", "triage")])
 def test_the_result_of_a_cleared_alarm_names_the_room(severity: str, do: str, verb: str) -> None:
-    room = line("check", 3, step="VerifyRepair", check="QuotaRoom", severity=severity, saw="4 MiB left", do=do)
+    room = line(
+        "finding", 3, step="VerifyRepair", host="", check="QuotaRoom", severity=severity, saw="4 MiB left", do=do
+    )
     history = replay(
         [*at("clearAlarm: NOSPACE", "VerifyRepair", "complete").lines, room, step(4, "VerifyRepair", "DONE")]
     )
