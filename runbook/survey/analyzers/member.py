@@ -16,7 +16,7 @@ from runbook.survey.cause import InspectionStep, Problem, ProblemSeverity
 from runbook.survey.causes import member as causes
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.etcd import ClusterFacts
-from runbook.survey.facts.member import MemberState, PeerConnection
+from runbook.survey.facts.member import MemberState, PeerConnection, is_near_quota
 from runbook.survey.facts.nodes import LeaseState
 from runbook.survey.members import process_of
 from runbook.survey.moved_hosts import find_moved_hosts
@@ -171,13 +171,13 @@ def quota(facts: Facts) -> Iterator[Problem]:
 
 @Analyzer
 def live_objects(facts: Facts) -> Iterator[Problem]:
-    """Say beside the alarm how little a compaction can free. With their pages, two thirds of the quota fill it."""
+    """Say beside the alarm how little a compaction can free. The size is an estimate; the repair measures it."""
     if not (facts.etcd and NOSPACE in facts.etcd.alarms):
         return
     for host in facts.hosts:
         limit = host.member.quota if host.member else None
-        if host.usage and limit and 3 * host.usage.live_size >= 2 * limit:
+        if host.usage and limit and is_near_quota(host.usage.live_size, limit):
             estimate = min(host.usage.live_size, limit)
             evidence = f"current objects take about {size(estimate)} of etcd's quota of {size(limit)}"
-            yield causes.QUOTA_FILLED_BY_OBJECTS.report("", f"{evidence}, so the alarm will soon return", service=ETCD)
+            yield causes.QUOTA_FILLED_BY_OBJECTS.report("", f"{evidence}, so the alarm may soon return", service=ETCD)
             return
