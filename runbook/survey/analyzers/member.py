@@ -8,6 +8,7 @@ from runbook.base.ip_versions import with_port
 from runbook.base.text import duration, listed, size
 from runbook.hosts.commands import ssh_command
 from runbook.model.network_address import is_self_url
+from runbook.model.repairs import NOSPACE
 from runbook.model.services import ETCD
 from runbook.survey import peers
 from runbook.survey.analyzing import Analyzer
@@ -15,7 +16,7 @@ from runbook.survey.cause import InspectionStep, Problem, ProblemSeverity
 from runbook.survey.causes import member as causes
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.etcd import ClusterFacts
-from runbook.survey.facts.member import MemberState, PeerConnection
+from runbook.survey.facts.member import MemberState, PeerConnection, is_near_quota
 from runbook.survey.facts.nodes import LeaseState
 from runbook.survey.members import process_of
 from runbook.survey.moved_hosts import find_moved_hosts
@@ -166,3 +167,17 @@ def quota(facts: Facts) -> Iterator[Problem]:
         usage = next((host.usage for host in full if host.usage), None)
         filled = f"; {usage.describe(member.status.db_size)}" if usage else ""
         yield causes.QUOTA_NEARLY_FULL.report("", evidence + filled, service=ETCD)
+
+
+@Analyzer
+def live_objects(facts: Facts) -> Iterator[Problem]:
+    """Say beside the alarm how little a compaction can free. The size is an estimate; the repair measures it."""
+    if not (facts.etcd and NOSPACE in facts.etcd.alarms):
+        return
+    for host in facts.hosts:
+        limit = host.member.quota if host.member else None
+        if host.usage and limit and is_near_quota(host.usage.live_size, limit):
+            estimate = min(host.usage.live_size, limit)
+            evidence = f"current objects take about {size(estimate)} of etcd's quota of {size(limit)}"
+            yield causes.QUOTA_FILLED_BY_OBJECTS.report("", f"{evidence}, so the alarm may soon return", service=ETCD)
+            return

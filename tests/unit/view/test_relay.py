@@ -314,10 +314,10 @@ def test_a_debug_log_is_a_file_or_none(tmp_path: Path) -> None:
 PROGRAM = """
 import sys, time, threading, signal
 from runbook.base import process as streams; from runbook.view.progress import waiting
-streams.hold()
+streams.prepare_streams()
 how = sys.argv[1]
 if how != "patient":
-    streams.hurry()
+    streams.limit_output_wait()
 if how == "told":
     threading.Thread(target=lambda: [print("x" * 500, file=sys.stderr) for _ in range(100)], daemon=True).start()
     time.sleep(0.3)
@@ -327,7 +327,7 @@ if how == "told":
             time.sleep(0.1)
     except KeyboardInterrupt:
         print("interrupted", file=sys.stderr)
-        streams.leave(130)
+        streams.exit_now(130)
 open(sys.argv[2], "w").close()
 try:
     for _ in range(100):
@@ -335,8 +335,8 @@ try:
         print("z" * 500, file=sys.stderr)
 except KeyboardInterrupt:
     print("interrupted", file=sys.stderr)
-    streams.leave(130)
-streams.leave(0)
+    streams.exit_now(130)
+streams.exit_now(0)
 """
 
 
