@@ -147,7 +147,8 @@ def init(
     with waiting.showing_activity(sys.stderr, "reading the hosts' configuration"):
         generated = make_plan(request)
     if request.protection:
-        request.protection.create()
+        key_warnings = request.protection.create()
+        generated = replace(generated, warnings=(*generated.warnings, *key_warnings))
     if out:
         _write_or_print(generated, out, force, retry_command, output)
     for warning in generated.warnings:

@@ -13,6 +13,7 @@ from runbook.base import age_keys
 from runbook.base.errors import UsageError
 from runbook.base.files import flush_to_disk, sync_name
 from runbook.base.redaction.typed import mask_input
+from runbook.discovery.git_ignore import keep_out_of_git
 from runbook.discovery.output_file import NO_PLAN
 from runbook.model.plan import StoreLocation
 from runbook.planfile.locations import check_endpoint_url, check_store_url
@@ -41,14 +42,17 @@ class Protection:
         pairs += [("--recipient", recipient) for recipient in (self.recipients[:-1] if self.key else self.recipients)]
         return [word for pair in pairs if pair[1] for word in pair]
 
-    def create(self) -> None:
-        """Create the new key, and the directories on this machine. Raises UsageError."""
+    def create(self) -> list[str]:
+        """Create the new key, and the directories on this machine. Return warnings. Raises UsageError."""
         try:
             if self.store.url.startswith("file://"):
                 Path(unquote(self.store.url.removeprefix("file://"))).mkdir(mode=0o700, parents=True, exist_ok=True)
             self.metrics.mkdir(parents=True, exist_ok=True)
-            if self.key and self.new_key:
-                self.key.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            if not self.key:
+                return []
+            self.key.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            warnings = keep_out_of_git(self.key)
+            if self.new_key:
                 with open(os.open(self.key, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
                     file.write(f"# public key: {self.recipients[-1]}\n{self.new_key}\n")
                     file.flush()
@@ -57,6 +61,7 @@ class Protection:
         except OSError as error:
             message = f"cannot create {error.filename or self.key}: {error.strerror}"
             raise UsageError(message, reference="file-unwritable", facts=NO_PLAN, next=_HELP) from error
+        return warnings
 
     def key_advice(self) -> str:
         """Return what a person must do about the key."""

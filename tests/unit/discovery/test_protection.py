@@ -2,6 +2,7 @@
 
 import json
 import shlex
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -115,3 +116,57 @@ def test_units_that_would_not_start_or_not_survive_a_boot_are_warned_of(desk, mo
     monkeypatch.setattr("runbook.base.one_file.path", lambda: Path(program))
     init(desk, "--store", "store")
     assert sum(program in one for one in answer("schedule", "backup.yaml", "-o", "units")["warnings"]) == count
+
+
+def git(*words):
+    return subprocess.run(["git", *words], capture_output=True, text=True, check=True).stdout
+
+
+def staged_files():
+    git("add", "-A")
+    return git("ls-files", "-z").split("\0")
+
+
+@pytest.mark.parametrize("key", ["backup.key", "prod/keys/backup.key", "#a [b]*.key "])
+def test_git_does_not_take_the_key(desk, key):
+    git("init", "-q")
+    Path(".gitignore").write_text("*.db")
+    Path("etcd.db").touch()
+    said = init(desk, "--store", "store", "--key", key)
+    assert {key, "etcd.db", "backup.yaml"}.intersection(staged_files()) == {"backup.yaml"}
+    assert str((desk.home / key).with_name(".gitignore")) in said.stderr
+    assert ".gitignore" not in init(desk, "--store", "store", "--key", key).stderr
+
+
+def test_a_key_outside_a_work_tree_gets_no_ignore_file(desk):
+    init(desk, "--store", "store")
+    assert not Path(".gitignore").exists()
+
+
+def test_a_key_that_git_ignores_gets_no_ignore_file(desk):
+    git("init", "-q")
+    Path(".gitignore").write_text("*.key\n")
+    init(desk, "--store", "store", "--key", "prod/backup.key")
+    assert not Path("prod/.gitignore").exists()
+
+
+def test_a_key_that_git_has_already_is_named(desk):
+    init(desk, "--store", "store")
+    git("init", "-q")
+    assert "backup.key" in staged_files()
+    warnings = json.loads(init(desk, "--store", "store", "--output", "json").stdout)["warnings"]
+    assert any("rm --cached" in warning for warning in warnings)
+
+
+def test_the_key_is_ignored_once_if_git_cannot_be_asked(desk):
+    Path(".git").write_text("gitdir: /nowhere\n")
+    for _ in range(2):
+        init(desk, "--store", "store")
+    assert Path(".gitignore").read_text() == "/backup.key\n"
+
+
+def test_no_key_is_created_where_git_would_take_it(desk):
+    git("init", "-q")
+    Path(".gitignore").mkdir()
+    assert "file-unwritable" in init(desk, "--store", "store", code=2).stderr
+    assert not Path("backup.key").exists()
