@@ -15,12 +15,14 @@ from pathlib import Path
 from runbook.base import one_file
 
 NAME = "runbook"
-CARRIED_VARIABLES = ("RUNBOOK_STATE_DIR", "RUNBOOK_AGE_IDENTITY", "RUNBOOK_UNPACK_DIR")
-"""Paths that the next command needs too, and that sudo would drop."""
+CARRIED_VARIABLES = ("RUNBOOK_STATE_DIR", "RUNBOOK_AGE_IDENTITY", "RUNBOOK_UNPACK_DIR", "RUNBOOK_LAB")
+"""Settings that the next command needs too, and that sudo would drop."""
 FILE_PROGRAMS = ("cat", "chmod", "cp", "ls", "mkdir", "mv", "rm", "ssh", "ssh-keygen", "ssh-keyscan", "$EDITOR")
 """Programs that we suggest for plans, keys and results. After sudo, those files are root's."""
 VERBS = "run|resume|rollback|finish|status|report|adopt|preview|init|triage|snapshot|history|drill|lab|undelete"
-_IN_PROSE = re.compile(rf"(?<=`){NAME}(?= )|(?<=: ){NAME}(?= (?:{VERBS})\b)")
+_IN_A_CHAIN = re.compile(rf"(?:(?<=&& )|(?<=; )|(?<=then )){NAME}(?= lab )")
+"""A later command for a lab's host; see ``lab_network.keep_within_lab``."""
+_IN_PROSE = re.compile(rf"(?<=`){NAME}(?= )|(?<=: ){NAME}(?= (?:{VERBS})\b)|{_IN_A_CHAIN.pattern}")
 
 _start = NAME
 _is_repeated = False
@@ -68,6 +70,8 @@ def without_sudo(command: str) -> str:
 
 def command_to_type(command: str) -> str:
     """Return a command as this user has to type it."""
+    if _is_repeated:
+        command = _IN_A_CHAIN.sub(lambda _: _start, command)
     program = command.partition(" ")[0]
     if program == NAME and _is_repeated:
         return _start + command.removeprefix(NAME)

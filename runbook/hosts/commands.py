@@ -6,7 +6,7 @@ import os
 import re
 import shlex
 
-from runbook.base import invocation
+from runbook.base import invocation, lab_network
 from runbook.hosts import container_runtime
 from runbook.hosts.known_hosts import known_hosts_option
 from runbook.hosts.sudo_logins import wants_password
@@ -81,7 +81,8 @@ def ssh_command(place: Node | Worker, *words: str) -> str:
     ssh_options = [word for flag, value in options.items() if value for word in (flag, value)]
     if is_editor or wants_password(ssh.user, place.host):
         ssh_options.append("-t")
-    return f"{shlex.join(['ssh', *ssh_options, f'{ssh.user}@{place.host}'])} {command}"
+    login = shlex.join(["ssh", *ssh_options, f"{ssh.user}@{place.host}"])
+    return lab_network.keep_within_lab(f"{login} {command}", ssh.known_hosts_file)
 
 
 def as_root(ssh: Ssh, words: tuple[str, ...]) -> tuple[str, ...]:

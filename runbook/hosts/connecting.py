@@ -181,10 +181,12 @@ def _missing_file_finding(file: _LoginFile, reason: str, correction: str) -> Fin
     port_option = f" -p {first_host.ssh.port}" if first_host.ssh.port != 22 else ""
     if file.is_identity_file:
         test_login = f"ssh{port_option} -i KEYFILE {first_host.ssh.user}@{first_host.host} true"
+        test_login = lab_network.keep_within_lab(test_login, first_host.ssh.known_hosts_file)
         remedy = f"{correction}; to test a key: {test_login}"
     else:
         hosts = " ".join(shlex.quote(place.host) for place in file.places)
         keyscan = f"ssh-keyscan{port_option} {hosts} >> {shlex.quote(str(file.path))}"
+        keyscan = lab_network.keep_within_lab(keyscan, file.path)
         remedy = (
             f"{correction}; or create the file, and compare its keys with those that "
             f"the hosts' consoles show: {keyscan}"

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import shlex
+from pathlib import Path
 
+from runbook.base.lab_network import keep_within_lab
 from runbook.hosts.known_hosts import AUTHORITY, find_bad_encoding, fingerprint, known_hosts_option
 from runbook.hosts.route import Hop
 from runbook.model.trouble import HostFailure, HostFailureCause
@@ -20,7 +22,8 @@ def manual_login_command(hop: Hop, command: str = "true", *options: str) -> str:
     }
     arguments = [word for option in options for word in ("-o", option)]
     arguments += [word for flag, value in flags.items() if value for word in (flag, value)]
-    return shlex.join(["ssh", *arguments, f"{settings.user}@{address.host}", command])
+    login = shlex.join(["ssh", *arguments, f"{settings.user}@{address.host}", command])
+    return keep_within_lab(login, Path(address.known_hosts_file))
 
 
 def describe_untrusted(hop: Hop, text: str, cause: HostFailureCause = HostFailureCause.KEY_UNKNOWN) -> HostFailure:
@@ -36,7 +39,7 @@ def describe_untrusted(hop: Hop, text: str, cause: HostFailureCause = HostFailur
     if known.file.parent == settings.home / ".ssh" and not known.file.parent.exists():
         preparation = f"mkdir -p -m 700 {shlex.quote(str(known.file.parent))} && "
     if not (hop.is_behind_jump or hop.proxy_command or settings.get("hostkeyalias")):
-        scan = f"ssh-keyscan -p {settings.port} {settings.host}"
+        scan = keep_within_lab(f"ssh-keyscan -p {settings.port} {settings.host}", Path(hop.address.known_hosts_file))
         return HostFailure(text, cause, compare=f"{scan} | ssh-keygen -lf -", fix=f"{preparation}{scan} >> {file}")
     # ssh-keyscan knows neither proxies nor aliases
     show_key = manual_login_command(

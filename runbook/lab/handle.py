@@ -214,7 +214,7 @@ class LabHandle:
         variables = dict(os.environ if env is None else env)
         for name, value in self.spec.get("extra_env", {}).items():
             variables[name] = os.pathsep.join(part for part in (variables.get(name, ""), value) if part)
-        return {**variables, "RUNBOOK_LAB": self.name}
+        return {**variables, lab_network.NAME_VARIABLE: self.name}
 
     def popen_operator(self, argv: Sequence[str], **options: Any) -> subprocess.Popen[bytes]:
         """Start a command on this machine, in the operator's network."""

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base.ip_versions import loopback_for, with_port
-from runbook.base.lab_network import HOLDER_FILE, KNOWN_HOSTS, ROOT
+from runbook.base.lab_network import HOLDER_FILE, KNOWN_HOSTS, ROOT, selected_name
 
 GUEST = "/opt/runbook-lab"  # on every host: bin, lib, tools
 SHARED = f"{GUEST}/shared"
@@ -17,7 +16,6 @@ NETWORK = "10.0.1."
 NETWORK_IPV6 = "2001:db8:1::"
 OPERATOR_IP = f"{NETWORK}2"
 OPERATOR_IPV6 = f"{NETWORK_IPV6}2"
-DEFAULT_NAME = "default"
 MAX_NODES = 9
 MAX_WORKERS = 9
 
@@ -79,7 +77,7 @@ def host_counts(hosts: Sequence[Host]) -> dict[str, int]:
 
 def chosen_name(name: str | None) -> str:
     """Return the lab's name: the option, else RUNBOOK_LAB, else the default. Raises ValueError."""
-    chosen = name or os.environ.get("RUNBOOK_LAB") or DEFAULT_NAME
+    chosen = name or selected_name()
     if not re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?", chosen):
         raise ValueError(
             f"lab name {chosen!r}: use up to 32 lower-case letters and digits, with hyphens only in between"
