@@ -18,7 +18,7 @@ from runbook.base.text import duration, list_first_few, utc
 from runbook.etcd_files.format.content import Content
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, SnapshotReference
-from runbook.sources.copies import before_a_time, in_store, lineage
+from runbook.sources.copies import before_a_time, in_store, late_arrivals, lineage
 from runbook.sources.copies.copy import Copy, copy_from_sidecar
 from runbook.sources.copies.in_store import StoreChoice, StoreFiles
 from runbook.sources.copies.reading import BackupReader, ReadBackup
@@ -224,7 +224,8 @@ def rank_with_own(
     choice = StoreChoice(reading, reading.rank(known))
     if choice.chosen:
         return replace(choice, store_warnings=_warn_of_store(store_files, choice.chosen, until))
-    return replace(choice, store_warnings=_warn_of_unseen(store_files))
+    late = [] if until else late_arrivals.find_late_files(choice, newest)
+    return replace(choice, store_warnings=(*late_arrivals.warn_of_late_copies(late), *_warn_of_unseen(store_files)))
 
 
 def _find_unsearched(store_files: StoreFiles) -> list[str]:

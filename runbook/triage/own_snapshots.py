@@ -17,7 +17,7 @@ from runbook.members.followed.as_copies import IntactLog, backup_of, follow_log,
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.snapshot_url import LATEST
 from runbook.sources import selection
-from runbook.sources.copies import in_store, lineage
+from runbook.sources.copies import in_store, late_arrivals, lineage
 from runbook.sources.copies.copy import Copy, CopyState, copy_from_sidecar, with_misfits, without_kubeadm
 from runbook.sources.copies.reading import ReadBackup
 from runbook.sources.foreign.belonging import OTHER_CA, WantedCluster
@@ -63,6 +63,8 @@ class RunbookStore:
             known = ()
         series = SnapshotSeries(good, partial(self._offer_snapshot, cluster=name, known=known))
         ends = series.find_history_ends()
+        for late in late_arrivals.find_late_snapshots(listed, newest):
+            series.offer(late)
         is_alone = not in_store.StoreFiles.from_store(
             self.store
         ).backups  # otherwise ?latest may mean another tool's file

@@ -24,7 +24,7 @@ from runbook.model.plan import ChoiceWarning, Recovery
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.times import parse_time
-from runbook.sources.copies import lineage
+from runbook.sources.copies import late_arrivals, lineage
 from runbook.sources.copies.copy import Copy, copy_from_sidecar
 from runbook.sources.copies.in_store import StoreChoice, StoreFiles, warn_of_missing_disks
 from runbook.sources.copies.reading import ReadBackup
@@ -68,6 +68,8 @@ class BaseSnapshot:
     faulty: Sequence[catalogue.CatalogueItem] = ()
     warnings: tuple[ChoiceWarning, ...] = ()
     """About newer backups that were skipped, or that may not have been seen."""
+    late: Sequence[Sidecar] = ()
+    """See :func:`late_arrivals.find_late_snapshots`. Empty unless the latest data was asked for."""
 
     def read_segments(self) -> Iterator[segment.Segment]:
         """Read by number, not by the store's list, so that a gap shows. Raises StoreTrouble and Unsealable."""
@@ -164,7 +166,18 @@ def find_bases(
         )
     if until.startswith(BEFORE_DELETE):  # every base may be tried, so none is downloaded to choose
         return list(_skip_covered_bases(old_enough, continues_by_metadata))
-    return _take_bases_to_try(_skip_covered_bases(old_enough, continues), until)
+    bases = _take_bases_to_try(_skip_covered_bases(old_enough, continues), until)
+    if until or name:
+        return bases
+    return [replace(base, late=late_arrivals.find_late_snapshots(listed, base.sidecar)) for base in bases]
+
+
+def warn_of_late_snapshots(base: BaseSnapshot, continues: ContinuityTest) -> Iterator[ChoiceWarning]:
+    """Yield a warning unless a base and its log continue each snapshot that came into the store after it."""
+    unproven = [sidecar for sidecar in base.late if not continues(base, sidecar)]
+    return late_arrivals.warn_of_late_copies(
+        [copy_from_sidecar(f"{base.store.url}/{sidecar.name}", sidecar) for sidecar in unproven]
+    )
 
 
 def _is_requested(sidecar: Sidecar, name: str, until: str) -> bool:

@@ -45,7 +45,7 @@ from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.operate.snapshots import approved_data, changed_source, point_in_time_copy, recovered_snapshot
 from runbook.planfile.sources import route_node_file_through_store
 from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
-from runbook.sources.copies import in_store
+from runbook.sources.copies import in_store, late_arrivals
 from runbook.sources.download import backup_of
 from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.opening import flaws
@@ -91,7 +91,7 @@ class _PrivateKeys:
 def select_snapshot(plan: Plan, retry_command: str, stream: TextIO) -> Plan:
     """Return the plan with the name of the snapshot that it means now; print the name on ``stream``.
 
-    Only other tools' backups are read for that. ``retry_command`` is the command to type again. Raises Refused.
+    Only other tools' backups and late arrivals are read. ``retry_command`` is the command to type again. Raises Refused.
     """
     if not isinstance(plan, RestorePlan) or plan.snapshot.store is None or plan.snapshot.name:
         return plan
@@ -100,7 +100,7 @@ def select_snapshot(plan: Plan, retry_command: str, stream: TextIO) -> Plan:
         store = _open_snapshot_store(plan)
         with _caching_downloads(plan, stream), waiting.showing_activity(stream, f"choosing a snapshot in {store.url}"):
             selection = _find_in_store(store, plan)
-        warnings = _selection_warnings(store, source, selection)
+            warnings = _selection_warnings(store, source, selection)
     with contextlib.suppress(OSError):
         stream.write(f"{source.source} selects {selection.name}: {_describe_selection(selection)}\n")
         stream.writelines(f"warning: {warning}\n" for warning in warnings)
@@ -112,9 +112,15 @@ def select_snapshot(plan: Plan, retry_command: str, stream: TextIO) -> Plan:
 def _selection_warnings(store: Store, source: Snapshot, selection: SelectedSnapshot) -> tuple[ChoiceWarning, ...]:
     """Return the warnings of the selection, which may have been made earlier. Raises SnapshotUnavailable."""
     with _translate_store_errors(_store_location(source)):
-        return source.warnings or tuple(
-            choice_warnings.find_choice_warnings(store, parse_reference(source.source), selection)
-        )
+        if source.warnings:
+            return source.warnings
+        reference = parse_reference(source.source)
+        warnings = list(choice_warnings.find_choice_warnings(store, reference, selection))
+        if selection.sidecar and selection.listing and not reference.moment:
+            late = late_arrivals.find_late_snapshots(selection.listing, selection.sidecar)
+            chosen = restoring.BaseSnapshot(store, selection.sidecar, (), late=late)
+            warnings += restoring.warn_of_late_snapshots(chosen, partial(_log_continues, source))
+        return tuple(warnings)
 
 
 def _fingerprints(selection: SelectedSnapshot) -> tuple[tuple[str, str], ...]:
@@ -414,6 +420,7 @@ def _build_on_stored_base(
         else:
             bases = iter(restoring.find_bases(store, plan.name, recovery.until, requested_name, continues=continues))
         newest_base = next(bases)
+        late_warnings = tuple(restoring.warn_of_late_snapshots(newest_base, continues))
     failures: list[SnapshotUnavailable] = []
     for base in itertools.chain([newest_base], bases):
         name = base.sidecar.name
@@ -425,7 +432,8 @@ def _build_on_stored_base(
             snapshot_with_base = replace(plan.snapshot, base=replace(source, name=name))
             built_plan = _build_from_log(replace(plan, snapshot=snapshot_with_base), recovery, stack, stream, log)
             with _translate_recovery_errors():
-                warnings = tuple(dict.fromkeys((*base.warnings, *in_store.warn_of_strange_owner(store, name))))
+                owner_warnings = in_store.warn_of_strange_owner(store, name)
+            warnings = tuple(dict.fromkeys((*base.warnings, *late_warnings, *owner_warnings)))
             if log and base.segments and plan.fresh_hosts:
                 with _translate_store_errors(_store_location(source), name):
                     bundle, bundle_warnings = _choose_bundle_for_end_of_log(built_plan, log)

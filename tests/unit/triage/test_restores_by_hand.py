@@ -21,6 +21,7 @@ from tests.support.cluster_data import CONFIG, NAMESPACE, UID, namespace_json
 from tests.support.following import Site
 from tests.support.local_copies import with_copies
 from tests.support.members import CopiedDisk, cluster
+from tests.support.objects import answer
 from tests.support.store import PUBLIC
 from tests.unit.triage import sketches
 
@@ -96,6 +97,62 @@ def test_an_abandoned_log_does_not_hide_the_snapshot_after_a_restore(site, write
     (log,) = (copy.source for copy in copies if copy.revision == abandoned)
     assert log in warning.do
     assert site.build(log.partition("?")[2])["revision"] == abandoned
+
+
+def deliver(site, file, how):
+    """Put a file into the store, and return its name there."""
+    time.sleep(1.1)  # a store's times have whole seconds
+    if how == "copy":
+        del site.keys["require"], site.keys["signedBy"]  # or else no such file counts
+        return shutil.copyfile(file, site.shelf.path / "etcd.db").name
+    before = set(site.files(".age"))
+    answer("push", str(file), str(site.backup().file))
+    (pushed,) = set(site.files(".age")) - before
+    return pushed.name
+
+
+def warnings_for(site, query):
+    with local_snapshot(site.plan(query), "again", None) as plan:
+        return [warning.saw for warning in plan.snapshot.warnings]
+
+
+@pytest.mark.parametrize("how", ["push", "copy"])
+@pytest.mark.parametrize("has_log", [True, False])
+def test_a_snapshot_with_the_leases_from_before_its_restore_is_named(site, how, has_log):
+    (etcd,) = site.members
+    good = shutil.copy(etcd.snapshot(), site.home / "good.db")
+    follower = site.follow() if has_log else None
+    write(etcd, "accident", 30)
+    if follower:
+        follower.run_round()
+    else:
+        save(site, datetime.now(UTC))
+    etcd.kill()
+    shutil.rmtree(etcd.data)
+    restore(etcd, good, etcd.data)
+    etcd.start([etcd])
+    etcd.wait()
+    etcd.put("/registry/configmaps/shop/after")
+    name = deliver(site, etcd.snapshot(), how)
+
+    for query in ("latest", "latest=verified"):
+        assert any(name in saw for saw in warnings_for(site, query)), query
+    assert any(source.endswith(name) for source in triage(site).undecided)
+
+
+@pytest.mark.parametrize("how", ["push", "copy"])
+@pytest.mark.parametrize("has_log", [True, False])
+def test_an_old_file_that_comes_late_into_the_store_is_not_named(site, how, has_log):
+    (etcd,) = site.members
+    old = shutil.copy(etcd.snapshot(), site.home / "old.db")
+    write(etcd, "later", 3)
+    if has_log:
+        site.follow()
+    else:
+        save(site, datetime.now(UTC))
+    deliver(site, old, how)
+
+    assert warnings_for(site, "latest") == warnings_for(site, "latest=verified") == []
 
 
 def test_a_log_hides_the_snapshot_that_it_continues_whatever_the_clocks_say(site):

@@ -1,0 +1,64 @@
+"""Copies that came into a store after the chosen one, although they have an earlier date.
+
+A file is dated by its Leases. Just after a restore, those are still the source's. So such a copy may be of a later
+history, and only its content tells it from an old file.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+
+from runbook.base.text import list_first_few
+from runbook.model.plan import ChoiceWarning
+from runbook.sources.copies.copy import Copy, describe_copy
+from runbook.sources.copies.in_store import StoreChoice
+from runbook.stores.catalogue import Catalogue
+from runbook.stores.cluster_names import all_names_of
+from runbook.stores.sidecar import Sidecar
+
+_MAX_COMPARED = 3
+"""Each comparison costs a download."""
+
+
+def find_late_snapshots(listed: Catalogue, chosen: Sidecar) -> list[Sidecar]:
+    """Return the last few of the cluster's good snapshots that were stored after this one, but are dated before it."""
+    names = all_names_of(listed.items, chosen.cluster)
+    arrivals: list[tuple[datetime, Sidecar]] = []
+    for item in listed.items:
+        if item.is_good and item.sidecar and item.sidecar.cluster in names:
+            # Copying a store renews the first time, and `snapshot verify` the second.
+            arrivals.append((min(item.entry.modified_at, datetime.fromisoformat(item.sidecar.verified)), item.sidecar))
+    arrivals.sort(key=lambda arrival: (arrival[0], arrival[1].sort_key), reverse=True)
+    late = []
+    for _, sidecar in arrivals:
+        if sidecar.name == chosen.name:
+            break
+        if sidecar.sort_key < chosen.sort_key:
+            late.append(sidecar)
+    return late[:_MAX_COMPARED]
+
+
+def find_late_files(choice: StoreChoice, chosen: Copy) -> list[Copy]:
+    """Return other tools' files of a restored cluster that were written after the chosen data ends.
+
+    Only a metadata file describes that data, so nothing but the dates has said that it continues them.
+    """
+    named = choice.ranking.newer
+    late = []
+    for copy in choice.ranking.copies:
+        file = choice.reading.file_of(copy)
+        if not file or copy.unusable or copy in named or not copy.is_restored or copy.revision >= chosen.revision:
+            continue
+        if int(file.backup.entry.modified_at.timestamp()) > chosen.last_write:
+            late.append(copy)
+    return late
+
+
+def warn_of_late_copies(late: Sequence[Copy]) -> Iterator[ChoiceWarning]:
+    """Yield a warning if there are such copies."""
+    if late:
+        named = list_first_few([describe_copy(copy.source, copy.revision, 0) for copy in late])
+        saw = f"newer writes may be in {named}: stored after the chosen copy, which is not proven to continue it; "
+        saw += "a snapshot from just after a restore has the date of that restore's source"
+        yield ChoiceWarning("newer-copy", saw, "if the cluster was restored before that file was saved, name the file")
