@@ -225,7 +225,8 @@ def rank_with_own(
     if choice.chosen:
         return replace(choice, store_warnings=_warn_of_store(store_files, choice.chosen, until))
     late = [] if until else late_arrivals.find_late_files(choice, newest)
-    return replace(choice, store_warnings=(*late_arrivals.warn_of_late_copies(late), *_warn_of_unseen(store_files)))
+    late_warnings = late_arrivals.warn_of_late_copies(late, good[0].name)
+    return replace(choice, store_warnings=(*late_warnings, *_warn_of_unseen(store_files)))
 
 
 def _find_unsearched(store_files: StoreFiles) -> list[str]:

@@ -91,7 +91,8 @@ class _PrivateKeys:
 def select_snapshot(plan: Plan, retry_command: str, stream: TextIO) -> Plan:
     """Return the plan with the name of the snapshot that it means now; print the name on ``stream``.
 
-    Only other tools' backups and late arrivals are read. ``retry_command`` is the command to type again. Raises Refused.
+    Only other tools' backups and late arrivals are read for that. ``retry_command`` is the command to type again.
+    Raises Refused.
     """
     if not isinstance(plan, RestorePlan) or plan.snapshot.store is None or plan.snapshot.name:
         return plan

@@ -55,10 +55,10 @@ def find_late_files(choice: StoreChoice, chosen: Copy) -> list[Copy]:
     return late
 
 
-def warn_of_late_copies(late: Sequence[Copy]) -> Iterator[ChoiceWarning]:
+def warn_of_late_copies(late: Sequence[Copy], chosen_name: str) -> Iterator[ChoiceWarning]:
     """Yield a warning if there are such copies."""
     if late:
         named = list_first_few([describe_copy(copy.source, copy.revision, 0) for copy in late])
-        saw = f"newer writes may be in {named}: stored after the chosen copy, which is not proven to continue it; "
-        saw += "a snapshot from just after a restore has the date of that restore's source"
+        saw = f"newer writes may be in {named}: it was stored after {chosen_name}, and nothing proves that the chosen "
+        saw += "data continues it; a snapshot from just after a restore has the date of that restore's source"
         yield ChoiceWarning("newer-copy", saw, "if the cluster was restored before that file was saved, name the file")
