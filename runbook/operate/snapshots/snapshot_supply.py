@@ -19,7 +19,7 @@ from runbook.base.shell import Script
 from runbook.etcd_files.format import file_kind
 from runbook.hosts.commands import read_only_script
 from runbook.hosts.connecting import find_missing_login_files, host_connector
-from runbook.members.followed import as_copies, restoring
+from runbook.members.followed import restoring
 from runbook.members.recovery.early_copy import COMPACTION_REFUSALS
 from runbook.model.bundle import Bundle
 from runbook.model.plan import ChoiceWarning, Plan, Recovery, RestorePlan, Snapshot, SourceProblem
@@ -34,6 +34,7 @@ from runbook.operate.snapshots.store_selection import (
     find_in_store,
     find_selection_warnings,
     list_fingerprints,
+    log_continues,
     open_snapshot_store,
     wanted_cluster,
 )
@@ -53,7 +54,6 @@ from runbook.sources.opening.stored import DownloadProgress
 from runbook.sources.selection import SelectedSnapshot
 from runbook.stores import bundles
 from runbook.stores.copying import shared_copy
-from runbook.stores.sidecar import Sidecar
 from runbook.supervisors.kubeadm.stored_bundle import find_first_that_fits, read_for_new_machines
 from runbook.view.progress import waiting
 
@@ -167,7 +167,7 @@ def _build_on_stored_base(
     requested_name = source.name or parse_reference(recovery.base).name
     with translating_recovery_errors():
         store = open_snapshot_store(replace(plan, snapshot=source))
-        continues = partial(_log_continues, source)
+        continues = partial(log_continues, source)
         if not source.signed_by:
             bases = restoring.find_bases_of_any_tool(
                 store,
@@ -181,6 +181,7 @@ def _build_on_stored_base(
         else:
             bases = iter(restoring.find_bases(store, plan.name, recovery.until, requested_name, continues=continues))
         newest_base = next(bases)
+        late_warnings = tuple(restoring.warn_of_late_snapshots(newest_base, continues))
     failures: list[SnapshotUnavailable] = []
     for base in itertools.chain([newest_base], bases):
         name = base.sidecar.name
@@ -192,7 +193,8 @@ def _build_on_stored_base(
             snapshot_with_base = replace(plan.snapshot, base=replace(source, name=name))
             built_plan = _build_from_log(replace(plan, snapshot=snapshot_with_base), recovery, stack, stream, log)
             with translating_recovery_errors():
-                warnings = tuple(dict.fromkeys((*base.warnings, *in_store.warnings_about_strange_owner(store, name))))
+                owner_warnings = in_store.warnings_about_strange_owner(store, name)
+            warnings = tuple(dict.fromkeys((*base.warnings, *late_warnings, *owner_warnings)))
             if log and base.segments and plan.fresh_hosts:
                 with translating_store_errors(required_store_location(source), name):
                     bundle, bundle_warnings = _choose_bundle_for_end_of_log(built_plan, log)
@@ -210,15 +212,6 @@ def _build_on_stored_base(
         problems.append(warning.saw)
         remedy = f"{remedy.removesuffix('.')}; also {warning.do}"
     raise SnapshotUnavailable("; ".join(problems), remedy, failures[0].next_steps, failures[0].reference)
-
-
-def _log_continues(source: Snapshot, log: restoring.BaseSnapshot, later: Sidecar) -> bool:
-    identities: list[Any] = []
-    for sidecar in (log.sidecar, later):
-        with contextlib.suppress(SnapshotUnavailable):  # only the one that is chosen needs a key
-            url = f"{log.store.url}/{sidecar.name}"
-            identities += load_keys_if_encrypted(source, SelectedSnapshot(sidecar.name, sidecar), url).identities
-    return as_copies.continues_by_content(log, later, identities)
 
 
 def _choose_bundle_for_end_of_log(

@@ -7,33 +7,37 @@ from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
-from typing import TextIO
+from typing import Any, TextIO
 
 from runbook.base.text import size, utc
 from runbook.hosts.connecting import find_missing_login_files
 from runbook.members import choice_warnings
+from runbook.members.followed import as_copies, restoring
 from runbook.model.plan import ChoiceWarning, Plan, RestorePlan, Snapshot
 from runbook.model.snapshot_url import SnapshotReference, is_store_reference, parse_reference
+from runbook.operate.snapshots.private_keys import load_keys_if_encrypted
 from runbook.operate.snapshots.unavailable import (
     SnapshotUnavailable,
     refusing_if_unavailable,
     required_store_location,
     translating_store_errors,
 )
+from runbook.sources.copies import late_arrivals
 from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.selection import NoneFits, SelectedSnapshot, describe_age, find
 from runbook.stores import catalogue
 from runbook.stores.base import Store
 from runbook.stores.copying import shared_copy
 from runbook.stores.registry import open_store
-from runbook.stores.sidecar import is_signed
+from runbook.stores.sidecar import Sidecar, is_signed
 from runbook.view.progress import waiting
 
 
 def select_snapshot(plan: Plan, retry_command: str, stream: TextIO) -> Plan:
     """Return the plan with the name of the snapshot that it means now; print the name on ``stream``.
 
-    Only other tools' backups are read for that. ``retry_command`` is the command to type again. Raises Refused.
+    Only other tools' backups and late arrivals are read for that. ``retry_command`` is the command to type again.
+    Raises Refused.
     """
     if not isinstance(plan, RestorePlan) or plan.snapshot.store is None or plan.snapshot.name:
         return plan
@@ -42,7 +46,7 @@ def select_snapshot(plan: Plan, retry_command: str, stream: TextIO) -> Plan:
         store = open_snapshot_store(plan)
         with caching_downloads(plan, stream), waiting.showing_activity(stream, f"choosing a snapshot in {store.url}"):
             selection = find_in_store(store, plan)
-        warnings = find_selection_warnings(store, source, selection)
+            warnings = find_selection_warnings(store, source, selection)
     with contextlib.suppress(OSError):
         stream.write(f"{source.source} selects {selection.name}: {_describe_selection(selection)}\n")
         stream.writelines(f"warning: {warning}\n" for warning in warnings)
@@ -60,10 +64,26 @@ def caching_downloads(plan: Plan, stream: TextIO | None) -> contextlib.AbstractC
 
 def find_selection_warnings(store: Store, source: Snapshot, selection: SelectedSnapshot) -> tuple[ChoiceWarning, ...]:
     """Return the warnings of the selection, which may have been made earlier. Raises SnapshotUnavailable."""
+    if source.warnings:
+        return source.warnings
+    reference = parse_reference(source.source)
     with translating_store_errors(required_store_location(source)):
-        return source.warnings or tuple(
-            choice_warnings.find_choice_warnings(store, parse_reference(source.source), selection)
-        )
+        warnings = list(choice_warnings.find_choice_warnings(store, reference, selection))
+        if selection.sidecar and selection.listing and not reference.moment:
+            late = late_arrivals.find_late_snapshots(selection.listing, selection.sidecar)
+            chosen = restoring.BaseSnapshot(store, selection.sidecar, (), late=late)
+            warnings += restoring.warn_of_late_snapshots(chosen, partial(log_continues, source))
+    return tuple(warnings)
+
+
+def log_continues(source: Snapshot, log: restoring.BaseSnapshot, later: Sidecar) -> bool:
+    """Return True if a base with its log continues a snapshot. Reads both with the plan's keys."""
+    identities: list[Any] = []
+    for sidecar in (log.sidecar, later):
+        with contextlib.suppress(SnapshotUnavailable):  # only the one that is chosen needs a key
+            url = f"{log.store.url}/{sidecar.name}"
+            identities += load_keys_if_encrypted(source, SelectedSnapshot(sidecar.name, sidecar), url).identities
+    return as_copies.continues_by_content(log, later, identities)
 
 
 def list_fingerprints(selection: SelectedSnapshot) -> tuple[tuple[str, str], ...]:
