@@ -149,7 +149,7 @@ def etcdctl(target: Target, *args: str, timeout: float = 10.0, early: bool = Fal
 
     ``everyone`` asks each participating member, with ``--cluster``. If nodes are absent, the others are named instead,
     because ``--cluster`` would also ask former members. So is an only member, which may advertise any URL.
-    Without ``args``, a script adds the subcommand. The members are named then too: ``--cluster`` may only follow it.
+    After a revival they are named too: a script then adds the subcommand, which ``--cluster`` may only follow.
 
     etcdctl then asks the members in turn, each with its own time limit. The limit is reduced so that one dead member
     does not use up the time of the others. ``early``: run without the run's tools, and do not wait for a member whose
@@ -157,8 +157,8 @@ def etcdctl(target: Target, *args: str, timeout: float = 10.0, early: bool = Fal
     """
     calls = _calls_for_all_members(target) if everyone or "--cluster" in args else 1
     inputs = target.inputs
-    is_usual_cluster = len(target.plan.members) > 1 and not (inputs.absent or inputs.returning_node)
-    by_name = everyone and not (is_usual_cluster and args)
+    has_usual_members = not (inputs.absent or inputs.returning_node or inputs.was_revived)
+    by_name = everyone and not (has_usual_members and len(target.plan.members) > 1)
     nodes = target.present_members if by_name else (target.node,)
     endpoints = ",".join(url for node in nodes for url in node.client_urls[:1])  # etcdctl would ask each URL separately
     if everyone and not by_name:

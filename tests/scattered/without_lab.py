@@ -116,7 +116,7 @@ def triage(pool: Pool) -> Iterator[Triage]:
                 os.environ, {age_keys.IDENTITY_VARIABLE: str(pool.key)}, RUNBOOK_STATE_DIR=str(work / "state")
             )
         )
-        held.enter_context(mock.patch.multiple(reading, SPARE_BYTES=0, TINY=0))  # real snapshots are large
+        held.enter_context(mock.patch.multiple(reading, SPARE_BYTES=0, TINY_FILE_BYTES=0))  # real snapshots are large
         held.enter_context(mock.patch.object(own_snapshots, "SMALL_SNAPSHOT_BYTES", 0))
         held.callback(os.umask, os.umask(0o077))
         yield Triage(pool, work, held)

@@ -28,7 +28,7 @@ STEP = '''class ToyStep(Step, id="ToyStep"):
     """Say that all is done."""
 
     phase = Phase.VERIFY
-    after = "told that all is done"
+    state_when_done = "told that all is done"
 
     def do(self, target: Target) -> Sequence[Action]:
         return []

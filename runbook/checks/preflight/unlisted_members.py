@@ -23,6 +23,7 @@ from runbook.checks.surveyed import (
     on_members,
 )
 from runbook.cluster import member_database
+from runbook.cluster.etcd import Member
 from runbook.cluster.outside_members import (
     MAX_UNPLANNED,
     MemberSource,
@@ -97,14 +98,13 @@ MEMBERS_IN_DATA = Fact(
 _NOT_READ_AGAIN = Result(0)
 
 
-def _build_search(target: Target, answers: Answers) -> OutsiderSearch:
+def _build_search(target: Target, answers: Answers, listed_members: Sequence[Member]) -> OutsiderSearch:
     """Return a host's search, from its facts and from the snapshot."""
     config = CONFIG.of(answers)[target.node]
     data = MEMBERS_IN_DATA.of(answers).get(target.node, _NOT_READ_AGAIN)
     content = snapshot_content.content_in(answers)
     stored = members_named_in(content, target.node) if content else []
-    listing = (CLUSTER_VIEW if target.plan.repair else MEMBER_LIST).of(answers)[target.node]
-    on_host = named_on_host(config, data.out.splitlines(), listing.members)
+    on_host = named_on_host(config, data.out.splitlines(), listed_members)
     earlier_look = target.inputs.earlier_look
     recalled = recall_members(earlier_look.named_members.get(target.name)) if earlier_look else []
     return OutsiderSearch(target, [*recalled, *on_host, *stored], config.member)
@@ -132,9 +132,15 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
         return None if inputs.generation.is_rollback else snapshot_content.read_snapshot_content(plan, inputs)
 
+    def listed_members(self, target: Target, answers: Answers) -> Sequence[Member]:
+        """Return the members that the host's own etcd lists."""
+        return (CLUSTER_VIEW if target.plan.repair else MEMBER_LIST).of(answers)[target.node].members
+
     def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
         """Query the unplanned members that this host's files or the snapshot name."""
-        return _build_search(target, answers).questions() if is_member(target) else ()
+        if not is_member(target):
+            return ()
+        return _build_search(target, answers, self.listed_members(target, answers)).questions()
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
         """Return these questions, for members that only the answers name."""
@@ -151,7 +157,8 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
         for node in STATUS.of(answers):
             data = MEMBERS_IN_DATA.of(answers).get(node, _NOT_READ_AGAIN)
             replies = answers.get(node.name, ())
-            search = _build_search(Target(plan, inputs, node), answers)
+            target = Target(plan, inputs, node)
+            search = _build_search(target, answers, self.listed_members(target, answers))
             searches.append((search, replies))
             yield from self._report_search_gaps(search, data, replies)
         outside = find_outsiders(plan, searches, planned_ids)

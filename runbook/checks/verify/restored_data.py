@@ -7,10 +7,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from runbook.base.untrusted import ParseError, Untrusted, from_json
-from runbook.checks.surveyed import Fact, Surveyed, on_api_hosts, on_members
-from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE_SECONDS, REQUEST_SECONDS
+from runbook.checks.surveyed import Fact, Surveyed, on_api_hosts
+from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE_SECONDS, REQUEST_SECONDS, RESTORED_SNAPSHOT
 from runbook.cluster import clients, etcd
-from runbook.hosts.commands import is_member, read_only_command
+from runbook.hosts.commands import is_member
 from runbook.model.check import UNVERIFIED_RESULT, Answers, hosts_that_answered
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
@@ -47,16 +47,13 @@ def _ask_api_server(visit: Visit) -> Collecting[ServedRevision]:
         return ServedRevision(error=str(error))
 
 
-def _read_snapshot_revision(visit: Visit) -> Collecting[int | None]:
-    path = f"{visit.target.generation_dir}/snapshot.json"
-    answer = (yield {"figures": read_only_command("cat", "--", path)})["figures"]
+def _parse_snapshot_revision(status: Result) -> int | None:
     with suppress(ParseError):
-        return etcd.parse_snapshot_status(answer.out).revision
+        return etcd.parse_snapshot_status(status.out).revision
     return None
 
 
 SERVED_REVISION = Fact("served_revision", "the API's revision", Cost.REQUEST, _ask_api_server, on_api_hosts)
-STAGED_REVISION = Fact("staged_revision", "the snapshot's revision", Cost.LOCAL, _read_snapshot_revision, on_members)
 
 
 class ServesRestoredData(Surveyed, id="ServesRestoredData"):
@@ -69,7 +66,7 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
     advice = "Make the API server's `--etcd-servers` lead to the members of the plan, then resume the run."
     guards = UNVERIFIED_RESULT
     proves = "the API serves the restored data"
-    collectors = (SERVED_REVISION, STAGED_REVISION)
+    collectors = (SERVED_REVISION, RESTORED_SNAPSHOT)
 
     def retry_seconds(self, plan: Plan) -> float:
         """An API server may be busy for a moment. One that uses another etcd stays with it."""
@@ -89,7 +86,8 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without a bump, nothing can show it, so that only warns."""
         bump = plan.as_restore.cluster.bump_revision
-        snapshot_revision = max(filter(None, STAGED_REVISION.of(answers).values()), default=None)
+        revisions = map(_parse_snapshot_revision, RESTORED_SNAPSHOT.of(answers).values())
+        snapshot_revision = max(filter(None, revisions), default=None)
         if not (bump and snapshot_revision):
             why = "no host has the snapshot's revision" if bump else "the plan has no revision bump"
             yield self.warns("", f"{why}, so {UNPROVEN}", LOOK_FOR_YOURSELF)

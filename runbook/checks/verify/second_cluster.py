@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.checks.preflight.unlisted_members import Peers
+from runbook.checks.facts.cluster import STATUS
+from runbook.checks.facts.host import CONFIG
+from runbook.checks.preflight.unlisted_members import MEMBERS_IN_DATA, Peers
+from runbook.cluster.etcd import Member
 from runbook.model.check import UNVERIFIED_RESULT, Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import RunInputs
+from runbook.model.step import RunInputs, Target
 
 STOP_ONE = (
     "that cluster may have newer data: type `runbook triage` with all hosts; to keep the restored one, stop etcd and "
@@ -24,9 +27,14 @@ class NoSecondCluster(Peers, id="NoSecondCluster"):
     guards = UNVERIFIED_RESULT
     slow = False
     fetches_snapshot = False
+    collectors = (CONFIG, STATUS, MEMBERS_IN_DATA)
 
     def look(self, plan: Plan, inputs: RunInputs) -> None:
         """The journal has the members that the snapshot and the old data have named."""
+
+    def listed_members(self, target: Target, answers: Answers) -> Sequence[Member]:
+        """``EtcdHealthy`` compares the restored cluster's list with the plan."""
+        return ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Block where ``Peers`` would. Its warnings, of silent hosts and of a copy's original, were given before."""

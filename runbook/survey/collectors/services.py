@@ -49,7 +49,7 @@ def _collect(visit: Visit) -> Collecting[Services]:
         config_file=member.config_file if member else "",
         setting_places=tuple(map(member.locate_setting, _NAMED_IN_ADVICE)) if member else (),
         listen_peer_urls=member.urls("listen-peer-urls") if member else (),
-        refusals=tuple(printable(redact(refusal)) for refusal in member.refusals) if member else (),
+        refusals=tuple(printable(redact(refusal)) for refusal in member.start_blockers) if member else (),
     )
 
 

@@ -277,9 +277,9 @@ def test_what_resume_ignores_holds_for_the_rollback(desk: Desk) -> None:
 @pytest.mark.slow
 def test_a_resume_that_was_refused_leads_to_a_new_run(desk: Desk) -> None:
     desk.restore("--pause-at", "before-outage", "--ignore-check", "quota", code=4)
-    fill_disk(desk)
+    cause(desk, fault_of_case(CASES / "pod-names/no-labels.yaml"))
     (result,) = desk.results(desk.type("resume", "--output", "json", code=3))
-    options = "--ignore-check quota --pause-at before-outage --ignore-check disk-space"
+    options = "--ignore-check quota --pause-at before-outage --ignore-check pod-names"
     assert result["next"][-1] == f"runbook run {desk.quoted} {options}"
 
 

@@ -125,5 +125,7 @@ def test_a_member_that_could_not_be_asked_is_no_pass(tmp_path) -> None:
     (silent,) = told(plan=with_members(tmp_path, OURS, OUTSIDE))
     earlier_look = EarlierLook(named_members=silent.data[NAMED_MEMBERS], is_data_unchanged=True)
     inputs = replace(BOUND, earlier_look=earlier_look, without_snapshot=True)
-    found = findings(where(outside_members.LISTS, says(code=127, err="not found")), group="verify", inputs=inputs)
+    found = findings(
+        where(outside_members.LISTS_SCRIPT, says(code=127, err="not found")), group="verify", inputs=inputs
+    )
     assert {finding.severity for finding in found if finding.check == "NoSecondCluster"} == {"warns"}

@@ -309,7 +309,7 @@ def test_only_what_is_about_a_host_is_asked_of_a_node_that_is_back() -> None:
         "FollowedLogEnd", "SnapshotChoice", "ApiServersListed", "AdmissionWebhooks", "BackupsCluster",
         "ClusterApiRestore", "RestoredControllers", "SnapshotCa", "SnapshotUsers", "StepSyntax",
     }  # fmt: skip
-    assert not any(check.skip_on_catch_up for check in all_checks("verify"))
+    assert {check.id() for check in all_checks("verify") if check.skip_on_catch_up} == {"NoSecondCluster"}
 
 
 def test_a_node_that_is_back_does_not_leave_a_later_runs_cluster() -> None:

@@ -38,7 +38,9 @@ def test_a_restore_its_rollback_and_the_return_leave_nothing(members, apis, move
 @pytest.mark.parametrize(
     "steps", list(itertools.pairwise(["StopApiServers", "StopEtcd", "SwapData", "StartEtcd"])), ids=str
 )
-def test_no_member_goes_on_under_an_api_server_that_somebody_has_started(steps, state):
+def test_no_member_goes_on_under_an_api_server_that_somebody_has_started(steps, state, monkeypatch):
+    """The barriers hold by themselves, because an API server may come just after the look for a revival."""
+    monkeypatch.setattr("runbook.operate.consent.revival.find_revival", lambda _: None)
     life, (before, step) = Life(plan(apis=2)), steps
     life.until(*((before, "DONE") if state == "PENDING" else (step, "ACTING")))
     api = life.world.hosts["a2"]

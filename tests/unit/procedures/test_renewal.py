@@ -74,7 +74,7 @@ def test_a_ca_that_is_not_valid_yet_signs_nothing(tmp_path: Path, monkeypatch: p
         host = Host(tmp_path)
     old = read(file := host.issue(-1))
     why = f"{host.pki}/ca.crt is not valid before 2090-01-01 00:00:00 UTC"
-    assert why in host.run(RENEWAL_LACKS, *host.places).stdout
+    assert why in host.run(RENEWAL_LACKS_SCRIPT, *host.places).stdout
     assert why in host.renew().stderr
     assert why in host.run(ADD_NAMES, *host.places, tmp_path / "old", file, Path("DNS:new")).stderr
     assert read(file) == old

@@ -41,7 +41,7 @@ def test_a_refused_variable_is_named_with_its_file():
         ("file", "/unit", "[Service]\nExecStart=/bin/etcd --name=m1\n"),
         ("variables", "/env", "ETCD_QUOTA_BACKEND_BYTES=8G\nETCD_NAME=m1\n"),
     )
-    conflict, bad_value = host_config.member_config(Unit("etcd.service", parts)).refusals
+    conflict, bad_value = host_config.member_config(Unit("etcd.service", parts)).start_blockers
     assert "ETCD_NAME in /env " in conflict
     assert "ETCD_QUOTA_BACKEND_BYTES in /env is '8G'" in bad_value
 
