@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from runbook.base import age_keys
-from runbook.base.errors import NextStep, Refused, UsageError
+from runbook.base.errors import NextStep, Refused, UsageError, command
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.cluster.kubernetes import KubeNode
@@ -19,16 +21,21 @@ from runbook.discovery.draft import Draft, StoredNodes, common_login
 from runbook.discovery.output_file import NO_PLAN
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.objects.index import Index, WantedKeys
+from runbook.hosts.parallel import connect
 from runbook.members.nodes import read_nodes
 from runbook.members.recovery.rebuild import open_database
+from runbook.model.bundle import Bundle
 from runbook.model.network_address import host_of, parse_ip_address
-from runbook.model.plan import ApiServer, FreshHosts
+from runbook.model.plan import ApiServer, FreshHosts, Plan
+from runbook.model.step import RunInputs, Target
+from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.planfile.builder import build_plan_snapshot
 from runbook.sources.download import UNAVAILABLE, backup_of, locate
 from runbook.sources.opening.flaws import Use
 from runbook.sources.opening.opener import Download, open_snapshot
 from runbook.stores.sealing import Locked
-from runbook.supervisors.kubeadm import control_plane, needs
+from runbook.supervisors.kubeadm import control_plane, needs, new_manifests
+from runbook.supervisors.kubeadm.archived_bundle import NoKeys
 from runbook.supervisors.kubeadm.control_plane import ControlPlane
 from runbook.supervisors.kubeadm.stored_bundle import read_for_new_machines
 from runbook.survey.facts import HostFacts
@@ -40,11 +47,16 @@ class LostCluster:
     """What a store says of the lost cluster. ``secrets`` has a revision for each ``namespace/name``."""
 
     name: str
-    control_plane: ControlPlane
+    bundle: Bundle
     nodes: tuple[KubeNode, ...]
     secrets: dict[str, int]
     nodes_error: str = ""
     """Why the Nodes could not be read."""
+
+    @cached_property
+    def control_plane(self) -> ControlPlane:
+        """Only for a bundle that has its manifests."""
+        return control_plane.parse_control_plane(self.bundle)
 
 
 def read_backup(url: str, typed_command: str, cluster: str = "") -> LostCluster:
@@ -57,7 +69,7 @@ def read_backup(url: str, typed_command: str, cluster: str = "") -> LostCluster:
             "--fresh-hosts needs --snapshot with a backup on this machine, or a URL such as s3://BUCKET/PREFIX?latest",
             reference="snapshot-argument-invalid",
             facts=NO_PLAN,
-            meaning="new machines need the snapshot's bundle, or a tar of /etc/kubernetes with or beside the snapshot",
+            meaning="new machines need a bundle, or a copy of /etc/kubernetes/pki with or beside the snapshot",
             next=("runbook init --help",),
         )
     try:
@@ -68,17 +80,17 @@ def read_backup(url: str, typed_command: str, cluster: str = "") -> LostCluster:
             copy.path.open("rb") as file,
         ):
             bundle = read_for_new_machines(store, selection, file, copy.unpacked.files, _keys_for)
-            plane = control_plane.parse_control_plane(bundle)
-            if obstacles := "; ".join(plane.obstacles()):
-                raise ParseError(f"the manifests in {bundle.name} do not work on other machines: {obstacles}")
-            prefix = f"{plane.api.etcd_prefix}/secrets/"
+            etcd_prefix = needs.etcd_prefix(bundle)
+            if not bundle.lost_host:
+                _parse_movable(bundle)  # before any host is asked
+            prefix = f"{etcd_prefix}/secrets/"
             index = Index("the snapshot", open_database(file), WantedKeys(prefix=prefix.encode()), ())
             secrets = {
                 key.decode(errors="replace").removeprefix(prefix): index.read_stored(key)[0] for key in index.live
             }
-            backup = LostCluster(selection.sidecar.cluster if selection.sidecar else Draft.name, plane, (), secrets)
+            backup = LostCluster(selection.sidecar.cluster if selection.sidecar else Draft.name, bundle, (), secrets)
             try:
-                return replace(backup, nodes=read_nodes(file, plane.api.etcd_prefix))
+                return replace(backup, nodes=read_nodes(file, etcd_prefix))
             except Refused as error:
                 return replace(backup, nodes_error=error.message)
     except (NotBolt, *UNAVAILABLE) as error:
@@ -86,13 +98,44 @@ def read_backup(url: str, typed_command: str, cluster: str = "") -> LostCluster:
         if isinstance(error, Locked):
             note = "FILE has the private key of one of the backup's recipients"
             steps.insert(0, NextStep(f"export {age_keys.IDENTITY_VARIABLE}=FILE", note))
-        raise Refused(
-            f"--snapshot {url}: {getattr(error, 'message', error)}",
-            reference="bundle-unavailable",
-            facts=NO_PLAN,
-            meaning="a plan for new machines is made from a snapshot and its bundle",
-            next=tuple(steps),
-        ) from error
+        if isinstance(error, NoKeys):
+            extract = command(["runbook", "snapshot", "extract", url], {"-n": "NAMESPACE", "-o": "objects.yaml"})
+            steps.append(NextStep(extract, "needs no CA: writes a namespace's objects, for any other cluster"))
+        raise _unavailable_error(f"--snapshot {url}: {getattr(error, 'message', error)}", steps) from error
+
+
+def _unavailable_error(message: str, steps: Sequence[NextStep]) -> Refused:
+    return Refused(
+        message,
+        reference="bundle-unavailable",
+        facts=NO_PLAN,
+        meaning="a plan for new machines is made from a snapshot and the cluster's keys",
+        next=tuple(steps),
+    )
+
+
+def _parse_movable(bundle: Bundle) -> ControlPlane:
+    """Raises ParseError, also if the manifests are bound to their host."""
+    plane = control_plane.parse_control_plane(bundle)
+    if obstacles := "; ".join(plane.obstacles()):
+        raise ParseError(f"the manifests in {bundle.name} do not work on other machines: {obstacles}")
+    return plane
+
+
+def with_manifests(backup: LostCluster, hosts: Sequence[HostFacts], typed_command: str) -> LostCluster:
+    """Let a new machine's kubeadm write the manifests that the backup lacks. Raises Refused."""
+    if not backup.bundle.lost_host:
+        return backup
+    _require_fresh_hosts(backup.bundle.lost_host.address, hosts, typed_command)
+    plan = Plan("init", tuple(host.node for host in hosts))
+    targets = [Target(plan, RunInputs(run="init"), node) for node in plan.nodes]
+    try:
+        with contextlib.closing(connect(targets, READ_ONLY_CLAIM)) as connections:
+            bundle = new_manifests.add_to(backup.bundle, connections, [node.name for node in plan.nodes])
+        _parse_movable(bundle)
+    except (new_manifests.NotWritten, ParseError) as error:
+        raise _unavailable_error(str(error), [NextStep(typed_command, "after fixing the problem")]) from error
+    return replace(backup, bundle=bundle)
 
 
 def _keys_for(name: str) -> Sequence[Any]:
@@ -103,11 +146,11 @@ def _keys_for(name: str) -> Sequence[Any]:
 
 def make_draft(backup: LostCluster, hosts: Sequence[HostFacts], source: SnapshotCandidate, typed_command: str) -> Draft:
     """Return the content of the plan. Raises Refused unless all hosts are new machines that answer."""
-    _require_fresh_hosts(backup, hosts, typed_command)
     plane = backup.control_plane
+    _require_fresh_hosts(plane.address, hosts, typed_command)
     draft = Draft(source=source, name=backup.name)
     for host in hosts:
-        address, *others = _usable_addresses(host, plane)
+        address, *others = _usable_addresses(host, plane.address)
         node = plane.node_at(replace(host.node, name=host.hostname.lower()), address)
         draft.nodes.append(node)
         if others:
@@ -128,7 +171,12 @@ def make_draft(backup: LostCluster, hosts: Sequence[HostFacts], source: Snapshot
         tuple(node.name for node in old_nodes),
         old_servers=tuple(ApiServer(address, plane.api_address.secure_port).socket for address in lost),
         taint=not old_nodes or any(node.tainted for node in old_nodes),
+        new_manifests=plane.bundle.new_manifests,
     )
+    if plane.bundle.new_manifests:
+        draft.warn("new manifests", new_manifests.describe(plane.bundle.new_manifests))
+    if lost_settings := "; ".join(new_manifests.find_lost_settings(plane.bundle)):
+        draft.warn("new manifests", f"the old control plane had more than the new manifests: {lost_settings}")
     new_addresses = {host_of(node.peer_urls[0]) for node in draft.nodes}
     if stale := plane.files_naming(sorted({*lost} - new_addresses)):
         draft.warn(
@@ -146,14 +194,14 @@ def make_draft(backup: LostCluster, hosts: Sequence[HostFacts], source: Snapshot
     return draft
 
 
-def _require_fresh_hosts(backup: LostCluster, hosts: Sequence[HostFacts], typed_command: str) -> None:
+def _require_fresh_hosts(old_address: str, hosts: Sequence[HostFacts], typed_command: str) -> None:
     names = Counter(host.hostname.lower() for host in hosts)
     for host in hosts:
         why = host.why_silent
         if not why and (host.setup.member or host.setup.api or host.setup.manifests):
             why = "it has a control plane or static pods; for a cluster whose hosts still exist, type `runbook triage`"
-        elif not why and not _usable_addresses(host, backup.control_plane):
-            why = f"it has no address of the same family as the old {backup.control_plane.address}"
+        elif not why and not _usable_addresses(host, old_address):
+            why = f"it has no address of the same family as the old {old_address}"
         elif not why and names[host.hostname.lower()] > 1:
             why = f"another host has the name {host.hostname} too, and each Node needs its own"
         if why:
@@ -166,9 +214,9 @@ def _require_fresh_hosts(backup: LostCluster, hosts: Sequence[HostFacts], typed_
             )
 
 
-def _usable_addresses(host: HostFacts, plane: ControlPlane) -> list[str]:
+def _usable_addresses(host: HostFacts, old_address: str) -> list[str]:
     """Return the typed address if the host has it, and else all that it has in the cluster's family."""
-    family = getattr(parse_ip_address(plane.address), "version", 0)
+    family = getattr(parse_ip_address(old_address), "version", 0)
     in_family = [address for address in map(parse_ip_address, host.addresses) if address and address.version == family]
     typed = [address for address in in_family if address == parse_ip_address(host.place.host)]
     return [str(address) for address in typed or in_family]

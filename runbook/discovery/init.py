@@ -225,6 +225,7 @@ def _make_plan_for_fresh_hosts(request: InitRequest) -> GeneratedPlan:
         request = replace(request, snapshot=url)
     backup = fresh_hosts.read_backup(url, request.command_line(), request.name)
     hosts, snapshot = ask_hosts(request)
+    backup = fresh_hosts.with_manifests(backup, hosts, request.command_line())
     draft = fresh_hosts.make_draft(backup, hosts, snapshot, request.command_line())
     draft.workers = worker_logins.with_configured_logins(draft.workers, hosts, request.hosts)
     draft.upload = request.tools

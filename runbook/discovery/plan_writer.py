@@ -98,6 +98,7 @@ def render_hosts(draft: Draft, surveyed: Sequence[HostFacts]) -> dict[str, Any]:
 
 
 def _render_fresh_hosts(draft: Draft, fresh_hosts: FreshHosts) -> dict[str, Any]:
+    new_manifests = Commented(list(fresh_hosts.new_manifests), draft.notes("new manifests"))
     return {
         "endpoint": Commented(fresh_hosts.endpoint, draft.notes("endpoint")),
         "oldEndpoint": fresh_hosts.old_endpoint,
@@ -106,6 +107,7 @@ def _render_fresh_hosts(draft: Draft, fresh_hosts: FreshHosts) -> dict[str, Any]
             list(fresh_hosts.remove_nodes), behind="the lost control planes; their labels are not copied"
         ),
         "taint": Commented(fresh_hosts.taint, behind="as the old control planes had it"),
+        **({"newManifests": new_manifests} if fresh_hosts.new_manifests else {}),
         "files": Commented(list(fresh_hosts.files), draft.notes("files"), behind="from the bundle"),
     }
 

@@ -21,6 +21,8 @@ from runbook.lab.manifests import manifests
 from runbook.lab.pki import ClusterPki, Files
 from runbook.lab.toolchain import ETCD, Toolchain
 
+KUBEADM_TEMPLATES = f"{GUEST}/etc/kubeadm"
+"""The host's first manifests, from which the lab's kubeadm writes those of a dry run."""
 USER_ID = 2000
 PROGRAMS_ON_PATH = ("etcdctl", "etcdutl", "kubectl")  # a kubeadm host has no etcd program: it is in the container
 # Empty on every host: this machine's own data, which a host must not see, and directories that a host fills itself.
@@ -255,8 +257,10 @@ class HostDisk:
             files["pki/ca.crt"] = pki.ca.crt
         else:
             files |= pki.control_plane(self.host)
+            self.write(f"{KUBEADM_TEMPLATES}/host", f"{self.host.name} {self.host.ip}\n")
             for name, text in manifests(self.host, control_plane, wal_dir, etcd, external=bool(as_units)).items():
                 service = name.removesuffix(".yaml")
+                self.write(f"{KUBEADM_TEMPLATES}/{name}", text)
                 if units.is_unit(service, as_units):
                     self.unit(service, units.files(yaml.safe_load(text)))
                 else:

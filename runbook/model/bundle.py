@@ -23,6 +23,17 @@ class File:
 
 
 @dataclass(frozen=True)
+class LostHost:
+    """A control plane as a snapshot shows it. ``pods`` has the name and the JSON of each static pod's mirror."""
+
+    name: str
+    address: str
+    port: int
+    """Of its API server."""
+    pods: tuple[tuple[str, str], ...] = field(default=(), repr=False)
+
+
+@dataclass(frozen=True)
 class Bundle:
     """The files of the host ``host``. ``manifests`` is the kubelet's directory there.
 
@@ -43,6 +54,10 @@ class Bundle:
     """Paths that a setting names, and that are directories or sockets on the host."""
     complete: bool | None = None
     """The verdict of the backup that has just read it, for the sidecar."""
+    lost_host: LostHost | None = None
+    """Set if the backup lacks manifests: kubeadm writes them for this host."""
+    new_manifests: tuple[str, ...] = ()
+    """The names of those that it has written."""
 
     @property
     def pki(self) -> str:

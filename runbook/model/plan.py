@@ -375,6 +375,8 @@ class FreshHosts:
     old_servers: tuple[str, ...] = ()
     """Where the lost API servers listened."""
     taint: bool = True
+    new_manifests: tuple[str, ...] = ()
+    """The pods whose manifests the backup lacks, so that kubeadm writes them."""
 
     @property
     def changes_endpoint(self) -> bool:

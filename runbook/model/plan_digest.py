@@ -61,7 +61,7 @@ FORMS: Forms = {
     ),
     model.NewerCopy: Form("source revision last_write", when_set="other_cluster"),
     model.Cluster: Form("token bump_revision mark_compacted", left_out="bump_may_grow"),
-    model.FreshHosts: Form("endpoint old_endpoint files remove_nodes old_servers taint"),
+    model.FreshHosts: Form("endpoint old_endpoint files remove_nodes old_servers taint", when_set="new_manifests"),
     model.Move: Form("node old_address"),
 }
 # The releases have digested these keys although they were empty.

@@ -22,7 +22,7 @@ from runbook.model.network_address import parse_ip_address
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.supervisors import flag_table
-from runbook.supervisors.kubeadm import fit, kubelet
+from runbook.supervisors.kubeadm import fit, kubelet, new_manifests
 from runbook.supervisors.kubeadm.control_plane import ControlPlane, address_of
 
 NO_BUNDLE = UnreadSnapshot(Obstacle.NOT_WHOLE, "the bundle was not fetched")
@@ -71,6 +71,9 @@ class BundleFits(LookingCheck[BundleComparison | UnreadSnapshot], id=check_ids.B
         if plane and (withheld := "; ".join(kubelet.settings_not_passed_on(plane.bundle, plane.address))):
             do = f"give each new machine its own version of what it needs of these: {withheld}"
             yield self.warns("", f"the new machines do not get {withheld}", do, ADVICE_FOR_LATER)
+        if plane and (lost := "; ".join(new_manifests.find_lost_settings(plane.bundle))):
+            do = f"add to the new machines' manifests what the cluster needs of these: {lost}"
+            yield self.warns("", f"the old control plane had more than the new manifests: {lost}", do, ADVICE_FOR_LATER)
         if plane and (doubts := list(flag_table.describe_doubts(plane.member.command_line, plane.member.version))):
             saw = f"etcd may not start with the manifest in {name}: {printable('; '.join(doubts))}"
             yield self.warns("", saw, "use another snapshot, unless you know that its etcd takes these flags")
@@ -115,6 +118,8 @@ def _find_differences(plan: Plan, plane: ControlPlane) -> Iterator[str]:
         yield f"the plan does not list {listed(unlisted)}"
     if lacking := sorted({*fresh_hosts.files} - {*plane.files}):
         yield f"the bundle does not have {listed(lacking)}"
+    if set(fresh_hosts.new_manifests) != set(plane.bundle.new_manifests):
+        yield f"newManifests must be [{', '.join(plane.bundle.new_manifests)}]"
     if fresh_hosts.old_endpoint != plane.endpoint:
         yield f"the cluster's endpoint was {plane.endpoint}, not {fresh_hosts.old_endpoint}"
     for node in plan.nodes:

@@ -59,6 +59,7 @@ from runbook.stores.copying import shared_copy
 from runbook.stores.registry import open_store
 from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import Sidecar, is_signed
+from runbook.supervisors.kubeadm import new_manifests
 from runbook.supervisors.kubeadm.stored_bundle import find_first_that_fits, read_for_new_machines
 from runbook.view.progress import waiting
 
@@ -659,9 +660,20 @@ def _fetch_snapshot(
                     source.signed_by,
                     plan.required_fresh_hosts.files,
                 )
+            if bundle.lost_host:
+                bundle = _add_new_manifests(plan, bundle)
             fetched_source = replace(fetched_source, bundle=bundle)
     _require_same_sha256(snapshot_url, copy.facts.sha256, run_sha256)
     return replace(plan, snapshot=fetched_source)
+
+
+def _add_new_manifests(plan: RestorePlan, bundle: Bundle) -> Bundle:
+    """Raises SnapshotUnavailable."""
+    with contextlib.closing(host_connector(plan, READ_ONLY_CLAIM)(RunInputs())) as hosts:
+        try:
+            return new_manifests.add_to(bundle, hosts, [node.name for node in plan.nodes])
+        except new_manifests.NotWritten as error:
+            raise SnapshotUnavailable(error.what, error.do) from error
 
 
 def _is_packed_on_node(plan: RestorePlan, node: str) -> bool:

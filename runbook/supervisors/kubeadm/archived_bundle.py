@@ -1,125 +1,124 @@
-"""Make a bundle from a tar of ``/etc/kubernetes``: the snapshot's own archive, or one that lies beside the snapshot.
+"""Make a bundle from a copy of ``/etc/kubernetes``, or of only its keys, that another tool has stored with a snapshot.
 
-An entry's name only says which file it is. A new machine gets just the files that the control plane needs, as from one
-of runbook's bundles. kubeadm's two configurations are in the snapshot.
+A new machine gets just the files that the control plane needs, as from one of runbook's bundles. kubeadm's two
+configurations are in the snapshot.
 """
 
 from __future__ import annotations
 
 import contextlib
 import posixpath
-import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import IO
 
 from runbook.base.errors import Refused
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError, Untrusted
-from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.etcd_files.objects import encryption
+from runbook.etcd_files.objects.encryption import EncryptionKey
 from runbook.etcd_files.objects.index import Index, WantedKeys
 from runbook.members.recovery.rebuild import open_database
 from runbook.model.bundle import Bundle, File
 from runbook.model.plan import Paths
 from runbook.model.services import API_SERVER, ETCD
-from runbook.planfile.locations import check_host_path
-from runbook.sources.copies.in_store import StoreFiles
-from runbook.sources.foreign import names
-from runbook.sources.foreign.unpacking import read_small_files
-from runbook.sources.opening.stored import Backup
 from runbook.sources.selection import SelectedSnapshot
 from runbook.stores.base import Store
 from runbook.stores.bundles import NoBundle
-from runbook.supervisors.kubeadm import capture, needs
+from runbook.supervisors.kubeadm import backup_files, capture, fit, kubelet, lost_host, needs
+from runbook.supervisors.kubeadm.backup_files import PKI
 from runbook.supervisors.kubeadm.needs import NeedKind
 from runbook.supervisors.static_pods import host_config
 from runbook.supervisors.static_pods.blank_host import KUBEADM_DIRECTORY
 
-_MAX_ARCHIVES = 20
-"""How many of the files beside the snapshot are looked into."""
-_LANDMARK = re.compile(r"(.*)/(manifests/kube-apiserver\.yaml|(pki|ssl)/ca\.(crt|key))")
+WITHOUT_KEYS = (
+    "without them, the snapshot still has every object: make a new cluster with `kubeadm init`, and restore into it "
+    "with a plan from `runbook init` without --fresh-hosts; the workers must then join again"
+)
+
+
+class NoKeys(NoBundle):
+    """Nothing with the snapshot has all CAs and the key of the service accounts."""
 
 
 def read_bundle(store: Store, selected: SelectedSnapshot, packed_files: Sequence[File], snapshot: IO[bytes]) -> Bundle:
     """Return the bundle that is nearest in time. ``packed_files`` are the files in the snapshot's archive.
 
-    Raises NoBundle, which names what the best archive lacks; StoreTrouble and NotBolt.
+    One with the snapshot's CA is preferred, and then one with the manifests. Any other has a ``lost_host``, and all the
+    files that were found: see :mod:`new_manifests`. Raises NoBundle, which names what the best copy lacks; StoreTrouble
+    and NotBolt.
     """
     faults: list[str] = []
-    incomplete: list[Bundle] = []
-    for name, files in _archives(store, selected, packed_files, faults):
-        if placed := _with_host_paths(files):
-            bundle = _with_config_maps(_bundle_of_needed_files(name, placed), snapshot)
-            has_keys = all(need.pod for need in needs.missing_files(bundle))
-            if has_keys and needs.has_components(bundle) and bundle.cluster_configuration:
-                return bundle
-            incomplete.append(bundle)
-    saw = f"{store.url} has no bundle of this snapshot's cluster, and no tar of {KUBEADM_DIRECTORY}"
-    if best := min(incomplete, key=lambda bundle: len(needs.describe_lacks(bundle)), default=None):
-        saw = f"{best.name} cannot serve as a bundle: it lacks {listed(needs.describe_lacks(best))}"
-    do = f"put a tar of a control plane's whole {KUBEADM_DIRECTORY} beside the snapshot; `bundle: true` stores one"
-    raise NoBundle("; ".join([saw, *faults[:3]]), do)
-
-
-def _archives(
-    store: Store, selected: SelectedSnapshot, packed_files: Sequence[File], faults: list[str]
-) -> Iterator[tuple[str, Sequence[File]]]:
-    yield selected.name, packed_files
-    others = [
-        neighbour.entry
-        for neighbour in StoreFiles.from_store(store).backups_near(selected.name)
-        if neighbour.entry.name != selected.name
-    ]
-    others.sort(
-        key=lambda entry: (
-            names.promises_snapshot(entry.name),
-            abs(names.time_taken(entry) - (selected.taken or entry.modified_at)),
+    usable: list[tuple[tuple[bool, int], Bundle]] = []
+    without_keys: list[Bundle] = []
+    for name, files in backup_files.find_copies(store, selected, packed_files, faults):
+        bundle = _make_bundle(name, files, snapshot)
+        if _find_missing_keys(bundle):
+            without_keys.append(bundle)
+            continue
+        is_foreign = fit.has_foreign_ca(bundle, _index(bundle, snapshot))
+        missing_manifests = len(needs.missing_manifests(bundle))
+        if bundle.cluster_configuration and not is_foreign and not missing_manifests:
+            return bundle
+        usable.append(((is_foreign, missing_manifests), bundle))
+    if not usable:
+        raise _no_keys_error(store, without_keys, faults)
+    _, bundle = min(usable, key=lambda candidate: candidate[0])
+    if not bundle.cluster_configuration:
+        raise NoBundle(
+            f"{bundle.name} has the keys, but the ClusterConfiguration of the ConfigMap kubeadm-config "
+            "cannot be read from the snapshot",
+            "if ConfigMaps are encrypted, put the EncryptionConfiguration among those files; otherwise copy the keys "
+            f"to {PKI} of a new machine, type `kubeadm init` there, and then `runbook init` without --fresh-hosts",
         )
-    )
-    for entry in others[:_MAX_ARCHIVES]:
-        try:
-            with contextlib.closing(Backup(store, entry).read_pieces()) as pieces:
-                files = read_small_files(pieces, entry.name)
-        except Refused as error:
-            faults.append(error.message)
-        else:
-            yield entry.name, files
+    if not needs.missing_manifests(bundle):
+        return bundle
+    return replace(bundle, lost_host=lost_host.read(bundle, _index(bundle, snapshot), needs.etcd_prefix(bundle)))
 
 
-def _with_host_paths(files: Sequence[File]) -> list[File]:
-    """Return the files with their paths on a host. An archive may begin at any directory, and have its own on top."""
-    safe_files = (file for file in files if ".." not in file.path.split("/"))
-    by_path = {posixpath.normpath(f"/{file.path.lstrip('/')}"): file for file in safe_files}
-    landmarks = filter(None, map(_LANDMARK.fullmatch, by_path))
-    root = min((landmark[1] for landmark in landmarks), key=len, default=None)
-    if root is None:
-        return []
-    old_prefix = root.removesuffix(KUBEADM_DIRECTORY)
-    new_prefix = "" if root.endswith(KUBEADM_DIRECTORY) else KUBEADM_DIRECTORY
-    moved = {
-        new_prefix + path.removeprefix(old_prefix): file
-        for path, file in by_path.items()
-        if path.startswith(f"{old_prefix}/")
-    }
-    return [File(path, file.content, _safe_mode(file)) for path, file in moved.items() if not check_host_path(path)]
+def _find_missing_keys(bundle: Bundle) -> list[str]:
+    return [need.path for need in needs.missing_files(bundle) if not need.pod]
 
 
-def _safe_mode(file: File) -> int:
-    """Only certificates stay readable for others: on the old host, a directory may have protected any other file."""
-    if file.path.endswith(".crt") and b"PRIVATE" not in file.content:
-        return 0o644
-    return 0o700 if file.mode & 0o100 else 0o600
+def _no_keys_error(store: Store, without_keys: Sequence[Bundle], faults: Sequence[str]) -> NoKeys:
+    saw = f"{store.url} has no bundle of this snapshot's cluster, and no copy of {PKI}"
+    if best := min(without_keys, key=lambda bundle: len(_find_missing_keys(bundle)), default=None):
+        saw = f"{best.name} cannot serve as a bundle: it lacks {listed(_find_missing_keys(best))}"
+    do = f"if an old control plane's disk or any backup still has {PKI}, put that beside the snapshot"
+    return NoKeys("; ".join([saw, *faults[:3]]), f"{do}, as a folder or packed; {WITHOUT_KEYS}")
 
 
-def _bundle_of_needed_files(name: str, files: Sequence[File]) -> Bundle:
+def _make_bundle(name: str, files: Sequence[File], snapshot: IO[bytes]) -> Bundle:
     directory = Paths().manifests
     in_manifest_dir = [file for file in files if posixpath.dirname(file.path) == directory]
     manifests = tuple(capture.original_manifests((file for file in in_manifest_dir if "/." not in file.path), []))
     others = [file for file in files if file not in in_manifest_dir]
-    bundle = Bundle("", directory, (*manifests, *others), "", name=name)
+    bundle = _with_config_maps(Bundle("", directory, (*manifests, *others), "", name=name), snapshot)
+    if needs.missing_manifests(bundle):
+        return _with_configured_pki(bundle)
+    return keep_needed_files(bundle)
+
+
+def _with_configured_pki(bundle: Bundle) -> Bundle:
+    """Put the keys where kubeadm's manifests will look for them."""
+    pki = kubelet.read_setting(bundle.cluster_configuration, "certificatesDir").rstrip("/") or PKI
+    if posixpath.dirname(pki) != KUBEADM_DIRECTORY:  # the manifests then show that as an obstacle
+        return bundle
+    files = bundle.files
+    if not bundle.has_file(f"{pki}/ca.crt"):
+        files = tuple(
+            replace(file, path=pki + file.path.removeprefix(PKI)) if needs.is_within(file.path, PKI) else file
+            for file in files
+        )
+    return replace(bundle, files=files, etcd_pki=f"{pki}/etcd")
+
+
+def keep_needed_files(bundle: Bundle) -> Bundle:
+    """Return the bundle with its manifests, and only the files that they and kubeadm need."""
+    manifests = [file for file in bundle.files if bundle.pod_name(file.path)]
+    others = [file for file in bundle.files if not bundle.pod_name(file.path)]
     if etcd := needs.parse_pods(bundle).get(ETCD):
-        member = host_config.member_config(etcd, directory)
+        member = host_config.member_config(etcd, bundle.manifests)
         etcd_pki = posixpath.dirname(member.file("trusted-ca-file"))
         bundle = replace(bundle, host=member.name, etcd_pki=etcd_pki or bundle.etcd_pki)
     all_needs = needs.find_needs(bundle)
@@ -131,19 +130,34 @@ def _bundle_of_needed_files(name: str, files: Sequence[File]) -> Bundle:
     return capture.within_limit(replace(bundle, files=(*manifests, *wanted)))
 
 
+def _find_encryption_keys(bundle: Bundle) -> list[EncryptionKey]:
+    """Without the API server's manifest, any of the files may be the EncryptionConfiguration."""
+    named = needs.encryption_file(bundle)
+    keys = []
+    for file in bundle.files:
+        if file.path == named or (API_SERVER not in bundle.pods and b"EncryptionConfig" in file.content):
+            with contextlib.suppress(ValueError):  # `needs.describe_lacks` reports that
+                keys += encryption.parse_keys(file.content)
+    return keys
+
+
+def _index(bundle: Bundle, snapshot: IO[bytes]) -> Index:
+    """Return the index of the ConfigMaps in kube-system."""
+    wanted = WantedKeys(prefix=f"{needs.etcd_prefix(bundle)}/configmaps/kube-system/".encode())
+    return Index("the snapshot", open_database(snapshot), wanted, _find_encryption_keys(bundle))
+
+
 def _with_config_maps(bundle: Bundle, snapshot: IO[bytes]) -> Bundle:
     """Add kubeadm's ConfigMaps from the snapshot."""
-    api = needs.parse_pods(bundle).get(API_SERVER)
-    prefix = host_config.api_server_config(api, bundle.manifests).etcd_prefix if api else ETCD_PREFIX
-    key_prefix = f"{prefix}/configmaps/kube-system/".encode()
-    keys = []
-    with contextlib.suppress(ValueError):  # `needs.lacks` reports that
-        keys = encryption.parse_keys(bundle.content(needs.encryption_file(bundle)))
-    index = Index("the snapshot", open_database(snapshot), WantedKeys(prefix=key_prefix), keys)
+    index = _index(bundle, snapshot)
 
     def read_config_map(name: str, key: str) -> str:
         try:
-            return Untrusted(index.object(key_prefix + name.encode()).body, name).optional_child("data").text(key, "")
+            return (
+                Untrusted(index.object(index.wanted.prefix + name.encode()).body, name)
+                .optional_child("data")
+                .text(key, "")
+            )
         except (Refused, ParseError):
             return ""
 

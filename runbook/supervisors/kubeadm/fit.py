@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import posixpath
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -78,6 +79,14 @@ def compare_with_snapshot(bundle: Bundle, snapshot: Path, content: Content) -> B
         elif (encrypted.provider.split()[0], encrypted.key) not in known:
             faults.append(f"the EncryptionConfiguration lacks the {encrypted.provider} key {printable(encrypted.key)}")
     return BundleFit(tuple(dict.fromkeys(faults)), tuple(dict.fromkeys(unproven)), lacks)
+
+
+def has_foreign_ca(bundle: Bundle, config_maps: Index) -> bool:
+    """Return True if a snapshot's ConfigMaps in kube-system show that it does not trust the bundle's CA."""
+    name = posixpath.basename(PUBLISHED_CAS_KEY).encode()
+    published = _published_cas(config_maps.with_wanted(WantedKeys(prefix=config_maps.wanted.prefix + name)))
+    trusted = published.get(PUBLISHED_CAS["ca"], b"")
+    return bool(trusted) and not _is_trusted(bundle.content(f"{bundle.pki}/ca.crt"), trusted)
 
 
 def encryption_keys(plane: ControlPlane) -> list[EncryptionKey]:

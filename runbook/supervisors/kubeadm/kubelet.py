@@ -52,6 +52,11 @@ def read_setting(text: str, *keys: str) -> str:
     return ""
 
 
+def has_flags_as_map(api_version: str) -> bool:
+    """Return True if this version of kubeadm's configuration has extra flags as a mapping, and not as a list."""
+    return api_version.endswith(("/v1beta2", "/v1beta3"))
+
+
 def node_ip(bundle: Bundle, old: str, new: str) -> str:
     """Return ``--node-ip`` for the host with the address ``new``, if the bundle's host at ``old`` shows what it is."""
     value = added_flags(bundle).get(NODE_IP, "")

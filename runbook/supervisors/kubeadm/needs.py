@@ -14,12 +14,13 @@ from enum import Enum, auto
 
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError
+from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.etcd_files.objects import encryption
 from runbook.model.bundle import Bundle
 from runbook.model.services import API_SERVER, COMPONENTS
 from runbook.supervisors.kubeadm import named_paths
 from runbook.supervisors.kubeadm.named_paths import NamedPath, PathUse
-from runbook.supervisors.static_pods import blank_host, pod_manifest
+from runbook.supervisors.static_pods import blank_host, host_config, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import Container, StaticPod
 
 PATCHES = f"{blank_host.KUBEADM_DIRECTORY}/patches"
@@ -98,6 +99,11 @@ def has_components(bundle: Bundle) -> bool:
     return parse_pods(bundle).keys() >= set(COMPONENTS)
 
 
+def missing_manifests(bundle: Bundle) -> list[str]:
+    """Return the names of those of kubeadm's four pods that have no manifest."""
+    return [name for name in COMPONENTS if name not in bundle.pods]
+
+
 def find_needs(bundle: Bundle) -> list[Need]:
     """Return the paths that matter, without the files that kubeadm issues for each host."""
     stems = (f"{bundle.pki}/ca", f"{bundle.pki}/front-proxy-ca", f"{bundle.etcd_pki}/ca")
@@ -144,6 +150,12 @@ def files_of_pod(bundle: Bundle, pod: str) -> list[str]:
     return [bundle.pods[pod].path, *others]
 
 
+def etcd_prefix(bundle: Bundle) -> str:
+    """Return the prefix of the API server's keys in etcd; the usual one if there is no manifest."""
+    api = parse_pods(bundle).get(API_SERVER)
+    return host_config.api_server_config(api, bundle.manifests).etcd_prefix if api else ETCD_PREFIX
+
+
 def encryption_file(bundle: Bundle) -> str:
     """Return the host's path of the EncryptionConfiguration; "" if the API server has none, or not from the host."""
     api = parse_pods(bundle).get(API_SERVER)
@@ -176,7 +188,7 @@ def describe_lacks(bundle: Bundle) -> list[str]:
 
 def describe_lacks_on_disk(bundle: Bundle) -> list[str]:
     """The same, without what comes from the API server."""
-    lacking = [f"{bundle.manifests}/{name}.yaml" for name in COMPONENTS if name not in bundle.pods]
+    lacking = [f"{bundle.manifests}/{name}.yaml" for name in missing_manifests(bundle)]
     lacking += map(str, missing_files(bundle))
     for file in bundle.pods.values():
         try:

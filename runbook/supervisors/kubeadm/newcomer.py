@@ -56,7 +56,7 @@ class Newcomer:
         if not self.taint:
             yield "  taints: []"
         if ip := kubelet.node_ip(self.bundle, self.old_address, address):
-            as_map = version.endswith(("/v1beta2", "/v1beta3"))
+            as_map = kubelet.has_flags_as_map(version)
             flags = {kubelet.NODE_IP: ip} if as_map else [{"name": kubelet.NODE_IP, "value": ip}]
             yield f"  kubeletExtraArgs: {json.dumps(flags)}"
         if kubelet.takes_patches(self.bundle, self.old_address):

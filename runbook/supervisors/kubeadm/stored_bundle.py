@@ -30,7 +30,10 @@ def read_for_new_machines(
     signed_by: Sequence[str] = (),
     planned: Sequence[str] = (),
 ) -> Bundle:
-    """Return a stored bundle, or else one from a tar, which nobody has signed. ``keys_for`` gets the bundle's name."""
+    """Return a stored bundle, or else one from another tool's files, which nobody has signed.
+
+    ``keys_for`` gets the bundle's name. If the result has a ``lost_host``, :mod:`new_manifests` must complete it.
+    """
     try:
         stored = bundles.find_nearest(store, selected.sidecar, signed_by)
     except bundles.NoBundle:

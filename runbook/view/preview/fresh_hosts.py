@@ -9,7 +9,7 @@ from typing import Any
 from runbook.base.text import listed
 from runbook.model.plan import Plan
 from runbook.model.step import Phase
-from runbook.supervisors.kubeadm import new_machine
+from runbook.supervisors.kubeadm import new_machine, new_manifests
 
 PHASES = {
     Phase.PREPARE: "PREPARE: nothing is started yet",
@@ -32,7 +32,10 @@ def describe_changes(plan: Plan) -> list[tuple[str, str]]:
         if fresh_hosts.remove_nodes
         else "none is deleted"
     )
-    return [("endpoint", endpoint), ("old Nodes", nodes)]
+    rows = [("endpoint", endpoint), ("old Nodes", nodes)]
+    if fresh_hosts.new_manifests:
+        rows.append(("manifests", new_manifests.describe(fresh_hosts.new_manifests)))
+    return rows
 
 
 def list_written_files(plan: Plan) -> list[str]:

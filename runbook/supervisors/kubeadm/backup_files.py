@@ -1,0 +1,131 @@
+"""Find copies of ``/etc/kubernetes``, or of only its keys, in a snapshot's archive and beside it: packed or as folders.
+
+A name only says which file it is. Each copy's files get the paths that they had on the host.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import posixpath
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import timedelta
+
+from runbook.base.errors import Refused
+from runbook.model.bundle import File
+from runbook.planfile.locations import check_host_path
+from runbook.sources.copies.in_store import StoreFiles
+from runbook.sources.foreign import names
+from runbook.sources.foreign.unpacking import read_small_files
+from runbook.sources.opening.stored import Backup
+from runbook.sources.selection import SelectedSnapshot
+from runbook.stores.base import Store, StoreEntry, StoreTrouble
+from runbook.supervisors.kubeadm import capture
+from runbook.supervisors.static_pods.blank_host import KUBEADM_DIRECTORY
+
+PKI = f"{KUBEADM_DIRECTORY}/pki"
+_MAX_PLACES = 20
+"""How many of the files beside the snapshot are looked into, and how many of the folders."""
+_LANDMARK = re.compile(r"(.*)/(manifests/kube-apiserver\.yaml|(pki|ssl)/ca\.(crt|key))")
+_KEYS_LANDMARK = re.compile(r"(.*)/(sa\.key|front-proxy-ca\.key)")
+"""It shows a copy of pki/ that has another name."""
+
+
+def find_copies(
+    store: Store, selected: SelectedSnapshot, packed_files: Sequence[File], faults: list[str]
+) -> Iterator[tuple[str, list[File]]]:
+    """Yield the name and the files of each copy, the nearest first. ``faults`` gets what could not be read."""
+    for name, files in _read_archives(store, selected, packed_files, faults):
+        if placed := _with_host_paths(files):
+            yield name, placed
+    yield from _read_folders(store, selected, faults)
+
+
+def _read_archives(
+    store: Store, selected: SelectedSnapshot, packed_files: Sequence[File], faults: list[str]
+) -> Iterator[tuple[str, Sequence[File]]]:
+    yield selected.name, packed_files
+    others = [
+        neighbour.entry
+        for neighbour in StoreFiles.from_store(store).backups_near(selected.name)
+        if neighbour.entry.name != selected.name
+    ]
+    others.sort(key=lambda entry: (names.promises_snapshot(entry.name), _time_apart(entry, selected)))
+    for entry in others[:_MAX_PLACES]:
+        try:
+            with contextlib.closing(Backup(store, entry).read_pieces()) as pieces:
+                files = read_small_files(pieces, entry.name)
+        except Refused as error:
+            faults.append(error.message)
+        else:
+            yield entry.name, files
+
+
+def _time_apart(entry: StoreEntry, selected: SelectedSnapshot) -> timedelta:
+    return abs(names.time_taken(entry) - (selected.taken or entry.modified_at))
+
+
+def _read_folders(store: Store, selected: SelectedSnapshot, faults: list[str]) -> Iterator[tuple[str, list[File]]]:
+    """The folders in the snapshot's own directory come first."""
+    try:
+        entries = {f"/{entry.name}": entry for entry in store.tree()}
+    except StoreTrouble as error:
+        faults.append(error.what)
+        return
+    if store.unlisted:
+        faults.append(f"{store.url}/{store.unlisted[0]} could not be searched")
+    directory = posixpath.dirname(f"/{selected.name}")
+    landmarks = [path for path in entries if _find_top([path])]
+    landmarks.sort(key=lambda path: (not path.startswith(f"{directory}/"), _time_apart(entries[path], selected)))
+    tops = dict.fromkeys(filter(None, (_find_top([path]) for path in landmarks)))
+    for folder, place in list(tops)[:_MAX_PLACES]:
+        inside = {path: entry for path, entry in entries.items() if path.startswith(f"{folder}/")}
+        files = _read_files(store, inside, faults)
+        yield f"{folder.lstrip('/') or store.url}/", _move(files, folder, place)
+
+
+def _read_files(store: Store, entries: dict[str, StoreEntry], faults: list[str]) -> Iterator[File]:
+    """The folder may also have years of snapshots, so the files that are unlike any backup come first."""
+    small = [path for path, entry in entries.items() if entry.size <= capture.MAX_OPTIONAL_BYTES]
+    small.sort(key=lambda path: ("/pki/" not in path, names.may_be_backup(path), path.count("/")))
+    for path in small[: capture.MAX_ENTRIES]:
+        try:
+            yield File(path, store.read_small(entries[path].name, capture.MAX_OPTIONAL_BYTES))
+        except StoreTrouble as error:
+            faults.append(error.what)
+
+
+def _find_top(paths: Sequence[str]) -> tuple[str, str] | None:
+    """Return the directory at which a copy begins, and what that was on the host: "" for its root."""
+    roots = [landmark[1] for landmark in map(_LANDMARK.fullmatch, paths) if landmark]
+    if roots:
+        root = min(roots, key=len)
+        if root.endswith(KUBEADM_DIRECTORY):
+            return root.removesuffix(KUBEADM_DIRECTORY), ""
+        return root, KUBEADM_DIRECTORY
+    folders = [landmark[1] for landmark in map(_KEYS_LANDMARK.fullmatch, paths) if landmark]
+    renamed = [folder for folder in folders if posixpath.basename(folder) not in ("pki", "ssl")]
+    return (min(renamed, key=len), PKI) if renamed else None
+
+
+def _with_host_paths(files: Sequence[File]) -> list[File]:
+    """An archive may begin at any directory, and have its own on top."""
+    safe_files = (file for file in files if ".." not in file.path.split("/"))
+    by_path = {posixpath.normpath(f"/{file.path.lstrip('/')}"): file for file in safe_files}
+    top = _find_top(list(by_path))
+    if top is None:
+        return []
+    return _move((File(path, file.content, file.mode) for path, file in by_path.items()), *top)
+
+
+def _move(files: Iterable[File], folder: str, place: str) -> list[File]:
+    inside = (file for file in files if file.path.startswith(f"{folder}/"))
+    moved = (File(place + file.path.removeprefix(folder), file.content, _safe_mode(file)) for file in inside)
+    return [file for file in moved if not check_host_path(file.path)]
+
+
+def _safe_mode(file: File) -> int:
+    """Only certificates stay readable for others: on the old host, a directory may have protected any other file."""
+    if file.path.endswith(".crt") and b"PRIVATE" not in file.content:
+        return 0o644
+    return 0o700 if file.mode & 0o100 else 0o600

@@ -1,0 +1,16 @@
+# Runs on a new machine. Argument: a configuration for `kubeadm init`. Prints a line for each manifest that kubeadm would
+# write, with its name and its content in base64. It is a dry run in a directory of its own, which is removed.
+
+set -eu
+umask 077
+work=$(mktemp -d)
+trap 'rm -rf -- "$work"' EXIT
+mkdir -- "$work/out"
+printf %s "$1" > "$work/kubeadm.yaml"
+export KUBEADM_INIT_DRYRUN_DIR="$work/out"
+kubeadm init phase control-plane all --dry-run --config "$work/kubeadm.yaml" > /dev/null
+kubeadm init phase etcd local --dry-run --config "$work/kubeadm.yaml" > /dev/null
+# An older kubeadm makes a further directory in there.
+find "$work/out" -type f -name '*.yaml' | while IFS= read -r file; do
+  printf '%s %s\n' "${file##*/}" "$(base64 -w 0 < "$file")"
+done
