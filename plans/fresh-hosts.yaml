@@ -19,6 +19,7 @@ spec:
       oldServers: ["10.0.1.10:6443", "10.0.1.11:6443", "10.0.1.12:6443"]    # none of them may answer
       removeNodes: [cp1, cp2, cp3]      # deleted from the restored cluster
       taint: true                       # keep ordinary pods off the new Nodes
+      newManifests: []                  # those that the backup lacks, so that kubeadm writes them
       files:                            # all of the bundle's files, except kubeadm's four manifests
         - /etc/kubernetes/pki/ca.crt
         - /etc/kubernetes/pki/ca.key

@@ -69,7 +69,8 @@ def read_backup(url: str, typed_command: str, cluster: str = "") -> LostCluster:
             "--fresh-hosts needs --snapshot with a backup on this machine, or a URL such as s3://BUCKET/PREFIX?latest",
             reference="snapshot-argument-invalid",
             facts=NO_PLAN,
-            meaning="new machines need a bundle, or a copy of /etc/kubernetes/pki with or beside the snapshot",
+            meaning="new machines need a bundle, or a copy of /etc/kubernetes/pki with or beside the snapshot; "
+            "if both are on a host, copy them to this machine",
             next=("runbook init --help",),
         )
     try:
@@ -118,7 +119,10 @@ def _parse_movable(bundle: Bundle) -> ControlPlane:
     """Raises ParseError, also if the manifests are bound to their host."""
     plane = control_plane.parse_control_plane(bundle)
     if obstacles := "; ".join(plane.obstacles()):
-        raise ParseError(f"the manifests in {bundle.name} do not work on other machines: {obstacles}")
+        do = "kubeadm writes new ones if the snapshot is in a directory with only a copy of /etc/kubernetes/pki"
+        if bundle.new_manifests:
+            do = "make a new cluster with the old keys and `kubeadm init`, and restore into it without --fresh-hosts"
+        raise ParseError(f"the manifests in {bundle.name} do not work on other machines: {obstacles}; {do}")
     return plane
 
 

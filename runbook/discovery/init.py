@@ -22,6 +22,7 @@ from runbook.base.text import visible
 from runbook.cluster.tools import tools_in_directory
 from runbook.discovery import backup_writer, fresh_hosts, own_addresses, plan_writer, settings, surveying, worker_logins
 from runbook.discovery.draft import Draft, StoredNodes, preview_command, run_command
+from runbook.discovery.empty_hosts import leading_to_fresh_hosts
 from runbook.discovery.output_file import NO_PLAN, NOTHING_DONE
 from runbook.discovery.plan_writer import render
 from runbook.discovery.protection import Protection
@@ -308,7 +309,8 @@ def _choose_collectors(request: InitRequest, argument: RequestedSnapshot) -> Ite
 def draft_hosts(request: InitRequest, hosts: Sequence[HostFacts], snapshot: SnapshotCandidate) -> Draft:
     """Return a draft that is good for looking at the hosts, and for repairs. Raises Refused and HostLocked."""
     retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
-    draft = make_draft(hosts, snapshot, _resolve_silent_hosts(hosts), upload=request.tools, retype=retype)
+    with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request)):
+        draft = make_draft(hosts, snapshot, _resolve_silent_hosts(hosts), upload=request.tools, retype=retype)
     settings.name_restore(draft, request.name)
     if not planfile.has_valid_hosts(plan_writer.render_hosts(draft, ())):
         _render_restore_plan(draft, hosts, request)  # it says what is wrong
@@ -320,9 +322,9 @@ def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: S
     stored = request.node_reader.read(hosts, snapshot.url) if request.is_restore_by_init else StoredNodes()
     logins = worker_logins.find_known_keys(hosts, stored)
     retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
-    draft = make_draft(
-        hosts, snapshot, _resolve_silent_hosts(hosts), logins, stored, request.tools, retype, restores=request.restores
-    )
+    resolved = _resolve_silent_hosts(hosts)
+    with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request)):
+        draft = make_draft(hosts, snapshot, resolved, logins, stored, request.tools, retype, restores=request.restores)
     draft.workers = worker_logins.with_configured_logins(draft.workers, hosts, request.hosts)
     for problem in surveying.find_lasting_problems(hosts):
         draft.warn("top", f"{problem.evidence}; a restore does not cure that: {problem.remedy}")
@@ -343,6 +345,16 @@ def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: S
         own_addresses.write_into(draft, hosts)
     _warn_of_snapshot(draft, snapshot, hosts)
     return _render_restore_plan(draft, hosts, request)
+
+
+def _step_to_fresh_hosts(request: InitRequest) -> NextStep:
+    """New machines take no backup from a host. The command overwrites no file."""
+    is_usable = request.snapshot and not request.snapshot.startswith(("host://", "member://"))
+    snapshot = request.snapshot if is_usable else "SNAPSHOT"
+    fresh = InitRequest(request.hosts, request.ssh, snapshot, tools=request.tools, fresh_hosts=True, name=request.name)
+    out = request.out if request.is_restore_by_init and request.out else "new-machines.yaml"
+    note = "" if is_usable else "SNAPSHOT is a file on this machine or in a store, with the keys beside it"
+    return NextStep(f"{fresh.command_line()} -o {shlex.quote(str(out))}", note)
 
 
 def _warn_of_snapshot(draft: Draft, snapshot: SnapshotCandidate, hosts: Sequence[HostFacts]) -> None:

@@ -24,6 +24,7 @@ from runbook.model.step import RunInputs, Target
 from runbook.model.transport import READ_ONLY_CLAIM, Hosts
 from runbook.survey import collecting
 from runbook.survey.analyzing import analyze
+from runbook.survey.causes.quorum import HOSTS_EMPTY
 from runbook.survey.collectors.machine import MACHINE
 from runbook.survey.discovering import units
 from runbook.survey.discovering.cluster import LATE_ROSTER, is_serving_voter
@@ -163,6 +164,9 @@ def _facts_without_data(facts: Facts, seen: Sequence[HostFacts], refusal: Runboo
     advice = Advice(refusal.reference, printable(refusal.message), remedy)
     if again := next((step for step in refusal.next if step.verb == "triage"), None):
         advice = replace(advice, command=again.command, does=again.note)
+    if refusal.reference == HOSTS_EMPTY.id:
+        (init,) = refusal.next
+        advice = replace(advice, remedy=refusal.meaning, command=init.command, does=init.note)
     silent = (
         NotChecked("host", host.name, f"the host {host.name}: {host.why_silent}") for host in seen if host.why_silent
     )

@@ -3,6 +3,7 @@
 import base64
 import gzip
 import json
+import shlex
 from pathlib import Path
 
 import pytest
@@ -154,10 +155,28 @@ def test_a_tar_of_etc_kubernetes_builds_a_new_machine(desk):
 
     fetch("backup.tgz", "tar cz /opt/backup/*-08.db.gz /etc/kubernetes/pki")
     words = ("--fresh-hosts", "--snapshot", desk.home / "kept/backup.tgz", "-o", desk.plan)
-    assert "kube-apiserver.yaml" in asked(desk, "init", *words, code=3)["error"]
+    assert asked(desk, "init", *words, code=3)["reference"] == "host-not-fresh"
     fetch("config.tar", "tar c -C /etc kubernetes")
     key = on(desk, "m1", "cat /etc/kubernetes/pki/ca.key")
     on(desk, "m1", "kubeadm reset --force")
     asked(desk, "init", *words)
     desk.runbook("run", desk.plan, "--yes")
     assert (desk.get("m1", "day"), on(desk, "m1", "cat /etc/kubernetes/pki/ca.key")) == ("08", key)
+
+
+def test_triage_leads_from_a_reset_host_to_a_snapshot_and_a_copy_of_pki(desk):
+    backup = desk.home / "kept"
+    names = on(desk, "m1", "cd /etc/kubernetes; find pki -type f").split()
+    write(backup, {name: on(desk, "m1", f"cat /etc/kubernetes/{name}").encode() for name in names})
+    snapshot = desk.lab.snapshot(backup / "etcd.db")
+    key = on(desk, "m1", "cat /etc/kubernetes/pki/ca.key")
+    on(desk, "m1", "kubeadm reset --force")
+    assert asked(desk, "init", code=3)["reference"] == "hosts-empty"
+    report = asked(desk, "triage", "--snapshot", snapshot)
+    assert report["problems"][0]["id"] == "hosts-empty"
+    advice = shlex.split(report["ways"][0]["steps"][0]["command"])
+    desk.runbook(*advice[1:], cwd=desk.home)
+    plan = desk.home / "new-machines.yaml"
+    assert "edits by hand are lost" in " ".join(desk.runbook("preview", plan).stdout.split())
+    desk.runbook("run", plan, "--yes")
+    assert on(desk, "m1", "cat /etc/kubernetes/pki/ca.key") == key

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import base64
 import datetime
+import io
 import json
+import tarfile
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 import yaml
@@ -12,7 +16,7 @@ import yaml
 from runbook.lab import Lab
 from runbook.lab.layout import Host
 from tests.faults.kit import begins
-from tests.real import customs
+from tests.real import customs, encryption
 from tests.real.api import Api, pod
 from tests.real.cluster import ENDPOINT, not_ready
 from tests.real.desk import RealDesk
@@ -105,3 +109,62 @@ def test_fresh_hosts(desk: RealDesk, s3: LabS3, monkeypatch: pytest.MonkeyPatch)
     assert sh(whole, worker, STAYS) == container
     new.runbook("finish", "--yes")
     assert json.loads(new.runbook("triage", *new.hosts(), "--output=json").stdout)["recommended"] == "nothing"
+
+
+def copy_out(desk: RealDesk, folder: Path, name: str) -> None:
+    """Do what `cp -r /etc/kubernetes/NAME FOLDER` does on the first control plane."""
+    packed = base64.b64decode(sh(desk.lab, desk.lab.nodes[0], f"tar -C /etc/kubernetes -c {name} | base64"))
+    with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
+        archive.extractall(folder, filter="data")
+
+
+def test_snapshot_and_pki(desk: RealDesk) -> None:
+    """The backup has no manifests. The old ones had encryption and a fifth pod, which kubeadm knows nothing of."""
+    old, whole = desk.lab, Lab(desk.lab.name)
+    worker, new = old.hosts[-1], replace(desk, lab=Part(whole, whole.nodes[3:]))
+    customs.customise(old)
+    desk.api.apply(pod("stays", worker.name))
+    eventually("the worker runs the pod", lambda: "" if sh(old, worker, STAYS) else "not yet")
+    container, token = sh(old, worker, STAYS), desk.api.kubectl("create", "token", "default").strip()
+    ready_since = ready_condition(desk.api, worker)
+    (backup := desk.home / "backup").mkdir()
+    with Writer(old) as early:
+        early.wait_for(5)
+    snapshot = old.snapshot(backup / "etcd-snapshot-latest.db")
+    copy_out(desk, backup, "pki")
+    copy_out(desk, desk.home, "encryption")
+    new.seen = desk.revision_shown()
+    for host in old.nodes:
+        old.crash(host.name)
+    empty = [sh(whole, host, FILES) for host in new.lab.nodes]
+
+    verdict = new.runbook("triage", *new.hosts(), "--snapshot", snapshot, "-o", desk.home / "plans").stdout
+    (advice,) = [line for line in verdict.splitlines() if line.lstrip().startswith("runbook init --fresh-hosts")]
+    new.paste(f"cd {desk.home} && {advice}")
+    preview = " ".join(new.runbook("preview", "--check", desk.home / "new-machines.yaml", code=3).stdout.split())
+    for words in (encryption.FILE, "edits by hand are lost", "the static pod kube-vip"):
+        assert words in preview
+    assert [sh(whole, host, FILES) for host in new.lab.nodes] == empty
+
+    (desk.home / "encryption").rename(backup / "encryption")
+    write_plan(new, str(snapshot))
+    new.kill_at(("run", new.plan, "--yes"), begins("WriteFiles"))
+    new.runbook("resume")
+    new.over = datetime.datetime.now(datetime.UTC)
+    assert not not_ready(new.lab)
+    new.judge("the restore")
+    for host in new.lab.nodes:
+        assert early.stored_on(host) == early.acknowledged
+        assert whose(whole, host, token) == "system:serviceaccount:default:default"
+        secret = Api(whole, host).get("/api/v1/namespaces/default/secrets/known")
+        assert base64.b64decode(secret["data"]["value"]) == b"value"
+    assert (sh(whole, worker, STAYS), ready_condition(new.api, worker)) == (container, ready_since)
+    new.runbook("finish", "--yes")
+    assert json.loads(new.runbook("triage", *new.hosts(), "--output=json").stdout)["recommended"] == "nothing"
+
+
+def ready_condition(api: Api, host: Host) -> tuple[str, str]:
+    """Whether the Node is Ready, and since when."""
+    conditions = api.get(f"/api/v1/nodes/{host.name}")["status"]["conditions"]
+    (ready,) = [condition for condition in conditions if condition["type"] == "Ready"]
+    return ready["status"], ready["lastTransitionTime"]

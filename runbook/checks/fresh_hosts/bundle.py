@@ -27,6 +27,10 @@ from runbook.supervisors.kubeadm.control_plane import ControlPlane, address_of
 
 NO_BUNDLE = UnreadSnapshot(Obstacle.NOT_WHOLE, "the bundle was not fetched")
 WRITE_PLAN_AGAIN = "write the plan again with `runbook init --fresh-hosts`"
+BRING_OTHER_KEYS = (
+    f"put the snapshot and a copy of the right keys into a directory of their own, and {WRITE_PLAN_AGAIN}; "
+    "or use another snapshot; if the CAs are lost or have expired, restore into a new cluster, without --fresh-hosts"
+)
 
 
 @dataclass(frozen=True)
@@ -83,7 +87,7 @@ class BundleFits(LookingCheck[BundleComparison | UnreadSnapshot], id=check_ids.B
 
     def _judge_fit(self, plan: Plan, name: str, verdict: fit.BundleFit, plane: ControlPlane | None) -> Finding:
         if verdict.faults or not plane:
-            return self.blocks("", f"{name} does not fit: {'; '.join(verdict.faults)}", "use another snapshot")
+            return self.blocks("", f"{name} does not fit: {'; '.join(verdict.faults)}", BRING_OTHER_KEYS)
         if differences := list(_find_differences(plan, plane)):
             return self.blocks("", f"the plan does not match {name}: {'; '.join(differences)}", WRITE_PLAN_AGAIN)
         if verdict.lacks:  # NewMachines blocks unless the machines have the vital ones

@@ -90,9 +90,12 @@ def _read_files(store: Store, entries: dict[str, StoreEntry], faults: list[str])
     small.sort(key=lambda path: ("/pki/" not in path, names.may_be_backup(path), path.count("/")))
     for path in small[: capture.MAX_ENTRIES]:
         try:
-            yield File(path, store.read_small(entries[path].name, capture.MAX_OPTIONAL_BYTES))
+            content = store.read_small(entries[path].name, capture.MAX_OPTIONAL_BYTES)
         except StoreTrouble as error:
             faults.append(error.what)
+        else:
+            is_program = content.startswith((b"#!", b"\x7fELF"))  # a store shows no modes
+            yield File(path, content, 0o700 if is_program else 0o600)
 
 
 def _find_top(paths: Sequence[str]) -> tuple[str, str] | None:

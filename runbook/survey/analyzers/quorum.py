@@ -179,6 +179,9 @@ def without_plan(facts: Facts) -> Iterator[Problem | NotChecked]:
     refusal = facts.etcd.no_plan if facts.etcd else None
     if refusal and refusal.id == causes.NO_ROOM.id:
         yield causes.NO_ROOM.report("", refusal.says)
+    elif refusal and refusal.id == causes.HOSTS_EMPTY.id:
+        steps = (NextStep(refusal.command, refusal.does),)
+        yield causes.HOSTS_EMPTY.report("", refusal.says, remedy=refusal.remedy, steps=steps)
     elif refusal:
         works = any(host.api and host.api.ready for host in facts.hosts)
         yield causes.NO_PLAN.report(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from runbook.model.services import API_AND_CONTROLLERS, COMPONENTS, ETCD
 from runbook.survey.cause import Cause, Cure, Layer, Need, Problem, ProblemSeverity
+from runbook.survey.facts.kubelet import KUBELET
 
 EFFECTS_WITHOUT_ETCD = (
     *("api-not-ready", "api-cannot-reach-etcd", "etcd-unreachable", "dependency-was-down"),
@@ -171,6 +172,13 @@ NO_ROOM = Cause(
     layer=Layer.ETCD,
     title="The members' data is in doubt, and this machine has no room to verify it",
     remedy="set TMPDIR to a directory with more room, and run triage again",
+)
+HOSTS_EMPTY = Cause(
+    id="hosts-empty",
+    layer=Layer.ETCD,
+    title="The hosts have nothing of a cluster, as after `kubeadm reset`",
+    remedy="name the other control planes; if there is none, restore a backup with `runbook init --fresh-hosts`",
+    also_explains=lambda _, other: other.service == KUBELET,
 )
 NO_PLAN = Cause(
     id="no-plan",
