@@ -37,6 +37,7 @@ from runbook.stores.sealing import Locked
 from runbook.supervisors.kubeadm import control_plane, needs, new_manifests
 from runbook.supervisors.kubeadm.archived_bundle import NoKeys
 from runbook.supervisors.kubeadm.control_plane import ControlPlane
+from runbook.supervisors.kubeadm.lost_host import BY_HAND
 from runbook.supervisors.kubeadm.stored_bundle import read_for_new_machines
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate
@@ -121,7 +122,7 @@ def _parse_movable(bundle: Bundle) -> ControlPlane:
     if obstacles := "; ".join(plane.obstacles()):
         do = "kubeadm writes new ones if the snapshot is in a directory with only a copy of /etc/kubernetes/pki"
         if bundle.new_manifests:
-            do = "make a new cluster with the old keys and `kubeadm init`, and restore into it without --fresh-hosts"
+            do = BY_HAND
         raise ParseError(f"the manifests in {bundle.name} do not work on other machines: {obstacles}; {do}")
     return plane
 

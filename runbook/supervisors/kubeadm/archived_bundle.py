@@ -14,7 +14,7 @@ from typing import IO
 
 from runbook.base.errors import Refused
 from runbook.base.text import listed
-from runbook.base.untrusted import ParseError, Untrusted
+from runbook.base.untrusted import ParseError, Untrusted, from_yaml
 from runbook.etcd_files.objects import encryption
 from runbook.etcd_files.objects.encryption import EncryptionKey
 from runbook.etcd_files.objects.index import Index, WantedKeys
@@ -27,6 +27,7 @@ from runbook.stores.base import Store
 from runbook.stores.bundles import NoBundle
 from runbook.supervisors.kubeadm import backup_files, capture, fit, kubelet, lost_host, needs
 from runbook.supervisors.kubeadm.backup_files import PKI
+from runbook.supervisors.kubeadm.lost_host import BY_HAND
 from runbook.supervisors.kubeadm.needs import NeedKind
 from runbook.supervisors.static_pods import host_config
 from runbook.supervisors.static_pods.blank_host import KUBEADM_DIRECTORY
@@ -68,12 +69,19 @@ def read_bundle(store: Store, selected: SelectedSnapshot, packed_files: Sequence
         raise NoBundle(
             f"{bundle.name} has the keys, but the ClusterConfiguration of the ConfigMap kubeadm-config "
             "cannot be read from the snapshot",
-            "if ConfigMaps are encrypted, put the EncryptionConfiguration among those files; otherwise copy the keys "
-            f"to {PKI} of a new machine, type `kubeadm init` there, and then `runbook init` without --fresh-hosts",
+            f"if ConfigMaps are encrypted, put the EncryptionConfiguration among those files; otherwise {BY_HAND}",
         )
     if not needs.missing_manifests(bundle):
         return bundle
+    if _has_external_etcd(bundle):
+        raise NoBundle("the snapshot's cluster has an external etcd, which --fresh-hosts does not build", BY_HAND)
     return replace(bundle, lost_host=lost_host.read(bundle, _index(bundle, snapshot), needs.etcd_prefix(bundle)))
+
+
+def _has_external_etcd(bundle: Bundle) -> bool:
+    with contextlib.suppress(ParseError):
+        return "external" in list(Untrusted(from_yaml(bundle.cluster_configuration), "").optional_child("etcd"))
+    return False
 
 
 def _find_missing_keys(bundle: Bundle) -> list[str]:

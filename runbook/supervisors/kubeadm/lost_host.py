@@ -19,6 +19,8 @@ from runbook.supervisors.kubeadm import needs
 from runbook.supervisors.static_pods import host_config, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
+BY_HAND = "make a new cluster with the old keys and `kubeadm init`, and restore into it without --fresh-hosts"
+"""The way if kubeadm cannot write manifests that work."""
 _MIRROR = "kubernetes.io/config.mirror"
 
 
@@ -35,7 +37,7 @@ def read(bundle: Bundle, index: Index, etcd_prefix: str) -> LostHost:
     if not parse_ip_address(address):
         raise NoBundle(
             f"{bundle.name} has no manifests, and the snapshot shows no Node of a control plane",
-            "copy the keys to a new machine, type `kubeadm init` there, and then `runbook init` without --fresh-hosts",
+            BY_HAND,
         )
     listens = host_config.api_server_config(pods[API_SERVER], bundle.manifests).listens if API_SERVER in pods else None
     port = (listens or ApiServer()).secure_port

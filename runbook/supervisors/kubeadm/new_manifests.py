@@ -18,7 +18,7 @@ from runbook.base.untrusted import ParseError
 from runbook.base.yaml_edit import edit_yaml
 from runbook.cluster.commands import script
 from runbook.model.bundle import Bundle, File, LostHost
-from runbook.model.services import API_SERVER, COMPONENTS, ETCD
+from runbook.model.services import API_SERVER, COMPONENTS
 from runbook.model.step import Result
 from runbook.model.transport import Hosts
 from runbook.supervisors.kubeadm import archived_bundle, kubelet, lost_host, needs, scripts
@@ -103,8 +103,7 @@ def _with_printed_manifests(bundle: Bundle, answer: Result) -> Bundle:
         raise ParseError("the host's answer is incomplete") from None
     missing = needs.missing_manifests(bundle)
     if unwritten := [name for name in missing if f"{name}.yaml" not in printed]:
-        why = ", as for an external etcd, which --fresh-hosts does not build" if unwritten == [ETCD] else ""
-        raise ParseError(f"there is none of {listed(unwritten)}{why}")
+        raise ParseError(f"there is none of {listed(unwritten)}")
     files = [File(posixpath.join(bundle.manifests, f"{name}.yaml"), printed[f"{name}.yaml"]) for name in missing]
     return archived_bundle.keep_needed_files(
         replace(bundle, files=(*files, *bundle.files), new_manifests=tuple(missing))

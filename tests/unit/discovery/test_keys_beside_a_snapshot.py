@@ -154,3 +154,9 @@ def test_without_the_keys_the_refusal_says_what_can_still_be_had(tmp_path: Path,
         read(tmp_path, files)
     assert ("sa.key" in caught.value.message) == bool(files)
     assert any(step.command.startswith("runbook snapshot extract") for step in caught.value.next)
+
+
+def test_a_cluster_with_an_external_etcd_gets_the_way_by_hand(tmp_path: Path) -> None:
+    stored = data(cluster=f"{CLUSTER}etcd: {{external: {{endpoints: []}}}}\n")
+    with pytest.raises(Refused, match=r"external etcd.*with the old keys and `kubeadm init`"):
+        read(tmp_path, pki("pki/") | {"etcd.db": stored})
