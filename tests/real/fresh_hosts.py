@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import base64
 import datetime
-import io
 import json
-import tarfile
+import subprocess
 from dataclasses import replace
 from pathlib import Path
 
@@ -114,8 +113,7 @@ def test_fresh_hosts(desk: RealDesk, s3: LabS3, monkeypatch: pytest.MonkeyPatch)
 def copy_out(desk: RealDesk, folder: Path, name: str) -> None:
     """Do what `cp -r /etc/kubernetes/NAME FOLDER` does on the first control plane."""
     packed = base64.b64decode(sh(desk.lab, desk.lab.nodes[0], f"tar -C /etc/kubernetes -c {name} | base64"))
-    with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
-        archive.extractall(folder, filter="data")
+    subprocess.run(["tar", "-x", "-C", str(folder)], input=packed, check=True)
 
 
 def test_snapshot_and_pki(desk: RealDesk) -> None:
