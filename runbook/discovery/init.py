@@ -309,7 +309,7 @@ def _choose_collectors(request: InitRequest, argument: RequestedSnapshot) -> Ite
 def draft_hosts(request: InitRequest, hosts: Sequence[HostFacts], snapshot: SnapshotCandidate) -> Draft:
     """Return a draft that is good for looking at the hosts, and for repairs. Raises Refused and HostLocked."""
     retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
-    with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request)):
+    with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request, hosts)):
         draft = make_draft(hosts, snapshot, _resolve_silent_hosts(hosts), upload=request.tools, retype=retype)
     settings.name_restore(draft, request.name)
     if not planfile.has_valid_hosts(plan_writer.render_hosts(draft, ())):
@@ -323,7 +323,7 @@ def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: S
     logins = worker_logins.find_known_keys(hosts, stored)
     retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
     resolved = _resolve_silent_hosts(hosts)
-    with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request)):
+    with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request, hosts)):
         draft = make_draft(hosts, snapshot, resolved, logins, stored, request.tools, retype, restores=request.restores)
     draft.workers = worker_logins.with_configured_logins(draft.workers, hosts, request.hosts)
     for problem in surveying.find_lasting_problems(hosts):
@@ -347,11 +347,12 @@ def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: S
     return _render_restore_plan(draft, hosts, request)
 
 
-def _step_to_fresh_hosts(request: InitRequest) -> NextStep:
+def _step_to_fresh_hosts(request: InitRequest, hosts: Sequence[HostFacts]) -> NextStep:
     """New machines take no backup from a host. The command overwrites no file."""
     is_usable = request.snapshot and not request.snapshot.startswith(("host://", "member://"))
     snapshot = request.snapshot if is_usable else "SNAPSHOT"
-    fresh = InitRequest(request.hosts, request.ssh, snapshot, tools=request.tools, fresh_hosts=True, name=request.name)
+    answering = tuple(word for word, host in zip(request.hosts, hosts, strict=False) if not host.why_silent)
+    fresh = InitRequest(answering, request.ssh, snapshot, tools=request.tools, fresh_hosts=True, name=request.name)
     out = request.out if request.is_restore_by_init and request.out else "new-machines.yaml"
     note = "" if is_usable else "SNAPSHOT is a file on this machine or in a store, with the keys beside it"
     return NextStep(f"{fresh.command_line()} -o {shlex.quote(str(out))}", note)
