@@ -22,11 +22,15 @@ from runbook.model.network_address import parse_ip_address
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.supervisors import flag_table
-from runbook.supervisors.kubeadm import fit, kubelet
+from runbook.supervisors.kubeadm import fit, kubelet, new_manifests
 from runbook.supervisors.kubeadm.control_plane import ControlPlane, address_of
 
 NO_BUNDLE = UnreadSnapshot(Obstacle.NOT_WHOLE, "the bundle was not fetched")
 WRITE_PLAN_AGAIN = "write the plan again with `runbook init --fresh-hosts`"
+BRING_OTHER_KEYS = (
+    f"put the snapshot and a copy of the right keys into a directory of their own, and {WRITE_PLAN_AGAIN}; "
+    "or use another snapshot; if the CAs are lost or have expired, restore into a new cluster, without --fresh-hosts"
+)
 
 
 @dataclass(frozen=True)
@@ -71,6 +75,9 @@ class BundleFits(LookingCheck[BundleComparison | UnreadSnapshot], id=check_ids.B
         if plane and (withheld := "; ".join(kubelet.settings_not_passed_on(plane.bundle, plane.address))):
             do = f"give each new machine its own version of what it needs of these: {withheld}"
             yield self.warns("", f"the new machines do not get {withheld}", do, ADVICE_FOR_LATER)
+        if plane and (lost := "; ".join(new_manifests.find_lost_settings(plane.bundle))):
+            do = f"add to the new machines' manifests what the cluster needs of these: {lost}"
+            yield self.warns("", f"the old control plane had more than the new manifests: {lost}", do, ADVICE_FOR_LATER)
         if plane and (doubts := list(flag_table.describe_doubts(plane.member.command_line, plane.member.version))):
             saw = f"etcd may not start with the manifest in {name}: {printable('; '.join(doubts))}"
             yield self.warns("", saw, "use another snapshot, unless you know that its etcd takes these flags")
@@ -80,7 +87,7 @@ class BundleFits(LookingCheck[BundleComparison | UnreadSnapshot], id=check_ids.B
 
     def _judge_fit(self, plan: Plan, name: str, verdict: fit.BundleFit, plane: ControlPlane | None) -> Finding:
         if verdict.faults or not plane:
-            return self.blocks("", f"{name} does not fit: {'; '.join(verdict.faults)}", "use another snapshot")
+            return self.blocks("", f"{name} does not fit: {'; '.join(verdict.faults)}", BRING_OTHER_KEYS)
         if differences := list(_find_differences(plan, plane)):
             return self.blocks("", f"the plan does not match {name}: {'; '.join(differences)}", WRITE_PLAN_AGAIN)
         if verdict.lacks:  # NewMachines blocks unless the machines have the vital ones
@@ -115,6 +122,8 @@ def _find_differences(plan: Plan, plane: ControlPlane) -> Iterator[str]:
         yield f"the plan does not list {listed(unlisted)}"
     if lacking := sorted({*fresh_hosts.files} - {*plane.files}):
         yield f"the bundle does not have {listed(lacking)}"
+    if set(fresh_hosts.new_manifests) != set(plane.bundle.new_manifests):
+        yield f"newManifests must be [{', '.join(plane.bundle.new_manifests)}]"
     if fresh_hosts.old_endpoint != plane.endpoint:
         yield f"the cluster's endpoint was {plane.endpoint}, not {fresh_hosts.old_endpoint}"
     for node in plan.nodes:
