@@ -11,6 +11,10 @@ from runbook.discovery.output_file import NO_PLAN
 from runbook.survey.facts import HostFacts
 
 
+class HostsEmpty(Refused):
+    """There is no manifest of etcd, because the hosts have nothing of a cluster."""
+
+
 def is_empty(host: HostFacts) -> bool:
     """Return True if it has no manifest, no CA, and none of a kubelet's files."""
     setup = host.setup
@@ -29,10 +33,10 @@ def leading_to_fresh_hosts(hosts: Sequence[HostFacts], make_step: Callable[[], N
             raise
         silent = [host.name for host in hosts if host.why_silent]
         first = f"first try to reach {listed(silent)}, which" if silent else "name any other control plane first: it"
-        raise Refused(
+        raise HostsEmpty(
             f"{listed(host.name for host in answering)}: no manifests, no CA and no settings of a kubelet, "
             "as after `kubeadm reset` or on a new machine",
-            reference="hosts-empty",
+            reference=error.reference,
             facts=NO_PLAN,
             meaning=f"{first} may have newer data; otherwise a snapshot and a copy of /etc/kubernetes/pki, or a "
             "bundle, bring the cluster back",

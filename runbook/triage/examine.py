@@ -12,6 +12,7 @@ from runbook.base.text import listed, printable
 from runbook.cluster.identity import setup_of
 from runbook.discovery import failed_logins
 from runbook.discovery.draft import Draft
+from runbook.discovery.empty_hosts import HostsEmpty
 from runbook.discovery.surveying import newest_backups, target_of
 from runbook.guidance import foreign_lock
 from runbook.guidance.measured_outage import SMALL_SNAPSHOT_BYTES
@@ -164,9 +165,9 @@ def _facts_without_data(facts: Facts, seen: Sequence[HostFacts], refusal: Runboo
     advice = Advice(refusal.reference, printable(refusal.message), remedy)
     if again := next((step for step in refusal.next if step.verb == "triage"), None):
         advice = replace(advice, command=again.command, does=again.note)
-    if refusal.reference == HOSTS_EMPTY.id:
+    if isinstance(refusal, HostsEmpty):
         (init,) = refusal.next
-        advice = replace(advice, remedy=refusal.meaning, command=init.command, does=init.note)
+        advice = replace(advice, id=HOSTS_EMPTY.id, remedy=refusal.meaning, command=init.command, does=init.note)
     silent = (
         NotChecked("host", host.name, f"the host {host.name}: {host.why_silent}") for host in seen if host.why_silent
     )

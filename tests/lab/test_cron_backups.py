@@ -171,7 +171,7 @@ def test_triage_leads_from_a_reset_host_to_a_snapshot_and_a_copy_of_pki(desk):
     snapshot = desk.lab.snapshot(backup / "etcd.db")
     key = on(desk, "m1", "cat /etc/kubernetes/pki/ca.key")
     on(desk, "m1", "kubeadm reset --force")
-    assert asked(desk, "init", code=3)["reference"] == "hosts-empty"
+    assert asked(desk, "init", code=3)["reference"] == "no-etcd-manifest"
     report = asked(desk, "triage", "--snapshot", snapshot)
     assert report["problems"][0]["id"] == "hosts-empty"
     advice = shlex.split(report["ways"][0]["steps"][0]["command"])

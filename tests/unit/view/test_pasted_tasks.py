@@ -24,4 +24,5 @@ def test_pages_do_not_show_a_sentence_as_code(tmp_path, monkeypatch):
     steps = run_commands.superseded_advice("runbook adopt", history.run_id)
     monkeypatch.setattr(run_commands, "advice_for_run", lambda *_: steps)
     assert "\n- ask who took " in document.markdown(history.lines, history)
-    assert [command for _, command, _ in content._next_items(history, None, {"follow_up": []})] == ["", "runbook adopt"]
+    commands = [command for _, command, _ in content._next_items(history, None, {"follow_up": []})]
+    assert commands == ["", f"runbook finish {history.run_id}", "runbook adopt"]
