@@ -129,7 +129,9 @@ def _find_lasting_revival(history: RunHistory) -> Revival | None:
     if history.generation.is_rollback and not history.has_effect_begun(Effect.BEGINS_OUTAGE):
         return _find_lasting_revival(history.before_generation)
     revival = next((revival for revival in reversed(history.revivals) if revival.served), None)
-    changes = (history.last_change(history.step_with_effect(effect)) for effect in _API_EFFECTS)
+    # A cancelled rollback has started again what it had stopped, so its steps do not count.
+    steps = map(history.step_with_effect, _API_EFFECTS)
+    changes = (history.last_change(step, history.generation.number) for step in steps)
     if revival and all(change.seq < revival.seq for change in changes):
         return revival
     return None

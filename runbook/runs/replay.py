@@ -258,8 +258,13 @@ def _undo_generation(history: RunHistory, line: Line) -> None:
         history.controller_stops = list(earlier.controller_stops)
     else:
         _close_controller_stop(history, line)
+    stop_step = history.step_with_effect(Effect.BEGINS_OUTAGE)
+    has_started_services = history.steps.get(stop_step) == StepState.UNDONE
     history.generation = earlier.generation
     history.steps = earlier.steps
+    if has_started_services and history.was_revived and history.steps.get(stop_step) == StepState.UNKNOWN:
+        # A revival had opened that stop, so that no member starts under an API server. All members run now.
+        history.steps[stop_step] = StepState.DONE
     history.may_have_served = earlier.may_have_served
     history.absent = {name: earlier.absent.get(name, dict(earlier.steps)) for name in history.absent}
     if previous_status in (RunStatus.PREPARING, RunStatus.OUTAGE, RunStatus.VERIFYING):

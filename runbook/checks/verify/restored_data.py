@@ -24,6 +24,10 @@ OTHER_ETCD = (
     "find the etcd that `--etcd-servers` leads to; correct that flag and type `runbook resume`, or roll back and "
     "restore that etcd"
 )
+DATA_REPLACED = (
+    "somebody has replaced etcd's data, so this run can be neither verified nor rolled back: type `runbook triage` to "
+    "see what the cluster has; `runbook finish --accept` closes the run, and removes the old data that it has kept"
+)
 
 
 @dataclass(frozen=True)
@@ -102,6 +106,8 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
         if served.revision is None:
             return self.blocks(host, f"{UNPROVEN}: cannot list the namespaces: {served.error}", CHECK_API_SERVERS)
         saw = f"the API server does not serve the restored data: it is at revision {served.revision}"
+        if served.revision < restored and newest is not None and newest < restored:
+            return self.blocks(host, f"{saw}, and etcd no longer has the restored revision {restored}", DATA_REPLACED)
         if served.revision < restored:
             return self.blocks(host, f"{saw}, below the restored revision {restored}", OTHER_ETCD)
         if newest is not None and served.revision > newest:

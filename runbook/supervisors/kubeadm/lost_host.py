@@ -39,7 +39,9 @@ def read(bundle: Bundle, index: Index, etcd_prefix: str) -> LostHost:
             f"{bundle.name} has no manifests, and the snapshot shows no Node of a control plane",
             BY_HAND,
         )
-    listens = host_config.api_server_config(pods[API_SERVER], bundle.manifests).listen_address if API_SERVER in pods else None
+    listens = (
+        host_config.api_server_config(pods[API_SERVER], bundle.manifests).listen_address if API_SERVER in pods else None
+    )
     port = (listens or ApiServer()).secure_port
     return LostHost(node.name if node else "lost", address, port, tuple(mirrors.items()))
 

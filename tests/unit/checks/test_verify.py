@@ -291,6 +291,12 @@ def test_an_api_server_that_uses_another_etcd_is_not_verified(revision: int) -> 
     assert (finding.check, finding.host, finding.severity) == ("ServesRestoredData", "m2", BLOCKS)
 
 
+def test_data_that_somebody_has_replaced_is_not_blamed_on_a_flag() -> None:
+    old_etcd = where("--keys-only", says(json.dumps({"header": {"revision": 501}})), on="")
+    (finding,) = [finding for finding in told(served(500), old_etcd) if finding.check == "ServesRestoredData"]
+    assert (finding.severity, finding.do) == (BLOCKS, restored_data.DATA_REPLACED)
+
+
 def test_without_a_bump_the_served_data_is_unproven() -> None:
     (finding,) = told(served(500), plan=bumped(PLAN, 0))
     assert (finding.check, finding.severity) == ("ServesRestoredData", WARNS)

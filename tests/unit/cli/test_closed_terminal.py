@@ -22,20 +22,20 @@ process.outlive_terminal()
 AWAIT_HANG_UP = """
 child = subprocess.Popen(["cat"], stdin=subprocess.PIPE)
 print("to continue")
-while not process.terminal_lost():
+while not process.is_terminal_lost():
     time.sleep(0.01)
 """
 WRITE = """
 print("a result")
 print("a warning", file=sys.stderr)
 child.communicate()
-process.leave(child.returncode)
+process.exit_now(child.returncode)
 """
 ASK = """
 try:
     build_confirmer(False, "runbook resume")("More is at stake.")
 except TerminalClosed:
-    process.leave(44)
+    process.exit_now(44)
 """
 
 

@@ -176,6 +176,19 @@ def test_over_the_restored_data_only_a_rollback_needs_consent(cluster, step, med
     assert not [violation for violation in desk.world.violations if "serves revision" in violation]
 
 
+def test_after_a_cancelled_rollback_the_revived_cluster_goes_on_serving(cluster):
+    desk = cluster.desk
+    halt_before(cluster, "StartEtcd")
+    put_back(desk.world, ["m1", "m3"])
+    cluster.interrupt("SwapData", "rollback", "--discard-writes")
+    desk.type("rollback", "--to-restored", "--discard-writes", code=4)
+    assert all("kube-apiserver" in host.containers for host in desk.world.members)
+    assert "API is down" not in " ".join(desk.type("status").out.split())
+    outage_count = len(cluster.history.outages)
+    desk.type("resume")
+    assert (len(cluster.history.outages), desk.world.violations) == (outage_count, [])
+
+
 def test_no_member_starts_under_an_api_server_that_has_come_back(cluster):
     halt_before(cluster, "StartEtcd")
     put_back(cluster.desk.world, only="kube-apiserver.yaml")
