@@ -293,7 +293,7 @@ def test_an_api_server_that_uses_another_etcd_is_not_verified(revision: int) -> 
 
 def test_data_that_somebody_has_replaced_is_not_blamed_on_a_flag() -> None:
     old_etcd = where("--keys-only", says(json.dumps({"header": {"revision": 501}})), on="")
-    (finding,) = [finding for finding in told(served(500), old_etcd) if finding.check == "ServesRestoredData"]
+    (finding,) = [finding for finding in told(served(500), old_etcd) if finding.host == "m2"]
     assert (finding.severity, finding.do) == (BLOCKS, restored_data.DATA_REPLACED)
 
 
