@@ -376,15 +376,17 @@ def find_outsiders(
 def _is_planned_etcd(outsider: Outsider, node: Node, addresses: Collection[str]) -> bool:
     """Return True if it is the node's own member, under another port or another of the host's addresses.
 
-    A host may run a second etcd. That has ports of its own, and another name unless it answers there.
+    A host may run a second etcd. That has ports or an address of its own, and another name unless it answers there.
     """
     peer_addresses = outsider.known.peer_addresses()
     if not peer_addresses or any(host not in addresses for host, _ in peer_addresses):
         return False
     own_ports = {port for _, port in _remote_addresses(node.peer_urls, USUAL_PEER_PORT)} | {clients.client_port(node)}
+    has_own_name = outsider.known.name == node.name
+    is_at_planned_address = all(host in addresses_of(node) for host, _ in peer_addresses)
     if all(port in own_ports for _, port in peer_addresses):
-        return True
-    return outsider.known.name == node.name and not outsider.lists_at_peer_port
+        return has_own_name or is_at_planned_address
+    return has_own_name and not outsider.lists_at_peer_port
 
 
 def _addresses_by_node(plan: Plan, heard: Sequence[tuple[OutsiderSearch, _Replies]]) -> dict[str, set[str]]:

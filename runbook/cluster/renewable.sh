@@ -42,7 +42,7 @@ seconds_left() { end=$(end_of "$1") && echo $(( end - $(date +%s) )); }
 has_begun() {
   start=$(x509 "$(certificate_in "$1")" -noout -startdate) && start=$(LC_ALL=C date -u -d "${start#*=}" +%s) || return 0
   [ "$start" -gt "$(date +%s)" ] || return 0
-  echo "$1 is not valid before $(date -u -d "@$start" '+%F %T') UTC: wait until then, or correct the host's clock"
+  echo "$1 is not valid before $(date -u -d "@$start" '+%F %T') UTC: wait for that time, or correct the host's clock"
   return 1
 }
 public_key() { x509 "$1" -noout -pubkey; }

@@ -16,10 +16,10 @@ class HostsEmpty(Refused):
 
 
 def is_empty(host: HostFacts) -> bool:
-    """Return True if it has no manifest, no CA, and none of a kubelet's files."""
+    """Return True if it has no manifest, no CA, no data of etcd, and none of a kubelet's files."""
     setup = host.setup
     has_traces = setup.manifests or setup.kubelet_config or setup.why_unusable or setup.distribution_files
-    return setup.is_standalone and not (has_traces or setup.member or setup.api)
+    return setup.is_standalone and not (has_traces or setup.has_data_left or setup.member or setup.api)
 
 
 @contextlib.contextmanager

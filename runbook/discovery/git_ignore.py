@@ -9,6 +9,10 @@ import subprocess
 from pathlib import Path
 
 _GIT_TIMEOUT = 20.0
+_IF_COMMITTED = (
+    "if it was committed, Git's history can decrypt the stored snapshots: add a new key to the file with "
+    "`age-keygen >> FILE`, and make that one the plan's recipient"
+)
 _SPECIAL_IN_PATTERNS = re.compile(rb"[\\*?\[ ]")
 
 
@@ -20,12 +24,25 @@ def keep_out_of_git(key: Path) -> list[str]:
     warnings = []
     ignore_file = key.with_name(".gitignore")
     if not _is_ignored(key, ignore_file):
-        _append_line(ignore_file, _make_pattern(key))
-        warnings.append(f"added {key.name} to {ignore_file}, so that Git does not take the private key")
-    if _ask_git(key, "--literal-pathspecs", "ls-files", "--error-unmatch"):
-        untrack = shlex.join(["git", "-C", str(key.parent), "rm", "--cached", "--", key.name])
-        warnings.append(f"Git already has the private key {key}: type `{untrack}`, and replace it if it was committed")
+        warnings.append(_add_to_ignore_file(key, ignore_file))
+    is_tracked = _ask_git(key, "--literal-pathspecs", "ls-files", "--error-unmatch")
+    untrack = shlex.join(["git", "-C", str(key.parent), "--literal-pathspecs", "rm", "--cached", "--", key.name])
+    if is_tracked:
+        warnings.append(f"Git already has the private key {key}: type `{untrack}`; {_IF_COMMITTED}")
+    elif is_tracked is None and key.exists():
+        warnings.append(f"Git could not be asked whether it already has the private key {key}; if so, type `{untrack}`")
     return warnings
+
+
+def _add_to_ignore_file(key: Path, ignore_file: Path) -> str:
+    """Return what to tell the user. Raises OSError only for a new key, which must not be created then."""
+    try:
+        _append_line(ignore_file, _make_pattern(key))
+    except OSError as error:
+        if not key.exists():
+            raise
+        return f"Git does not ignore the private key {key}, and {ignore_file} cannot be written: {error.strerror}"
+    return f"added {key.name} to {ignore_file}, so that Git does not take the private key"
 
 
 def _is_ignored(key: Path, ignore_file: Path) -> bool:

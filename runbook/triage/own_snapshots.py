@@ -63,7 +63,7 @@ class RunbookStore:
             known = ()
         series = SnapshotSeries(good, partial(self._offer_snapshot, cluster=name, known=known))
         ends = series.find_history_ends()
-        for late in late_arrivals.find_late_snapshots(listed, newest):
+        for late in late_arrivals.find_late_snapshots(listed, newest)[: late_arrivals.MAX_COMPARED]:
             series.offer(late)
         is_alone = not in_store.StoreFiles.from_store(
             self.store

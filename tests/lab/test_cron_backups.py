@@ -171,6 +171,10 @@ def test_triage_leads_from_a_reset_host_to_a_snapshot_and_a_copy_of_pki(desk):
     snapshot = desk.lab.snapshot(backup / "etcd.db")
     key = on(desk, "m1", "cat /etc/kubernetes/pki/ca.key")
     on(desk, "m1", "kubeadm reset --force")
+    on(desk, "m1", "mkdir -p /var/lib/etcd/member")
+    problems = asked(desk, "triage", "--snapshot", snapshot)["problems"]
+    assert "hosts-empty" not in [problem["id"] for problem in problems], "its disk may have newer data"
+    on(desk, "m1", "rmdir /var/lib/etcd/member")
     assert asked(desk, "init", code=3)["reference"] == "no-etcd-manifest"
     report = asked(desk, "triage", "--snapshot", snapshot)
     assert report["problems"][0]["id"] == "hosts-empty"

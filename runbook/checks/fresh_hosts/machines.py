@@ -64,6 +64,11 @@ def _find_signs_of_use(target: Target, files: Result, pods: Result, sockets: Res
     has_own_files = bool(earlier_look and earlier_look.has_own_files)
     if (names := files.out.splitlines()) and not has_own_files:
         do = "if the cluster's hosts still exist, type `runbook triage`; to empty this one, type `kubeadm reset` there"
+        if data := next((name for name in names if name.endswith("/member")), None):
+            do = (
+                f"{printable(data)} may have newer data than the snapshot, and `kubeadm reset` would delete it: "
+                "move it to a safe place, or use another machine"
+            )
         more = " and more" if len(names) > 3 else ""
         yield f"this is not a new machine: it has {printable(listed(names[:3]))}{more}", do
     elif not files.ok:

@@ -27,7 +27,7 @@ CALM_SECONDS = (10.0, 40.0)
 
 @dataclass(frozen=True)
 class Fault:
-    """``cause`` gets the nodes to hit: a ``hits_majority``, or else all. It runs in the lab's network."""
+    """``cause`` gets the nodes to hit: a majority with ``hits_majority``, else all. It runs in the lab's network."""
 
     id: str
     what: str

@@ -174,7 +174,8 @@ def find_bases(
 
 def warn_of_late_snapshots(base: BaseSnapshot, continues: ContinuityTest) -> Iterator[ChoiceWarning]:
     """Yield a warning unless a base and its log continue each snapshot that came into the store after it."""
-    unproven = [sidecar for sidecar in base.late if not continues(base, sidecar)]
+    compared = base.late[: late_arrivals.MAX_COMPARED]
+    unproven = [sidecar for sidecar in base.late if sidecar not in compared or not continues(base, sidecar)]
     copies = [copy_from_sidecar(f"{base.store.url}/{sidecar.name}", sidecar) for sidecar in unproven]
     return late_arrivals.warn_of_late_copies(copies, base.sidecar.name)
 

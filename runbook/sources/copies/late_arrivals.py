@@ -13,16 +13,19 @@ from runbook.base.text import list_first_few
 from runbook.model.plan import ChoiceWarning
 from runbook.sources.copies.copy import Copy, describe_copy
 from runbook.sources.copies.in_store import StoreChoice
-from runbook.stores.catalogue import Catalogue
+from runbook.stores.catalogue import CLOCK_TOLERANCE, Catalogue
 from runbook.stores.cluster_names import all_names_of
 from runbook.stores.sidecar import Sidecar
 
-_MAX_COMPARED = 3
-"""Each comparison costs a download."""
+MAX_COMPARED = 3
+"""Each comparison costs a download. Further copies are named without one."""
 
 
 def find_late_snapshots(listed: Catalogue, chosen: Sidecar) -> list[Sidecar]:
-    """Return the last few of the cluster's good snapshots that were stored after this one, but are dated before it."""
+    """Return the cluster's good snapshots that were stored after this one was taken, but are dated before it.
+
+    The last arrival is first.
+    """
     names = all_names_of(listed.items, chosen.cluster)
     arrivals: list[tuple[datetime, Sidecar]] = []
     for item in listed.items:
@@ -31,12 +34,14 @@ def find_late_snapshots(listed: Catalogue, chosen: Sidecar) -> list[Sidecar]:
             arrivals.append((min(item.entry.modified_at, datetime.fromisoformat(item.sidecar.verified)), item.sidecar))
     arrivals.sort(key=lambda arrival: (arrival[0], arrival[1].sort_key), reverse=True)
     late = []
-    for _, sidecar in arrivals:
-        if sidecar.name == chosen.name:
-            break
-        if sidecar.sort_key < chosen.sort_key:
+    is_after_chosen = True
+    for arrived_at, sidecar in arrivals:
+        is_after_chosen &= sidecar.name != chosen.name
+        # The chosen one may have been pushed late too.
+        is_after_its_date = arrived_at > chosen.taken_at + CLOCK_TOLERANCE
+        if sidecar.sort_key < chosen.sort_key and (is_after_chosen or is_after_its_date):
             late.append(sidecar)
-    return late[:_MAX_COMPARED]
+    return late
 
 
 def find_late_files(choice: StoreChoice, chosen: Copy) -> list[Copy]:

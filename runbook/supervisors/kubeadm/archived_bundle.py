@@ -34,7 +34,8 @@ from runbook.supervisors.static_pods.blank_host import KUBEADM_DIRECTORY
 
 WITHOUT_KEYS = (
     "without them, the snapshot still has every object: make a new cluster with `kubeadm init`, and restore into it "
-    "with a plan from `runbook init` without --fresh-hosts; the workers must then join again"
+    "with a plan from `runbook init` without --fresh-hosts; the workers must then join again, and values that "
+    "were encrypted at rest, usually all Secrets, also need the old EncryptionConfiguration"
 )
 
 

@@ -11,6 +11,4 @@ export KUBEADM_INIT_DRYRUN_DIR="$work/out"
 kubeadm init phase control-plane all --dry-run --config "$work/kubeadm.yaml" > /dev/null
 kubeadm init phase etcd local --dry-run --config "$work/kubeadm.yaml" > /dev/null
 # An older kubeadm makes a further directory in there.
-find "$work/out" -type f -name '*.yaml' | while IFS= read -r file; do
-  printf '%s %s\n' "${file##*/}" "$(base64 -w 0 < "$file")"
-done
+find "$work/out" -type f -name '*.yaml' -exec sh -c 'printf "%s %s\n" "${1##*/}" "$(base64 -w 0 < "$1")"' sh {} ';'

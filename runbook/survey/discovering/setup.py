@@ -128,6 +128,7 @@ def _parse_setup(answer: Result) -> HostSetup:
         kubelet_config=first_values.get("config", ""),
         is_standalone="standalone" in first_values,
         may_have_units="units" in first_values,
+        has_data_left="data" in all_values,
         distribution_files=all_values.get("sign", ()),
         distribution_services=tuple(
             line.partition(" ")[0] for line in all_values.get("service", ()) if line.endswith(" active")

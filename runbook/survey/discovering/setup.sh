@@ -64,6 +64,7 @@ if [ ! -e "$dir/$manifest_name" ] && [ ! -e "$dir/.$manifest_name.fenced" ]; the
   IFS='|'
   for sign in $signs; do if [ -e "$sign" ]; then say sign "$sign"; fi; done
   unset IFS
+  [ ! -d /var/lib/etcd/member ] || say data yes
   for service in etcd k3s rke2-server; do
     say service "$service $(timeout 3 systemctl is-active "$service" 2>&1 | head -n 1)"
   done

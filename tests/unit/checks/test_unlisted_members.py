@@ -165,7 +165,7 @@ def test_a_planned_host_under_another_port_is_no_stranger(name: str, port: int) 
     [
         ("m4", knocks("0 10.0.1.10 12380 \n")),
         ("m1", answers_at("https://10.0.1.10:12379")),
-        ("m1", where(outside_members.LISTS, says("list https://10.0.1.10:12380 10.0.1.10\n"))),
+        ("m1", where(outside_members.LISTS_SCRIPT, says("list https://10.0.1.10:12380 10.0.1.10\n"))),
     ],
 )
 def test_a_second_etcd_on_a_planned_host_is_a_stranger(name: str, sign_of_life: Change) -> None:

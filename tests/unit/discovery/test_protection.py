@@ -160,8 +160,8 @@ def test_a_key_that_git_has_already_is_named(desk):
 
 def test_the_key_is_ignored_once_if_git_cannot_be_asked(desk):
     Path(".git").write_text("gitdir: /nowhere\n")
-    for _ in range(2):
-        init(desk, "--store", "store")
+    assert "could not be asked" not in init(desk, "--store", "store").stderr
+    assert "Git could not be asked" in init(desk, "--store", "store").stderr
     assert Path(".gitignore").read_text() == "/backup.key\n"
 
 
@@ -170,3 +170,10 @@ def test_no_key_is_created_where_git_would_take_it(desk):
     Path(".gitignore").mkdir()
     assert "file-unwritable" in init(desk, "--store", "store", code=2).stderr
     assert not Path("backup.key").exists()
+
+
+def test_an_existing_key_that_cannot_be_ignored_is_only_named(desk):
+    init(desk, "--store", "store")
+    git("init", "-q")
+    Path(".gitignore").mkdir()
+    assert "Git does not ignore" in init(desk, "--store", "store").stderr

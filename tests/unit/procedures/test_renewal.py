@@ -23,7 +23,7 @@ from runbook.model.repairs import repairs_for_journal
 from runbook.model.step import RunInputs, Target
 from runbook.procedures.etcd.repair import scripts
 from runbook.procedures.registry import procedure_for_plan, procedure_of_run
-from runbook.supervisors.kubeadm.addresses import ADD_NAMES
+from runbook.supervisors.kubeadm.addresses import ADD_NAMES_SCRIPT
 from runbook.supervisors.static_pods import mounting_pods
 from tests.support.healthy_cluster import NODES, four, framed
 from tests.support.kubeconfigs import kubeconfig
@@ -76,7 +76,7 @@ def test_a_ca_that_is_not_valid_yet_signs_nothing(tmp_path: Path, monkeypatch: p
     why = f"{host.pki}/ca.crt is not valid before 2090-01-01 00:00:00 UTC"
     assert why in host.run(RENEWAL_LACKS_SCRIPT, *host.places).stdout
     assert why in host.renew().stderr
-    assert why in host.run(ADD_NAMES, *host.places, tmp_path / "old", file, Path("DNS:new")).stderr
+    assert why in host.run(ADD_NAMES_SCRIPT, *host.places, tmp_path / "old", file, Path("DNS:new")).stderr
     assert read(file) == old
 
 

@@ -140,6 +140,16 @@ def test_a_snapshot_with_the_leases_from_before_its_restore_is_named(site, how, 
     assert any(source.endswith(name) for source in triage(site).undecided)
 
 
+def test_late_snapshots_that_are_not_compared_are_named(site, monkeypatch):
+    monkeypatch.setattr("runbook.sources.copies.late_arrivals.MAX_COMPARED", 0)
+    (etcd,) = site.members
+    old = shutil.copy(etcd.snapshot(), site.home / "old.db")
+    write(etcd, "later", 3)
+    save(site, datetime.now(UTC))
+    name = deliver(site, old, "push")
+    assert any(name in saw for saw in warnings_for(site, "latest"))
+
+
 @pytest.mark.parametrize("how", ["push", "copy"])
 @pytest.mark.parametrize("has_log", [True, False])
 def test_an_old_file_that_comes_late_into_the_store_is_not_named(site, how, has_log):
