@@ -17,6 +17,7 @@ READERS = {
     "checks/preflight/distribution.py": "a script's lines of kind and name",
     "checks/preflight/members.py": "etcdctl",
     "checks/preflight/snapshot_integrity.py": "a placeholder in a script",
+    "supervisors/kubeadm/new_manifests.py": "kubeadm",
     "supervisors/log_lines.py": "etcd and kube-apiserver",
     "supervisors/static_pods/observer/__init__.py": "crictl",
     "survey/analyzers/services.py": "the kubelet",
