@@ -15,6 +15,7 @@ from runbook.cluster import file_edits
 from runbook.engine.lifecycle import StepRun
 from runbook.model.states import ProbeVerdict
 from runbook.model.step import Result
+from runbook.operate.consent import revival
 from runbook.procedures.etcd import data, scripts
 from runbook.procedures.etcd.steps.outage import StartEtcd, SwapData
 from runbook.runs.own_steps import OwnStepRecord
@@ -93,11 +94,17 @@ def journal_after_acting() -> None:
     StepRun.on_enter_UNDOING = undoing  # type: ignore[method-assign]
 
 
+def _overlook_revivals() -> None:
+    """That look would stop the service first, and so hide the safeguard that is taken away."""
+    revival.find_revival = lambda _: None
+
+
 def no_ready() -> None:
     """A step begins without asking whether it may, and the swap does not stop what somebody started again.
 
     Either of the two is enough where one host is concerned.
     """
+    _overlook_revivals()
     StepRun.every_host_ready_or_done = lambda self, _: True  # type: ignore[method-assign]
     SwapData.do = lambda self, target: [data.swap(target)]  # type: ignore[method-assign]
 
@@ -114,7 +121,7 @@ def containers_only() -> None:
     lines[at : at + 2] = ["""  listed='"items":'"""]
     text = "\n".join(lines)
     pod_scripts.AWAIT_STOPPED = Script("AWAIT_STOPPED", text)
-    vars(crictl)["sandboxes"] = lambda _: ()
+    crictl.parse_sandboxes = lambda _: ()
 
 
 def no_new_kubelet() -> None:
@@ -125,6 +132,7 @@ def no_new_kubelet() -> None:
 def no_guard_at_the_start() -> None:
     """Etcd is started although an API server's manifest is there again."""
     _cut("START", 'if [ -e "$from/$manifest_name" ]', lines=4)
+    _overlook_revivals()
     StartEtcd.ready = SwapData.done  # type: ignore[method-assign,assignment]
 
 
