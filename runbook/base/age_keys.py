@@ -8,7 +8,7 @@ import getpass
 import os
 import shlex
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -126,6 +126,19 @@ def describe_missing_identity(recipients: Sequence[str]) -> str:
 
 def _may_decrypt(identity: Any, recipients: Sequence[str]) -> bool:
     return not isinstance(identity, pyrage.x25519.Identity) or str(identity.to_public()) in recipients
+
+
+@contextlib.contextmanager
+def using_by_default(file: Path | None) -> Iterator[None]:
+    """Meanwhile, :data:`IDENTITY_VARIABLE` names a plan's key file, unless it names another. That wins in a run too."""
+    if not file or os.environ.get(IDENTITY_VARIABLE):
+        yield
+        return
+    os.environ[IDENTITY_VARIABLE] = str(file)
+    try:
+        yield
+    finally:
+        del os.environ[IDENTITY_VARIABLE]
 
 
 def identities_from_environment() -> list[Any]:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import sys
 import time
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -18,7 +20,11 @@ from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import hosts_or_this_machine, with_host_options
 from runbook.cli.options import OUTPUT, parse_since
 from runbook.discovery.init import InitRequest, parse_login, resolve_tools_directory
+from runbook.discovery.origin import Origin
+from runbook.guidance.plan_handle import load_handle
+from runbook.hosts.connecting import require_local_node_is_here
 from runbook.model.login_options import LoginOptions
+from runbook.model.plan import RestorePlan
 from runbook.operate.planning.prepare import prepare_preview
 from runbook.planfile import load as planfile
 from runbook.stores.copying import shared_copy
@@ -34,16 +40,18 @@ def _plan_digest(plan: Path) -> str:
     return prepare_preview(planfile.load(plan, repairs=True)).digest
 
 
-@click.command(epilog="Example: runbook triage --host cp1 --host cp2 --host cp3 -o plans")
+@click.command(epilog="Example: runbook triage plan.yaml")
+@click.argument("plan", required=False, type=click.Path(path_type=Path))
 @with_host_options(
-    "A control-plane host (repeatable). One is enough. Default on a control plane: --local.", required=False
+    "A control-plane host (repeatable). One is enough. Default: those of PLAN, or --local on a control plane.",
+    required=False,
 )
 @click.option("--discover", is_flag=True, help="Also log in to the hosts in etcd's member list and in the manifests.")
 @click.option(
     "--snapshot",
     default="",
     metavar="FILE|URL",
-    help="Your newest backup, or its directory. Default: search the hosts.",
+    help="Your newest backup, or its directory. Default: the backups of PLAN, and those on the hosts.",
 )
 @click.option(
     "--since",
@@ -64,7 +72,7 @@ def _plan_digest(plan: Path) -> str:
     "out",
     type=click.Path(path_type=Path, file_okay=False, writable=True),
     metavar="DIR",
-    help="Write the plan of each recovery option here. Default: the state directory, but restores only with --local.",
+    help="Write the plans here. Default: the state directory, but restores only with PLAN or --local.",
 )
 @click.option("--explain", is_flag=True, help="Also show all evidence, the other options, and what was ruled out.")
 @click.option("--deep", is_flag=True, help="Read every member's whole disk, also if the decision does not need it.")
@@ -78,6 +86,7 @@ def _plan_digest(plan: Path) -> str:
 @OUTPUT
 @with_log_options
 def triage(
+    plan: Path | None,
     hosts: tuple[str, ...],
     discover: bool,
     snapshot: str,
@@ -94,19 +103,24 @@ def triage(
     """Find out why kubectl fails, and recommend a remedy, a repair or a restore, with its loss and its plan.
 
     Start here: most incidents need no restore. Nothing is changed on any host.
+
+    PLAN is your restore plan. It gives the hosts, logins and backups, and a restore that triage writes keeps its name,
+    steps, checks and webhooks. Options beside it win, and --host adds a host.
     """
-    if facts and (hosts or snapshot or deep):
-        raise click.UsageError("--facts decides from that file alone: name no host, and omit --snapshot and --deep")
+    if facts and (plan or hosts or snapshot or deep):
+        raise click.UsageError("--facts decides from that file alone: omit PLAN, hosts, --snapshot and --deep")
     if facts:
         report = replay(saved.read(facts), facts)
     else:
         request = InitRequest(
-            hosts_or_this_machine(hosts),
+            hosts if plan else hosts_or_this_machine(hosts),
             parse_login(login_options),
             snapshot,
             tools=resolve_tools_directory(tools),
             verb="triage",
         )
+        if plan:
+            request = _with_origin(request, Origin.from_plan(_load_restore_plan(plan), login_options, snapshot))
         finder = HostFinder(discover=discover, agrees=None if exit_code else build_optional_prompt())
         report = _triage_hosts(request, finder, TriageOptions(since, deep, exit_code), out)
     code = report.monitoring_code if exit_code else 0
@@ -115,6 +129,30 @@ def triage(
     )
     if code:
         sys.exit(code)
+
+
+def _load_restore_plan(file: Path) -> RestorePlan:
+    """Its source need not exist, and may be left to ``--snapshot``. Raises PlanErrors, also for another kind."""
+    try:
+        return planfile.load(file).as_restore
+    except planfile.PlanErrors:
+        with contextlib.suppress(planfile.PlanErrors):
+            if isinstance(plan := load_handle(file), RestorePlan):
+                return plan
+        raise
+
+
+def _with_origin(request: InitRequest, origin: Origin) -> InitRequest:
+    """Fill in from the plan what was not typed. Raises Refused for a plan that is only for another machine."""
+    require_local_node_is_here(origin.plan)
+    return replace(
+        request,
+        hosts=origin.list_hosts(request.hosts),
+        ssh=origin.login,
+        snapshot=request.snapshot or origin.backups,
+        tools=request.tools or str(origin.plan.tools.upload or ""),
+        origin=origin,
+    )
 
 
 def _triage_hosts(request: InitRequest, finder: HostFinder, options: TriageOptions, out: Path | None) -> TriageReport:
@@ -127,6 +165,7 @@ def _triage_hosts(request: InitRequest, finder: HostFinder, options: TriageOptio
     started_at = time.monotonic()
     try:
         with (
+            request.origin.opening_backups() if request.origin else contextlib.nullcontext(),
             shared_copy.keeping(partial(waiting.say, sys.stderr)) as copies,
             waiting.printing_notices(
                 sys.stderr, lambda: f"waiting for {stages[-1]}, {time.monotonic() - started_at:.0f} s"

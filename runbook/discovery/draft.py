@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed, printable
@@ -81,6 +81,13 @@ class Draft:
     """False for a backup plan."""
     put_back_commands: list[str] = field(default_factory=list)
     """The commands that move each misplaced etcd.yaml back to the kubelet's directory."""
+    origin_file: str = ""
+    """The restore plan that triage was given."""
+    kept: dict[str, Any] = field(default_factory=dict)
+    """The values of ``spec`` that are kept from that plan."""
+    kept_metadata: dict[str, Any] = field(default_factory=dict)
+    typed_snapshot: str = ""
+    """The ``--snapshot`` beside that plan."""
     comments: dict[str, dict[str, list[str]]] = field(default_factory=dict)
     warning_keys: dict[tuple[str, str], None] = field(default_factory=dict)
 
@@ -110,6 +117,11 @@ class Draft:
         """Add a comment that is also a warning."""
         self.note(key, text, host_name)
         self.warning_keys[key, text] = None
+
+    def forget(self, key: str) -> None:
+        """Remove the comments and warnings at that key."""
+        for text in self.comments.pop(key, {}):
+            self.warning_keys.pop((key, text), None)
 
     def notes(self, key: str) -> list[str]:
         """Return the comments at that key, each with the hosts concerned."""

@@ -23,6 +23,7 @@ from runbook.cluster.tools import tools_in_directory
 from runbook.discovery import backup_writer, fresh_hosts, own_addresses, plan_writer, settings, surveying, worker_logins
 from runbook.discovery.draft import Draft, StoredNodes, preview_command, run_command
 from runbook.discovery.empty_hosts import leading_to_fresh_hosts
+from runbook.discovery.origin import Origin
 from runbook.discovery.output_file import NO_PLAN, NOTHING_DONE
 from runbook.discovery.plan_writer import render
 from runbook.discovery.protection import Protection
@@ -42,9 +43,9 @@ from runbook.hosts.connecting import enter_lab
 from runbook.hosts.host_argument import login_addresses, parse_targets, with_ssh_config
 from runbook.hosts.known_hosts import is_private_key
 from runbook.hosts.parallel import connect
-from runbook.model.login_options import LoginOptions, as_options, host_options
+from runbook.model.login_options import LoginOptions, as_options, find_plan_node, host_options
 from runbook.model.network_address import normalize_host, parse_ip_address
-from runbook.model.plan import Cluster, Node, Plan, Ssh, StoreLocation
+from runbook.model.plan import Cluster, Node, Plan, Ssh
 from runbook.model.recovery_url import is_salvage
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import READ_ONLY_CLAIM
@@ -55,6 +56,7 @@ from runbook.planfile.locations import check_jump as jump_fault
 from runbook.planfile.sources import store_file_url
 from runbook.stores import bucket
 from runbook.stores.copying import shared_copy
+from runbook.stores.known_location import find_location
 from runbook.survey.collecting import Collector
 from runbook.survey.discovering import data
 from runbook.survey.facts import HostFacts
@@ -160,6 +162,8 @@ class InitRequest:
     fresh_hosts: bool = False
     protection: Protection | None = None
     name: str = ""
+    origin: Origin | None = field(default=None, compare=False)
+    """The PLAN of triage."""
     plan_facts: surveying.PlanFactsCache = field(default_factory=surveying.PlanFactsCache, compare=False)
     node_reader: NodeReader = field(default_factory=NodeReader, compare=False)
 
@@ -185,6 +189,8 @@ class InitRequest:
 
     def command_line(self) -> str:
         """Return the same command, to be typed again; it overwrites the output file."""
+        if self.origin and self.is_for_triage:
+            return self._command_line_with(self.origin)
         options = {
             "--kind": "" if self.restores else self.kind,
             "--name": self.name,
@@ -202,6 +208,18 @@ class InitRequest:
         if self.protection:
             words += self.protection.options()
         return f"{command(words, options)}{' --force' if self.out else ''}"
+
+    def _command_line_with(self, origin: Origin) -> str:
+        """Name the plan, and only what it does not say."""
+        plan = origin.plan
+        options = {
+            **as_options(origin.typed_login.as_plan_values()),
+            "--snapshot": "" if self.snapshot == origin.backups else self.snapshot,
+            "--tools": "" if self.tools == str(plan.tools.upload) else self.tools,
+            "-o": str(self.plans or ""),
+        }
+        other_hosts = host_options(word for word in self.hosts if not find_plan_node(word))
+        return command(("runbook", self.verb, str(plan.file), *other_hosts), options)
 
     def command_line_for(self, hosts: Sequence[str]) -> str:
         """Return the same command for other hosts."""
@@ -311,7 +329,7 @@ def draft_hosts(request: InitRequest, hosts: Sequence[HostFacts], snapshot: Snap
     retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
     with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request, hosts)):
         draft = make_draft(hosts, snapshot, _resolve_silent_hosts(hosts), upload=request.tools, retype=retype)
-    settings.name_restore(draft, request.name)
+    _name_and_keep_origin(draft, request)
     if not planfile.has_valid_hosts(plan_writer.render_hosts(draft, ())):
         _render_restore_plan(draft, hosts, request)  # it says what is wrong
     return draft
@@ -340,11 +358,21 @@ def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: S
     if not request.restores:
         settings.name_backup(draft, request.name, hosts, request.out)
         return _render_backup_plan(draft, hosts, request)
-    settings.name_restore(draft, request.name)
+    _name_and_keep_origin(draft, request)
+    if request.origin:
+        request.origin.write_into_restore(draft)
     if not request.is_for_undelete:
         own_addresses.write_into(draft, hosts)
     _warn_of_snapshot(draft, snapshot, hosts)
     return _render_restore_plan(draft, hosts, request)
+
+
+def _name_and_keep_origin(draft: Draft, request: InitRequest) -> None:
+    if request.origin:
+        settings.name_restore(draft, request.origin.plan.name, request.origin.plan.file.name)
+        request.origin.write_into(draft)
+    else:
+        settings.name_restore(draft, request.name)
 
 
 def _step_to_fresh_hosts(request: InitRequest, hosts: Sequence[HostFacts]) -> NextStep:
@@ -431,7 +459,7 @@ def _render_restore_plan(draft: Draft, hosts: Sequence[HostFacts], request: Init
     """Render the plan and parse it like ``run``. Raises Refused if it is invalid: a host reported impossible values."""
     name = shlex.quote(str(request.out or "plan.yaml"))
     typed_command = _command_with_missing_hosts(draft, request)
-    draft.store = bucket.with_shell_settings(StoreLocation(draft.source.url.partition("?")[0]))
+    draft.store = bucket.with_shell_settings(find_location(draft.source.url.partition("?")[0]))
     text = render(draft, hosts, __version__, datetime.now(UTC), name)
     try:
         plan, problems = planfile.read(text.encode(), request.out or Path("plan.yaml"))

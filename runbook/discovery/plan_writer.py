@@ -10,7 +10,7 @@ from runbook.base.text import size
 from runbook.discovery.draft import Draft, preview_command, run_command
 from runbook.discovery.settings import etcd_version
 from runbook.model.durations import format_duration
-from runbook.model.plan import ApiServer, Cluster, FreshHosts, NewerCopy, Node, StoreLocation, Worker
+from runbook.model.plan import ApiServer, Cluster, FreshHosts, NewerCopy, Node, Ssh, StoreLocation, Worker
 from runbook.model.plan_keys import values_by_key
 from runbook.model.snapshot_url import is_store_reference
 from runbook.planfile.formats import check_line
@@ -35,7 +35,7 @@ def render(draft: Draft, surveyed: Sequence[HostFacts], version: str, written_at
         for endpoint in endpoints
         if endpoint
     ]
-    spec = {
+    spec: dict[str, Any] = {
         "snapshot": _render_snapshot(draft.source, draft.store, surveyed, notes("snapshot")),
         "cluster": _render_cluster(draft),
         **render_hosts(draft, surveyed),
@@ -61,11 +61,14 @@ def render(draft: Draft, surveyed: Sequence[HostFacts], version: str, written_at
             "checks": Commented([], clients[:1], "your own: {name: …, on: local, run: shell text, within: 60s}"),
         },
     }
+    for key, kept in draft.kept.items():
+        if kept:
+            spec[key] = spec[key] | kept if key in spec else kept
     return format_document(
         {
             "apiVersion": Commented("runbook/v1", [*_header_comments(draft, surveyed, version, written_at, file_name)]),
             "kind": "EtcdRestore",
-            "metadata": {"name": Commented(draft.name, notes("name"))},
+            "metadata": {"name": Commented(draft.name, notes("name")), **draft.kept_metadata},
             "spec": spec,
         }
     )
@@ -139,15 +142,31 @@ def render_ssh(draft: Draft) -> dict[str, Any]:
     """Return ``spec.ssh``."""
     identity = _render_value(draft.ssh.identity_file)
     return {
-        "user": draft.ssh.user,
+        **({} if _leaves_user_open(draft) else {"user": draft.ssh.user}),
         "port": draft.ssh.port,
         "identityFile": Commented(identity, behind="" if identity else "empty: the SSH agent and ~/.ssh/config"),
         "knownHostsFile": str(draft.ssh.known_hosts_file),
         "jump": draft.ssh.jump or "",
-        "sudo": Commented("auto", behind="auto: only if the user is not root"),
+        "sudo": Commented(draft.ssh.sudo, behind="auto: only if the user is not root"),
         "connectTimeout": format_duration(draft.ssh.connect_timeout),
         **({"transport": draft.ssh.transport} if draft.ssh.transport != "auto" else {}),
     }
+
+
+def _leaves_user_open(draft: Draft) -> bool:
+    """Return True if a login names no user, so that each responder's SSH configuration decides."""
+    hosts: list[Node | Worker] = [*draft.nodes, *draft.api_hosts, *draft.workers]
+    return any(host.ssh.user_is_default for host in hosts)
+
+
+def _render_own_login(draft: Draft, ssh: Ssh) -> dict[str, Any]:
+    """Return what a host's login adds to ``spec.ssh``."""
+    overrides = _differing_settings(ssh, draft.ssh)
+    if ssh.user_is_default:
+        overrides.pop("user", None)
+    elif _leaves_user_open(draft):
+        overrides["user"] = ssh.user
+    return overrides
 
 
 def render_tools(draft: Draft) -> Commented:
@@ -156,6 +175,7 @@ def render_tools(draft: Draft) -> Commented:
     return Commented(
         {
             **{tool: draft.tools.get(tool, tool) for tool in ("etcdctl", "etcdutl")},
+            **({"etcd": draft.tools["etcd"]} if "etcd" in draft.tools else {}),
             "upload": Commented(draft.upload, draft.notes("upload"), why),
         },
         draft.notes("tools"),
@@ -188,6 +208,8 @@ def _header_comments(
         f"  {run_command(draft, surveyed, file_name)}",
         "",
     )
+    if draft.origin_file:
+        yield f"Its name, logins, steps, checks and webhooks are those of {draft.origin_file}."
     yield from (f"WARNING: {text}" for text in draft.warnings)
 
 
@@ -267,7 +289,7 @@ def _render_newer_copies(copies: Sequence[NewerCopy]) -> Commented:
 
 
 def _render_node(draft: Draft, node: Node, surveyed: Sequence[HostFacts]) -> Commented:
-    overrides = {"ssh": _differing_settings(node.ssh, draft.ssh), "paths": _differing_settings(node.paths, draft.paths)}
+    overrides = {"ssh": _render_own_login(draft, node.ssh), "paths": _differing_settings(node.paths, draft.paths)}
     overrides["apiServer"] = _differing_settings(node.api_server, ApiServer())
     host = next((host for host in surveyed if _is_host_of(host, node)), None)
     value = {
@@ -292,7 +314,7 @@ def _describe_api_flags(host: HostFacts | None) -> Iterator[str]:
 
 
 def _render_worker(draft: Draft, worker: Worker) -> Commented:
-    overrides = _differing_settings(worker.ssh, draft.ssh)
+    overrides = _render_own_login(draft, worker.ssh)
     return Commented(
         {"host": worker.host, "ssh": overrides} if overrides else worker.host, draft.notes(f"worker {worker.host}")
     )

@@ -36,7 +36,8 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
         if stacked
         else {"etcd": plan_writer.render_etcd(draft), "controlPlane": plan_writer.render_control_plane(draft, ())}
     )
-    spec = {
+    next_triage = _render_next_triage(draft)
+    spec: dict[str, Any] = {
         "repair": [_render_repair(repair) for repair in repairs],
         "nodes": plan_writer.render_nodes(draft, ()),
         **({"workers": plan_writer.render_workers(draft)} if draft.readdress else {}),
@@ -44,14 +45,21 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
         **layout,
         "tools": plan_writer.render_tools(draft),
         "paths": plan_writer.render_paths(draft),
-        **({"triage": {"snapshot": draft.source.url}} if draft.source.url else {}),
+        **{key: draft.kept[key] for key in ("timeouts", "notify", "directory") if key in draft.kept},
+        **({"triage": next_triage} if next_triage else {}),
     }
     if nodes_down:
         spec["verify"] = {
             "nodesReady": Commented(False, [f"A Node may not get Ready until {nodes_down} is corrected."])
         }
     version = Commented("runbook/v1", [f"{MODELINE}{path_of(REPAIR).as_uri()}", comment])
-    return format_document({"apiVersion": version, "kind": REPAIR, "metadata": {"name": draft.name}, "spec": spec})
+    metadata = {"name": draft.name, **draft.kept_metadata}
+    return format_document({"apiVersion": version, "kind": REPAIR, "metadata": metadata, "spec": spec})
+
+
+def _render_next_triage(draft: Draft) -> dict[str, str]:
+    values = {"plan": draft.origin_file, "snapshot": draft.typed_snapshot if draft.origin_file else draft.source.url}
+    return {key: value for key, value in values.items() if value}
 
 
 def _render_repair(repair: Repair) -> dict[str, Any]:

@@ -176,11 +176,11 @@ def _is_temporary(name: str) -> bool:
     return name == KUBEADM_CERTS or name.partition("/")[2].startswith(TEMPORARY_SECRET_PREFIXES)
 
 
-def name_restore(draft: Draft, given: str) -> None:
+def name_restore(draft: Draft, given: str, origin: str = "--name") -> None:
     """In a store that clusters share, the plan's name selects the snapshots."""
     stored = draft.source.cluster
     if given:
-        _rename(draft, given, "from --name")
+        _rename(draft, given, f"from {origin}")
     elif stored:
         _rename(draft, stored, "the store has several clusters, and the snapshots of this name have the hosts' CAs")
     if stored and draft.name != stored:

@@ -172,7 +172,7 @@ def complete_snapshot(
 
 def unusable_snapshot(error: RunbookError) -> SnapshotCandidate:
     """Return what triage goes on with after a bad ``--snapshot``."""
-    return SnapshotCandidate(damage=f"--snapshot is not used: {error.message.removeprefix('--snapshot ')}")
+    return SnapshotCandidate(damage=f"the named backup is not used: {error.message.removeprefix('--snapshot ')}")
 
 
 def _describe_non_file(stat: FileStat | None, name: str, host: str) -> str:

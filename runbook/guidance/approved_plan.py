@@ -198,7 +198,7 @@ def _load_settings_file(file: Path, plan: Plan, history: RunHistory) -> Plan:
     source = ""
     if history.header.get(SNAPSHOT_GIVEN):
         source = (plan.as_restore.snapshot.literal or plan.as_restore.snapshot).source
-    return planfile.load_with_warnings(file, base=file.parent, snapshot=source)[0]
+    return planfile.load_with_warnings(file, started=True, snapshot=source)[0]
 
 
 def save_settings(
@@ -215,7 +215,7 @@ def save_settings(
     absolute = file.absolute()
     sha256 = hashlib.sha256(text).hexdigest()
     withheld = local_checks.digest_still_unapproved(plan, history)
-    fields = {"file": str(absolute), "base": str(absolute.parent), "sha256": sha256, "withheld": withheld}
+    fields = {"file": str(absolute), "base": str(plan.directory.absolute()), "sha256": sha256, "withheld": withheld}
     if history.unapproved_digest and local_checks.vouches_for(plan, history.unapproved_digest):
         local_checks.record_approval(journal, history.unapproved_digest)
     journal.append(Event.SETTINGS, {**fields, "is_step_directory": is_step_directory})

@@ -7,7 +7,9 @@ import os
 from dataclasses import replace
 from pathlib import Path
 
-from runbook.model.plan import Plan
+from runbook.base import invocation
+from runbook.model.command_lines import triage_command
+from runbook.model.plan import Plan, RepairPlan, RestorePlan
 from runbook.planfile import load as planfile
 
 _UNUSED_SOURCE = "s3://bucket/snapshot.db"
@@ -22,12 +24,19 @@ def is_plan_file(argument: str) -> bool:
 def load_handle(file: Path) -> Plan:
     """Load a plan for its name and its hosts. It may leave its source to ``--snapshot``. Raises PlanErrors."""
     try:
-        return planfile.load(file, base=file.parent)
+        return planfile.load_with_warnings(file, started=True)[0]
     except planfile.PlanErrors:
         with contextlib.suppress(planfile.PlanErrors):
-            plan, _ = planfile.load_with_warnings(file, base=file.parent, snapshot=_UNUSED_SOURCE)
-            return plan
+            plan, _ = planfile.load_with_warnings(file, started=True, snapshot=_UNUSED_SOURCE)
+            return replace(plan, is_from_own_file=False)  # no command may get the unused source
         raise
+
+
+def name_in_triage_advice(plan: Plan) -> None:
+    """Let this command's screens advise `triage PLAN`. A plan for new machines lacks the hosts that they mean."""
+    is_own_restore = isinstance(plan, RestorePlan) and plan.is_from_own_file and not plan.fresh_hosts
+    if is_own_restore or (isinstance(plan, RepairPlan) and plan.triage_plan):
+        invocation.set_triage_command(triage_command(plan))
 
 
 def plan_name_in(run_id: str) -> str:

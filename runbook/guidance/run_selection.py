@@ -166,7 +166,9 @@ def load_named_plan(name: str | None) -> Plan | None:
         return None
     if any(run.id.startswith(name) for run in _list_run_directories()):
         return None
-    return plan_handle.load_handle(Path(name))
+    plan = plan_handle.load_handle(Path(name))
+    plan_handle.name_in_triage_advice(plan)
+    return plan
 
 
 def _list_run_directories() -> list[Run]:

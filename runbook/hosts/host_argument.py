@@ -12,8 +12,8 @@ from runbook.hosts.address import Address
 from runbook.hosts.login_errors import Unreachable
 from runbook.hosts.settings import explicit_user, local_user, look_up_settings
 from runbook.model.durations import MAX_WAIT_SECONDS
-from runbook.model.login_options import HostArgument, LoginOptions
-from runbook.model.plan import Node, Plan, Ssh
+from runbook.model.login_options import HostArgument, LoginOptions, find_plan_node
+from runbook.model.plan import Node, Paths, Plan, Ssh
 from runbook.model.step import RunInputs, Target
 
 HOST_AND_PORT = re.compile(
@@ -36,6 +36,9 @@ def parse_targets(arguments: Sequence[str], ssh: Ssh) -> list[Target]:
     """
     nodes = []
     for argument in arguments:
+        if node := find_plan_node(argument):  # the hosts say the rest
+            nodes.append(Node(node.host, node.host, (), (), ssh=node.ssh, paths=Paths(workspace=node.paths.workspace)))
+            continue
         host_login = argument.login.to_ssh() if isinstance(argument, HostArgument) else Ssh()
         if host_login.is_local:
             local_ssh = replace(ssh, user=local_user(), transport="local", machine_id=this_machine.machine_id())

@@ -25,16 +25,19 @@ def adopt_command(host: Node | Worker, run_id: str, workspace: str = "", *, omit
 
 def triage_command(plan: Plan) -> str:
     """Return the command that examines the plan's nodes, the dead ones too, and writes the plans of the ways out."""
-    return _command_on_nodes("triage", plan, "plans", plan.triage_snapshot if isinstance(plan, RepairPlan) else "")
+    if isinstance(plan, RepairPlan):
+        if plan.triage_plan:
+            return command(("runbook", "triage", plan.triage_plan), {"--snapshot": plan.triage_snapshot})
+        return _command_on_nodes("triage", plan, "plans", plan.triage_snapshot)
+    backups = plan.snapshot.place_of_backups if isinstance(plan, RestorePlan) else ""
+    if isinstance(plan, RestorePlan) and plan.is_from_own_file:
+        return command(("runbook", "triage", str(plan.file)), {"--snapshot": backups if plan.snapshot_option else ""})
+    return _command_on_nodes("triage", plan, "plans", backups)
 
 
 def advise_triage_first(plan: RestorePlan) -> NextStep:
     """Return the command that compares the plan's backup with the members' disks."""
-    backup = plan.snapshot.base or plan.snapshot
-    is_local_file = not backup.node and not backup.needs_supply
-    place = backup.store.url if backup.store else str(backup.path) if is_local_file else ""
-    note = "first: looks for newer data on the disks, and changes nothing"
-    return NextStep(_command_on_nodes("triage", plan, "plans", place), note)
+    return NextStep(triage_command(plan), "first: looks for newer data on the disks, and changes nothing")
 
 
 def init_command(plan: Plan, source: str) -> str:

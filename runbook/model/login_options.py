@@ -48,9 +48,15 @@ class LoginOptions:
 
     def to_ssh(self) -> Ssh:
         """Return the settings, with absolute paths."""
+        return self.override(Ssh())
+
+    def override(self, ssh: Ssh) -> Ssh:
+        """Return these settings with the options that were given. This machine needs no login."""
+        if ssh.is_local:
+            return ssh
         settings: dict[str, Any] = {name: value for name, value in vars(self).items() if value}
         settings |= {name: _absolute(value) for name, value in settings.items() if isinstance(value, Path)}
-        return Ssh(**settings)
+        return replace(ssh, **settings)
 
     def as_plan_values(self) -> dict[str, str]:
         """Return the given options as keys and values of ``spec.ssh``."""
@@ -64,16 +70,26 @@ class HostArgument(str):
     """A host, ``[user@]host[:port]``, that another option than ``--host`` has named.
 
     ``typed_option`` is that option with its value. ``login`` has what is special about this host's login.
+    ``node`` is the host in the plan that has named it, with its whole login.
     """
 
     typed_option: tuple[str, ...]
     login: LoginOptions
+    node: Node | None
 
-    def __new__(cls, word: str, typed: tuple[str, ...] = (), login: LoginOptions | None = None) -> HostArgument:  # noqa: D102
+    def __new__(  # noqa: D102
+        cls, word: str, typed: tuple[str, ...] = (), login: LoginOptions | None = None, node: Node | None = None
+    ) -> HostArgument:
         argument = super().__new__(cls, word)
         argument.typed_option = typed
         argument.login = login or LoginOptions()
+        argument.node = node
         return argument
+
+
+def find_plan_node(word: str) -> Node | None:
+    """Return the node of a host that a plan has named."""
+    return word.node if isinstance(word, HostArgument) else None
 
 
 def host_options(hosts: Iterable[str]) -> list[str]:

@@ -308,6 +308,16 @@ class Snapshot:
         return bool(self.store or self.recovery)
 
     @property
+    def place_of_backups(self) -> str:
+        """Its whole store, or else its file, as triage's ``--snapshot``; "" for a member's data."""
+        backup = self.base or self
+        if backup.store:
+            return backup.store.url
+        if backup.recovery:
+            return backup.source.partition("?")[0] if backup.recovery.directory else ""
+        return backup.source if backup.node else str(backup.path)
+
+    @property
     def is_salvaged(self) -> bool:
         """Whether it is built from a damaged disk, so that nothing can count what it lacks."""
         return bool(self.recovery and self.recovery.salvage)
@@ -464,6 +474,8 @@ class Plan:
     """Where its relative paths begin. For a run's copy of the plan, that is the directory of the original."""
     snapshot_option: str = field(default="", compare=False)
     """The value of ``--snapshot``, which commands that name ``file`` must repeat. ``text`` has it already."""
+    is_from_own_file: bool = field(default=False, compare=False)
+    """A command can name ``file``, and gets the same plan. That is not so for a run's copy."""
 
     @property
     def members(self) -> tuple[Node, ...]:
@@ -638,13 +650,15 @@ class RepairPlan(Plan):
 
     repair: tuple[Repair, ...] = ()
     endpoint: str = ""
+    triage_plan: str = field(default="", metadata=key("spec.triage.plan"))
+    """The restore plan for the next triage; only advice, like ``triage_snapshot``."""
     triage_snapshot: str = field(default="", metadata=key("spec.triage.snapshot"))
     """The snapshot for the next triage. Only advice depends on it, so it is neither pinned nor digested."""
     deleted_objects: bytes = field(default=b"", compare=False, repr=False)
 
     def pinned(self) -> Plan:
-        """The snapshot for the next triage is only advice."""
-        return Plan.pinned(replace(self, triage_snapshot=""))
+        """What the next triage gets is only advice."""
+        return Plan.pinned(replace(self, triage_plan="", triage_snapshot=""))
 
 
 def default_peer_url(address: str) -> str:

@@ -16,7 +16,7 @@ from runbook.model.repairs import repairs_for_journal
 from runbook.model.webhook import SecretFrom, Webhook
 
 _COMMON_FIELDS = "name nodes ticket workers tools timeouts verify"
-_FILE_FIELDS = "file text directory snapshot_option"
+_FILE_FIELDS = "file text directory snapshot_option is_from_own_file"
 FORMS: Forms = {
     model.Plan: Form(_COMMON_FIELDS, when_set="notify runs_as ignore_checks", left_out=_FILE_FIELDS),
     model.RestorePlan: Form(
@@ -28,7 +28,8 @@ FORMS: Forms = {
     model.RepairPlan: Form(
         _COMMON_FIELDS,
         when_set="notify runs_as ignore_checks endpoint",
-        left_out=f"{_FILE_FIELDS} triage_snapshot deleted_objects repair",  # repairs count as the journal has them
+        # Repairs count as the journal has them.
+        left_out=f"{_FILE_FIELDS} triage_plan triage_snapshot deleted_objects repair",
     ),
     model.Node: Form("name host peer_urls client_urls ssh paths", when_set="api_server services"),
     model.IgnoredCheck: Form("check", left_out="reason"),

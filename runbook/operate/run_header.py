@@ -35,7 +35,7 @@ def build_header(
     header: dict[str, object] = {
         "plan": plan.name,
         "plan_file": str(plan.file.absolute()),
-        "plan_base": str(plan.file.absolute().parent),
+        "plan_base": str(plan.directory.absolute()),
         "procedure": prepared.procedure.name,
         "plan_digest": plan_digest(plan),
         "plan_sha256": plan.text_sha256,

@@ -75,12 +75,18 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
     return _build_restore_plan(cluster_plan, spec, base)
 
 
+def find_directory(data: Values, file: Path) -> Path:
+    """Return where the relative paths of a plan in this file begin."""
+    return Path(data["spec"].get("directory") or file.parent).absolute()
+
+
 def _build_repair_plan(cluster_plan: Plan, spec: Values, base: Path) -> RepairPlan:
     plan = RepairPlan(**cluster_plan.common_fields(), endpoint=spec.get("endpoint", ""))
     entries = tuple(build_repair(values).complete_from_plan(plan, base) for values in spec["repair"])
     if not any(entry.redirects for entry in entries):  # the rules have warned of these keys
         plan = replace(plan, workers=(), endpoint="")
-    return replace(plan, triage_snapshot=spec.get("triage", {}).get("snapshot", ""), repair=entries)
+    triage = spec.get("triage", {})
+    return replace(plan, triage_plan=triage.get("plan", ""), triage_snapshot=triage.get("snapshot", ""), repair=entries)
 
 
 def _build_restore_plan(cluster_plan: Plan, spec: Values, base: Path) -> RestorePlan:

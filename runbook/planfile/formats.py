@@ -274,6 +274,10 @@ def check_network(text: str) -> str | None:
     return None if normalized == text else f"must be written as {normalized}"
 
 
+def _check_directory(text: str) -> str | None:
+    return check_local_path(text) if text.startswith("/") else "is not an absolute path"
+
+
 FORMATS: dict[str, Format] = {
     "plan-name": Format("at most 40 characters: a-z, 0-9 and -, but no - at the start or end", check_plan_name),
     "line": Format("one line of text, at most 500 characters", check_line),
@@ -338,6 +342,7 @@ FORMATS: dict[str, Format] = {
     "host-path-or-empty": Format(f'{_ALLOWED_HOST_PATH}; "" for none', or_empty(check_host_path)),
     "local-path": Format(_ALLOWED_LOCAL_PATH, check_local_path),
     "local-path-or-empty": Format(f'{_ALLOWED_LOCAL_PATH}; "" for none', or_empty(check_local_path)),
+    "local-directory-or-empty": Format('an absolute path on your machine; "" for none', or_empty(_check_directory)),
     "secret": Format("namespace/name", check_secret),
     "rbac": Format(
         "clusterrole/NAME, clusterrolebinding/NAME, role/NAMESPACE/NAME, rolebinding/NAMESPACE/NAME", check_rbac

@@ -29,7 +29,7 @@ from runbook.planfile import (
     webhooks,
     whitespace,
 )
-from runbook.planfile.builder import build
+from runbook.planfile.builder import build, find_directory
 from runbook.planfile.kind import determine_kind
 from runbook.planfile.pinned import pinned_differences as pinned_differences
 from runbook.planfile.problems import PlanErrors as PlanErrors
@@ -72,9 +72,9 @@ def load(path: Path, *, base: Path | None = None, repairs: bool = False) -> Plan
 
     Args:
         path: the plan file.
-        base: the directory for relative paths in the plan, by default that of the plan file. Only the plan of a run
-            that has started has it: its copy needs the directory of the original file. Such a plan is not refused for
-            what depends on this machine, such as its time zone.
+        base: the directory for relative paths in the plan, by default ``spec.directory`` or that of the file. Only the
+            plan of a run that has started has it: its copy needs the directory of the original. Such a plan is not
+            refused for what depends on this machine, such as its time zone.
         repairs: the plan may be a repair too, as that of a run that has started always may.
 
     Raises:
@@ -96,17 +96,19 @@ def load_validated_copy(path: Path, *, base: Path) -> Plan:
 
 
 def load_with_warnings(
-    path: Path, *, base: Path | None = None, repairs: bool = False, snapshot: str = ""
+    path: Path, *, base: Path | None = None, repairs: bool = False, snapshot: str = "", started: bool = False
 ) -> tuple[Plan, tuple[Problem, ...]]:
     """Load a restore plan like ``load``, and return its warnings too, in file order.
 
     ``snapshot`` replaces ``spec.snapshot.from``, also in the plan's text. Problems keep their places in the file.
+    ``started``: the file is the responder's own, but is judged like the plan of a run that has started.
     """
     data = _read_file(path)
     if not snapshot:
-        return read(data, path, base=base, repairs=repairs)
-    values, plan_warnings = _validate_plan(data, path, RESTORE, REPAIR, started=base is not None, snapshot=snapshot)
-    plan = build(values, path, snapshot_option.text_with_source(data, snapshot), (base or path.parent).absolute())
+        return read(data, path, base=base, repairs=repairs, started=started)
+    started = started or base is not None
+    values, plan_warnings = _validate_plan(data, path, RESTORE, REPAIR, started=started, snapshot=snapshot)
+    plan = _build_at(values, path, snapshot_option.text_with_source(data, snapshot), base)
     return replace(plan, snapshot_option=snapshot), plan_warnings
 
 
@@ -171,7 +173,7 @@ def validate(
 
 
 def read(
-    data: bytes, file: Path, *, base: Path | None = None, repairs: bool = False
+    data: bytes, file: Path, *, base: Path | None = None, repairs: bool = False, started: bool = False
 ) -> tuple[Plan, tuple[Problem, ...]]:
     """Build a restore plan from the file's bytes, and return its warnings too.
 
@@ -180,9 +182,21 @@ def read(
     Raises:
         PlanErrors: as ``load``; has the ``warnings`` too.
     """
-    allowed_kinds = (RESTORE, REPAIR) if repairs or base else (RESTORE,)
-    values, plan_warnings = _validate_plan(data, file, *allowed_kinds, started=base is not None)
-    return build(values, file, data, (base or file.parent).absolute()), plan_warnings
+    started = started or base is not None
+    allowed_kinds = (RESTORE, REPAIR) if repairs or started else (RESTORE,)
+    values, plan_warnings = _validate_plan(data, file, *allowed_kinds, started=started)
+    return _build_at(values, file, data, base), plan_warnings
+
+
+def _build_at(values: dict[str, Any], file: Path, text: bytes, base: Path | None) -> Plan:
+    if base:
+        return build(values, file, text, base.absolute())
+    return replace(build(values, file, text, find_directory(values, file)), is_from_own_file=True)
+
+
+def read_values(plan: Plan) -> dict[str, Any]:
+    """Return the values of a plan that was loaded, as its text has them."""
+    return _validate_plan(plan.text, plan.file, started=True)[0]
 
 
 def has_valid_hosts(spec: dict[str, Any]) -> bool:

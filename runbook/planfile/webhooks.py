@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 from runbook.base.files import decode_text
 from runbook.model.network_address import is_loopback
 from runbook.model.webhook import Fault, SecretFrom, Webhook
-from runbook.planfile.builder import build_webhook
+from runbook.planfile.builder import build_webhook, find_directory
 from runbook.planfile.problems import KeyPath, Problem, file_name, format_key_path
 from runbook.planfile.yaml_tree import find_position, parse
 
@@ -131,7 +131,7 @@ def find_secret_problems(values: dict[str, Any], text: bytes, file: Path) -> Ite
     tree, _ = parse(text)
     for index, entry in enumerate(entries):
         try:
-            read_webhook_secrets(build_webhook(entry, file.parent.absolute()))
+            read_webhook_secrets(build_webhook(entry, find_directory(values, file)))
         except UnusableSecret as error:
             where: KeyPath = ("spec", "notify", index, error.key)
             key_position = find_position(tree, where)

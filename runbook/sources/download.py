@@ -7,7 +7,6 @@ from typing import IO
 
 from runbook.base import age_keys
 from runbook.base.errors import RunbookError
-from runbook.model.plan import StoreLocation
 from runbook.model.snapshot_url import parse_reference
 from runbook.sources.opening import held_copy
 from runbook.sources.opening.flaws import Use
@@ -15,6 +14,7 @@ from runbook.sources.opening.opener import Download, open_snapshot
 from runbook.sources.opening.stored import Backup
 from runbook.sources.selection import SelectedSnapshot, find
 from runbook.stores.base import Store, StoreEntry, StoreTrouble
+from runbook.stores.known_location import find_location
 from runbook.stores.registry import open_store
 from runbook.stores.sealing import Unsealable
 
@@ -40,5 +40,5 @@ def open_stored(url: str) -> IO[bytes]:
 def locate(url: str, cluster: str = "", *, needs_bundle: bool = False) -> tuple[Store, SelectedSnapshot]:
     """Return the store of a URL, with the environment's credentials, and the snapshot that the URL means now."""
     reference = parse_reference(url)
-    store = open_store(StoreLocation(reference.store_url), None)
+    store = open_store(find_location(reference.store_url), None)
     return store, find(store, reference, datetime.now(UTC), cluster, needs_bundle=needs_bundle)

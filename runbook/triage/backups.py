@@ -150,7 +150,7 @@ class Backups:
             self.searched.append(SearchedPlace(state.url, ", ".join(saw)))
             self.searched += [SearchedPlace(state.url, limit=limit.saw) for limit in limits]
         except StoreTrouble as error:
-            self.searched.append(SearchedPlace(state.url, limit=f"--snapshot is not used: {error}"))
+            self.searched.append(SearchedPlace(state.url, limit=f"the named backup is not used: {error}"))
             self.given = SnapshotCandidate(store=state)
 
     def _read_at_its_time(self, shelf: StoreFiles, option: str) -> None:

@@ -41,6 +41,8 @@ class PlanWriter:
     out: Path | None
     digest: DigestFunction
     checks: PlanChecks | None = None
+    writes_restores: bool = False
+    """Also without ``out``, because no `init` could write them."""
 
     def with_plan(self, way: Way) -> Way:
         """Give a way that repairs its plan and its steps. Without anything to run, there is no plan."""

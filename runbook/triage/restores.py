@@ -15,6 +15,7 @@ from runbook.base.text import list_first_few, listed
 from runbook.cluster.repair_files import RESET_ADVICE
 from runbook.discovery.draft import preview_command, run_command
 from runbook.discovery.init import GeneratedPlan, InitRequest, make_plan_from
+from runbook.discovery.origin import BY_HAND
 from runbook.discovery.output_file import find_free_name, write
 from runbook.hosts.commands import ssh_command
 from runbook.members.recovery import early_copy
@@ -193,6 +194,9 @@ def _plan_restore(way: Way, writer: PlanWriter, request: InitRequest, seen: Sequ
         return replace(way, steps=(*way.steps, next_triage))
     if request.moved_hosts and not is_written:  # `init` would write a plan for the old addresses
         return way
+    if request.origin and not is_written:  # `init` would drop the team's steps
+        again = replace(request, plans=request.plans or (None if writer.writes_restores else Path("plans")))
+        return replace(way, steps=(*way.steps, NextStep(again.command_line(), "writes the plan")))
     writing = () if is_written else (NextStep(plan.typed(plan.file), "writes the plan"),)
     return replace(
         way,
@@ -210,7 +214,8 @@ def _decide_setting(way: Way, writer: PlanWriter, seen: Sequence[HostFacts]) -> 
     out = writer.out
     # On the host itself, one command shall be enough: the plan is written, and `run` makes the preview's checks.
     at_once = not out and any(host.place.ssh.is_local for host in seen)
-    needs_triage = restoring.find_source(situation.cluster, way).is_database  # `init` never vouches for such a file
+    # `init` never vouches for a bare database.
+    needs_triage = writer.writes_restores or restoring.find_source(situation.cluster, way).is_database
     if at_once or (needs_triage and not out):
         with contextlib.suppress(OSError, RunbookError):
             out = make_plans_directory()
@@ -282,7 +287,9 @@ def _write_if_fit(plan: _DraftedPlan, writer: PlanWriter, setting: _RestoreSetti
 
 def _with_extract(way: Way, cluster: ClusterFacts, plan: _DraftedPlan) -> Way:
     namespace = select_deletions_to_undo(cluster.deletions)[-1].namespace
-    hosts_file = plan.file if way.plan else plan.file.with_name(f"{namespace}-hosts.yaml")
+    origin = plan.init.origin
+    existing_file = plan.file if way.plan else origin and origin.plan.file
+    hosts_file = existing_file or plan.file.with_name(f"{namespace}-hosts.yaml")
     words = (
         "runbook",
         "snapshot",
@@ -295,7 +302,7 @@ def _with_extract(way: Way, cluster: ClusterFacts, plan: _DraftedPlan) -> Way:
         "-o",
         f"{namespace}.yaml",
     )
-    return replace(way, extract=shlex.join(words), before_extract="" if way.plan else plan.typed(hosts_file))
+    return replace(way, extract=shlex.join(words), before_extract="" if existing_file else plan.typed(hosts_file))
 
 
 def _steps_before_run(situation: Situation, hosts: _RestoreHosts, generated: GeneratedPlan) -> Iterator[NextStep]:
@@ -306,7 +313,8 @@ def _steps_before_run(situation: Situation, hosts: _RestoreHosts, generated: Gen
         yield by_hand("remove the members that the plan leaves out from --etcd-servers of each API server")
     if hosts.silent and not hosts.leaves_silent_out:
         yield by_hand(f"bring {silent} back if you can, and run triage again; the run below goes on without it")
-    yield from (by_hand(note) for note in generated.draft.notes("upload") if note in generated.warnings)
+    for key in ("upload", "name", BY_HAND):
+        yield from (by_hand(note) for note in generated.draft.notes(key) if note in generated.warnings)
     if generated.draft.workers or generated.draft.notes("workers"):  # a note says that they are unknown
         yield from _shield_workers(situation)
 
@@ -319,7 +327,10 @@ def _steps_to_run(way: Way, situation: Situation, plan: _DraftedPlan, setting: _
     if not at_once:
         yield NextStep(preview_command(plan.made.draft, plan.hosts, name), "shows what is lost; changes nothing")
     asks = "checks the hosts, shows what is lost, and asks before it changes anything"
-    yield NextStep(run_command(plan.made.draft, plan.hosts, name), asks if at_once else "")
+    notes = [asks] if at_once else []
+    if plan.init.origin and plan.made.draft.kept["steps"]:
+        notes.append(f"with the steps of {plan.init.origin.plan.file.name}")
+    yield NextStep(run_command(plan.made.draft, plan.hosts, name), "; ".join(notes))
 
 
 def _steps_after_run(situation: Situation, hosts: _RestoreHosts) -> Iterator[NextStep]:

@@ -56,7 +56,7 @@ def run_triage(
         return run_triage(wider_request, options, out, digest, tell, finder)
     former_manifests = FormerManifestSearch(request, seen, snapshot.url)
     situation = former_manifests.search(situation, draft, tell)
-    next_triage = _next_triage(request, situation.cluster, draft.ssh.user)
+    next_triage = _next_triage(request, situation.cluster, request.ssh.user if request.origin else draft.ssh.user)
     if any(map(failed_logins.lacks_users_keys, seen)):
         next_triage = _next_triage_without_sudo(request, seen)
 
@@ -132,7 +132,8 @@ class _Planner:
         """A plan that the verdict does not show gets only brief checks, and none beside a healthy cluster."""
         if self.decided[0].id is Cure.NOTHING and not is_shown:
             return self.writer
-        return replace(self.writer, checks=replace(self.checks, plan_name=plan_name, is_brief=not is_shown))
+        checks = replace(self.checks, plan_name=plan_name, is_brief=not is_shown)
+        return replace(self.writer, checks=checks, writes_restores=bool(self.request.origin))
 
     def _plan_way(self, way: Way, *, is_shown: bool) -> Way:
         if not way.open or way.id is Cure.NOTHING:

@@ -362,7 +362,14 @@ def _record_settings(journal: Journal, discovered: _DiscoveredRun, withheld_dige
     if file_plan and not local_checks.is_kept_by_a_run(file_plan):
         origin = str(file_plan.file.absolute())
     replace_file(discovered.run.settings_path, plan.text)
-    fields = {"file": origin, "base": str(plan.directory), "sha256": plan.text_sha256, "withheld": withheld_digest}
+    fields: dict[str, object] = {
+        "file": origin,
+        "base": str(plan.directory),
+        "sha256": plan.text_sha256,
+        "withheld": withheld_digest,
+    }
+    if origin != local_checks.FROM_HOSTS and plan.directory != Path(origin).parent:  # it has spec.directory
+        fields["is_step_directory"] = True
     journal.append(Event.SETTINGS, fields)
     if withheld_digest and file_plan and local_checks.vouches_for(file_plan, withheld_digest):
         local_checks.record_approval(journal, withheld_digest)

@@ -75,8 +75,7 @@ def test_triage_comes_first_if_a_disk_may_have_newer_data(you):
     you.desk.findings["preflight"] = [*(f for f in USUAL if f.check != unknown.check), unknown]
     printed = you.desk.type("preview", "--check", "plan.yaml").out
     first, second = (line for line in printed.splitlines() if line.startswith("  runbook "))
-    assert first.split()[:3] == ["runbook", "triage", "--host"]
-    assert first.partition(" --snapshot ")[2].endswith(".db")
+    assert first == "  runbook triage plan.yaml"
     assert second == "  runbook run plan.yaml"
 
 

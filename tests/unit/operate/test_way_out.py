@@ -22,14 +22,15 @@ from tests.bench.cockpit import dead
 from tests.fake.sessions import BOUND, plan
 
 ON_M1 = Snapshot("host://m1/s.db", Path("/s.db"), "m1")
+TRIAGE_ON_M1 = triage_command(replace(plan(), snapshot=ON_M1))
 
 
 @pytest.mark.parametrize(
     ("silent", "commands"),
     [
         ([], []),
-        (["m2"], [triage_command(plan()), "runbook run plan.yaml --without m2"]),
-        (["m1"], [triage_command(plan()), "$EDITOR plan.yaml", "runbook run plan.yaml --without m1"]),
+        (["m2"], [TRIAGE_ON_M1, "runbook run plan.yaml --without m2"]),
+        (["m1"], [TRIAGE_ON_M1, "$EDITOR plan.yaml", "runbook run plan.yaml --without m1"]),
     ],
 )
 def test_a_silent_minority(silent: Sequence[str], commands: Sequence[str]) -> None:

@@ -1,0 +1,155 @@
+"""The restore plan of ``triage PLAN``: the hosts that it names, and what the plans that triage writes keep of it."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from runbook.base import age_keys
+from runbook.base.errors import UsageError
+from runbook.base.text import listed
+from runbook.discovery.draft import Draft, common_login
+from runbook.hosts.host_argument import parse_targets
+from runbook.model.login_options import HostArgument, LoginOptions, format_destination
+from runbook.model.network_address import normalize_host
+from runbook.model.own_step import WORKERS
+from runbook.model.plan import Node, RestorePlan, Ssh
+from runbook.model.recovery_url import is_salvage, snapshot_part
+from runbook.model.snapshot_url import is_store_reference
+from runbook.planfile import load as planfile
+from runbook.planfile.sources import absolute_local_path
+from runbook.stores import known_location
+
+BY_HAND = "by hand"
+"""The key of a draft's warnings about what it cannot keep."""
+
+Values = dict[str, Any]
+
+
+@dataclass(frozen=True)
+class Origin:
+    """``values`` are the plan's, as written. ``typed_login`` has the options beside it, which win over its logins."""
+
+    plan: RestorePlan
+    values: Values
+    typed_login: LoginOptions
+    typed_snapshot: str = ""
+
+    @classmethod
+    def from_plan(cls, plan: RestorePlan, typed_login: LoginOptions, typed_snapshot: str = "") -> Origin:
+        """Read the values from the plan's text."""
+        return cls(plan, planfile.read_values(plan), typed_login, typed_snapshot)
+
+    @property
+    def login(self) -> Ssh:
+        """The login for a host that the plan lacks."""
+        return replace(self.typed_login.override(common_login(self.plan.nodes)), user_is_default=False)
+
+    @property
+    def backups(self) -> str:
+        """Where the plan has its backups; "" for a member's data, and if it leaves its source to ``--snapshot``."""
+        return "" if self.plan.snapshot_option else self.plan.snapshot.place_of_backups
+
+    def list_hosts(self, typed_hosts: Sequence[str]) -> tuple[str, ...]:
+        """Return the plan's control planes and members, and the typed hosts, which replace the plan's."""
+        typed_addresses = set()
+        for word in typed_hosts:
+            with contextlib.suppress(UsageError):  # it is refused when the hosts are asked
+                typed_addresses.add(normalize_host(parse_targets([word], self.login)[0].node.host))
+        nodes = [node for node in self.plan.nodes if normalize_host(node.host) not in typed_addresses]
+        return (*map(self._as_argument, nodes), *typed_hosts)
+
+    def _as_argument(self, node: Node) -> HostArgument:
+        ssh = self.typed_login.override(node.ssh)
+        word = format_destination(node.host, "" if ssh.user_is_default else ssh.user, 0 if ssh.port == 22 else ssh.port)
+        typed_option = ("--local",) if ssh.is_local else ("--host", word)
+        return HostArgument(word, typed_option, node=replace(node, ssh=ssh))
+
+    @contextlib.contextmanager
+    def opening_backups(self) -> Iterator[None]:
+        """Meanwhile, the plan's store is reached with its endpoint and region, and its key decrypts."""
+        backup = self.plan.snapshot.base or self.plan.snapshot
+        with known_location.using(backup.store), age_keys.using_by_default(backup.identity_file):
+            yield
+
+    def write_into(self, draft: Draft) -> None:
+        """Give the draft what the team has decided. What the hosts have answered stays."""
+        plan = self.plan
+        spec = self.values["spec"]
+        draft.kept_metadata = {key: value for key, value in self.values["metadata"].items() if key != "name"}
+        draft.origin_file = _without_dots(plan.file)
+        draft.typed_snapshot = draft.source.url if self.typed_snapshot else ""
+        draft.kept = {key: spec[key] for key in ("timeouts", "notify") if spec.get(key)}
+        draft.kept["directory"] = _without_dots(plan.directory)
+        draft.tools |= {tool: path for tool, path in spec.get("tools", {}).items() if tool != "upload" and path}
+        self._keep_workspaces(draft)
+        if plan.workers:  # a step must not reach a worker that the team has left out
+            draft.workers = [replace(worker, ssh=self.typed_login.override(worker.ssh)) for worker in plan.workers]
+            for key in ("workers", *(f"worker {worker.host}" for worker in plan.workers)):
+                draft.forget(key)
+
+    def write_into_restore(self, draft: Draft) -> None:
+        """Also give it the steps, the checks, and how to open the backups. ``ignoreChecks`` is never kept."""
+        spec = self.values["spec"]
+        verify = dict(spec.get("verify", {}))
+        if is_salvage(draft.source.url):  # it may lack any object
+            verify = {key: value for key, value in verify.items() if key not in ("secrets", "rbac")}
+        verify["checks"] = list(self._place_commands(draft, "check", verify.get("checks", ())))
+        draft.kept["verify"] = {key: value for key, value in verify.items() if value != []}
+        draft.kept["steps"] = list(self._place_commands(draft, "step", spec.get("steps", ())))
+        draft.kept["snapshot"] = self._keep_snapshot_settings(draft)
+        restore_keys = ("owner",) if draft.readdress else ("owner", "strategy")
+        draft.kept["restore"] = {key: value for key, value in spec.get("restore", {}).items() if key in restore_keys}
+        if ignored := listed(entry.check for entry in self.plan.ignore_checks):
+            draft.note("name", f"{self.plan.file.name} ignores {ignored}; this plan does not")
+
+    def _keep_workspaces(self, draft: Draft) -> None:
+        workspaces = {node.host: node.paths.workspace for node in self.plan.nodes}
+        common = self.values["spec"].get("paths", {}).get("workspace", draft.paths.workspace)
+        draft.paths = replace(draft.paths, workspace=common)
+        for nodes in (draft.nodes, draft.api_hosts):
+            nodes[:] = [
+                replace(node, paths=replace(node.paths, workspace=workspaces.get(node.host, common))) for node in nodes
+            ]
+
+    def _place_commands(self, draft: Draft, noun: str, entries: Sequence[Values]) -> Iterator[Values]:
+        """Yield the steps or checks under the draft's names for their nodes. One without its node is work by hand."""
+        nodes = draft.to_plan().nodes
+        new_names: dict[str, str] = {}
+        for old in self.plan.nodes:
+            same_hosts = [node.name for node in nodes if (node.host, node.ssh.port) == (old.host, old.ssh.port)]
+            namesakes = [node.name for node in nodes if node.name == old.name]
+            new_names[old.name] = next(iter(same_hosts or namesakes), "")
+        for entry in entries:
+            place = entry.get("on", "")
+            if place not in new_names and (place != WORKERS or draft.workers):
+                yield entry
+            elif new_name := new_names.get(place):
+                yield entry | {"on": new_name}
+            else:
+                moment = f"at {entry['at']}" if "at" in entry else "afterwards"
+                left_out = f'the plan leaves out {place}, and so your {noun} "{entry["name"]}"'
+                draft.warn(BY_HAND, f"{left_out}; if it is still needed, do it by hand {moment}: {entry['run']}")
+
+    def _keep_snapshot_settings(self, draft: Draft) -> Values:
+        """Return the keys of ``spec.snapshot`` that apply to the draft's source."""
+        written = self.values["spec"]["snapshot"]
+        keys: list[str] = []
+        if is_store_reference(snapshot_part(draft.source.url)):
+            keys += ["identityFile", "require", "signedBy"]
+        elif written.get("require") and not draft.source.url.startswith("member://"):
+            unsigned = f"{self.plan.file.name} requires a signed snapshot, but {draft.source.url} has no signature"
+            draft.warn(BY_HAND, f"{unsigned}: make sure that you can trust it")
+        snapshot = self.plan.snapshot
+        is_same_local_file = not (snapshot.node or snapshot.needs_supply) and draft.source.url == snapshot.path.as_uri()
+        if is_same_local_file or draft.source.url == snapshot.source:
+            keys += ["sha256", "allowMissingTrailer"]
+        return {key: written[key] for key in keys if written.get(key)}
+
+
+def _without_dots(path: Path) -> str:
+    """A path with ``..`` would depend on the directory in which triage was typed."""
+    return str(absolute_local_path(str(path.absolute()), Path()))

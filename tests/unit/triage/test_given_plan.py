@@ -1,0 +1,209 @@
+"""`triage PLAN`: what it takes from the team's plan, and what its own plans keep."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from runbook.base import age_keys
+from runbook.base.layout import Screen
+from runbook.cli import triage as command
+from runbook.cli.main import cli
+from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts
+from runbook.guidance.plan_handle import name_in_triage_advice
+from runbook.model.command_lines import triage_command
+from runbook.model.repairs import repair_from_values
+from runbook.planfile.load import load, load_with_warnings, validate
+from runbook.stores.known_location import find_location
+from runbook.survey.cause import Cure
+from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.triage.repair_plans import PlanWriter
+from runbook.triage.restores import with_plan
+from runbook.triage.way import Way
+from tests.support.init_desk import Desk
+from tests.unit.triage.sketches import changed, cluster, decide, situation
+
+SIGNER = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
+STORE = "file:///srv/backups?latest"
+NODES = [
+    {"name": f"m{number + 1}", "host": f"10.0.1.1{number}", "peerURLs": [f"https://10.0.1.1{number}:2380"]}
+    for number in range(3)
+]
+STEPS = [
+    {"name": "pause Argo CD", "at": "before-outage", "run": "./argo.sh 'pause'\necho $X", "undo": "./argo.sh go"},
+    {"name": "flush", "at": "after-verify", "on": "m3", "run": "flush-cache", "timeout": "5s"},
+    {"name": "agree", "at": "before-controllers", "pause": "Ask."},
+]
+
+
+class Asked(BaseException):
+    """Ends the command where it would begin to ask the hosts."""
+
+
+class Team:
+    def __init__(self, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.desk = Desk(home, monkeypatch)
+        self.file = home / "git" / "team.yaml"
+        self.file.parent.mkdir()
+        self.out = home / "out"
+        self.out.mkdir()
+        self.write()
+        monkeypatch.setattr(command, "run_triage", self._stop)
+
+    def _stop(self, request: InitRequest, *_: object) -> None:
+        self.request = request
+        self.key = os.environ.get(age_keys.IDENTITY_VARIABLE)
+        self.location = find_location("s3://backups/prod/old")
+        raise Asked
+
+    def write(self, **changes: object) -> None:
+        spec = {
+            "snapshot": {"from": STORE, "identityFile": "age.key"},
+            "nodes": NODES,
+            "ssh": {"identityFile": "../key", "knownHostsFile": "../known_hosts"},
+            "steps": STEPS,
+            "verify": {"secrets": ["shop/db"], "checks": [{"name": "shop", "run": "./shop.sh"}]},
+            "notify": [{"urlFrom": {"file": "slack.url"}, "as": "slack"}],
+            "timeouts": {"quorum": "9m"},
+        }
+        plan = {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "prod", "ticket": "INC-1"}}
+        self.file.write_text(yaml.safe_dump(plan | {"spec": spec | changes}))
+
+    def ask(self, *options: str) -> InitRequest:
+        with pytest.raises(Asked):
+            CliRunner().invoke(cli, ["triage", "git/team.yaml", *options], catch_exceptions=False)
+        return self.request
+
+    def restore(self, states: str = "wiped wiped wiped", source: str = STORE, *options: str, **fault: object) -> Way:
+        request = self.ask(*options)
+        seen, _ = ask_hosts(replace(request, snapshot=""))
+        lost = cluster(states, snapshot=SnapshotCandidate(source))
+        lost = changed(lost, **fault) if fault else lost
+        way = next(way for way in decide(lost) if way.id is Cure.SNAPSHOT)
+        draft = draft_hosts(request, seen, SnapshotCandidate())
+        return with_plan(way, PlanWriter(situation(lost), draft, self.out, str, writes_restores=True), request, seen)
+
+
+@pytest.fixture
+def team(tmp_path, monkeypatch):
+    monkeypatch.delenv(age_keys.IDENTITY_VARIABLE, raising=False)
+    return Team(tmp_path, monkeypatch)
+
+
+def test_a_restore_keeps_what_the_team_has_decided(team):
+    team.write(ignoreChecks=[{"check": "disk-space", "reason": "thin pool"}], paths={"workspace": "/data/runbook"})
+    original, written = load(team.file), load(Path(team.restore().plan))
+    for field in ("name", "ticket", "steps", "notify", "timeouts", "directory"):
+        assert getattr(written, field) == getattr(original, field)
+    assert (written.verify.checks, written.verify.secrets) == (original.verify.checks, original.verify.secrets)
+    assert written.as_restore.snapshot.base.identity_file == team.file.with_name("age.key")
+    assert {node.paths.workspace for node in written.nodes} == {"/data/runbook"}
+    assert written.ignore_checks == ()
+
+
+@pytest.mark.parametrize("common", [{}, {"user": "ops", "sudo": "always", "jump": "bastion", "port": 2222}])
+def test_each_host_keeps_its_login(team, common):
+    nodes = [NODES[0] | {"ssh": {"user": "root"}}, NODES[1] | {"ssh": {"user": "eve", "jump": "other"}}, NODES[2]]
+    team.write(nodes=nodes, ssh=common, workers=["w1", {"host": "w2", "ssh": {"user": "bob"}}])
+
+    def logins(plan):
+        return [(host.host, host.ssh, host.ssh.user_is_default) for host in (*plan.nodes, *plan.workers)]
+
+    assert logins(load(Path(team.restore().plan))) == logins(load(team.file))
+
+
+def test_a_step_on_a_node_that_is_left_out_is_work_by_hand(team):
+    team.desk.machines = team.desk.machines[:1]
+    way = team.restore("wiped silent silent")
+    assert [step.name for step in load(Path(way.plan)).steps] == ["pause Argo CD", "agree"]
+    assert any("by hand at after-verify: flush-cache" in step for step in way.steps)
+
+
+def test_a_signature_stays_required_or_its_lack_is_named(team):
+    team.write(snapshot={"from": STORE, "require": "signed", "signedBy": [SIGNER]})
+    assert load(Path(team.restore().plan)).as_restore.snapshot.base.signed_by == (SIGNER,)
+    assert any("has no signature" in step for step in team.restore(source="file:///srv/etcd.db").steps)
+
+
+def test_no_init_writes_a_restore_without_the_steps(team):
+    way = team.restore("waits stopped wiped", forces_new_cluster=True)
+    assert [step.verb for step in way.steps if step.command] == ["run", "triage"]
+    assert way.steps[-1].command == "runbook triage git/team.yaml"
+
+
+def test_a_repair_has_the_webhooks_and_leads_back_to_the_plan(team):
+    request = team.ask()
+    draft = draft_hosts(request, ask_hosts(request)[0], SnapshotCandidate())
+    writer = PlanWriter(situation(cluster("up up stopped")), draft, team.out, str)
+    way = writer.with_run(Way(Cure.RESTART, True, "why"), [repair_from_values("restart", {"target": "m3"})], "r", "")
+    repair = load(Path(way.plan), repairs=True)
+    assert (repair.name, repair.notify) == ("prod", load(team.file).notify)
+    assert triage_command(repair) == shlex.join(["runbook", "triage", str(team.file)])
+
+
+def test_options_win_and_are_repeated(team):
+    request = team.ask("--host", "ops@10.0.1.12", "--jump", "gate", "--snapshot", "etcd.db")
+    assert request.command_line() == "runbook triage git/team.yaml --host ops@10.0.1.12 --jump gate --snapshot etcd.db"
+    logins = [
+        (host.place.ssh.user, host.place.ssh.jump, host.place.ssh.identity_file) for host in ask_hosts(request)[0]
+    ]
+    assert logins == [(user, "gate", team.desk.key) for user in ("root", "root", "ops")]
+
+
+@pytest.mark.parametrize(
+    ("source", "backups"),
+    [
+        ("s3://backups/prod?latest&until=7", "s3://backups/prod"),
+        ("host://m2/opt/etcd.db", "host://m2/opt/etcd.db"),
+        ("member://freshest", ""),
+        ("", ""),
+    ],
+)
+def test_the_backups_are_those_of_the_source(team, source, backups):
+    team.write(snapshot={"from": source})
+    assert team.ask().snapshot == backups
+
+
+def test_the_store_is_opened_with_the_plans_settings(team):
+    store = {"endpoint": "http://127.0.0.1:9", "region": "here"}
+    team.write(snapshot={"from": "s3://backups/prod?latest", "store": store, "identityFile": "age.key"})
+    team.ask()
+    assert (team.key, team.location.endpoint) == (str(team.file.with_name("age.key")), store["endpoint"])
+    assert age_keys.IDENTITY_VARIABLE not in os.environ
+    assert not find_location("s3://backups/prod").endpoint
+
+
+def test_a_source_that_is_gone_stops_nothing(team):
+    team.write(snapshot={"from": "gone.db"})
+    hosts, snapshot = ask_hosts(team.ask())
+    assert (len(hosts), snapshot.url) == (3, "")
+    assert f"{team.file.with_name('gone.db')}: it does not exist" in snapshot.damage
+
+
+def test_only_a_restore_plan_is_taken(team):
+    repair = {"apiVersion": "runbook/v1", "kind": "EtcdRepair", "metadata": {"name": "prod"}}
+    team.file.write_text(yaml.safe_dump(repair | {"spec": {"nodes": NODES, "repair": [{"restart": "m1"}]}}))
+    result = CliRunner().invoke(cli, ["triage", str(team.file)])
+    assert result.exit_code == 2
+    assert "allowed here: EtcdRestore" in result.output
+    assert CliRunner().invoke(cli, ["triage", str(team.file), "--facts", "facts.json"]).exit_code == 2
+
+
+def test_advice_names_the_plan_but_not_a_runs_copy(team):
+    plan, _ = load_with_warnings(Path("git/team.yaml"), snapshot="file:///other?latest")
+    name_in_triage_advice(plan)
+    assert Screen(80).wrap("ask `runbook triage`") == ["ask `runbook triage git/team.yaml --snapshot file:///other`"]
+    assert "--host root@10.0.1.10" in triage_command(load(team.file, base=team.out))
+
+
+def test_the_directory_is_absolute_and_a_run_keeps_its_own(team):
+    team.write(directory="/srv/team")
+    assert (load(team.file).directory, load(team.file, base=team.out).directory) == (Path("/srv/team"), team.out)
+    team.write(directory="..")
+    assert [problem.path for problem in validate(team.file)] == ["spec.directory"]
