@@ -21,10 +21,11 @@ from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.redaction.typed import mask_input
 from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.model.backup_plan import Backup, StoreLocation
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, RestorePlan
 from runbook.model.snapshot_url import store_command
 from runbook.planfile import load as planfile
 from runbook.planfile.locations import check_store_url
+from runbook.planfile.schema import BACKUP, RESTORE
 from runbook.planfile.sources import route_through_store
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.registry import open_store
@@ -35,21 +36,35 @@ Tell = Callable[[str], None]
 
 @dataclass(frozen=True)
 class StoreArgument:
-    """A store that was named by a backup plan or by its URL."""
+    """A store that was named by a plan or by its URL."""
 
     argument: str
     location: StoreLocation
     store: Store
     backup: Backup | None = None
+    restore: RestorePlan | None = None
 
     @property
     def cluster(self) -> str:
         """The cluster to select snapshots of, "" without a plan."""
-        return self.backup.name if self.backup else ""
+        plan = self.backup or self.restore
+        return plan.name if plan else ""
+
+    @property
+    def signed_by(self) -> Sequence[str]:
+        """The public keys of which a restore plan requires one."""
+        return (self.restore.snapshot.base or self.restore.snapshot).signed_by if self.restore else ()
+
+    @property
+    def needs_bundle(self) -> bool:
+        """Whether a restore plan is for new machines."""
+        return bool(self.restore and self.restore.fresh_hosts)
 
     def command_line(self, command: str) -> str:
         """Return a ``runbook snapshot`` command for this store."""
-        return snapshot_command(command, self.argument) if self.backup else store_command(command, self.location)
+        if self.backup or self.restore:
+            return snapshot_command(command, self.argument)
+        return store_command(command, self.location)
 
 
 @contextlib.contextmanager
@@ -115,6 +130,26 @@ def open_store_argument(argument: str, tell: Tell, endpoint: str = "", region: s
     location = StoreLocation(argument, endpoint, region)
     with translate_errors([NextStep(store_command("list", location), "once the problem is fixed")]):
         return StoreArgument(argument, location, open_store(location, None, tell))
+
+
+def open_listed_store(argument: str, tell: Tell, endpoint: str = "", region: str = "") -> StoreArgument:
+    """Like :func:`open_store_argument`, and a restore plan means the store of its source."""
+    path = Path(argument)
+    if "://" in argument or os.path.isdir(path) or planfile.read_kind(path, BACKUP, RESTORE) == BACKUP:
+        return open_store_argument(argument, tell, endpoint, region)
+    plan = planfile.load(path)
+    planned = (plan.snapshot.base or plan.snapshot).store if isinstance(plan, RestorePlan) else None
+    if not (planned and isinstance(plan, RestorePlan)):
+        raise UsageError(
+            f"spec.snapshot.from in {argument} names no store, so there is nothing to list",
+            reference="source-without-store",
+            facts="nothing was changed",
+            meaning="give a backup plan, the URL of a store, or a restore plan with a source such as STORE?latest",
+            next=(NextStep(f"runbook preview {shlex.quote(argument)} --check", "checks this plan's source"),),
+        )
+    location = replace(planned, endpoint=endpoint or planned.endpoint, region=region or planned.region)
+    with translate_errors([f"runbook validate {shlex.quote(argument)}"]):
+        return StoreArgument(argument, location, open_store(location, plan, tell), restore=plan)
 
 
 @dataclass(frozen=True)

@@ -1,53 +1,103 @@
-"""``runbook snapshot list``: the content of a store, as a table or a document."""
+"""``runbook snapshot list``: what a store can restore, and its content, as a text or a document."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
-from runbook.backup import other_backups
+from runbook.backup import other_backups, window_rows
 from runbook.backup.arguments import StoreArgument, translate_errors
+from runbook.backup.recovery_window import RecoveryWindow, find_window
 from runbook.base.errors import NextStep
-from runbook.base.text import columns, duration, format_timestamp, size, utc
+from runbook.base.layout import Screen
+from runbook.base.text import columns, duration, plural, rough_age, size
 from runbook.members.choice_warnings import warning_about_newer_suspects
 from runbook.model.cron import longest_gap
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.foreign import names
-from runbook.sources.selection import describe_age
+from runbook.sources.opening.stored import Backup
 from runbook.stores import catalogue
+from runbook.stores.base import Store
+from runbook.stores.cluster_names import all_names_of
 from runbook.stores.sidecar import Sidecar
 
+FindLastDrill = Callable[[Store, Collection[str]], window_rows.LastDrill | None]
+_DEFAULT_COLUMNS = 80
+_LABEL_WIDTH = 13
+_OPTIONAL_COLUMNS = ("STORED", "CLUSTER", "REVISION", "AGE")
+"""In the order in which they give way to long names."""
 
-def list_store(store_argument: StoreArgument, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
-    """List the store: a JSON document, a table, and warnings."""
-    with translate_errors([NextStep(store_argument.command_line("list"), "once the problem is fixed")]):
-        contents = catalogue.read(store_argument.store, now)
-        shelf = StoreFiles.from_store(store_argument.store)
-        shown = {*shelf.top_level_backups, *(backup for backup in shelf.backups if names.is_likely(backup.entry))}
-        deltas = [backup for backup in shelf.backups if names.delta_end(backup.entry.name)]
-        shown.update(deltas[:1])  # the newest stands for all
-        others = other_backups.summarize([backup for backup in shelf.backups if backup in shown])
-        disk_warnings = store_argument.store.missing_disks()
-    newest = contents.newest(store_argument.cluster)
+
+@dataclass(frozen=True)
+class Listing:
+    """The result for programs and for people."""
+
+    window: RecoveryWindow
+    document: dict[str, Any]
+    text: str
+    warnings: Sequence[str]
+
+
+def list_store(argument: StoreArgument, now: datetime, find_last_drill: FindLastDrill, *, read_all: bool) -> Listing:
+    """List the store. Without ``read_all``, only the metadata files that decide the answer are read."""
+    store = argument.store
+    retry = NextStep(argument.command_line("list"), "once the problem is fixed")
+    with translate_errors([retry]), store.cached_listing():
+        contents = catalogue.read(store, now) if read_all else catalogue.read_overview(store, now)
+        files = StoreFiles.from_store(store)
+        others = other_backups.summarize(_choose_shown(files))
+        window = find_window(argument, contents, files, others, now)
+        drill = find_last_drill(store, _names_in_evidence(argument, contents, window))
+        warnings = store.missing_disks()
+    newest = contents.newest(window.snapshot.cluster if argument.restore and window.snapshot else argument.cluster)
+    screen = Screen(Screen.current().columns or _DEFAULT_COLUMNS)
+    lines = []
+    for label, text in window_rows.build_rows(window, drill, now):
+        lines += screen.labelled(label, text, _LABEL_WIDTH)
+    if contents.items or contents.orphans or not others:
+        lines += _format_table(*_build_table(contents, argument, now), screen)
+        warnings += _warnings(contents, newest, argument, now)
+    if others:
+        lines += _format_table(*other_backups.build_table(others, now, _verify_command(argument)), screen)
+    warnings += _warn_of_other_source(argument, window)
     document = {
-        "store": store_argument.store.url,
+        "store": store.url,
+        **window_rows.build_document(window, drill),
         "newest": newest.name if newest else None,
         "snapshots": [
             _item_document(item, now) | {"segments": len(contents.segments(item.name))} for item in contents.items
         ],
+        "unread": contents.unread,
         "orphans": [orphan.name for orphan in contents.orphans],
         "foreign": list(contents.foreign),
         "backups": [other_backups.document(backup, reading, now) for backup, reading in others.items()],
+        "warnings": warnings,
     }
-    tables = []
-    warnings = disk_warnings
-    if contents.items or contents.orphans or not others:
-        tables = [_format_table(contents, store_argument, now)]
-        warnings = [*disk_warnings, *_warnings(contents, store_argument, now)]
-    if others:
-        tables.append(other_backups.format_table(others, now, _verify_command(store_argument)))
-    return document, "\n\n".join(tables), warnings
+    return Listing(window, document, "\n".join(lines), warnings)
+
+
+def _choose_shown(files: StoreFiles) -> list[Backup]:
+    shown = {*files.top_level_backups, *(backup for backup in files.backups if names.is_likely(backup.entry))}
+    deltas = [backup for backup in files.backups if names.delta_end(backup.entry.name)]
+    shown.update(deltas[:1])  # the newest stands for all
+    return [backup for backup in files.backups if backup in shown]
+
+
+def _names_in_evidence(argument: StoreArgument, contents: catalogue.Catalogue, window: RecoveryWindow) -> set[str]:
+    """Return the names under which a drill of this cluster is recorded; none if the store does not show them."""
+    cluster = window.snapshot.cluster if window.snapshot else argument.cluster
+    return {argument.cluster, *all_names_of(contents.items, cluster)} - {""} if cluster else set()
+
+
+def _warn_of_other_source(argument: StoreArgument, window: RecoveryWindow) -> Iterator[str]:
+    if not argument.restore:
+        return
+    source = argument.restore.snapshot.source
+    choice = source.partition("?")[2]
+    if choice != "latest" and (window.logged or choice != "latest=verified"):
+        yield f"this answer is for ?latest, but the plan restores {source}, which may be older"
 
 
 def _verify_command(store_argument: StoreArgument) -> str:
@@ -71,35 +121,51 @@ def _item_document(item: catalogue.CatalogueItem, now: datetime) -> dict[str, An
     return document
 
 
-def _format_table(contents: catalogue.Catalogue, store_argument: StoreArgument, now: datetime) -> str:
+def _format_table(rows: Sequence[Sequence[str]], notes: Sequence[str], screen: Screen) -> list[str]:
+    """Return a table and its notes, each after an empty line."""
+    for heading in _OPTIONAL_COLUMNS:
+        if rows and heading in rows[0] and max(map(len, columns(rows))) > screen.columns:
+            position = rows[0].index(heading)
+            rows = [(*row[:position], *row[position + 1 :]) for row in rows]
+    lines = ["", *columns(rows)] if rows else []
+    if notes:
+        lines.append("")
+    for note in notes:
+        lines += screen.wrap(note, rest="  ")
+    return lines
+
+
+def _build_table(
+    contents: catalogue.Catalogue, store_argument: StoreArgument, now: datetime
+) -> tuple[list[tuple[str, ...]], list[str]]:
     if not contents.items:
-        text = (
+        notes = [
             f"{store_argument.store.url} has no snapshot. "
             "Check the prefix: snapshots of runbook in its folders do not count."
-        )
+        ]
         if not store_argument.store.machine:
-            text += "\nA bucket with versions or Object Lock may still have deleted ones: see docs/reference/stores.md."
-        return text
-    header = ("", "AGE", "REVISION", "SIZE", "STORED", "VERIFIED", "ENCRYPTED", "NAME")
-    lines = list(columns([header, *(_format_row(item, now) for item in contents.items)]))
+            notes.append(
+                "A bucket with versions or Object Lock may still have deleted ones: see docs/reference/stores.md."
+            )
+        return [], notes
+    rows = [("", "AGE", "REVISION", "STORED", "NAME"), *(_format_row(item, now) for item in contents.items)]
     notes = [f"{item.name}: {item.why or 'never verified'}" for item in contents.items if not item.is_good]
-    notes += [f"{base}: followed until {utc(log[-1].modified_at)}" for base, log in contents.logs.items()]
+    usable = {item.name for item in contents.items if item.is_good}
+    notes += [f"the log of {base} is of no use without that snapshot" for base in contents.logs if base not in usable]
+    if plain := sum(not item.sidecar.stored.recipients for item in contents.items if item.sidecar):
+        notes.append(f"snapshots that are not encrypted: {plain} of {len(contents.items)}")
     notes += _notes_about_bundles(contents)
-    if notes:
-        lines += ["", *notes]
-    return "\n".join(lines)
+    if contents.unread:
+        notes.append(f"not read: {plural(contents.unread, 'older snapshot')}; --all shows every one")
+    return rows, notes
 
 
 def _format_row(item: catalogue.CatalogueItem, now: datetime) -> tuple[str, ...]:
     mark = "+" if item.is_good else "-"
     stored_size = size(item.entry.size)
-    sidecar = item.sidecar
-    if sidecar is None:
-        return mark, "?", "?", "?", stored_size, "never", "?", item.name
-    age = describe_age(sidecar.taken_at, now).removesuffix(" old")
-    verified = format_timestamp(sidecar.verified) if sidecar.verified else "never"
-    encrypted = "age" if sidecar.stored.recipients else "no"
-    return mark, age, str(sidecar.revision), size(sidecar.size), stored_size, verified, encrypted, item.name
+    if item.sidecar is None:
+        return mark, "?", "?", stored_size, item.name
+    return mark, rough_age(item.sidecar.taken_at, now), str(item.sidecar.revision), stored_size, item.name
 
 
 def _notes_about_bundles(contents: catalogue.Catalogue) -> Iterator[str]:
@@ -118,9 +184,10 @@ def _notes_about_bundles(contents: catalogue.Catalogue) -> Iterator[str]:
         yield f"bundles of 0.3.0 that `snapshot verify` has not checked yet: {len(unknown)}"
 
 
-def _warnings(contents: catalogue.Catalogue, store_argument: StoreArgument, now: datetime) -> list[str]:
+def _warnings(
+    contents: catalogue.Catalogue, newest: catalogue.CatalogueItem | None, store_argument: StoreArgument, now: datetime
+) -> list[str]:
     warnings = []
-    newest = contents.newest(store_argument.cluster)
     if contents.items and newest is None:
         of_cluster = f" of {store_argument.cluster}" if store_argument.cluster else ""
         warnings.append(

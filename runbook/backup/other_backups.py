@@ -11,7 +11,7 @@ import hashlib
 import json
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
-from datetime import datetime
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +19,7 @@ from runbook.base import untrusted
 from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
 from runbook.base.state_directory import state_path
-from runbook.base.text import columns, printable, size
+from runbook.base.text import printable, rough_age, size
 from runbook.etcd_files.format.content import Content
 from runbook.runs.directory import state_dir
 from runbook.sources.copies.copy import SetupEvidence, copy_from_content
@@ -28,7 +28,6 @@ from runbook.sources.copies.reading import BackupLead, ReadBackup, read_backup
 from runbook.sources.foreign import names
 from runbook.sources.opening import flaws, held_copy
 from runbook.sources.opening.stored import Backup
-from runbook.sources.selection import describe_age
 from runbook.stores.base import StoreTrouble
 from runbook.stores.upload import rfc3339
 
@@ -44,13 +43,16 @@ class BackupSummary:
     cluster: str = ""
     members: str = ""
     why: str = ""
+    last_write: int = 0
+    """By its Leases, in seconds since 1970; 0 if unknown."""
 
     @staticmethod
     def from_content(content: Content) -> BackupSummary:
         """Describe an intact snapshot."""
         members = printable(",".join(member.name for member in content.members[:7]))
-        why = EMPTY if copy_from_content("", content).evidence is SetupEvidence.NONE else ""
-        return BackupSummary(content.revision, printable(content.identity.uid), members, why)
+        copy = copy_from_content("", content)
+        why = EMPTY if copy.evidence is SetupEvidence.NONE else ""
+        return BackupSummary(content.revision, printable(content.identity.uid), members, why, copy.last_write)
 
     @staticmethod
     def from_file(file: ReadBackup) -> BackupSummary:
@@ -89,6 +91,12 @@ def summarize(backups: Sequence[Backup]) -> dict[Backup, BackupSummary | None]:
     return summaries
 
 
+def date_data(backup: Backup, summary: BackupSummary | None) -> datetime:
+    """Return the date of a file, or of its Leases if those are older: a copy has a new date, and so has frozen data."""
+    taken = names.time_taken(backup.entry)
+    return min(taken, datetime.fromtimestamp(summary.last_write, UTC)) if summary and summary.last_write else taken
+
+
 def document(backup: Backup, summary: BackupSummary | None, now: datetime) -> dict[str, Any]:
     """Return one backup for programs."""
     taken = names.time_taken(backup.entry)
@@ -103,23 +111,25 @@ def document(backup: Backup, summary: BackupSummary | None, now: datetime) -> di
     }
 
 
-def format_table(summaries: dict[Backup, BackupSummary | None], now: datetime, verify_command: str) -> str:
-    """Return the backups for people. ``verify_command`` is the command that reads one."""
-    rows = [("", "AGE", "REVISION", "STORED", "CLUSTER", "NAME")]
+def build_table(
+    summaries: dict[Backup, BackupSummary | None], now: datetime, verify_command: str
+) -> tuple[list[tuple[str, ...]], list[str]]:
+    """Return the rows and the notes for people. ``verify_command`` is the command that reads one backup."""
+    rows: list[tuple[str, ...]] = [("", "AGE", "REVISION", "STORED", "CLUSTER", "NAME")]
     notes = []
     for backup, summary in summaries.items():
         known = summary or BackupSummary()
         entry = backup.entry
         mark = _mark_of(summary)
-        age = describe_age(names.time_taken(entry), now).removesuffix(" old")
+        age = rough_age(names.time_taken(entry), now)
         cluster = f"{known.cluster[:8]} {known.members}".strip() or "?"
         rows.append((mark, age, str(known.revision or "?"), size(entry.size), cluster, entry.name))
         if known.why:
             notes.append(f"{entry.name}: {known.why}")
     notes.append("Another tool wrote these files, and runbook never changes them.")
     if None in summaries.values():
-        notes.append(f"To read one that is marked with ?: {verify_command}")
-    return "\n".join([*columns(rows), "", *notes])
+        notes.append(f"Those with ? are unchecked. To read one: {verify_command}")
+    return rows, notes
 
 
 def _mark_of(summary: BackupSummary | None) -> str:
@@ -131,7 +141,7 @@ def _mark_of(summary: BackupSummary | None) -> str:
 def _cache_file(backup: Backup) -> Path:
     """The folder names the format, so that another release can use another."""
     key = json.dumps([backup.store.endpoint, backup.place, backup.entry.size, backup.entry.modified_at.timestamp()])
-    return Path("backups-read-v1", hashlib.sha256(key.encode()).hexdigest())
+    return Path("backups-read-v2", hashlib.sha256(key.encode()).hexdigest())
 
 
 def _recall(backup: Backup) -> BackupSummary | None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
+from runbook.base import sshsig
 from runbook.base.background import run_in_thread
 from runbook.members.followed import segment
 from runbook.stores.base import Store, StoreEntry
@@ -23,8 +24,10 @@ RECENT_SEGMENTS = 128
 class ReadBack:
     """Remembers what it has found intact, for as long as the store lists the same size and time."""
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: Store, signed_by: Sequence[str] = (), recent: int = RECENT_SEGMENTS) -> None:
+        self._recent = recent
         self._store = store
+        self._keys = sshsig.public_keys(signed_by)
         self._intact_bases: set[StoreEntry] = set()
         self._headers: dict[StoreEntry, segment.Header] = {}
 
@@ -33,10 +36,9 @@ class ReadBack:
         log = contents.logs[base.name]
         if log[-1].name != segment_name(base.name, len(log) - 1):
             return "a segment is missing"
-        file = next(item.entry for item in contents.items if item.name == base.name)
-        if file.modified_at > log[0].modified_at and not self._is_intact(base, file):
+        if self.is_base_damaged(base, contents):
             return f"{base.name} does not have the SHA-256 in its metadata file"
-        numbers = _choose_segments(log)
+        numbers = _choose_segments(log, self._recent)
         with_previous = numbers | {number - 1 for number in numbers if number}
         if unreadable := self._read([log[number] for number in sorted(with_previous)]):
             return unreadable
@@ -45,6 +47,11 @@ class ReadBack:
             if self._headers[log[number]].previous != previous:
                 return f"{log[number].name} does not continue the log"
         return ""
+
+    def is_base_damaged(self, base: Sidecar, contents: Catalogue) -> bool:
+        """Read a base only if it was written after its log began. Raises StoreTrouble."""
+        file = next(item.entry for item in contents.items if item.name == base.name)
+        return file.modified_at > contents.logs[base.name][0].modified_at and not self._is_intact(base, file)
 
     def _is_intact(self, base: Sidecar, file: StoreEntry) -> bool:
         if file not in self._intact_bases:
@@ -64,15 +71,18 @@ class ReadBack:
             reads = {file: run_in_thread(partial(segment.read, self._store, file.name)) for file in batch}
             for file, read in reads.items():
                 try:
-                    self._headers[file] = read.result().header
+                    stored = read.result()
                 except Unsealable as error:
                     return f"{file.name} {error}"
+                if self._keys and not stored.is_signed(self._keys):
+                    return f"{file.name} is not signed by a key in signedBy"
+                self._headers[file] = stored.header
         return ""
 
 
-def _choose_segments(log: Sequence[StoreEntry]) -> set[int]:
+def _choose_segments(log: Sequence[StoreEntry], recent: int) -> set[int]:
     """Return the numbers of the segments to read."""
-    numbers = set(range(len(log))[-RECENT_SEGMENTS:])
+    numbers = set(range(len(log))[-recent:])
     earliest_later_write = log[-1].modified_at
     for number in reversed(range(len(log))):
         if log[number].modified_at > earliest_later_write or not log[number].size:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 
 from runbook.backup.read_back import ReadBack
 from runbook.base.errors import Refused
@@ -21,22 +21,37 @@ class RestorePoint:
     revision: int = 0
 
 
+@dataclass(frozen=True)
+class LatestChoice(RestorePoint):
+    """The ``base`` that ``?latest`` takes. ``fault`` says what is wrong with it or with its log, or is ""."""
+
+    _: KW_ONLY
+    base: restoring.BaseSnapshot
+    fault: str = ""
+    is_base_damaged: bool = False
+
+
 def find_restore_point(
     store: Store, contents: Catalogue, cluster: str, read_back: ReadBack | None = None
 ) -> RestorePoint:
-    """Choose as a restore does."""
+    """Return how far ``?latest`` reaches for the cluster of a backup plan."""
     if not contents.newest(cluster):
         return RestorePoint()
     try:
-        (base,) = restoring.find_bases(store, cluster, "", listed=contents)
-        if base.segments and (read_back or ReadBack(store)).find_fault(base.sidecar, contents):
-            return RestorePoint()
-        end = base.end
+        choice = choose_latest(store, contents, cluster, read_back or ReadBack(store))
     except (StoreTrouble, Refused, Unsealable):
         return RestorePoint()
-    if end:
-        return RestorePoint(end.at, end.revision)
-    return RestorePoint(_proven_time(base.sidecar, contents), base.sidecar.revision)
+    return RestorePoint(choice.at, choice.revision)
+
+
+def choose_latest(store: Store, contents: Catalogue, cluster: str, read_back: ReadBack) -> LatestChoice:
+    """Choose as a restore does. Raises StoreTrouble, Refused and Unsealable where that would fail."""
+    (base,) = restoring.find_bases(store, cluster, "", listed=contents)
+    if base.segments and (fault := read_back.find_fault(base.sidecar, contents)):
+        return LatestChoice(base=base, fault=fault, is_base_damaged=read_back.is_base_damaged(base.sidecar, contents))
+    if base.end:
+        return LatestChoice(base.end.at, base.end.revision, base=base)
+    return LatestChoice(_proven_time(base.sidecar, contents), base.sidecar.revision, base=base)
 
 
 def _proven_time(chosen: Sidecar, contents: Catalogue) -> float:

@@ -50,6 +50,17 @@ def duration(seconds: float) -> str:
     return f"{minutes // 60} h {minutes % 60} min" if minutes % 60 else f"{minutes // 60} h"
 
 
+def rough_age(moment: datetime, now: datetime) -> str:
+    """Format an age in one unit, for a narrow column: ``45 s``, ``90 min``, ``36 h``, ``40 d``."""
+    seconds = int((now - moment).total_seconds())
+    if seconds < 0:
+        return "future"
+    for unit, length, limit in (("s", 1, 100), ("min", 60, 100), ("h", 3600, 72)):
+        if seconds // length < limit:
+            return f"{seconds // length} {unit}"
+    return f"{seconds // 86400} d"
+
+
 def utc(moment: datetime | None) -> str:
     """Format a time in UTC, to the second; "" for None."""
     return f"{moment.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC" if moment else ""

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-from collections import defaultdict
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -11,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 
 from runbook.base.errors import Unavailable
 from runbook.drill.evidence.audit import FIGURE_KEYS, AuditPolicy, audit_stored
-from runbook.drill.evidence.statement import SUFFIX
+from runbook.drill.evidence.last_drill import list_statements
 from runbook.drill.record import Json
 from runbook.model.fleet_plan import Inventory
 from runbook.model.plan import StoreLocation
@@ -23,7 +21,7 @@ STATES = ("untrusted", "failed", "missed-target", "never", "overdue", "unchecked
 """In the order of the report."""
 STATE_BY_REFERENCE = {"evidence-of-failure": "failed", "drill-target-missed": "missed-target"}
 """The states for refusals that do not question the statement itself."""
-STATEMENT_NAME = re.compile(rf"(?P<cluster>.+)-(?P<time>[0-9]{{8}}t[0-9]{{6}}z)-[0-9a-f]{{4}}{re.escape(SUFFIX)}")
+
 TREND_PERIOD = timedelta(days=7, hours=12)
 """How far the trend looks back. The half day is for nightly drills that end at different times."""
 PARALLEL_READS = 16
@@ -54,7 +52,7 @@ def make_report(place: StoreLocation, inventory: Inventory | None, signers: byte
     pool = ThreadPoolExecutor(1 if place.url.startswith("file://") else PARALLEL_READS)
     try:
         store = open_store(place, None)
-        names, ignored = _list_statements(store)
+        names, ignored = list_statements(store)
         rows = list(pool.map(make_row, sorted(listed or names)))
     except StoreTrouble as error:
         raise Unavailable(str(error), reference="store-failed") from error
@@ -70,23 +68,6 @@ def make_report(place: StoreLocation, inventory: Inventory | None, signers: byte
         "clusters": sorted(rows, key=lambda cluster_row: STATES.index(cluster_row["state"])),
         "ignored": ignored,
     }
-
-
-def _list_statements(store: Store) -> tuple[dict[str, list[str]], list[str]]:
-    """Return each cluster's file names, the newest first, and the names that no drill has given."""
-    statements = []
-    ignored = []
-    names = defaultdict(list)
-    for entry in store.entries():
-        if not entry.name.endswith(SUFFIX):
-            continue
-        if match := STATEMENT_NAME.fullmatch(entry.name):
-            statements.append((match["time"], entry.modified_at, match["cluster"], entry.name))
-        else:
-            ignored.append(entry.name)
-    for *_, cluster, name in sorted(statements, reverse=True):
-        names[cluster].append(name)
-    return names, ignored
 
 
 def _find_newest(store: Store, names: Sequence[str], policy: AuditPolicy) -> tuple[Json | None, Json | None]:

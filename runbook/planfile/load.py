@@ -130,8 +130,13 @@ def load_hosts(path: Path) -> Plan:
 
 def is_backup(path: Path) -> bool:
     """Return True if the file has a backup plan. Raises PlanErrors like ``load``."""
-    values, _ = _validate_plan(_read_file(path), path)
-    return bool(values["kind"] == BACKUP)
+    return read_kind(path) == BACKUP
+
+
+def read_kind(path: Path, *allowed_kinds: str) -> str:
+    """Return the kind of the plan in a file; any, if none is given. Raises PlanErrors like ``load``."""
+    values, _ = _validate_plan(_read_file(path), path, *allowed_kinds)
+    return str(values["kind"])
 
 
 def load_drill(path: Path) -> tuple[Drill, tuple[Problem, ...]]:

@@ -81,6 +81,8 @@ class Catalogue:
     """The segments of each followed log, oldest first, by the name of its base snapshot."""
     bundled: frozenset[str] = frozenset()
     """The names of the snapshots and orphans whose bundles are there."""
+    unread: int = 0
+    """How many snapshots are not among the ``items``, because their sidecars were not asked for."""
 
     @cached_property
     def _not_good(self) -> list[CatalogueItem]:
@@ -163,19 +165,31 @@ def read_newest(store: Store, now: datetime, until: datetime | None = None, *, a
     It has ``at_least`` so many of each cluster's newest snapshots.
     """
     reader = _Reader(store, now)
-    by_cluster: dict[str, list[StoreEntry]] = {}
-    for entry in reader.snapshots:
-        by_cluster.setdefault(cluster_of(entry.name), []).append(entry)
-    for series in by_cluster.values():
+    _read_deciding(reader, until, at_least)
+    return reader.catalogue(reader.lone_sidecars()[:RECENT_COUNT])
+
+
+def read_overview(store: Store, now: datetime) -> Catalogue:
+    """Like :func:`read_newest`, with the base of every log, and the snapshots that date a frozen cluster's data."""
+    reader = _Reader(store, now)
+    _read_deciding(reader, None, 0)
+    for series in reader.series:
+        reader.read([entry for entry in series if entry.name in reader.logs])
+        reader.read_until(series, lambda sidecar: not sidecar.leaderless)
+        _read_last_write(reader, series)
+    return reader.catalogue(reader.lone_sidecars()[:RECENT_COUNT])
+
+
+def _read_deciding(reader: _Reader, until: datetime | None, at_least: int) -> None:
+    for series in reader.series:
         reader.read(series[:at_least])
         _read_end(reader, series)
         if until:
             _read_end(reader, [entry for entry in series if _time_in_name(entry.name) <= until])
-        if len(by_cluster) > 1:  # the CAs show whose a name is, and a pushed file may have none
+        if len(reader.series) > 1:  # the CAs show whose a name is, and a pushed file may have none
             reader.read_until(series, lambda sidecar: bool(sidecar.fingerprints))
         reader.read([max(series, key=lambda entry: entry.modified_at)])  # a clock that was behind gave it an old name
         _read_last_restore(reader, series)
-    return reader.catalogue(reader.lone_sidecars()[:RECENT_COUNT])
 
 
 def read_period(store: Store, now: datetime, cluster: str, since: datetime, until: datetime) -> Catalogue:
@@ -197,18 +211,35 @@ def _read_end(reader: _Reader, series: Sequence[StoreEntry]) -> None:
 
 def _read_last_restore(reader: _Reader, series: Sequence[StoreEntry]) -> None:
     """Find the end of the previous history by bisection. It may have writes that the newest snapshot lacks."""
-    present = reader.read_until(series)
+    if present := reader.read_until(series):
+        _read_border(
+            reader,
+            series,
+            lambda sidecar: sidecar.revision <= present.revision and sidecar.cluster_id in ("", present.cluster_id),
+        )
+
+
+def _read_last_write(reader: _Reader, series: Sequence[StoreEntry]) -> None:
+    """Find the first snapshot with the newest one's revision, if the one before the newest has it too."""
+    newest = reader.read_until(series)
+    previous = reader.read_until(series, lambda sidecar: sidecar != newest)
+    if newest and previous and newest.has_same_revision(previous):
+        _read_border(reader, series, newest.has_same_revision)
+
+
+def _read_border(reader: _Reader, series: Sequence[StoreEntry], is_recent: Callable[[Sidecar], bool]) -> None:
+    """Read the good snapshots on both sides of the place where the recent ones end, and the oldest good one."""
     waiting = list(series)
     position = len(waiting) - 1  # the oldest first: most stores have one history
-    while present and waiting:
+    has_oldest = False
+    while waiting:
         (item,) = reader.read([waiting[position]])
         if not (item.is_good and item.sidecar):
             del waiting[position]
-        elif item.sidecar.revision <= present.revision and item.sidecar.cluster_id in ("", present.cluster_id):
-            waiting = waiting[position + 1 :]
         else:
-            waiting = waiting[:position]
-        position = len(waiting) // 2
+            has_oldest = True
+            waiting = waiting[position + 1 :] if is_recent(item.sidecar) else waiting[:position]
+        position = len(waiting) // 2 if has_oldest else len(waiting) - 1
 
 
 def _is_in_period(at: datetime, since: datetime | None, until: datetime | None) -> bool:
@@ -239,6 +270,10 @@ class _Reader:
         self._clusters_with_good: set[str] = set()
         self.snapshots = [entry for entry in self._files.values() if is_name(entry.name)]
         self.snapshots.sort(key=lambda entry: (_time_in_name(entry.name), entry.name), reverse=True)
+        by_cluster: dict[str, list[StoreEntry]] = {}
+        for entry in self.snapshots:
+            by_cluster.setdefault(cluster_of(entry.name), []).append(entry)
+        self.series = list(by_cluster.values())
         self.logs: dict[str, list[StoreEntry]] = {}
         for name in sorted(self._files):
             if base := base_of(name):
@@ -294,7 +329,9 @@ class _Reader:
             known.update(entry.name for entry in log)
         foreign = [name for name in self._files if not (name in known or EVIDENCE_MARK in name or is_hold(name))]
         items = _with_misdated(_sort_by_state(list(self._items.values())))
-        return Catalogue(tuple(items), tuple(orphans), tuple(foreign), self.logs, bundled)
+        return Catalogue(
+            tuple(items), tuple(orphans), tuple(foreign), self.logs, bundled, len(self.snapshots) - len(items)
+        )
 
     def _start_reading(self, entry: StoreEntry) -> Callable[[], CatalogueItem]:
         """Start a read, and return the function that waits for it."""

@@ -183,6 +183,11 @@ class Sidecar:
         uids = {sidecar.identity.uid for sidecar in (self, other) if sidecar.identity}
         return len(uids - {""}) > 1
 
+    def has_same_revision(self, other: Sidecar) -> bool:
+        """Return True if both were taken from one etcd cluster, which has had no write in between."""
+        is_one_etcd = bool(self.cluster_id) and self.cluster_id == other.cluster_id
+        return is_one_etcd and self.revision == other.revision and not self.is_of_another_cluster(other)
+
     def overtakes(self, other: Sidecar) -> bool:
         """Return True if this has a higher revision of the same etcd cluster, whatever their dates say."""
         if self.revision <= other.revision or self.is_of_another_cluster(other):

@@ -76,9 +76,9 @@ def test_the_list_says_what_is_there_the_newest_good_one_first(desk: Keeper) -> 
     assert [s["good"] for s in document["snapshots"]] == [True, False]
     assert document["foreign"] == ["foreign.txt"]
     text = desk.runbook("snapshot", "list", desk.backup).stdout
-    assert text.splitlines()[1].startswith("+")
+    assert text.split("\n\n")[1].splitlines()[1].startswith("+")
     assert ".json" in document["snapshots"][1]["why"]
-    assert document["snapshots"][1]["why"] in text
+    assert document["snapshots"][1]["why"] in " ".join(text.split())
 
 
 def test_old_ones_go_as_the_plan_says(desk: Keeper) -> None:

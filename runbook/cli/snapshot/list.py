@@ -1,4 +1,4 @@
-"""List the snapshots in a store."""
+"""Say what a store can restore, and list its snapshots."""
 
 from __future__ import annotations
 
@@ -6,23 +6,43 @@ from datetime import UTC, datetime
 
 import click
 
+from runbook.backup.arguments import open_listed_store
 from runbook.backup.listing import list_store
+from runbook.backup.window_rows import find_refusal
+from runbook.base.layout import Screen
 from runbook.cli.log_options import with_log_options
-from runbook.cli.options import ENDPOINT, OUTPUT, REGION, STORE
-from runbook.cli.snapshot.output import print_notice, resolve_store, show
+from runbook.cli.options import ENDPOINT, OUTPUT, REGION, STORE, parse_age_option
+from runbook.cli.snapshot.output import print_notice, show
+from runbook.drill.evidence.last_drill import find_last_drill
 
 
-@click.command("list", epilog="Example: runbook snapshot list backup.yaml")
+@click.command("list", epilog="Example: runbook snapshot list backup.yaml --max-age 7h")
 @STORE
+@click.option(
+    "--max-age",
+    callback=parse_age_option,
+    metavar="DURATION",
+    help="End with 3 if the newest data that can be restored is older, or if there is none.",
+)
+@click.option("--all", "wants_all", is_flag=True, help="Also read and show the older snapshots of a large store.")
 @ENDPOINT
 @REGION
 @OUTPUT
 @with_log_options
-def list_(plan_or_url: str, endpoint: str, region: str, output: str) -> None:
-    """List the snapshots in a store. The newest good one comes first, and + marks intact and verified ones."""
-    document, text, warnings = list_store(resolve_store(plan_or_url, endpoint, region), datetime.now(UTC))
-    show(document | {"warnings": warnings}, text, output)
-    if output != "text":
-        return
-    for warning in warnings:
-        print_notice(f"warning: {warning}")
+def list_(plan_or_url: str, max_age: float | None, wants_all: bool, endpoint: str, region: str, output: str) -> None:
+    """Say to which moments a store can restore, and list its snapshots. Needs no key.
+
+    PLAN is a backup plan or a restore plan. The newest good snapshot comes first, and + marks verified ones.
+    """
+    now = datetime.now(UTC)
+    argument = open_listed_store(plan_or_url, print_notice, endpoint, region)
+    is_inventory = output == "json" and not max_age  # programs rely on getting every snapshot
+    listing = list_store(argument, now, find_last_drill, read_all=wants_all or is_inventory)
+    refusal = find_refusal(listing.window, max_age, argument, now) if max_age else None
+    show(listing.document | (refusal.document() if refusal else {}), listing.text, output)
+    if output == "text":
+        for warning in listing.warnings:
+            print_notice("\n".join(Screen.current().wrap(warning, "warning: ")))
+    if refusal:
+        refusal.is_reported = True
+        raise refusal

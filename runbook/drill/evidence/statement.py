@@ -18,11 +18,13 @@ from runbook.stores.upload import rfc3339
 TYPE = "https://in-toto.io/Statement/v1"
 PREDICATE = "https://in-toto.io/attestation/test-result/v0.1"
 SUFFIX = ".drill.json"
+UNNAMED = "unnamed"
+"""The cluster of a drill that was given no name, and has found none."""
 
 
 def build_statement(drill: Drill, record: DrillRecord, error: RunbookError | None) -> Json:
     """Return the statement. It names its own file, so that old evidence cannot pass as new under another name."""
-    cluster = record.cluster or "unnamed"
+    cluster = record.cluster or UNNAMED
     now = datetime.now(UTC)
     failure = None if isinstance(error, Unverified) else error
     warned = record.checks_with("warned")

@@ -91,7 +91,9 @@ def test_the_list_names_the_disk(tmp_path, monkeypatch, files):
     unmounted_here(monkeypatch, tmp_path, tmp_path)
     for name in files:
         (tmp_path / name).write_bytes(SAMPLE.read_bytes())
-    document, _, warnings = list_store(open_store_argument(str(tmp_path), print), datetime.now(UTC))
+    argument = open_store_argument(str(tmp_path), print)
+    listing = list_store(argument, datetime.now(UTC), lambda *_: None, read_all=True)
+    document, warnings = listing.document, listing.warnings
     assert len(document["backups"]) == len(files)
     assert ["is not mounted" in text for text in warnings] == [True]
 

@@ -1,0 +1,250 @@
+"""Can we restore from a store, and to when? The answer needs no private key, and decrypts nothing."""
+
+from __future__ import annotations
+
+import bisect
+import contextlib
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+
+from runbook.backup import restorable
+from runbook.backup.arguments import StoreArgument
+from runbook.backup.other_backups import BackupSummary, date_data
+from runbook.backup.read_back import ReadBack
+from runbook.base import sshsig
+from runbook.base.errors import Refused
+from runbook.base.text import utc
+from runbook.members.followed import segment
+from runbook.members.followed.restoring import BaseSnapshot
+from runbook.sources.copies.in_store import StoreFiles
+from runbook.sources.foreign import names
+from runbook.sources.opening.stored import Backup
+from runbook.sources.selection import only_others_count
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.catalogue import CLOCK_TOLERANCE, Catalogue
+from runbook.stores.cluster_names import all_names_of
+from runbook.stores.sealing import Unsealable
+from runbook.stores.sidecar import Sidecar, is_signed, segment_name
+
+_RECENT_SEGMENTS = 16
+"""How many of the newest segments are read: few, so that the answer costs less than a restore."""
+
+
+@dataclass(frozen=True)
+class Period:
+    """The time from ``start`` to ``end``."""
+
+    start: datetime
+    end: datetime
+
+
+@dataclass(frozen=True)
+class RecoveryWindow:
+    """``period`` goes from the oldest to the newest data that can be restored. Without one, ``obstacle`` says why."""
+
+    period: Period | None = None
+    obstacle: str = ""
+    source: str = ""
+    """The file that has the newest data, or whose log has it."""
+    snapshot: Sidecar | None = None
+    """The snapshot of runbook that ``?latest`` begins with, unless another tool's file is newer."""
+    logged: Sequence[Period] = ()
+    """The periods in which any moment can be restored, oldest first."""
+    log_fault: str = ""
+    """Why ``?latest`` is refused, although the ``period`` can be restored by asking for a moment."""
+    unchanged_since: datetime | None = None
+    """Since when all backups have had one revision. A cluster that works renews its Leases every few seconds."""
+    doubts: Sequence[str] = ()
+    """Why the period ends earlier than the dates in the store suggest."""
+
+    @property
+    def is_foreign(self) -> bool:
+        """Whether another tool's file has the newest data."""
+        return bool(self.source) and not (self.snapshot and self.snapshot.name == self.source)
+
+    @property
+    def gaps(self) -> list[Period]:
+        """The periods since the first log began that no log has."""
+        if not (self.period and self.logged):
+            return []
+        next_starts = [*(log.start for log in self.logged[1:]), self.period.end]
+        pairs = zip(self.logged, next_starts, strict=True)
+        return [Period(log.end, next_start) for log, next_start in pairs if log.end < next_start]
+
+
+def find_window(
+    argument: StoreArgument,
+    contents: Catalogue,
+    files: StoreFiles,
+    others: Mapping[Backup, BackupSummary | None],
+    now: datetime,
+) -> RecoveryWindow:
+    """Choose as ``?latest`` does, but judge other tools' files by what is known of them. Raises StoreTrouble."""
+    if argument.signed_by:
+        return _find_own_window(argument, contents, now)
+    if only_others_count(files, contents):
+        window = RecoveryWindow(obstacle="the store has no usable backup")
+    else:
+        window = _find_own_window(argument, contents, now)
+        if not window.snapshot or argument.needs_bundle:
+            return window
+    dates = _date_usable_files(files, others, window.snapshot, now)
+    if not dates:
+        return window
+    newest = max(dates, key=dates.__getitem__)
+    start = min(dates.values())
+    if window.period:
+        start = min(start, window.period.start)
+    if window.period and dates[newest] <= window.period.end:
+        return replace(window, period=Period(start, window.period.end))
+    if window.period and window.unchanged_since:
+        freeze = window.period.end - window.unchanged_since
+        if dates[newest] - window.period.end > freeze:  # a file from soon after a long freeze is as frozen
+            window = replace(window, unchanged_since=None)
+    return replace(window, period=Period(start, dates[newest]), obstacle="", source=newest)
+
+
+def _date_usable_files(
+    files: StoreFiles, others: Mapping[Backup, BackupSummary | None], own: Sidecar | None, now: datetime
+) -> dict[str, datetime]:
+    """Return the date of each file of another tool against which nothing is known."""
+    own_uid = own.identity.uid if own and own.identity else ""
+    top_level = set(files.top_level_backups)
+    dates = {}
+    for backup, summary in others.items():
+        if summary:
+            is_usable = not summary.why and own_uid in ("", summary.cluster)
+        else:
+            is_usable = bool(backup.entry.size) and names.is_likely(backup.entry)
+        if is_usable and (date := date_data(backup, summary)) <= now + CLOCK_TOLERANCE:
+            dates[backup] = date
+    if own or not top_level.isdisjoint(dates):  # a folder may be of another cluster
+        return {backup.entry.name: date for backup, date in dates.items() if backup in top_level}
+    return {backup.entry.name: date for backup, date in dates.items()}
+
+
+def _find_own_window(argument: StoreArgument, contents: Catalogue, now: datetime) -> RecoveryWindow:
+    store = argument.store
+    read_back = ReadBack(store, argument.signed_by, _RECENT_SEGMENTS)
+    try:
+        point = restorable.choose_latest(store, contents, argument.cluster, read_back)
+    except StoreTrouble as error:
+        if error.is_transient:
+            raise
+        return RecoveryWindow(obstacle=str(error))
+    except (Refused, Unsealable) as error:
+        return RecoveryWindow(obstacle=f"the newest log cannot be read: {error}")
+    base = point.base
+    cluster_names = all_names_of(contents.items, base.sidecar.cluster)
+    if argument.backup and base.sidecar.cluster not in all_names_of(contents.items, argument.cluster):
+        return RecoveryWindow(obstacle=f"the store has no snapshot of {argument.cluster}")
+    if argument.signed_by and not is_signed(base.sidecar, argument.signed_by):
+        return RecoveryWindow(obstacle=f"{base.sidecar.name} is not signed by a key in spec.snapshot.signedBy")
+    if point.is_base_damaged:
+        return RecoveryWindow(obstacle=point.fault)
+    good = [item.sidecar for item in contents.items if item.is_good and item.sidecar]
+    good = [sidecar for sidecar in good if sidecar.cluster in cluster_names]
+    if argument.signed_by:
+        good = [sidecar for sidecar in good if is_signed(sidecar, argument.signed_by)]
+    return _measure_window(point, good, contents, argument.signed_by, now)
+
+
+def _measure_window(
+    point: restorable.LatestChoice, good: Sequence[Sidecar], contents: Catalogue, signers: Sequence[str], now: datetime
+) -> RecoveryWindow:
+    base = point.base
+    window = RecoveryWindow(source=base.sidecar.name, snapshot=base.sidecar, log_fault=point.fault)
+    if point.fault:
+        end = _find_intact_end(base, signers)
+    elif point.at:
+        end = datetime.fromtimestamp(point.at, UTC)
+    else:
+        obstacle = f"{base.sidecar.name} is of a member without a leader, so its data may be of any age"
+        return replace(window, obstacle=obstacle)
+    if end > now + CLOCK_TOLERANCE:
+        window = replace(window, doubts=[f"the log is dated {utc(end)}, in the future, so only its snapshot counts"])
+        end = base.sidecar.taken_at
+    if base.sidecar.leaderless:
+        doubt = f"{base.sidecar.name} is of a member without a leader, so the snapshot before it gives the date"
+        window = replace(window, doubts=[doubt])
+    logs = list(_measure_older_logs(base, good, contents, end))
+    if base.segments:
+        logs.append(Period(base.sidecar.taken_at, end))
+    start = min(end, *(sidecar.taken_at for sidecar in good))
+    window = replace(window, period=Period(start, end), logged=_join(logs))
+    if not point.fault and (first_seen := _find_first_sighting(point, good)) < end:
+        return replace(window, unchanged_since=first_seen)
+    return window
+
+
+def _find_intact_end(base: BaseSnapshot, signers: Sequence[str]) -> datetime:
+    """Return the time up to which a broken log can be restored."""
+    keys = sshsig.public_keys(signers)
+    end = base.sidecar.taken_at
+    with contextlib.suppress(Unsealable):
+        for next_segment in base.read_segments():
+            if signers and not next_segment.is_signed(keys):
+                break
+            end = _time_of(next_segment.header)
+    return end
+
+
+def _measure_older_logs(
+    chosen: BaseSnapshot, good: Sequence[Sidecar], contents: Catalogue, latest: datetime
+) -> Iterator[Period]:
+    """Yield what the other logs have, up to their first missing segment. Of each, one segment is read."""
+    for sidecar in good:
+        if sidecar.name == chosen.sidecar.name or sidecar.taken_at > latest:
+            continue
+        stored = contents.segments(sidecar.name)
+        unbroken = [name for number, name in enumerate(stored) if name == segment_name(sidecar.name, number)]
+        if end := _read_newest_header(chosen.store, unbroken):
+            yield Period(sidecar.taken_at, min(_time_of(end), latest))
+
+
+def _read_newest_header(store: Store, segments: Sequence[str]) -> segment.Header | None:
+    """Return None if this program cannot get it, so that such a log shows as a gap."""
+    try:
+        return segment.newest_header(store, segments)
+    except segment.LaterSegment:
+        return None
+    except StoreTrouble as error:
+        if not error.concerns_one_file:
+            raise
+        return None
+
+
+def _join(periods: Sequence[Period]) -> list[Period]:
+    joined: list[Period] = []
+    for period in sorted(periods, key=lambda period: period.start):
+        if joined and period.start <= joined[-1].end:
+            joined[-1] = Period(joined[-1].start, max(joined[-1].end, period.end))
+        elif period.start < period.end:
+            joined.append(period)
+    return joined
+
+
+def _find_first_sighting(point: restorable.LatestChoice, good: Sequence[Sidecar]) -> datetime:
+    """Return when the store first got the revision that ``?latest`` restores."""
+    base = point.base
+    if point.revision <= base.sidecar.revision:
+        same = [sidecar.taken_at for sidecar in good if sidecar.has_same_revision(base.sidecar)]
+        return min([base.sidecar.taken_at, *same])
+    headers: dict[int, segment.Header | None] = {len(base.segments) - 1: base.end}
+
+    def has_revision(number: int) -> bool:
+        if number not in headers:
+            headers[number] = _read_newest_header(base.store, [base.segments[number]])
+        header = headers[number]
+        return header is not None and header.revision >= point.revision
+
+    first = len(base.segments) - 1
+    if first and has_revision(first - 1):  # only the log of a frozen cluster needs a search
+        first = bisect.bisect_left(range(first - 1), True, key=has_revision)
+    header = headers[first]
+    return _time_of(header) if header else base.sidecar.taken_at
+
+
+def _time_of(header: segment.Header) -> datetime:
+    return datetime.fromtimestamp(header.at, UTC)

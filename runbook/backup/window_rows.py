@@ -1,0 +1,140 @@
+"""The answer with which ``runbook snapshot list`` begins, for people and for programs, and its ``--max-age``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from datetime import datetime
+from typing import Any
+
+from runbook.backup.arguments import StoreArgument, snapshot_command
+from runbook.backup.recovery_window import Period, RecoveryWindow
+from runbook.base.errors import NextStep, Refused
+from runbook.base.text import duration, format_timestamp, utc
+from runbook.stores.catalogue import CLOCK_TOLERANCE
+from runbook.stores.upload import rfc3339
+
+LastDrill = Mapping[str, Any]
+"""What the newest evidence of a drill says: ``file``, and ``verdict`` in words; if readable, ``finished`` and more."""
+
+
+def build_document(window: RecoveryWindow, drill: LastDrill | None) -> dict[str, Any]:
+    """Return the answer for programs."""
+    period = window.period
+    return {
+        "restorable": {"earliest": rfc3339(period.start), "latest": rfc3339(period.end)} if period else None,
+        "latest_source": window.source or None,
+        "latest_problem": window.obstacle or window.log_fault or None,
+        "unchanged_since": rfc3339(window.unchanged_since) if window.unchanged_since else None,
+        "log_periods": [_period_document(log) for log in window.logged],
+        "log_gaps": [_period_document(gap) for gap in window.gaps],
+        "last_drill": drill,
+        "unchecked": _describe_unchecked(window),
+    }
+
+
+def _period_document(period: Period) -> dict[str, str]:
+    return {"from": rfc3339(period.start), "to": rfc3339(period.end)}
+
+
+def build_rows(window: RecoveryWindow, drill: LastDrill | None, now: datetime) -> Iterator[tuple[str, str]]:
+    """Yield the answer for people, as labels with their texts."""
+    if window.period:
+        yield "Restorable", _format_period(window.period)
+        yield "Newest data", "\n".join(_describe_newest(window, window.period.end, now))
+        yield "Log", "\n".join(_describe_log(window))
+    else:
+        yield "Restorable", f"NOT with ?latest: {window.obstacle}"
+    yield "Last drill", _describe_drill(drill, now)
+    yield "Unchecked", _describe_unchecked(window)
+
+
+def _format_period(period: Period) -> str:
+    if period.start == period.end:
+        return utc(period.end)
+    return f"{utc(period.start).removesuffix(' UTC')} to {utc(period.end)}"
+
+
+def _format_age(moment: datetime, now: datetime) -> str:
+    return duration(max(0, round((now - moment).total_seconds())))
+
+
+def _describe_newest(window: RecoveryWindow, end: datetime, now: datetime) -> Iterator[str]:
+    if window.is_foreign:
+        place = f"another tool's file {window.source}"
+    elif window.snapshot and window.snapshot.taken_at < end:
+        place = f"the log of {window.source}"
+    else:
+        place = window.source
+    yield f"{_format_age(end, now)} old, in {place}"
+    if window.unchanged_since and end - window.unchanged_since > CLOCK_TOLERANCE:
+        yield f"FROZEN: {_describe_freeze(window.unchanged_since, now)}"
+    yield from window.doubts
+
+
+def _describe_freeze(since: datetime, now: datetime) -> str:
+    return f"no backup has had a new write for {_format_age(since, now)}, since {utc(since)}"
+
+
+def _describe_log(window: RecoveryWindow) -> Iterator[str]:
+    if not window.logged:
+        yield "none: only the moments of the snapshots can be restored"
+    elif window.period and window.period.start < window.logged[0].start:
+        yield f"only snapshots before {utc(window.logged[0].start)}"
+    gaps = {gap.start: gap for gap in window.gaps}
+    for log in window.logged:
+        yield f"any moment from {_format_period(log)}"
+        if log.end in gaps:
+            yield f"GAP: no log from {_format_period(gaps[log.end])}"
+    if window.log_fault:
+        yield f"BROKEN: {window.log_fault}"
+        yield "?latest is refused; its error gives the ?until= that still works"
+
+
+def _describe_drill(drill: LastDrill | None, now: datetime) -> str:
+    if not drill:
+        return "none that this store knows of"
+    if "finished" not in drill:
+        return f"unknown: {drill['verdict']}"
+    age = _format_age(datetime.fromisoformat(drill["finished"]), now)
+    return f"{drill['verdict']}, {age} ago ({format_timestamp(drill['finished'])}), level {drill['level']}"
+
+
+def _describe_unchecked(window: RecoveryWindow) -> str:
+    if not window.period:
+        return ""
+    if window.is_foreign:
+        return (
+            "another tool's files are unchecked unless marked with +, and dated by their names or file times; "
+            "only a drill proves that they restore"
+        )
+    return "all this is from metadata: no data was decrypted, and the drill's signature was not verified"
+
+
+def find_refusal(window: RecoveryWindow, max_age: float, argument: StoreArgument, now: datetime) -> Refused | None:
+    """Return the error unless ``?latest`` gives data of at most ``max_age`` seconds."""
+    plan = argument.argument if argument.backup else "BACKUP-PLAN"
+    save = NextStep(snapshot_command("save", plan), "where backups run: takes one now, or says why it cannot")
+    facts = "nothing was changed"
+    if excess := _describe_excess_age(window, max_age, now):
+        message, meaning = excess
+        return Refused(message, reference="backup-too-old", facts=facts, meaning=meaning, next=(save,))
+    if window.log_fault:
+        message = f"the newest log is broken: {window.log_fault}"
+        meaning = "?latest is refused until the store has the whole log, or a newer snapshot"
+        return Refused(message, reference="followed-log-broken", facts=facts, meaning=meaning, next=(save,))
+    return None
+
+
+def _describe_excess_age(window: RecoveryWindow, max_age: float, now: datetime) -> tuple[str, str] | None:
+    """Return what is too old, and what that means."""
+    if not window.period:
+        return f"?latest can restore no recent data: {window.obstacle}", "do not rely on this store as it is"
+    limit = f"--max-age is {duration(max_age)}"
+    end = window.period.end
+    if (now - end).total_seconds() > max_age:
+        meaning = "a restore now would lose every later write; check the scheduled backups and log shipping"
+        return f"the newest data is {_format_age(end, now)} old ({utc(end)}), and {limit}", meaning
+    if window.unchanged_since and (now - window.unchanged_since).total_seconds() > max_age:
+        meaning = "backups arrive, but of an etcd without writes; check that the cluster works, and uses this etcd"
+        return f"{_describe_freeze(window.unchanged_since, now)}, and {limit}", meaning
+    return None

@@ -1,0 +1,327 @@
+"""``snapshot list`` says to which moments a store can restore, and ``--max-age`` makes a check of it."""
+
+import json
+import os
+import random
+import shutil
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from runbook.backup.arguments import StoreArgument
+from runbook.backup.listing import list_store
+from runbook.base.errors import RunbookError
+from runbook.drill.evidence.last_drill import find_last_drill
+from runbook.drill.evidence.statement import build_statement
+from runbook.drill.record import DrillRecord
+from runbook.model.drill_plan import Drill
+from runbook.model.plan import StoreLocation
+from runbook.stores.upload import rfc3339
+from tests.support.backup_plan import backup
+from tests.support.drills import DATA
+from tests.support.memory_store import MemoryStore
+from tests.support.mock_store import serving
+from tests.support.shipped_logs import History
+from tests.support.store import PUBLIC, SAMPLE
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def history(tmp_path, monkeypatch):
+    monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "state"))
+    monkeypatch.delenv("COLUMNS", raising=False)
+    monkeypatch.setattr("runbook.base.process.limit_output_wait", lambda *_: None)
+    return History(tmp_path)
+
+
+def judge(history, max_age, argument=None):
+    """Return the reference with which the check fails, or ""."""
+    argument = argument or history.plan()
+    expected = history.json(argument)["restorable"]
+    try:
+        document = history.json(argument, "--max-age", max_age)
+    except AssertionError:
+        document = history.json(argument, "--max-age", max_age, code=3)
+    assert document["restorable"] == expected
+    return document.get("reference", "")
+
+
+def with_log(history):
+    history.save(90)
+    history.ship(history.save(30), [20, 10, 2])
+
+
+def with_snapshot_after_the_log(history):
+    history.ship(history.save(30), [20, 10], writes=0)
+    history.save(2, cluster_id="new")
+
+
+def with_suspect_base(history):
+    history.save(2)
+    history.ship(history.save(1, suspect="empty-cluster"), [0.5, 0])
+
+
+def with_missing_base(history):
+    history.save(2)
+    base = history.save(1)
+    history.ship(base, [0.5, 0])
+    (history.shelf.path / base.name).unlink()
+
+
+def with_damaged_and_unverified(history):
+    history.save(2)
+    history.save(1, damaged="rot")
+    history.save(0, verified="")
+
+
+def with_old_snapshot_pushed_late(history):
+    history.save(2)
+    history.save(900)
+
+
+def with_another_cluster(history):
+    history.save(2)
+    history.ship(history.save(1, cluster="staging"), [0])
+
+
+def with_damaged_end_of_an_old_log(history):
+    history.ship(history.save(30), [20, 10], writes=0)[-1].write_text("rot")
+    history.ship(history.save(9), [5, 2])
+
+
+@pytest.mark.parametrize(
+    "fill",
+    [
+        with_log,
+        with_snapshot_after_the_log,
+        with_suspect_base,
+        with_missing_base,
+        with_damaged_and_unverified,
+        with_old_snapshot_pushed_late,
+        with_another_cluster,
+        with_damaged_end_of_an_old_log,
+    ],
+)
+def test_the_answer_is_what_latest_restores(history, fill):
+    fill(history)
+    plan = history.plan(**history.signed)
+    listed = history.json(plan)
+    assert (listed["latest_source"], listed["restorable"]["latest"]) == history.restore(plan)
+    assert listed["restorable"]["latest"] == rfc3339(history.ago(2))
+    assert (judge(history, "3h", plan), judge(history, "1h", plan)) == ("", "backup-too-old")
+
+
+def with_nothing(history):
+    pass
+
+
+def with_only_suspects(history):
+    history.ship(history.save(1, suspect="empty-cluster"), [0])
+
+
+def with_snapshot_from_the_future(history):
+    history.save(1)
+    history.save(-5)
+
+
+def with_unsigned_snapshot(history):
+    history.save(1)
+    history.save(0, signed=False)
+
+
+def with_only_other_clusters(history):
+    history.save(1, cluster="staging")
+    history.save(1, cluster="test")
+
+
+def with_replaced_base(history):
+    base = history.save(1)
+    history.ship(base, [0])
+    file = history.shelf.path / base.name
+    file.write_bytes(bytes(file.stat().st_size))
+    os.utime(file, (0, file.stat().st_mtime + 9))
+
+
+@pytest.mark.parametrize(
+    "fill",
+    [
+        with_nothing,
+        with_only_suspects,
+        with_snapshot_from_the_future,
+        with_unsigned_snapshot,
+        with_only_other_clusters,
+        with_replaced_base,
+    ],
+)
+def test_nothing_is_promised_where_latest_is_refused(history, fill):
+    fill(history)
+    plan = history.plan(**history.signed)
+    with pytest.raises(RunbookError):
+        history.restore(plan)
+    listed = history.json(plan)
+    assert listed["restorable"] is None
+    assert listed["latest_problem"]
+    assert judge(history, "100d", plan) == "backup-too-old"
+
+
+@pytest.mark.parametrize("spoil", [os.unlink, lambda file: file.write_text("rot")])
+def test_a_log_counts_up_to_its_gap_and_fails_the_check_like_latest(history, spoil):
+    spoil(history.ship(history.save(9), [8, 7, 6, 0])[2])
+    with pytest.raises(RunbookError, match=rfc3339(history.ago(7))):
+        history.restore(history.plan())
+    assert history.json(history.plan())["restorable"]["latest"] == rfc3339(history.ago(7))
+    assert (judge(history, "1h"), judge(history, "8h")) == ("backup-too-old", "followed-log-broken")
+    assert "BROKEN" in history.list(history.plan()).stdout
+
+
+def test_an_unsigned_log_does_not_count_for_a_plan_that_requires_signatures(history):
+    history.ship(history.save(9), [0], signed=False)
+    assert judge(history, "1h") == ""
+    assert judge(history, "1h", history.plan(**history.signed)) == "backup-too-old"
+
+
+@pytest.mark.parametrize(("writes", "since"), [(0, 9), (1, 8), (3, 6), (7, 2)])
+def test_the_heartbeats_of_a_frozen_cluster_are_no_new_data(history, writes, since):
+    history.ship(history.save(9), range(8, -1, -1), writes=writes)
+    listed = history.json(history.plan())
+    assert listed["restorable"]["latest"] == rfc3339(history.now)
+    assert listed["unchanged_since"] == rfc3339(history.ago(since))
+    assert (judge(history, "1h"), judge(history, "10h")) == ("backup-too-old", "")
+    assert "FROZEN" in history.list(history.plan()).stdout
+
+
+def test_a_freeze_that_is_older_than_the_newest_metadata_files_is_dated(history):
+    for hours in range(60, -1, -1):
+        history.save(hours, cluster_id="a", revision=min(100 - hours, 55))
+    assert history.json(history.plan(), "--max-age=44h", code=3)["unchanged_since"] == rfc3339(history.ago(45))
+
+
+def test_a_member_without_a_leader_gives_no_newer_date(history):
+    history.save(0, leaderless=True)
+    assert judge(history, "100d") == "backup-too-old"
+    history.save(5)
+    assert (judge(history, "4h"), judge(history, "6h")) == ("backup-too-old", "")
+
+
+def test_a_log_from_the_future_gives_no_newer_date(history):
+    history.ship(history.save(5), [-9])
+    assert (judge(history, "4h"), judge(history, "6h")) == ("backup-too-old", "")
+
+
+def test_a_backup_plan_is_not_answered_with_another_cluster(history):
+    history.save(0, cluster="staging")
+    plan = backup(history.home, name="prod", store={"url": history.shelf.url}, encrypt={"recipients": [PUBLIC]}).file
+    assert (judge(history, "1h", plan), judge(history, "1h", history.shelf.url)) == ("backup-too-old", "")
+
+
+def test_another_tools_file_counts_and_is_named_as_unchecked(history, monkeypatch):
+    history.save(50)
+    (history.shelf.path / f"etcd-{history.ago(1):%Y%m%d-%H%M%S}.db").write_bytes(DATA)
+    monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
+    assert judge(history, "2h") == ""
+    assert "another tool's files are unchecked" in history.list(history.plan()).stdout
+    assert judge(history, "2h", history.plan(**history.signed)) == "backup-too-old"
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        ("etcd-20200101-000000.db", DATA),
+        ("etcd-20990101-000000.db", DATA),
+        ("etcd.db", SAMPLE.read_bytes()),
+        ("etcd.db", DATA[:-5000]),
+        ("etcd.db", b""),
+    ],
+    ids=["old name", "future name", "old Leases", "truncated", "empty"],
+)
+def test_a_new_file_time_does_not_make_another_tools_file_recent(history, name, content):
+    (history.shelf.path / name).write_bytes(content)
+    assert judge(history, "1h") == "backup-too-old"
+
+
+@pytest.mark.parametrize("source", ["member://freshest", "/srv/etcd.db", "host://m1/srv/etcd.db"])
+def test_a_source_without_a_store_is_a_usage_error(history, source):
+    plan = history.plan(source)
+    plan.write_text(plan.read_text().replace("    identityFile: age\n", ""))
+    assert history.json(plan, code=2)["reference"] == "source-without-store"
+
+
+def test_a_plan_that_leaves_the_log_out_is_told_so(history):
+    with_log(history)
+    assert history.json(history.plan())["warnings"] == []
+    assert "may be older" in history.json(history.plan(f"{history.shelf.url}?latest=verified"))["warnings"][0]
+
+
+def write_evidence(history, cluster, hours, error=None):
+    statement = build_statement(Drill(StoreLocation(history.shelf.url)), DrillRecord(print, cluster), error)
+    name = f"{cluster}-{history.ago(hours):%Y%m%dt%H%M%Sz}-0000.drill.json"
+    statement["predicate"] |= {"file": name, "finished": rfc3339(history.ago(hours))}
+    (history.shelf.path / name).write_text(json.dumps(statement))
+    return history.shelf.path / name
+
+
+def test_the_last_drill_is_this_clusters_newest_whatever_its_result(history):
+    history.save(1)
+    assert history.json(history.plan())["last_drill"] is None
+    failed = write_evidence(history, "prod", 5, RunbookError("no", reference="snapshot-invalid"))
+    passed = write_evidence(history, "prod", 9)
+    write_evidence(history, "staging", 1)
+    write_evidence(history, "prod", -9)
+    assert history.json(history.plan())["last_drill"]["result"] == "FAILED"
+    shutil.copy(passed, failed)
+    assert "Last drill   unknown" in history.list(history.plan()).stdout
+
+
+def test_the_screen_begins_with_the_answer_and_fits_80_columns(history):
+    cluster = "kubernetes-12980b"
+    history.save(200, cluster=cluster)
+    history.ship(history.save(40, cluster=cluster), [35, 29], writes=1)
+    history.ship(history.save(30, cluster=cluster), [25, 20], writes=1)
+    history.ship(history.save(10, cluster=cluster), [5, 0.5])
+    history.save(3, cluster=cluster, revision=2_000_007_425, damaged="a page is lost " * 5)
+    (history.shelf.path / f"etcd-snapshot-control-plane-1-{history.ago(99):%Y-%m-%d-%H%M%S}.db").write_bytes(DATA)
+    write_evidence(history, cluster, 5)
+    text = history.list(history.shelf.url).stdout
+    assert text.startswith("Restorable ")
+    assert max(map(len, text.splitlines())) <= 80
+    listed = history.json(history.shelf.url)
+    assert listed["restorable"] == {"earliest": rfc3339(history.ago(200)), "latest": rfc3339(history.ago(0.5))}
+    assert listed["log_gaps"] == [{"from": rfc3339(history.ago(20)), "to": rfc3339(history.ago(10))}]
+    assert (len(listed["log_periods"]), text.count("GAP")) == (2, 1)
+
+
+@pytest.mark.parametrize("followed", [False, True])
+def test_a_large_store_costs_no_more_requests_than_latest(history, monkeypatch, followed):
+    for hours in range(200, 0, -1):
+        base = history.save(hours, signed=False)
+        if followed and hours % 6 == 1 and hours < 48:
+            history.ship(base, [hours - minutes / 60 for minutes in range(1, 41)], signed=False)
+    write_evidence(history, "prod", 5)
+    with serving(monkeypatch, history.home) as mock:
+        mock.files = {file.name: file.read_bytes() for file in history.shelf.path.iterdir()}
+        plan = history.plan("s3://bucket/p?latest", store={"endpoint": mock.endpoint})
+        history.restore(plan)
+        for_latest = len(mock.requests)
+        mock.requests.clear()
+        assert "--all shows" in history.list(plan, "--max-age=2h").stdout
+        assert len(mock.requests) <= for_latest
+        assert len(history.json(plan)["snapshots"]) == history.list(plan, "--all").stdout.count("\n+ ") == 200
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_the_shortcut_has_the_same_answer(seed):
+    dice = random.Random(seed)  # noqa: S311 - a seeded draw
+    store = MemoryStore()
+    now = datetime.now(UTC).replace(microsecond=0)
+    frozen, suspect, leaderless = (dice.choice([0, dice.randrange(60)]) for _ in range(3))
+    for age in range(120, 0, -1):
+        facts = {"suspect": "empty-cluster" if age < suspect else "", "leaderless": age < leaderless}
+        at = now - timedelta(hours=age)
+        sidecar = store.put(at, 1000 - max(age, frozen), damaged="rot" if dice.random() < 0.3 else "", **facts)
+        if age > 70 and age % 7 == 0:
+            store.ship(sidecar, 0, at + timedelta(hours=dice.randrange(1, 9)), sidecar.revision + 1)
+    argument = StoreArgument(store.url, StoreLocation(store.url), store)
+    short, long = (list_store(argument, now, find_last_drill, read_all=whole).window for whole in (False, True))
+    assert short.period
+    assert short == long
