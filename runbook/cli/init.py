@@ -12,15 +12,18 @@ from typing import Any
 import click
 import yaml
 
+from runbook.backup.arguments import load_backup_plan
 from runbook.base import invocation
 from runbook.base.errors import NextStep, UsageError, command, format_closing
 from runbook.base.text import as_json, plural, visible
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import missing_host_error, with_host_options
 from runbook.cli.options import OUTPUT
-from runbook.discovery import protection
+from runbook.cli.snapshot.output import print_notice
+from runbook.discovery import protection, shared_plan
 from runbook.discovery.init import GeneratedPlan, InitRequest, make_plan, parse_login, resolve_tools_directory
 from runbook.discovery.output_file import RetypeWithFile, require_writable, write
+from runbook.discovery.plan_hosts import list_plan_hosts, login_for_other_hosts
 from runbook.drill import plan as drill_plan
 from runbook.model.login_options import LoginOptions
 from runbook.model.plan import Cluster, StoreLocation
@@ -43,7 +46,12 @@ from runbook.view.progress import waiting
     "--name", metavar="NAME", help="The plan's name. Default: the cluster's; for backups, with an ending of its own."
 )
 @click.option(
-    "--snapshot", metavar="FILE|URL", help="The snapshot: a file, a directory, host://NODE/PATH, or a store's URL."
+    "--snapshot",
+    metavar="FILE|URL",
+    help=(
+        "The snapshot: a file, a directory, host://NODE/PATH, or a store's URL. "
+        "A backup plan gives its hosts and its store's newest data, for a plan to keep in Git."
+    ),
 )
 @click.option("--fresh-hosts", is_flag=True, help="The hosts are new machines, to be built from the snapshot's bundle.")
 @click.option("--start-kubelet", is_flag=True, help="Let the restore start the kubelets that are stopped.")
@@ -120,13 +128,21 @@ def init(
     if kind == "drill":
         _init_drill_plan(snapshot, name or "", tools, out, force, output)
         return
+    backup = None
+    if kind == "restore" and snapshot and shared_plan.names_a_plan(snapshot):
+        if fresh_hosts:
+            raise click.UsageError("with --fresh-hosts, give --snapshot the store's URL, not the backup plan")
+        backup = load_backup_plan(Path(snapshot), print_notice)
+        hosts = list_plan_hosts(backup.hosts.nodes, hosts, login_options)
     if not hosts:
         raise missing_host_error()
     ssh, tools_to_upload = parse_login(login_options), resolve_tools_directory(tools)
+    if backup:
+        ssh = login_for_other_hosts(backup.hosts.nodes, login_options)
     request = InitRequest(
         hosts, ssh, snapshot or "", out, tools_to_upload, kind, fresh_hosts=fresh_hosts, start_kubelet=start_kubelet
     )
-    request = replace(request, name=name or "")
+    request = replace(request, name=name or "", backup=backup)
     if store:
         store_location, plan_directory = StoreLocation(store, endpoint, region), out.parent if out else Path()
         request = replace(

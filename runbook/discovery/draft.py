@@ -79,6 +79,8 @@ class Draft:
     """One of them is a member that runs."""
     restores: bool = True
     """False for a backup plan."""
+    is_shared: bool = False
+    """The plan is for a whole team, and names no login."""
     put_back_commands: list[str] = field(default_factory=list)
     """The commands that move each misplaced etcd.yaml back to the kubelet's directory."""
     origin_file: str = ""

@@ -19,7 +19,7 @@ _SPECIAL_IN_PATTERNS = re.compile(rb"[\\*?\[ ]")
 def keep_out_of_git(key: Path) -> list[str]:
     """Let Git ignore a key, which need not exist yet. Return what the user must be told. Raises OSError."""
     key = Path(os.path.realpath(key))  # of a link, Git stores only the path
-    if not any(os.path.lexists(directory / ".git") for directory in key.parents):
+    if not is_in_work_tree(key):
         return []
     warnings = []
     ignore_file = key.with_name(".gitignore")
@@ -32,6 +32,11 @@ def keep_out_of_git(key: Path) -> list[str]:
     elif is_tracked is None and key.exists():
         warnings.append(f"Git could not be asked whether it already has the private key {key}; if so, type `{untrack}`")
     return warnings
+
+
+def is_in_work_tree(path: Path) -> bool:
+    """Return True if Git would see this path, which need not exist."""
+    return any(os.path.lexists(directory / ".git") for directory in Path(os.path.realpath(path)).parents)
 
 
 def _add_to_ignore_file(key: Path, ignore_file: Path) -> str:

@@ -20,7 +20,16 @@ from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, com
 from runbook.base.ip_versions import with_port
 from runbook.base.text import visible
 from runbook.cluster.tools import tools_in_directory
-from runbook.discovery import backup_writer, fresh_hosts, own_addresses, plan_writer, settings, surveying, worker_logins
+from runbook.discovery import (
+    backup_writer,
+    fresh_hosts,
+    own_addresses,
+    plan_writer,
+    settings,
+    shared_plan,
+    surveying,
+    worker_logins,
+)
 from runbook.discovery.draft import Draft, StoredNodes, preview_command, run_command
 from runbook.discovery.empty_hosts import leading_to_fresh_hosts
 from runbook.discovery.origin import Origin
@@ -43,6 +52,7 @@ from runbook.hosts.connecting import enter_lab
 from runbook.hosts.host_argument import login_addresses, parse_targets, with_ssh_config
 from runbook.hosts.known_hosts import is_private_key
 from runbook.hosts.parallel import connect
+from runbook.model.backup_plan import Backup
 from runbook.model.login_options import LoginOptions, as_options, find_plan_node, host_options
 from runbook.model.network_address import normalize_host, parse_ip_address
 from runbook.model.plan import Cluster, Node, Plan, Ssh
@@ -161,6 +171,8 @@ class InitRequest:
     """Set by triage: the hosts that the plan moves to their new addresses."""
     fresh_hosts: bool = False
     protection: Protection | None = None
+    backup: Backup | None = None
+    """The backup plan that ``snapshot`` names."""
     name: str = ""
     origin: Origin | None = field(default=None, compare=False)
     """The PLAN of triage."""
@@ -231,6 +243,8 @@ def make_plan(request: InitRequest) -> GeneratedPlan:
     if request.fresh_hosts:
         return _make_plan_for_fresh_hosts(request)
     hosts, snapshot = ask_hosts(request)
+    if request.backup:
+        snapshot = shared_plan.describe_source(request.backup)
     return make_plan_from(request, hosts, snapshot)
 
 
@@ -261,7 +275,8 @@ def ask_hosts(request: InitRequest) -> tuple[tuple[HostFacts, ...], SnapshotCand
     nodes_by_argument = _parse_hosts(request.hosts, request.ssh, request.command_line_for)
     rejected_snapshot = None
     try:
-        argument = parse_snapshot_argument(request.snapshot, retype, for_triage=request.is_for_triage)
+        word = "" if request.backup else request.snapshot
+        argument = parse_snapshot_argument(word, retype, for_triage=request.is_for_triage)
     except UsageError as error:
         if not request.is_for_triage:
             raise
@@ -337,7 +352,8 @@ def draft_hosts(request: InitRequest, hosts: Sequence[HostFacts], snapshot: Snap
 
 def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: SnapshotCandidate) -> GeneratedPlan:
     """Judge the answers, write the plan, and parse it again. Raises Refused and HostLocked."""
-    stored = request.node_reader.read(hosts, snapshot.url) if request.is_restore_by_init else StoredNodes()
+    url_to_read = "" if request.backup else snapshot.url
+    stored = request.node_reader.read(hosts, url_to_read) if request.is_restore_by_init else StoredNodes()
     logins = worker_logins.find_known_keys(hosts, stored)
     retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
     resolved = _resolve_silent_hosts(hosts)
@@ -364,6 +380,8 @@ def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: S
     if not request.is_for_undelete:
         own_addresses.write_into(draft, hosts)
     _warn_of_snapshot(draft, snapshot, hosts)
+    if request.backup:
+        return _render_shared_plan(draft, hosts, request, request.backup)
     return _render_restore_plan(draft, hosts, request)
 
 
@@ -377,8 +395,9 @@ def _name_and_keep_origin(draft: Draft, request: InitRequest) -> None:
 
 def _step_to_fresh_hosts(request: InitRequest, hosts: Sequence[HostFacts]) -> NextStep:
     """New machines take no backup from a host. The command overwrites no file."""
-    is_usable = request.snapshot and not request.snapshot.startswith(("host://", "member://"))
-    snapshot = request.snapshot if is_usable else "SNAPSHOT"
+    source = shared_plan.describe_source(request.backup).url if request.backup else request.snapshot
+    is_usable = source and not source.startswith(("host://", "member://"))
+    snapshot = source if is_usable else "SNAPSHOT"
     answering = tuple(word for word, host in zip(request.hosts, hosts, strict=False) if not host.why_silent)
     fresh = InitRequest(answering, request.ssh, snapshot, tools=request.tools, fresh_hosts=True, name=request.name)
     out = request.out if request.is_restore_by_init and request.out else "new-machines.yaml"
@@ -438,7 +457,7 @@ def _render_backup_plan(draft: Draft, hosts: Sequence[HostFacts], request: InitR
         NextStep(f"runbook snapshot save {name}", "takes, verifies and stores a snapshot"),
         NextStep(
             f"runbook snapshot schedule {name} --systemd -o units",
-            "writes systemd unit files, and says how to start them",
+            "writes systemd unit files, and a script that installs them",
         ),
     ]
     if protection := request.protection:
@@ -459,7 +478,8 @@ def _render_restore_plan(draft: Draft, hosts: Sequence[HostFacts], request: Init
     """Render the plan and parse it like ``run``. Raises Refused if it is invalid: a host reported impossible values."""
     name = shlex.quote(str(request.out or "plan.yaml"))
     typed_command = _command_with_missing_hosts(draft, request)
-    draft.store = bucket.with_shell_settings(find_location(draft.source.url.partition("?")[0]))
+    if not draft.is_shared:
+        draft.store = bucket.with_shell_settings(find_location(draft.source.url.partition("?")[0]))
     text = render(draft, hosts, __version__, datetime.now(UTC), name)
     try:
         plan, problems = planfile.read(text.encode(), request.out or Path("plan.yaml"))
@@ -479,6 +499,27 @@ def _render_restore_plan(draft: Draft, hosts: Sequence[HostFacts], request: Init
     steps += [NextStep(preview_command(draft, hosts, name), checks), NextStep(run_command(draft, hosts, name))]
     return GeneratedPlan(
         text, yaml.safe_load(text), draft, _with_step_for_missing_hosts(draft, typed_command, steps), warnings
+    )
+
+
+def _render_shared_plan(
+    draft: Draft, hosts: Sequence[HostFacts], request: InitRequest, backup: Backup
+) -> GeneratedPlan:
+    """Render a restore plan for the store of a backup plan. It is written for a later day, so no run is advised."""
+    typed_command = _command_with_missing_hosts(draft, request)
+    if not request.name:
+        settings.name_after_backup(draft, backup)
+    login_warnings = shared_plan.share(draft, backup)
+    generated = _render_restore_plan(draft, hosts, request)
+    name = shlex.quote(str(request.out or "plan.yaml"))
+    steps = [
+        NextStep(f"runbook snapshot list {name}", "shows what can be restored; needs no key"),
+        NextStep(preview_command(draft, hosts, name), "tries your own login and the age key; changes nothing"),
+    ]
+    return replace(
+        generated,
+        next_steps=_with_step_for_missing_hosts(draft, typed_command, steps),
+        warnings=(*generated.warnings, *login_warnings),
     )
 
 

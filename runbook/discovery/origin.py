@@ -9,14 +9,12 @@ from pathlib import Path
 from typing import Any
 
 from runbook.base import age_keys
-from runbook.base.errors import UsageError
 from runbook.base.text import listed
-from runbook.discovery.draft import Draft, common_login
-from runbook.hosts.host_argument import parse_targets
-from runbook.model.login_options import HostArgument, LoginOptions, format_destination
-from runbook.model.network_address import normalize_host
+from runbook.discovery.draft import Draft
+from runbook.discovery.plan_hosts import list_plan_hosts, login_for_other_hosts
+from runbook.model.login_options import LoginOptions
 from runbook.model.own_step import WORKERS
-from runbook.model.plan import Node, RestorePlan, Ssh
+from runbook.model.plan import RestorePlan, Ssh
 from runbook.model.recovery_url import is_salvage, snapshot_part
 from runbook.model.snapshot_url import is_store_reference
 from runbook.planfile import load as planfile
@@ -46,7 +44,7 @@ class Origin:
     @property
     def login(self) -> Ssh:
         """The login for a host that the plan lacks."""
-        return replace(self.typed_login.override(common_login(self.plan.nodes)), user_is_default=False)
+        return login_for_other_hosts(self.plan.nodes, self.typed_login)
 
     @property
     def backups(self) -> str:
@@ -55,18 +53,7 @@ class Origin:
 
     def list_hosts(self, typed_hosts: Sequence[str]) -> tuple[str, ...]:
         """Return the plan's control planes and members, and the typed hosts, which replace the plan's."""
-        typed_addresses = set()
-        for word in typed_hosts:
-            with contextlib.suppress(UsageError):  # it is refused when the hosts are asked
-                typed_addresses.add(normalize_host(parse_targets([word], self.login)[0].node.host))
-        nodes = [node for node in self.plan.nodes if normalize_host(node.host) not in typed_addresses]
-        return (*map(self._as_argument, nodes), *typed_hosts)
-
-    def _as_argument(self, node: Node) -> HostArgument:
-        ssh = self.typed_login.override(node.ssh)
-        word = format_destination(node.host, "" if ssh.user_is_default else ssh.user, 0 if ssh.port == 22 else ssh.port)
-        typed_option = ("--local",) if ssh.is_local else ("--host", word)
-        return HostArgument(word, typed_option, node=replace(node, ssh=ssh))
+        return list_plan_hosts(self.plan.nodes, typed_hosts, self.typed_login)
 
     @contextlib.contextmanager
     def opening_backups(self) -> Iterator[None]:

@@ -22,6 +22,7 @@ from runbook.survey.requests import NO_TOOL
 
 _MAX_COPIES = 99
 """As in the schema."""
+_OWN_LOGINS = "without a user or a key, everybody logs in as their SSH configuration says, or else as root"
 PLACEHOLDER = "name-the-snapshot-here.db"
 """Placeholder for a missing snapshot: ``validate`` accepts it, ``run`` reports that the file does not exist."""
 
@@ -92,7 +93,7 @@ def render_hosts(draft: Draft, surveyed: Sequence[HostFacts]) -> dict[str, Any]:
             draft.notes("workers"),
             "their kubelets are restarted after the restore" if draft.workers else "",
         ),
-        "ssh": render_ssh(draft),
+        "ssh": Commented(render_ssh(draft), [_OWN_LOGINS]) if draft.is_shared else render_ssh(draft),
         "etcd": render_etcd(draft),
         "controlPlane": render_control_plane(draft, surveyed),
         "tools": render_tools(draft),
@@ -141,7 +142,7 @@ def render_control_plane(draft: Draft, surveyed: Sequence[HostFacts]) -> dict[st
 def render_ssh(draft: Draft) -> dict[str, Any]:
     """Return ``spec.ssh``."""
     identity = _render_value(draft.ssh.identity_file)
-    return {
+    settings = {
         **({} if _leaves_user_open(draft) else {"user": draft.ssh.user}),
         "port": draft.ssh.port,
         "identityFile": Commented(identity, behind="" if identity else "empty: the SSH agent and ~/.ssh/config"),
@@ -151,6 +152,8 @@ def render_ssh(draft: Draft) -> dict[str, Any]:
         "connectTimeout": format_duration(draft.ssh.connect_timeout),
         **({"transport": draft.ssh.transport} if draft.ssh.transport != "auto" else {}),
     }
+    left_out = ("identityFile", "knownHostsFile") if draft.is_shared else ()
+    return {key: value for key, value in settings.items() if key not in left_out}
 
 
 def _leaves_user_open(draft: Draft) -> bool:

@@ -13,7 +13,7 @@ from runbook.base import age_keys
 from runbook.base.errors import UsageError
 from runbook.base.files import flush_to_disk, sync_name
 from runbook.base.redaction.typed import mask_input
-from runbook.discovery.git_ignore import keep_out_of_git
+from runbook.discovery.git_ignore import is_in_work_tree, keep_out_of_git
 from runbook.discovery.output_file import NO_PLAN
 from runbook.model.plan import StoreLocation
 from runbook.planfile.locations import check_endpoint_url, check_store_url
@@ -87,10 +87,7 @@ def from_options(
     """Check the options, and fill in their defaults, ``beside`` the plan. Nothing is written. Raises UsageError."""
     if key or not recipients:
         key = _absolute(key or beside / DEFAULT_KEY_FILE)
-    collector = next(
-        (Path(directory) for directory in _COLLECTORS if os.access(directory, os.W_OK)), beside / "metrics"
-    )
-    protection = Protection(normalize_store(store), key, recipients, _absolute(metrics or collector))
+    protection = Protection(normalize_store(store), key, recipients, _absolute(metrics or _choose_metrics(beside)))
     try:
         for recipient in recipients:
             age_keys.parse_recipient(recipient)
@@ -109,6 +106,16 @@ def from_options(
         raise UsageError(str(error), reference="identity-invalid", facts=NO_PLAN, next=_HELP) from error
     identity = pyrage.x25519.Identity.generate()
     return replace(protection, recipients=(*recipients, str(identity.to_public())), new_key=str(identity))
+
+
+def _choose_metrics(beside: Path) -> Path:
+    """Metrics change with every backup, so they stay out of Git's work tree."""
+    for directory in _COLLECTORS:
+        if os.access(directory, os.W_OK):
+            return Path(directory)
+    if not is_in_work_tree(beside / "metrics"):
+        return beside / "metrics"
+    return Path(os.environ.get("XDG_STATE_HOME") or "~/.local/state") / "runbook-metrics"
 
 
 def _absolute(path: Path) -> Path:

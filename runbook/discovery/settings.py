@@ -19,6 +19,7 @@ from runbook.cluster.tested_versions import find_too_old
 from runbook.cluster.tools import ETCD_TOOLS, parse_located, tools_in_directory
 from runbook.discovery.draft import Draft
 from runbook.discovery.surveying import fingerprints_of
+from runbook.model.backup_plan import Backup
 from runbook.model.generation import round_up_bump
 from runbook.planfile import formats
 from runbook.planfile.load import load_backup
@@ -185,6 +186,11 @@ def name_restore(draft: Draft, given: str, origin: str = "--name") -> None:
         _rename(draft, stored, "the store has several clusters, and the snapshots of this name have the hosts' CAs")
     if stored and draft.name != stored:
         draft.warn("name", f"this name selects among the store's clusters, but the hosts' snapshots are named {stored}")
+
+
+def name_after_backup(draft: Draft, backup: Backup) -> None:
+    """In a store that clusters share, only this name selects the backup plan's snapshots."""
+    _rename(draft, backup.name, f"as in {backup.file.name}, whose snapshots have this name")
 
 
 def name_backup(draft: Draft, given: str, hosts: Sequence[HostFacts], out: Path | None) -> None:

@@ -367,7 +367,7 @@ def rendered_units(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
 
 
 def printed_commands(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
-    """A user types what `schedule -o` prints, with RHEL's secure_path. Only the units write to the store."""
+    """A user runs the script that `schedule -o` names, with RHEL's secure_path. Only the units write to the store."""
     lab, store, metrics = desk.lab, s3.store("printed"), f"{HOME}/metrics"
     machine.put(RHEL, b'Defaults secure_path="/sbin:/bin:/usr/sbin:/usr/bin"\n', "440", "root")
     init = ["runbook", "init", "--kind=backup", "--name=printed", f"--metrics={metrics}", "-o", "backup.yaml"]

@@ -8,11 +8,12 @@ from __future__ import annotations
 import os
 import pwd
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from runbook.backup.schedule import install_script
 from runbook.backup.schedule.naming import ValidSchedule, validate_schedule
-from runbook.base.errors import NextStep, UsageError
+from runbook.base.errors import UsageError
 from runbook.base.files import replace_file
 from runbook.model.backup_plan import Backup
 from runbook.model.cron import parse_cron
@@ -27,8 +28,6 @@ WEEKLY = "30 3 * * sun"
 _TEMPORARY = ("/tmp", "/var/tmp", "/run", "/dev/shm")  # noqa: S108 - nothing is written there
 _HOMES = ("/home", "/root", "/var/home", "/var/roothome")
 SELINUX = Path("/sys/fs/selinux/enforce")
-_CREDENTIAL_PREFIXES = {"s3": "AWS_", "gs": "GOOGLE_", "az": "AZURE_"}
-"""How the variables of each store begin."""
 
 
 def require_no_other_plan(backup: Backup, directory: Path | None = None, *, with_drill: bool = True) -> None:
@@ -39,48 +38,30 @@ def require_no_other_plan(backup: Backup, directory: Path | None = None, *, with
     installed_units.require_no_other_plan(backup.file, [f"{kind}-{backup.name}.service" for kind in kinds], directory)
 
 
-def write(backup: Backup, program: Path, directory: Path) -> list[Path]:
-    """Write the units, and the drill's plan. Return their paths. Raises UsageError and Refused."""
+def write(backup: Backup, program: Path, directory: Path, env: Mapping[str, str]) -> tuple[list[Path], Path]:
+    """Write the units, the drill's plan, and the script that installs them. Raises UsageError and Refused.
+
+    Return the paths of the former, and of the script.
+    """
     require_no_other_plan(backup, directory)
-    texts = _render_files(validate_schedule(backup), program, directory.absolute())
+    schedule = validate_schedule(backup)
+    texts = _render_files(schedule, program, directory.absolute())
+    script = directory / f"install-{backup.name}.sh"
+    script_values = template_values(schedule, program) | {"user": _user()}
+    absolute_files = [directory.absolute() / name for name in texts]
+    script_text = install_script.render(backup, program, absolute_files, script_values, env)
     try:
         directory.mkdir(parents=True, exist_ok=True)
         for name, text in texts.items():
             replace_file(directory / name, text.encode(), 0o644)
+        replace_file(script, os.fsencode(script_text), 0o755)
     except OSError as error:
         message = f"-o {directory}: {error.strerror}"
         inspect_command = shlex.join(["ls", "-ld", str(directory.absolute().parent)])
         raise UsageError(
             message, reference="file-unwritable", facts="no unit was installed", next=(inspect_command,)
         ) from error
-    return [directory / name for name in texts]
-
-
-def install_steps(backup: Backup, files: Sequence[Path], env: Mapping[str, str]) -> Iterator[NextStep]:
-    """Yield the commands that install and start the units. Another plan may be installed before they are typed."""
-    check = shlex.join(["runbook", "snapshot", "schedule", str(backup.file.absolute()), "--check"])
-    sudo = "" if os.geteuid() == 0 and "SUDO_USER" not in env else "sudo "
-    prefix = _CREDENTIAL_PREFIXES.get(backup.store.url.partition("://")[0])
-    if prefix and any(name.startswith(prefix) for name in env):
-        keep = f"printenv | grep ^{prefix} | {sudo}install -D -m 600 /dev/stdin /etc/runbook/{backup.name}.env"
-        yield NextStep(
-            f"{check} && {keep}", "gives the services this shell's credentials; they must not be temporary ones"
-        )
-    units = [file.absolute() for file in files if file.suffix in (".service", ".timer")]
-    timed = {file.with_suffix(".service") for file in units if file.suffix == ".timer"}
-    folder = shlex.quote(str(units[0].parent))
-    names = " ".join(file.name for file in units if file not in timed)
-    install = (
-        f"(cd {folder} && {sudo}install -m 644 {' '.join(file.name for file in units)} "
-        f"{installed_units.SYSTEM_UNIT_DIRECTORY})"
-    )
-    yield NextStep(f"{check} && {install} && {sudo}systemctl daemon-reload", "installs the units")
-    if backup.follow.wanted:
-        restart = f"{sudo}systemctl try-restart runbook-follow-{backup.name}.service"
-        yield NextStep(restart, "restarts log shipping if it runs, to load the new unit and version")
-    yield NextStep(f"{sudo}systemctl enable --now {names}", "starts them")
-    for service in (file.name for file in units if file in timed):
-        yield NextStep(f"{sudo}systemctl start {service}", "tries it once")
+    return [directory / name for name in texts], script
 
 
 def warnings(backup: Backup, program: Path, env: Mapping[str, str]) -> Iterator[str]:

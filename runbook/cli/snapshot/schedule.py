@@ -9,15 +9,14 @@ from pathlib import Path
 import click
 
 from runbook.backup.arguments import load_backup_plan
-from runbook.backup.schedule import unit_files
+from runbook.backup.schedule import install_script, unit_files
 from runbook.backup.schedule.render import ScheduleKind, render
-from runbook.base.errors import NextStep, UsageError, command, format_closing
+from runbook.base.errors import NextStep, UsageError, format_closing
 from runbook.base.text import as_json
 from runbook.cli.executable import find_service_executable
 from runbook.cli.options import BACKUP_PLAN, OUTPUT
 from runbook.cli.snapshot.output import print_notice, show
 from runbook.model.backup_plan import Backup
-from runbook.model.login_options import LoginOptions, as_options, format_destination
 from runbook.model.snapshot_url import OBJECT_STORE_SCHEMES
 
 NO_BUNDLE_WARNING = (
@@ -44,7 +43,7 @@ SHARED_CREDENTIALS_WARNING = (
     "out",
     type=click.Path(path_type=Path),
     metavar="DIR",
-    help="Write all of systemd's unit files into this directory, and print how to enable them.",
+    help="Write systemd's unit files into this directory, with a script that installs them.",
 )
 @click.option("--check", is_flag=True, help="Only check that no other plan has installed units of this name.")
 @OUTPUT
@@ -95,9 +94,8 @@ def _choose_kind(systemd: bool, only: str | None) -> ScheduleKind:
 
 
 def _write_units(backup: Backup, program: Path, directory: Path, output: str) -> None:
-    files = unit_files.write(backup, program, directory)
-    steps = [_fetch_etcd_step(backup)] if backup.drill else []
-    steps += unit_files.install_steps(backup, files, os.environ)
+    files, script = unit_files.write(backup, program, directory, os.environ)
+    step = _make_install_step(backup, script)
     warnings = list(unit_files.warnings(backup, program, os.environ))
     if backup.store.url.partition("://")[0] in OBJECT_STORE_SCHEMES:
         print_notice(SHARED_CREDENTIALS_WARNING)
@@ -106,18 +104,13 @@ def _write_units(backup: Backup, program: Path, directory: Path, output: str) ->
     meaning = f"do not move {program}, the plan or {directory.absolute()}, because the services use them"
     if backup.recipients:
         meaning += "; keep a copy of the private key elsewhere"
-    document = {"kind": "systemd", "files": list(map(str, files)), "warnings": warnings}
-    document |= {"next": [step.command for step in steps], "next_notes": [step.note for step in steps]}
-    show(document, "\n".join([*map(str, files), *format_closing("nothing runs yet", meaning, steps)]), output)
+    document = {"kind": "systemd", "files": list(map(str, files)), "script": str(script), "warnings": warnings}
+    document |= {"next": [step.command], "next_notes": [step.note]}
+    show(document, "\n".join([*map(str, files), *format_closing("nothing runs yet", meaning, [step])]), output)
 
 
-def _fetch_etcd_step(backup: Backup) -> NextStep:
-    node = backup.hosts.members[0]
-    argv = ["runbook", "drill", "fetch-etcd"]
-    if node.ssh.is_local:
-        argv.append("--local")
-        login = {}
-    else:
-        argv += ["--host", format_destination(node.host, node.ssh.user, node.ssh.port)]
-        login = as_options(LoginOptions.from_ssh(node.ssh).as_plan_values())
-    return NextStep(command(argv, login), "copies the etcd binaries for drills. Repeat it after an etcd upgrade")
+def _make_install_step(backup: Backup, script: Path) -> NextStep:
+    note = "read it first: it installs and starts the units, and tries each job once"
+    if install_script.find_credential_prefix(backup, os.environ):
+        note += ". The services get this shell's credentials, which must not be temporary ones"
+    return NextStep(shlex.join(["sh", str(script.absolute())]), note)

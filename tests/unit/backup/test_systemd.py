@@ -160,7 +160,7 @@ def test_the_service_starts_the_one_file_and_not_what_it_unpacked(
 
 def test_the_drill_has_the_plans_store_and_its_log(tmp_path: Path) -> None:
     plan = backup(tmp_path, follow={}, drill={})
-    *_, file = unit_files.write(plan, Path("/usr/local/bin/runbook"), tmp_path / "units")
+    (*_, file), _ = unit_files.write(plan, Path("/usr/local/bin/runbook"), tmp_path / "units", {})
     drill, _ = load_drill(file)
     assert (drill.store, drill.store.kms_key, drill.follow) == (plan.store, "alias/etcd", True)
 

@@ -46,11 +46,12 @@ def test_a_store_is_enough_for_everything(desk):
 
     written = answer(*shlex.split(next_steps(said.stdout)[-1].command)[2:])
     texts = {Path(file).name: Path(file).read_text() for file in written["files"]}
-    (enable,) = (command.split("--now")[1].split() for command in written["next"] if "enable" in command)
+    script = Path(written["script"]).read_text()
+    (enable,) = (line.split("--now")[1].split() for line in script.splitlines() if "enable --now" in line)
     assert (len(enable), enable) == (3, [name for name in texts if "[Install]" in texts[name]])
     drill, warnings = planfile.load_drill(Path(written["files"][-1]))
     assert (drill.store, drill.identity_file, drill.metrics, warnings) == (backup.store, key, backup.metrics, ())
-    everything = said.output + backup.text.decode() + json.dumps([written, texts])
+    everything = said.output + backup.text.decode() + json.dumps([written, texts, script])
     assert [word for word in (secret, "hunter2") if word in everything] == []
 
 
@@ -136,6 +137,13 @@ def test_git_does_not_take_the_key(desk, key):
     assert {key, "etcd.db", "backup.yaml"}.intersection(staged_files()) == {"backup.yaml"}
     assert str((desk.home / key).with_name(".gitignore")) in said.stderr
     assert ".gitignore" not in init(desk, "--store", "store", "--key", key).stderr
+
+
+def test_the_metrics_stay_out_of_the_work_tree(desk):
+    git("init", "-q")
+    init(desk, "--store", "s3://backups/prod")
+    assert plan().metrics.is_dir()
+    assert not plan().metrics.is_relative_to(desk.home)
 
 
 def test_a_key_outside_a_work_tree_gets_no_ignore_file(desk):

@@ -80,8 +80,8 @@ def test_another_plans_units_are_refused(desk, first):
         desk.init(*ALL, "--kind=backup", "--store=store", "--name=prod", "-o", file)
     answer("schedule", first, "-o", "a")
     assert code("snapshot", "schedule", "b.yaml", "-o", "a") == 3
-    (install,) = (one for one in answer("schedule", "b.yaml", "-o", "b")["next"] if "daemon-reload" in one)
-    guard = shlex.split(install.partition(" && ")[0])[1:]
+    script = Path(answer("schedule", "b.yaml", "-o", "b")["script"]).read_text()
+    (guard,) = (shlex.split(line)[2:] for line in script.splitlines() if line.endswith("--check"))
     assert code(*guard) == 0
     for unit in Path("a").glob("*.service"):
         (units.SYSTEM_UNIT_DIRECTORY / unit.name).write_text(unit.read_text())

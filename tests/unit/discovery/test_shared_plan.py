@@ -1,0 +1,80 @@
+"""`init --snapshot BACKUP_PLAN` writes the restore plan that a team keeps in Git."""
+
+import json
+from pathlib import Path
+
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from runbook.cli.main import cli
+from runbook.planfile import load as planfile
+from tests.support.init_desk import ALL, Desk
+
+ENDPOINT = "http://127.0.0.1:9"
+
+
+@pytest.fixture
+def desk(tmp_path, monkeypatch):
+    monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
+    return Desk(tmp_path, monkeypatch)
+
+
+def write_backup_plan(desk, *words, hosts=ALL):
+    desk.init(*hosts, "--kind=backup", "-o", "backup.yaml", *(words or ["--store=store"]))
+
+
+def init(*words, code=0):
+    done = CliRunner().invoke(cli, ["init", "--snapshot", "backup.yaml", "-o", "restore.yaml", *words])
+    assert done.exit_code == code, done.output
+    return done
+
+
+def test_it_has_the_backup_plans_name_hosts_and_store(desk):
+    write_backup_plan(desk, "--store=s3://backups/prod", f"--endpoint={ENDPOINT}", "--region=eu")
+    init()
+    backup, _ = planfile.load_backup(Path("backup.yaml"))
+    plan = planfile.load(Path("restore.yaml"))
+    assert (plan.name, plan.snapshot.base.store) == (backup.name, backup.store)
+    assert [node.host for node in plan.nodes] == [node.host for node in backup.hosts.nodes]
+    assert yaml.safe_load(Path("restore.yaml").read_text())["spec"]["snapshot"]["from"] == "s3://backups/prod?latest"
+
+
+def test_init_logs_in_like_the_backups_but_the_plan_names_no_person(desk):
+    write_backup_plan(desk, hosts=["--host=alice@10.0.1.10", "--host=alice@10.0.1.11", "--host=bob@10.0.1.12:2222"])
+    (warning,) = [text for text in json.loads(init("--output=json").stdout)["warnings"] if "User bob" in text]
+    logins = [target.node.ssh for target in desk.asked]
+    assert [(ssh.user, ssh.identity_file, ssh.known_hosts_file) for ssh in logins] == [
+        (user, desk.key, desk.known) for user in ("alice", "alice", "bob")
+    ]
+    assert str(desk.key) in warning
+    nodes = planfile.load(Path("restore.yaml")).nodes
+    assert [(node.ssh.user_is_default, node.ssh.port) for node in nodes] == [(True, 22), (True, 22), (True, 2222)]
+    assert [file for file in (desk.key, desk.known) if str(file) in Path("restore.yaml").read_text()] == []
+
+
+def test_nothing_of_the_day_is_written(desk):
+    write_backup_plan(desk)
+    for machine in desk.machines:
+        machine.etcd = machine.api = machine.db = False  # any other plan gets a bump from the clock
+    init()
+    spec = yaml.safe_load(Path("restore.yaml").read_text())["spec"]
+    assert "bumpRevision" not in spec["cluster"]
+    assert (spec["snapshot"]["sha256"], spec["verify"]["secrets"]) == ("", [])
+
+
+def test_typed_hosts_are_added_and_replace_a_planned_login(desk):
+    write_backup_plan(desk, hosts=ALL[:4])
+    init("--host=ops@10.0.1.11", "--host=ops@10.0.1.12")
+    assert [target.node.ssh.user for target in desk.asked] == ["root", "ops", "ops"]
+    assert len(planfile.load(Path("restore.yaml")).nodes) == 3
+
+
+def test_another_kind_of_plan_is_refused(desk):
+    desk.init(*ALL, "--snapshot=etcd.db", "-o", "backup.yaml")
+    assert "EtcdBackup" in init(code=2).stderr
+
+
+def test_new_machines_take_no_backup_plan(desk):
+    write_backup_plan(desk)
+    init("--fresh-hosts", code=2)
