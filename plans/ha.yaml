@@ -20,8 +20,9 @@ spec:
   snapshot:
     # On your machine: file:///path, or a path relative to this file. On a node's disk: host://m1/opt/backup/etcd.db
     # In a store of `runbook snapshot save` (s3://, gs://, az://, file:///DIRECTORY, host://m1/DIRECTORY):
-    #   from: "s3://example-backups/prod-eu1?latest=verified"              the newest verified one
-    #   from: "s3://example-backups/prod-eu1?at=2026-04-09T14:00:00Z"      the newest verified one until then
+    #   from: "s3://example-backups/prod-eu1?latest"                       recommended: the newest data, with the log
+    #   from: "s3://example-backups/prod-eu1?latest=verified"              only the newest snapshot, maybe hours older
+    #   from: "s3://example-backups/prod-eu1?at=2026-04-09T14:00:00Z"      the newest snapshot until then
     #   from: s3://example-backups/prod-eu1/prod-eu1-20260409t140000z-3f2a.db.zst.age                      this one
     #   from: member://freshest                                            a member's own data; see docs/reference/sources.md
     #   from: "etcd.db?until=before-delete:namespace/payments"             a point in time

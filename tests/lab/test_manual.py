@@ -4,19 +4,21 @@ import json
 import re
 import shutil
 from contextlib import ExitStack, closing
+from pathlib import Path
 
-import pyrage
 import pytest
 import yaml
 
 from tests.support import webhook_server
 from tests.support.manual_labs import LABS
+from tests.support.stand_in_systemd import put_stand_ins
 from tests.tutorial import scenes
 from tests.tutorial.reader import OUTDATED, Reader
 from tests.tutorial.shell import COLUMNS, LINES
 from tools.docs import FOLDER
 
 pytestmark = pytest.mark.lab
+TEAM = FOLDER.parent / "plans/team"
 
 
 @pytest.mark.timeout(1200)
@@ -28,40 +30,71 @@ def test_a_page_works_as_printed(name):
         assert not reader.follow(FOLDER / f"{page}.md", story), OUTDATED
 
 
-def adapt_the_teams_example(reader: Reader) -> None:
-    """Copy plans/team into the reader's home, with a store and a key of its own."""
-    shutil.copytree(FOLDER.parent / "plans/team", reader.home, dirs_exist_ok=True)
-    (reader.home / "backups/prod").mkdir(parents=True)
-    key = pyrage.x25519.Identity.generate()
-    (reader.home / "backup.key").write_text(f"{key}\n")
-    (reader.home / "backup.key").chmod(0o600)
-    for plan in reader.home.glob("prod/*.yaml"):
-        text = re.sub(r"age1\w+", str(key.to_public()), plan.read_text())
-        text = re.sub(r"/mnt|/etc/runbook|/var/lib/node_exporter/textfile_collector", str(reader.home), text)
-        plan.write_text(text)
-    reader.type("export RUNBOOK_AGE_IDENTITY=~/backup.key")
+def type_the_recipe(reader: Reader) -> None:
+    """Type the commands of the team's page in a clone. This checkout stands for the installed package."""
+    put_stand_ins(reader.home / "machine")
+    reader.type("git init -q --bare origin && git clone -q origin ops && cd ops")
+    reader.type("git config user.name oncall && git config user.email oncall@example.com")
+    recipe = re.findall(r"```sh\n(.*?)```", (FOLDER / "team.md").read_text(), re.DOTALL)[0].splitlines()
+    assert len(recipe) == 10
+    for command in recipe[1:]:
+        typed = re.sub(r'"\$\(pipx .*/share/doc/etcd-runbook', str(FOLDER.parent), command)
+        typed = typed.replace("s3://", "~/")
+        reader.type(f"PATH=~/machine:$PATH {typed}" if typed.startswith("sh ") else typed)
+    committed = [".github/workflows/backups.yml", "prod/backup.yaml", "prod/restore.yaml"]
+    assert reader.type("git --git-dir ~/origin ls-tree -r --name-only HEAD | cat") == committed
+    assert reader.type("git status --porcelain --ignored") == []
+
+
+def start_service(reader: Reader, name: str, *more: str) -> None:
+    """Do what systemd would do with an installed unit."""
+    unit = (reader.home / "machine/etc/systemd/system" / f"{name}-prod.service").read_text()
+    reader.type(" ".join([*re.findall(r"^ExecStart=(.*)", unit, re.MULTILINE), *more]))
+
+
+def add_the_examples_steps(plan: Path) -> None:
+    document = yaml.safe_load(plan.read_text())
+    example = yaml.safe_load((TEAM / "prod/restore.yaml").read_text())["spec"]
+    document["spec"] |= {"steps": example["steps"], "notify": example["notify"]}
+    plan.write_text(yaml.safe_dump(document).replace("true: any", "on: any"))
+
+
+def read_steps(workflow: str) -> list[dict]:
+    return yaml.safe_load((TEAM / f".github/workflows/{workflow}.yml").read_text())["jobs"][workflow]["steps"]
 
 
 @pytest.mark.timeout(1800)
-def test_the_teams_example_works_as_printed():
+def test_the_teams_recipe_works_as_printed():
     with closing(Reader("/home/oncall")) as reader, ExitStack() as servers:
         reader.log_in_beside_a_cluster(**LABS["team"])
-        adapt_the_teams_example(reader)
-        slack = reader.lab.in_operator(lambda: servers.enter_context(webhook_server.serving()))
-        reader.type(f"export SLACK_WEBHOOK='{slack.url}'")
-        workflow = yaml.safe_load((reader.home / ".github/workflows/dry-run.yml").read_text())
-        _, job, upload = workflow["jobs"]["dry-run"]["steps"]
-        result = reader.home / upload["with"]["path"]
+        type_the_recipe(reader)
+        clone = reader.home / "ops"
+        _, daily = read_steps("backups")
+        (reader.home / "daily.sh").write_text(daily["run"])
+        daily_job = f"MAX_AGE={daily['env']['MAX_AGE']} bash -e ~/daily.sh"
+        _, dry_run, upload = read_steps("dry-run")
+        shutil.copy(TEAM / "dry-run.sh", clone)
+        result = clone / upload["with"]["path"]
 
-        screen = reader.type(job["run"], exit=3)  # there is no backup yet
+        reader.type(daily_job, exit=3)  # no service has run yet
+        screen = reader.type(dry_run["run"], exit=3)
         assert sum(1 + len(line) // COLUMNS for line in screen) <= LINES
         assert json.loads(result.read_text())["exit_code"] == 3
 
-        reader.type("runbook snapshot save prod/backup.yaml && runbook snapshot follow prod/backup.yaml --once")
+        start_service(reader, "runbook-snapshot")
+        start_service(reader, "runbook-follow", "--once")
+        start_service(reader, "etcd-drill")
         scenes.shop(reader)
-        reader.type("runbook snapshot follow prod/backup.yaml --once && kubectl -n shop create configmap unshipped")
+        start_service(reader, "runbook-follow", "--once")
+        reader.type("kubectl -n shop create configmap unshipped")
+        reader.type(daily_job)
+
+        add_the_examples_steps(clone / "prod/restore.yaml")
+        slack = reader.lab.in_operator(lambda: servers.enter_context(webhook_server.serving()))
+        reader.type(f"export SLACK_WEBHOOK='{slack.url}' RUNBOOK_AGE_IDENTITY=~/backup.key")
+        reader.type(dry_run["run"])
+        assert json.loads(result.read_text())["exit_code"] == 0
         assert not reader.follow(FOLDER / "team.md"), OUTDATED
 
-        assert json.loads(result.read_text())["exit_code"] == 0
         assert reader.type("kubectl -n shop get configmaps -o name") == ["configmap/prices"]
         assert [list(post) for post in slack.posts] == [["text"]] * 3  # the outage, the pause, the end

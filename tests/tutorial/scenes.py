@@ -52,11 +52,23 @@ def damaged_majority(reader):
     _ruin(reader, "m2 m3")
 
 
+def team_plans(reader):
+    """The plans of the team's recipe, for one control plane."""
+    options = "--kind backup --name prod --host cp1 --store ~/store --key ~/backup.key"
+    reader.type(f"mkdir prod && runbook init {options} -o prod/backup.yaml")
+    reader.type("runbook init --snapshot prod/backup.yaml -o prod/restore.yaml")
+    shipped_log(reader)
+
+
+def shipped_log(reader):
+    reader.type("runbook snapshot follow prod/backup.yaml --once")
+
+
 def shipped_and_damaged(reader):
     """The shop is in no snapshot, but in the shipped log."""
-    reader.type("runbook snapshot follow backup.yaml --once")
+    shipped_log(reader)
     shop(reader)
-    reader.type("runbook snapshot follow backup.yaml --once")
+    shipped_log(reader)
     _ruin(reader, "m1")
 
 

@@ -39,6 +39,18 @@ def test_the_teams_example_keeps_keys_and_snapshots_out_of_git(tmp_path: Path) -
     assert git(tmp_path, "ls-files", "--others", "--exclude-standard") == example
 
 
+@pytest.mark.slow
+def test_the_daily_job_asks_for_every_cluster_and_fails_if_one_does(tmp_path: Path) -> None:
+    _, job = yaml.safe_load((TEAM / ".github/workflows/backups.yml").read_text())["jobs"]["backups"]["steps"]
+    for cluster in ("old", "recent"):
+        (tmp_path / cluster).mkdir()
+        (tmp_path / cluster / "restore.yaml").touch()
+    runbook = 'runbook() { echo "$3"; [ "$3" = recent/restore.yaml ] || return 3; }'
+    argv = ["bash", "-ec", f"{runbook}\n{job['run']}"]
+    done = subprocess.run(argv, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout.split()) == (3, ["old/restore.yaml", "recent/restore.yaml"])
+
+
 def test_only_the_dry_run_decides_the_teams_job() -> None:
     workflow = yaml.safe_load((TEAM / ".github/workflows/dry-run.yml").read_text())
     _, dry_run, upload = workflow["jobs"]["dry-run"]["steps"]

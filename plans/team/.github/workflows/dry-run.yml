@@ -1,5 +1,6 @@
-# The runner has runbook, jq, the store, the age key, and an SSH login with root or sudo on the control planes.
-# So let only the protected branch use it, and never a pull request.
+# The second job, for those who want it. The runner has runbook, jq, the store, the age key,
+# and an SSH login with root or sudo on the control planes. So let only the protected branch use it,
+# and never a pull request.
 name: dry run
 
 on:
