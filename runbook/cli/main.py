@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import gc
+import inspect
 import shlex
 import sys
 from collections.abc import Iterator
@@ -36,11 +37,18 @@ def _exit_on_ctrl_c() -> Iterator[None]:
         sys.exit(Interrupted.code)
 
 
+def _write_paragraph(formatter: click.HelpFormatter, text: str) -> None:
+    formatter.write_paragraph()
+    with formatter.indentation():
+        formatter.write_text(text)
+
+
 class _RootGroup(LazyGroup):
     """Turn errors into a message on standard error and the documented exit codes."""
 
     sections: ClassVar = {
-        "Before": ("triage", "history", "init", "validate", "preview"),
+        "The cluster is down, or data is lost": ("triage", "history"),
+        "Write and check a plan": ("init", "validate", "preview"),
         "Repair or restore": ("undelete", "run", "status", "serve", "resume", "rollback", "adopt"),
         "After": ("report", "finish", "runs", "diagnose"),
         "Snapshots": ("snapshot",),
@@ -66,6 +74,17 @@ class _RootGroup(LazyGroup):
         "backup": "snapshot save",
         "version": "--version",
     }
+
+    def format_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Begin with the commands. Of the help text, only the first paragraph stands above them."""
+        summary, *details = inspect.cleandoc(self.help or "").split("\n\n")
+        self.format_usage(ctx, formatter)
+        _write_paragraph(formatter, summary)
+        self.format_commands(ctx, formatter)
+        click.Command.format_options(self, ctx, formatter)
+        for paragraph in details:
+            _write_paragraph(formatter, paragraph)
+        self.format_epilog(ctx, formatter)
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         super().format_epilog(ctx, formatter)

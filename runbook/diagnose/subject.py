@@ -11,7 +11,8 @@ from runbook.base.errors import RunbookError
 from runbook.base.files import decode_text
 from runbook.base.text import listed
 from runbook.guidance import approved_plan, run_selection
-from runbook.guidance.plan_handle import is_plan_file, plan_name_in
+from runbook.guidance.plan_handle import is_plan_file
+from runbook.model.host_lock import plan_name_in
 from runbook.model.plan import Node, Plan, RunsAs, Worker
 from runbook.model.services import API_SERVER, ETCD, STATIC_POD, SYSTEMD
 from runbook.model.step import RunInputs

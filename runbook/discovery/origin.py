@@ -88,8 +88,11 @@ class Origin:
         draft.kept["verify"] = {key: value for key, value in verify.items() if value != []}
         draft.kept["steps"] = list(self._place_commands(draft, "step", spec.get("steps", ())))
         draft.kept["snapshot"] = self._keep_snapshot_settings(draft)
-        restore_keys = ("owner",) if draft.readdress else ("owner", "strategy")
-        draft.kept["restore"] = {key: value for key, value in spec.get("restore", {}).items() if key in restore_keys}
+        if self.plan.owner != RestorePlan.owner:  # otherwise the hosts may know better
+            draft.owner = self.plan.owner
+            draft.forget("owner")
+        if self.plan.uses_new_directory and not draft.readdress:
+            draft.kept["restore"] = {"strategy": self.plan.strategy}
         if ignored := listed(entry.check for entry in self.plan.ignore_checks):
             draft.note("name", f"{self.plan.file.name} ignores {ignored}; this plan does not")
 

@@ -10,9 +10,10 @@ from collections.abc import Mapping, Sequence
 
 from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
+from runbook.base.pasting import Prose
 from runbook.guidance import run_commands
 from runbook.hosts.commands import read_only_script, ssh_command
-from runbook.model.command_lines import adopt_command
+from runbook.model.command_lines import adopt_command_for_lock, leads_to_run
 from runbook.model.host_lock import LockHolder, describe_lock_holder, parse_lock_line, parse_lock_output
 from runbook.model.reason import Reason
 from runbook.model.step import Target
@@ -93,16 +94,7 @@ def advice_for_holder(lock_holder: LockHolder, targets: Sequence[Target]) -> lis
     """Return the commands for the run that has locked these hosts: here if it is known here, else there, or `adopt`."""
     local_run = next((run for run in runs.all_runs() if run.id == lock_holder.run), None)
     if local_run is None:
-        ask_step = (
-            f"ask {lock_holder.user_at_machine or 'the person who started that run'}; on that machine, type: "
-            f"runbook status {lock_holder.run}"
-        )
-        takeover_command = adopt_command(targets[0].host, lock_holder.run, lock_holder.workspace)
-        return [
-            *_advise_to_look(lock_holder, targets[0]),
-            ask_step,
-            NextStep(takeover_command, "only if that machine is lost: takes that run over on this machine"),
-        ]
+        return _advise_on_colleagues_run(lock_holder, targets[0])
     status_command = f"runbook status {lock_holder.run}"
     engine = local_run.find_engine_process()
     if engine:
@@ -122,13 +114,16 @@ def advice_for_holder(lock_holder: LockHolder, targets: Sequence[Target]) -> lis
     ]
 
 
-def _advise_to_look(lock_holder: LockHolder, target: Target) -> list[NextStep]:
-    """Return ``status PLAN``, if the responder has a plan's file that leads to the run's directory."""
+def _advise_on_colleagues_run(lock_holder: LockHolder, target: Target) -> list[str]:
+    """Return how to look at the run, and how to take it over."""
     plan = target.plan
-    if not (plan.text and plan.file.is_file()) or lock_holder.workspace not in ("", target.host.paths.workspace):
-        return []
-    command = shlex.join(("runbook", "status", str(plan.file), "--run", lock_holder.run))
-    return [NextStep(command, "shows that run, and changes nothing")]
+    owner = lock_holder.user_at_machine or "the person who started it"
+    look: str = Prose(f"ask {owner} what `runbook status {lock_holder.run}` shows on their machine")
+    if leads_to_run(plan, target.host, lock_holder):
+        status_command = shlex.join(("runbook", "status", str(plan.file), "--run", lock_holder.run))
+        look = NextStep(status_command, "shows that run, and changes nothing")
+    takes_over = f"takes that run over, and locks {owner} out: ask first, if you can"
+    return [look, NextStep(adopt_command_for_lock(plan, target.host, lock_holder), takes_over)]
 
 
 def _remove_lock_command(target: Target, note: str = "removes the lock; first find out who created it") -> str:

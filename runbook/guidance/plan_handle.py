@@ -39,11 +39,6 @@ def name_in_triage_advice(plan: Plan) -> None:
         invocation.set_triage_command(triage_command(plan))
 
 
-def plan_name_in(run_id: str) -> str:
-    """Return the plan's name, with which a run's ID begins."""
-    return run_id.rsplit("-", 2)[0]
-
-
 def start_time_in(run_id: str) -> str:
     """Return the time in a run's ID, as a text that sorts like the time."""
     return run_id.rpartition("-")[0].rpartition("-")[2]

@@ -16,6 +16,7 @@ from runbook.base.state_directory import state_path, usual_state_path
 from runbook.base.text import columns, format_timestamp, visible
 from runbook.guidance import plan_handle, run_commands
 from runbook.guidance.approved_plan import try_load_plan
+from runbook.model.host_lock import plan_name_in
 from runbook.model.plan import Plan
 from runbook.model.run_status import RunStatus
 from runbook.procedures.replay import replay_run
@@ -183,7 +184,7 @@ def find_local_run(run_id: str) -> LocalRun | None:
 
 def list_runs_of_plan(plan: Plan, *, with_refused: bool = False) -> list[LocalRun]:
     """The plan's runs on this machine, newest first."""
-    namesakes = [run for run in _list_run_directories() if plan_handle.plan_name_in(run.id) == plan.name]
+    namesakes = [run for run in _list_run_directories() if plan_name_in(run.id) == plan.name]
     local_runs = _drop_invalid_runs([_load_local_run(run) for run in namesakes])
     wanted_runs = [local_run for local_run in local_runs if with_refused or not local_run.was_refused]
     return [local_run for local_run in wanted_runs if _counts_for_plan(local_run, plan)]

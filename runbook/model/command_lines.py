@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Iterable, Sequence
 
 from runbook.base.errors import NextStep, command
+from runbook.model.host_lock import LockHolder, plan_name_in
 from runbook.model.login_options import LoginOptions, as_options, effective_login, format_destination
 from runbook.model.plan import Node, Paths, Plan, RepairPlan, RestorePlan, Worker
 from runbook.model.step import RunInputs
@@ -21,6 +22,18 @@ def adopt_command(host: Node | Worker, run_id: str, workspace: str = "", *, omit
     custom_workspace = workspace if workspace != Paths().workspace else ""
     options = {"--run": run_id, **_login_options(host), "--workspace": custom_workspace}
     return command(("runbook", "adopt", *_host_arguments(host)), options | {omit_option: ""})
+
+
+def adopt_command_for_lock(plan: Plan, host: Node | Worker, lock_holder: LockHolder) -> str:
+    """Return `adopt PLAN` if the run that has locked this host has the plan's name, and else `adopt --host`."""
+    if leads_to_run(plan, host, lock_holder) and plan_name_in(lock_holder.run) == plan.name:
+        return command(("runbook", "adopt", str(plan.file)), {})
+    return adopt_command(host, lock_holder.run, lock_holder.workspace)
+
+
+def leads_to_run(plan: Plan, host: Node | Worker, lock_holder: LockHolder) -> bool:
+    """Return True if a command that names the plan's file finds the directory of the lock's run."""
+    return plan.is_from_own_file and lock_holder.workspace in ("", host.paths.workspace)
 
 
 def triage_command(plan: Plan) -> str:

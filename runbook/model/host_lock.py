@@ -84,6 +84,11 @@ def parse_lock_line(line: str) -> LockHolder | None:
     return lock_holder if lock_holder and lock_holder.run else None
 
 
+def plan_name_in(run_id: str) -> str:
+    """Return the plan's name, with which a run's ID begins."""
+    return run_id.rsplit("-", 2)[0]
+
+
 def describe_lock_holder(lock_holder: LockHolder) -> str:
     """Describe the holder of a host's lock."""
     since = f", since {format_timestamp(lock_holder.since)}" if lock_holder.since else ""

@@ -26,6 +26,7 @@ from runbook.planfile import (
     point_in_time,
     repair,
     snapshot_option,
+    typography,
     webhooks,
     whitespace,
 )
@@ -264,6 +265,8 @@ def _validate_document(
     if kind in (RESTORE, REPAIR):
         faults += _locate(tree, layout.errors(view))
         warning_faults += _locate(tree, warn_placeholders(view))
+    if kind in (RESTORE, REPAIR, DRILL):
+        warning_faults += typography.find_warnings(view, tree, decode_text(data).splitlines())
     if kind in (RESTORE, DRILL):
         faults += _locate(tree, signer_errors(view))
     if kind == RESTORE and not started:

@@ -52,19 +52,22 @@ class TriageOptions:
     """Look at hosts that a run has locked, but not at their data."""
 
 
-def require_unlocked(seen: Sequence[HostFacts]) -> None:
+def require_unlocked(seen: Sequence[HostFacts], given_plan: Plan | None = None) -> None:
     """Raise HostLocked for an unfinished run. What looks broken may be its work, and a repair would undo that work."""
     locked = [(host, host.setup.lock_holder) for host in seen if host.setup.lock_holder]
     if locked:
         _, holder = locked[0]
         hosts = [host for host, other in locked if other.run == holder.run]
+        targets = [target_of(host, len(seen)) for host in hosts]
         raise HostLocked(
             f"an unfinished run has locked {listed(host.setup.name or host.name for host in hosts)}: "
             f"{describe_lock_holder(holder)}",
             reference="run-locked",
             facts="no host is changed, and no plan was written",
             meaning="that run may have stopped the cluster: resume it or roll it back before you repair anything",
-            next=foreign_lock.advice_for_holder(holder, [target_of(host, len(seen)) for host in hosts]),
+            next=foreign_lock.advice_for_holder(
+                holder, [replace(target, plan=given_plan or target.plan) for target in targets]
+            ),
         )
 
 

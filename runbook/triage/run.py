@@ -249,7 +249,7 @@ def _collect_facts(
     if membership.lacks_nodes(seen):  # one slow answer is no fault
         seen, snapshot = ask_hosts(request)
     try:
-        require_unlocked(seen)
+        require_unlocked(seen, request.origin.plan if request.origin else None)
     except HostLocked as error:
         if not options.despite_locks:
             raise
@@ -345,6 +345,6 @@ def _next_triage(request: InitRequest, cluster: ClusterFacts, user: str) -> Next
         f"{user}@[{host}]" if ":" in host else f"{user}@{host}" for host in unnamed_hosts.find_hosts_to_name(cluster)
     ]
     command = request.command_line_for([*request.hosts, *new_hosts])
-    if not new_hosts:
+    if not (new_hosts or request.origin):  # with a plan, the command is short enough to be shown
         return RepeatCommand(command, "shows what is left to do")
     return NextStep(command, "reads all hosts" if cluster.unnamed_running_members else "shows what is left to do")

@@ -10,7 +10,7 @@ from runbook.checks import concerns
 from runbook.checks.scripts import shell
 from runbook.hosts.commands import is_node, read_only_script, ssh_command
 from runbook.model.check import Answers, Check, hosts_that_answered
-from runbook.model.command_lines import adopt_command
+from runbook.model.command_lines import adopt_command_for_lock
 from runbook.model.finding import Finding, Severity
 from runbook.model.host_lock import LockHolder, parse_lock_output
 from runbook.model.plan import Node, Plan
@@ -50,7 +50,7 @@ class Locks(Check, id="Locks"):
             elif lock.run == inputs.run:
                 yield self.ok(node.name, "locked by this run")
             else:
-                adopt = adopt_commands.setdefault(lock.run, adopt_command(node, lock.run, lock.workspace))
+                adopt = adopt_commands.setdefault(lock.run, adopt_command_for_lock(plan, node, lock))
                 yield self._judge_foreign_lock(node, lock, adopt)
 
     def _judge_foreign_lock(self, node: Node, lock: LockHolder, adopt: str) -> Finding:

@@ -14,7 +14,7 @@ from runbook.guidance.approved_plan import try_load_plan
 from runbook.guidance.foreign_lock import host_locked_error
 from runbook.guidance.run_selection import LocalRun
 from runbook.hosts.connecting import host_connector
-from runbook.model.host_lock import foreign_lock_reason
+from runbook.model.host_lock import foreign_lock_reason, plan_name_in
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.model.transport import READ_ONLY_CLAIM, Hosts
@@ -91,7 +91,7 @@ def _find_locking_run(listing: RunListing) -> str:
     locking_ids = [run_id for run_id in lock_counts if not _is_left_behind(run_id, listing)]
 
     def rank(run_id: str) -> tuple[bool, int, str]:
-        has_plan_name = plan_handle.plan_name_in(run_id) == listing.plan.name
+        has_plan_name = plan_name_in(run_id) == listing.plan.name
         return has_plan_name, lock_counts[run_id], plan_handle.start_time_in(run_id)
 
     return max(locking_ids, key=rank, default="")

@@ -15,6 +15,7 @@ from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
 from runbook.base.text import columns, listed, printable
 from runbook.guidance import plan_handle
 from runbook.model.command_lines import adopt_command
+from runbook.model.host_lock import plan_name_in
 from runbook.model.login_options import LoginOptions, format_destination
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Target
@@ -77,7 +78,7 @@ class RunListing:
 
     def list_candidates(self) -> list[str]:
         """Return the runs with the plan's name, newest first. If any is widespread, only those count."""
-        run_ids = [run_id for run_id in self.list_run_ids() if plan_handle.plan_name_in(run_id) == self.plan.name]
+        run_ids = [run_id for run_id in self.list_run_ids() if plan_name_in(run_id) == self.plan.name]
         return [run_id for run_id in run_ids if self.is_widespread(run_id)] or run_ids
 
 
@@ -135,7 +136,7 @@ def read_run(hosts: Hosts, listing: RunListing, run_id: str) -> RunOnHosts:
     }
     copies = {**missing_reasons, **host_copies.fetch_copies(hosts, listing.run_dirs(run_id))}
     choice = journal_choice.choose_journal(copies, run_id, request_for(plan))
-    has_plan_name = plan_handle.plan_name_in(run_id) == plan.name
+    has_plan_name = plan_name_in(run_id) == plan.name
     is_of_plan = has_plan_name and plan_handle.is_same_operation(plan, parse_run_plan(choice, plan))
     has_namesakes = listing.list_candidates() != [run_id]
     return RunOnHosts(run_id, copies, choice, has_namesakes, is_of_plan)
@@ -204,13 +205,16 @@ def no_run_error(listing: RunListing, run_id: str = "") -> UsageError:
         remarks.append(f"{listed(silent_hosts)} did not answer, and may have the run")
     if other_ids := listing.list_run_ids():
         remarks.append(f"the hosts have other runs: {', '.join(other_ids)}")
+    locking_ids = [other_id for other_id in other_ids if other_id != run_id and listing.list_locked_hosts(other_id)]
+    shows = "shows the run that has locked the hosts, and how to take it over"
+    looks = [NextStep(format_command("status", plan, other_id), shows) for other_id in locking_ids]
     subject = f"{run_id} is not" if run_id else f"no run of {plan.file} is"
     return UsageError(
         f"{subject} open on {listed(list(known_runs))}",
         reference="no-run-known",
         facts="nothing was changed",
         meaning="\n".join(remarks),
-        next=(NextStep("runbook runs", "lists the runs on this machine, also the closed ones"),),
+        next=(*looks, NextStep("runbook runs", "lists the runs on this machine, also the closed ones")),
     )
 
 

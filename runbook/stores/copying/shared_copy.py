@@ -86,7 +86,7 @@ class KeepingCommand:
             holders = set.intersection(*(set(spare_keys.holders(directory)) for directory in self.used_directories))
             local = {node.name for node in self.hosts.members if node.ssh.is_local} if self.hosts else set()
             if holders - local:
-                yield f"{note} Its key is in memory, and {' or '.join(sorted(holders - local))} can give it again."
+                yield note  # a host gives the key again, even after a reboot here
             elif holders:
                 yield f"{note} A reboot destroys its key."
             else:

@@ -468,15 +468,12 @@ def _describe_failed_command(entry: HostCommand, action: str) -> str:
     code = entry.code
     why = entry.cause or entry.said
     detail = f": {why}" if why else ""
+    if entry.optional and (entry.cause or code is not None):
+        return f"  ! {host}: no action needed now; the step goes on without this: {why or f'exit code {code}'}"
     if entry.cause:
-        failure_sign = "?" if code is None else "✗"
-        sign = "!" if entry.optional else failure_sign
-        return f"  {sign} {host}{detail}"
+        return f"  {'?' if code is None else '✗'} {host}{detail}"
     if code is None:
         return f"  ? {host}: result unknown{detail} ({action})"
-    if entry.optional:
-        detail = detail or f": exit code {code}"
-        return f"  ! {host}: a command that the step does not need failed{detail}"
     if code != 0:
         return f"  ✗ {host}: exit code {code}{detail} ({action})"
     return ""

@@ -84,8 +84,8 @@ def test_a_run_that_meets_another_says_that_alone(desk: Desk) -> None:
     for wrong in ("etcd.yaml is missing", "runbook finish", explanation.UNCHANGED):
         assert wrong not in typed.err
     assert commands_of(typed)[0] == f"runbook status {desk.quoted} --run other-1"
-    assert re.search("eve@laptop.* other-1$", typed.next[1])
-    assert typed.next[2].startswith("runbook adopt --host root@10.0.1.10 --run other-1 --identity-file ")
+    assert "eve@laptop" in typed.next[1]
+    assert typed.next[1].startswith("runbook adopt --host root@10.0.1.10 --run other-1 --identity-file ")
     assert commands_of(typed)[-1] == f"runbook preview --check {desk.quoted}"
 
 

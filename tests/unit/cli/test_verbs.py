@@ -86,9 +86,11 @@ def test_each_check_id_that_the_readers_look_for_is_that_of_a_check() -> None:
 
 
 def test_help_has_each_verb_once() -> None:
-    listed = CliRunner().invoke(cli, ["--help"]).output.partition("Options:")[2].splitlines()
+    listed = CliRunner().invoke(cli, ["--help"]).output.partition("Options:")[0].splitlines()
+    assert not any("Exit codes" in line for line in listed)
     named = [line.split()[0] for line in listed if line.startswith("  ") and line.split()[0] in VERBS]
     assert sorted(named) == sorted(VERBS)
+    assert named[0] == "triage"
 
 
 @pytest.mark.parametrize(("typed", "meant"), [("restore", "run"), ("plan", "preview"), ("rolback", "rollback")])

@@ -12,17 +12,20 @@ import yaml
 from click.testing import CliRunner
 
 from runbook.base import age_keys
+from runbook.base.errors import HostLocked
 from runbook.base.layout import Screen
 from runbook.cli import triage as command
 from runbook.cli.main import cli
 from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts
 from runbook.guidance.plan_handle import name_in_triage_advice
 from runbook.model.command_lines import triage_command
+from runbook.model.host_lock import LockHolder
 from runbook.model.repairs import repair_from_values
 from runbook.planfile.load import load, load_with_warnings, validate
 from runbook.stores.known_location import find_location
 from runbook.survey.cause import Cure
 from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.triage.examine import require_unlocked
 from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.restores import with_plan
 from runbook.triage.way import Way
@@ -97,9 +100,13 @@ def team(tmp_path, monkeypatch):
 
 
 def test_a_restore_keeps_what_the_team_has_decided(team):
-    team.write(ignoreChecks=[{"check": "disk-space", "reason": "thin pool"}], paths={"workspace": "/data/runbook"})
+    team.write(
+        ignoreChecks=[{"check": "disk-space", "reason": "thin pool"}],
+        paths={"workspace": "/data/runbook"},
+        restore={"owner": "etcd:etcd", "strategy": "new-directory"},
+    )
     original, written = load(team.file), load(Path(team.restore().plan))
-    for field in ("name", "ticket", "steps", "notify", "timeouts", "directory"):
+    for field in ("name", "ticket", "steps", "notify", "timeouts", "directory", "owner", "strategy"):
         assert getattr(written, field) == getattr(original, field)
     assert (written.verify.checks, written.verify.secrets) == (original.verify.checks, original.verify.secrets)
     assert written.as_restore.snapshot.base.identity_file == team.file.with_name("age.key")
@@ -207,3 +214,22 @@ def test_the_directory_is_absolute_and_a_run_keeps_its_own(team):
     assert (load(team.file).directory, load(team.file, base=team.out).directory) == (Path("/srv/team"), team.out)
     team.write(directory="..")
     assert [problem.path for problem in validate(team.file)] == ["spec.directory"]
+
+
+@pytest.mark.parametrize(
+    ("run", "workspace", "adopt"),
+    [
+        ("prod-20260409t140000z-1a2b", "", "runbook adopt git/team.yaml"),
+        ("prod-eu-20260409t140000z-1a2b", "", "runbook adopt --host root@10.0.1.10 "),
+        ("prod-20260409t140000z-1a2b", "/elsewhere", "runbook adopt --host root@10.0.1.10 "),
+    ],
+)
+def test_a_lock_leads_to_adopt_with_the_plan_if_that_finds_the_run(team, run, workspace, adopt):
+    request = team.ask()
+    holder = LockHolder(run, "eve@laptop", "", "", None, workspace=workspace)
+    seen = [replace(host, setup=replace(host.setup, lock_holder=holder)) for host in ask_hosts(request)[0]]
+    with pytest.raises(HostLocked) as refusal:
+        require_unlocked(seen, request.origin.plan)
+    _, takeover = refusal.value.next
+    assert takeover.command.startswith(adopt)
+    assert "eve@laptop" in takeover.note

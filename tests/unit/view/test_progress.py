@@ -24,6 +24,7 @@ from runbook.procedures.etcd.steps.outage import StartControllers, StartEtcd, St
 from runbook.procedures.etcd.steps.prepare import SnapshotKeptData
 from runbook.procedures.etcd.steps.verify import RestartWorkerKubelets
 from runbook.procedures.replay import replay
+from runbook.runs.entries import HostCommand
 from runbook.runs.journal import Line
 from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.view.progress import json_lines
@@ -31,7 +32,7 @@ from runbook.view.progress import listener as progress
 from runbook.view.progress import plain as plain_lines
 from runbook.view.progress.listener import RunStart
 from runbook.view.progress.rows import Mark
-from runbook.view.progress.tracker import Tracker
+from runbook.view.progress.tracker import Tracker, _describe_failed_command
 from tests.fake.hosts import FakeHosts, Fuse
 from tests.fake.sessions import PROCEDURE, RUN, Life, plan
 from tests.support.golden import golden
@@ -633,3 +634,10 @@ def test_in_a_pipe_every_wait_is_one_short_line_that_names_its_reason(one: Any) 
         assert (text.count("\n"), len(text) <= 120, "\x1b" in text, "sh -c" in text) == (1, True, False, False), text
         assert isinstance(row.step, CheckStep) or re.search(r"(ip-10-0-1-0|w1)\b.*: \S+", text)
     golden(*dict.fromkeys(unclocked(text).strip() for text in said))
+
+
+@pytest.mark.parametrize("detail", [{"said": "no etcd server"}, {"cause": "no etcd server"}])
+def test_the_failure_of_an_optional_command_says_that_it_needs_no_action(detail: dict[str, str]) -> None:
+    entry = HostCommand({"code": 1}, host="m1", optional=True, **detail)
+    expected = "  ! m1: no action needed now; the step goes on without this: no etcd server"
+    assert _describe_failed_command(entry, "keep a server") == expected

@@ -86,5 +86,5 @@ fi
 rm -f -- "$to.part"
 if [ -e "$to.version" ]; then refused="$refused; kept: $(cat -- "$to.version" | head -n 1)"; fi
 echo "no etcd server${series:+ of version $series} was found on this host${refused:+ ($(echo "$refused" | cut -c 3-))}\
-: put one on PATH there" >&2
+; a rollback needs one on PATH there" >&2
 exit 1

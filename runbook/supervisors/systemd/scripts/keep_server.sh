@@ -23,5 +23,5 @@ for path in "$@"; do
   exit
 done
 rm -f -- "$to.part" "$to.version.part"
-echo "no etcd server${series:+ of version $series} was found on this host: put one on PATH there" >&2
+echo "no etcd server${series:+ of version $series} was found on this host; a rollback needs one on PATH there" >&2
 exit 1

@@ -1,0 +1,49 @@
+"""Find the quotes and dashes that a wiki or a chat has put in place of plain ones. A shell takes them for letters."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Iterator, Sequence
+
+from runbook.planfile.problems import KeyPath
+from runbook.planfile.rules import REPAIRS, SPEC, STEPS, PlanView
+from runbook.planfile.yaml_tree import Fault, Mapping, Position, find_position
+
+_QUOTES = "\u2018-\u201f\u2032\u2033\u00ab\u00bb\u2039\u203a\uff02\uff07"
+_DASHES = "\u2010-\u2015\u2212\uff0d"
+_TYPOGRAPHIC = re.compile(f"(?P<quote>[{_QUOTES}])|[{_DASHES}]")
+
+
+def find_warnings(plan: PlanView, tree: Mapping, lines: Sequence[str]) -> Iterator[Fault]:
+    """Yield one warning for each source and each command that has any, at the first one in the file's ``lines``."""
+    for where, effect in _list_texts(plan):
+        text = plan.get(where)
+        if not (isinstance(text, str) and (match := _TYPOGRAPHIC.search(text))):
+            continue
+        character = match[0]
+        kind, plain = ("quote", "\" or '") if match["quote"] else ("dash", "- or --")
+        found = f"found {character} (U+{ord(character):04X}, {unicodedata.name(character).lower()})"
+        message = f"{found}, which is no plain {kind}: {effect}; unless you mean that, write {plain}"
+        if others := len(_TYPOGRAPHIC.findall(text)) - 1:
+            message += f", and check the {others} more in this value"
+        start = find_position(tree, where)
+        yield Fault(_find_character(character, lines, start, text.count("\n") + 1), where, message)
+
+
+def _list_texts(plan: PlanView) -> Iterator[tuple[KeyPath, str]]:
+    """Yield the keys of the sources and the commands, each with what such a character does there."""
+    for entry in ((*SPEC, "snapshot"), *plan.entries(REPAIRS)):
+        yield (*entry, "from"), "it is read as a part of the name"
+    for entry in (*plan.entries(STEPS), *plan.entries((*SPEC, "verify", "checks"))):
+        for key in ("run", "undo"):
+            yield (*entry, key), "the command gets it as a letter"
+
+
+def _find_character(character: str, lines: Sequence[str], start: Position, more_lines: int) -> Position:
+    """Return its place in the value that begins at ``start``; else ``start``, as for an escape."""
+    for number, line in enumerate(lines[start.line - 1 : start.line + more_lines], start.line):
+        index = line.find(character, start.column - 1 if number == start.line else 0)
+        if index >= 0:
+            return Position(number, index + 1)
+    return start
