@@ -2,7 +2,8 @@
 
 The cluster has to be up (`make real-up`), and this machine idle. Each round restores a healthy cluster, a dead one, and
 one after a power cut, with both in turn; who goes first alternates. A client measures when the API answers.
-`run` has a terminal, and its prompt is answered at once.
+`run` has a terminal, and its prompt is answered at once. The script's time depends on the kubelet's timers, so
+`--against release` compares with the last release instead, by the part that is runbook's own: until etcd is started.
 After Ctrl-C or a failure, the figures so far are printed. Exits with 1 where a goal is missed.
 """
 
@@ -25,7 +26,8 @@ from statistics import median
 import yaml
 
 from runbook.lab import Lab
-from tests.bench.steps import seconds_by_command, seconds_by_step
+from tests.bench.steps import began_at, seconds_by_command, seconds_by_step
+from tests.compat.releases import LAST
 from tests.real.client import Client
 from tests.real.cluster import is_serving
 from tests.real.desk import RealDesk, config
@@ -46,6 +48,8 @@ GOALS = (
     ("power cut: command to first answer", "power-cut runbook outage", "power-cut script outage", 1.25),
     ("checks, dead against healthy", "dead checks", "healthy checks", 1.5),
     ("triage of a dead cluster against the healthy checks", "dead triage", "healthy checks", 3.0),
+    ("power cut: until etcd starts, against the release", "power-cut runbook own time", "power-cut release own time", 0.5),
+    ("healthy cluster: outage, against the release", "healthy runbook outage", "healthy release outage", 1.0),
 )
 """What is compared, the two figures, and the highest ratio of their medians."""
 
@@ -57,14 +61,16 @@ def main(argv: list[str]) -> int:
     """Measure; print each figure, then the ratios."""
     parser = argparse.ArgumentParser(prog="python -m tests.bench.realoutage", description=__doc__)
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
-    parser.add_argument("--only", choices=STATES, help="restore only such a cluster")
+    parser.add_argument("--only", choices=STATES, action="append", help="restore only such a cluster; repeatable")
+    parser.add_argument("--against", choices=("script", "release"), default="script", help="default: %(default)s")
     chosen = parser.parse_args(argv)
+    rival = with_script if chosen.against == "script" else with_last_release
     seen: dict[str, list[float]] = defaultdict(list)
     try:
         with prepared_desk() as desk:
             for number in range(chosen.rounds):
-                for state in [chosen.only] if chosen.only else STATES:
-                    for way in (with_runbook, with_script)[:: -1 if number % 2 else 1]:
+                for state in chosen.only or STATES:
+                    for way in (with_runbook, rival)[:: -1 if number % 2 else 1]:
                         for what, seconds in measured(desk, way, state).items():
                             seen[what].append(seconds)
                             load = os.getloadavg()[0]
@@ -168,32 +174,46 @@ def kill(desk: RealDesk, meanwhile: Callable[[], Figures] = dict) -> Figures:
     return figures
 
 
+def bring_into(desk: RealDesk, state: str, meanwhile: Callable[[], Figures] = dict) -> Figures:
+    """Break the cluster, unless it shall be healthy. ``meanwhile`` is called while a dead one settles."""
+    if state == "dead":
+        return kill(desk, meanwhile)
+    if state == "power-cut":
+        cut_power(desk.lab, DEAD_FOR)
+    return {}
+
+
 def with_runbook(desk: RealDesk, state: str) -> Figures:
     def asked() -> Figures:
         triage = ("triage", *desk.hosts(), "--snapshot", desk.snapshot)
         return {"dead checks": timed(desk.warnings), "dead triage": timed(lambda: desk.runbook(*triage))}
 
-    figures: Figures = {}
-    if state == "dead":
-        figures = kill(desk, asked)
-    elif state == "power-cut":
-        cut_power(desk.lab, DEAD_FOR)
-    else:
-        figures = {"healthy checks": timed(desk.warnings)}
-    figures |= restored(desk, f"{state} runbook", lambda: desk.on_a_terminal(desk.plan))
-    figures[f"{state} runbook prompt"] = desk.asked_after
-    print(seconds_by_step(desk.lines()), file=sys.stderr)
-    print(seconds_by_command(desk.lines(), "StopApiServers", "StopEtcd"), file=sys.stderr)
+    figures = bring_into(desk, state, asked)
+    if state == "healthy":
+        figures["healthy checks"] = timed(desk.warnings)
+    return figures | run_on_a_terminal(desk, f"{state} runbook", sys.executable)
+
+
+def with_last_release(desk: RealDesk, state: str) -> Figures:
+    python = LAST.python()
+    bring_into(desk, state)
+    return run_on_a_terminal(desk, f"{state} release", python)
+
+
+def run_on_a_terminal(desk: RealDesk, name: str, python: str | Path) -> Figures:
+    figures = restored(desk, name, lambda: desk.on_a_terminal(desk.plan, python=python))
+    journal = desk.lines()
+    figures[f"{name} prompt"] = desk.asked_after
+    figures[f"{name} own time"] = began_at(journal, "StartEtcd") - desk.typed_at
+    print(seconds_by_step(journal), file=sys.stderr)
+    print(seconds_by_command(journal, "StopApiServers", "StopEtcd"), file=sys.stderr)
     desk.runbook("finish", "--yes")
     return figures
 
 
 def with_script(desk: RealDesk, state: str) -> Figures:
     lab = desk.lab
-    if state == "dead":
-        kill(desk)
-    elif state == "power-cut":
-        cut_power(lab, DEAD_FOR)
+    bring_into(desk, state)
     argv = [str(SCRIPT), str(lab.ssh_config), str(desk.snapshot), secrets.token_hex(8)]
     argv += [f"{host.name}={host.ip}" for host in lab.nodes]
 

@@ -12,6 +12,12 @@ def seconds_by_step(journal) -> str:
     return f"seconds by step: {', '.join(took)}"
 
 
+def began_at(journal, step) -> float:
+    """When the first command of that step was sent, in seconds since 1970."""
+    first = next(line for line in journal if line.get("step") == step and line["event"] == "begin")
+    return datetime.fromisoformat(first["at"]).timestamp()
+
+
 def seconds_by_command(journal, *steps) -> str:
     """A line for each command of these steps on each host, with its script and the end of its output."""
     begins, rows = {}, []

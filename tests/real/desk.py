@@ -45,6 +45,8 @@ class RealDesk(Keeper):
     over: datetime.datetime = datetime.datetime.min
     asked_after: float = 0.0
     """Seconds from typing the last `run` on a terminal to its prompt."""
+    typed_at: float = 0.0
+    """When that `run` was typed, in seconds since 1970."""
 
     @property
     def api(self) -> Api:
@@ -147,14 +149,18 @@ class RealDesk(Keeper):
         """All that `run` shows on a terminal before it asks for the plan's name. The answer is no."""
         return self.on_a_terminal(plan, agree=False)
 
-    def on_a_terminal(self, plan: Path, *, agree: bool = True) -> str:
-        """Type `run`, answer its one prompt at once, and wait for the end. Return the text up to the prompt."""
+    def on_a_terminal(self, plan: Path, *, agree: bool = True, python: str | Path = sys.executable) -> str:
+        """Type `run`, answer its one prompt at once, and wait for the end. Return the text up to the prompt.
+
+        ``python`` has the release to run. ``-P`` keeps it from taking the checkout in the current directory.
+        """
         name = yaml.safe_load(plan.read_text())["metadata"]["name"]
         question = re.compile(rf"\n\r*\n[^\n]* {name} [^\n]*: \Z".encode())
         ours, theirs = os.openpty()
         termios.tcsetwinsize(theirs, (60, 120))
         env = {**os.environ, "RUNBOOK_STATE_DIR": str(self.home / "state"), "TERM": "xterm", "NO_COLOR": "1"}
-        argv, shown = [sys.executable, "-m", "runbook", "run", str(plan)], b""
+        argv, shown = [python, "-P", "-m", "runbook", "run", str(plan)], b""
+        self.typed_at = time.time()
         with subprocess.Popen(argv, env=env, stdin=theirs, stdout=theirs, stderr=theirs) as process:
             try:
                 begun, first = time.monotonic(), b""
