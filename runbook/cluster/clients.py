@@ -39,7 +39,8 @@ def kubectl(target: Target, *args: str, timeout: float = 10.0, early: bool = Fal
     It retries forbidden requests briefly, see :data:`ONCE_ALLOWED_SCRIPT`. ``early``: the cluster may be dead, and an
     API server that has no etcd is not waited for.
     """
-    wrapper = ("sh", "-c", WITHOUT_ETCD_SCRIPT, "runbook", etcd_socket_filter(target)) if early else ()
+    api_port = str(target.node.api_server.secure_port)
+    wrapper = ("sh", "-c", WITHOUT_ETCD_SCRIPT, "runbook", etcd_socket_filter(target), api_port) if early else ()
 
     def argv_for(seconds: float) -> tuple[str, ...]:
         retry_seconds = str(int(min(FORBIDDEN_RETRY_SECONDS, seconds * 0.6)))

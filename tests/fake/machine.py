@@ -257,7 +257,7 @@ class FakeHost(Files):
             pod_scripts.READ_WITH_COPIES: self._both,
             scripts.WHILE_OPEN: self._once_allowed,
             clients.ONCE_ALLOWED_SCRIPT: self._once_allowed,
-            clients.WITHOUT_ETCD_SCRIPT: self._once_allowed,
+            clients.WITHOUT_ETCD_SCRIPT: lambda args, out, err: self.program(args[2:], out, err),
             tools.WITH_CRICTL_SCRIPT: self._once_allowed,
             tools.RUN_SCRIPT: lambda args, out, err: self.program(args[3:], out, err),
             tools.GATHER_SCRIPT: self._gather,

@@ -696,7 +696,7 @@ def unwrapped(words: Sequence[str]) -> tuple[str, ...]:
     """The command that is left without the scripts that only start it."""
     own = {
         kube.ONCE_ALLOWED_SCRIPT: 1,
-        kube.WITHOUT_ETCD_SCRIPT: 1,
+        kube.WITHOUT_ETCD_SCRIPT: 2,
         snapshot_integrity.STATUS_SCRIPT: 1,
         tools.WITH_CRICTL_SCRIPT: 1,
         tools.RUN_SCRIPT: 3,

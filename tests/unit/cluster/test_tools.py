@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shutil
 import socket
@@ -200,6 +201,37 @@ def test_nothing_waits_for_a_member_that_does_not_listen(host: Host) -> None:
     etcd, api = map(host.ask, questions)
     assert (etcd.out.split()[-1], etcd.code, has_timed_out(etcd)) == ("--command-timeout=500ms", 1, False)
     assert api.out.split()[-1] == "--request-timeout=1s"
+
+
+@pytest.mark.parametrize(
+    ("waiting", "accepted", "has_etcd", "last"),
+    [
+        (2, 0, False, "--request-timeout=50ms"),
+        (2, 1, False, "--request-timeout=1s"),
+        (0, 0, False, "--request-timeout=1s"),
+        (2, 0, True, "get"),
+    ],
+    ids=["never served", "slow, but may have a cache", "nobody has tried", "about to start"],
+)
+def test_nothing_waits_for_an_api_server_that_has_never_served(
+    host: Host, waiting: int, accepted: int, has_etcd: bool, last: str
+) -> None:
+    host.program("bin/kubectl", 'echo "$*"')
+    with contextlib.ExitStack() as stack:
+        api, etcd = (stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(2))
+        node = replace(
+            host.target.node,
+            client_urls=(f"https://127.0.0.1:{etcd.getsockname()[1]}",),
+            api_server=replace(host.target.node.api_server, secure_port=api.getsockname()[1]),
+        )
+        if not has_etcd:
+            etcd.close()
+        for _ in range(waiting):
+            stack.enter_context(socket.create_connection(api.getsockname()))
+        for _ in range(accepted):
+            stack.enter_context(api.accept()[0])
+        target = Target(replace(PLAN, nodes=(node,)), RunInputs(), node)
+        assert host.ask(clients.kubectl(target, "get", early=True)).out.split()[-1] == last
 
 
 @pytest.mark.parametrize(

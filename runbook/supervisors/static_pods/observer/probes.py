@@ -61,10 +61,9 @@ def _hosts_by_url(probes: Sequence[HealthProbe]) -> dict[str, str]:
 
 
 def probes_question(probes: Sequence[HealthProbe]) -> Command:
-    """Return the question that sends these probes."""
-    return read_only_script(
-        PROBE_SCRIPT, *(word for url, host in _hosts_by_url(probes).items() for word in (host, url))
-    )
+    """Return the question that sends these probes. It runs beside the others, because a server may let it wait."""
+    words = [word for url, host in _hosts_by_url(probes).items() for word in (host, url)]
+    return replace(read_only_script(PROBE_SCRIPT, *words), parallel=True)
 
 
 def parse_statuses(probes: Sequence[HealthProbe], result: Result) -> dict[str, int]:

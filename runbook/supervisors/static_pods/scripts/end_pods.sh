@@ -27,6 +27,7 @@ rm -f -- "$place/etcd-unseen" "$place/kubelet-refuses"
 touch -- "$place/kubelet-refuses" || :
 begun=$(cut -d. -f1 /proc/uptime)
 late=0
+is_first=yes
 while :; do
   left=
   silent=
@@ -81,5 +82,7 @@ while :; do
     fi
     exit 1
   fi
-  sleep 0.2
+  # The runtime answers when it has done the work, so the first listing after it needs no pause.
+  if [ -z "$is_first" ]; then sleep 0.2; fi
+  is_first=
 done
