@@ -30,10 +30,18 @@ def open_remote_database(ask: Ask, path: str) -> bolt.Database:
 
 def ask_position(ask: Ask, path: str) -> Position | None:
     """Return a database's position with one question; None if anything is unusual. Raises Unanswered."""
+    return parse_position_answer(ask(position_question(path)))
+
+
+def position_question(path: str) -> Command:
+    """Return the question for the pages that show a database's position."""
+    return command(PAGES_SCRIPT, path)
+
+
+def parse_position_answer(answer: Result | None) -> Position | None:
+    """Parse the answer to that question; None if anything is unusual. Raises Unanswered."""
     try:
-        return parse_position(
-            map(str.split, require_output(ask(command(PAGES_SCRIPT, path)), "the database").splitlines())
-        )
+        return parse_position(map(str.split, require_output(answer, "the database").splitlines()))
     except Unanswered:
         raise
     except Unreadable:

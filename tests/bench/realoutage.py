@@ -48,7 +48,12 @@ GOALS = (
     ("power cut: command to first answer", "power-cut runbook outage", "power-cut script outage", 1.25),
     ("checks, dead against healthy", "dead checks", "healthy checks", 1.5),
     ("triage of a dead cluster against the healthy checks", "dead triage", "healthy checks", 3.0),
-    ("power cut: until etcd starts, against the release", "power-cut runbook own time", "power-cut release own time", 0.5),
+    (
+        "power cut: until etcd starts, against the release",
+        "power-cut runbook own time",
+        "power-cut release own time",
+        0.5,
+    ),
     ("healthy cluster: outage, against the release", "healthy runbook outage", "healthy release outage", 1.0),
 )
 """What is compared, the two figures, and the highest ratio of their medians."""

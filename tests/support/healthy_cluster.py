@@ -68,6 +68,7 @@ from runbook.cluster.ports import REACH_SCRIPT
 from runbook.etcd_files.format.content import read
 from runbook.etcd_files.format.integrity import inspect_file
 from runbook.hosts.address import Address
+from runbook.members import remote_database
 from runbook.model.check import plan_hosts
 from runbook.model.finding import Finding, Severity
 from runbook.model.network_address import parse_ip_address
@@ -385,6 +386,8 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
             encryption.KEY_NAMES_SCRIPT,
             manifests.REPLACED_LINKS_SCRIPT,
             newest_data.LAST_WRITE_SCRIPT,
+            remote_database.PAGES_SCRIPT,
+            remote_database.PIECE_SCRIPT,
         ),
     )
     if text in silent:

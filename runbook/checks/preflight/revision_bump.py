@@ -23,8 +23,8 @@ from runbook.checks.surveyed import (
 from runbook.cluster import etcd
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.hosts.commands import is_member
-from runbook.members.recovery.disks import open_host_disks
 from runbook.members.recovery.note_texts import BUILT_EARLIER
+from runbook.members.recovery.stopped_databases import read_positions
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import NO_ACTION, REVISION_UNKNOWN, Finding
@@ -127,18 +127,15 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> int:
         """The highest revision in the databases of a dead cluster, if the bump depends on it; else 0.
 
-        An earlier restore may have raised it. Only a few pages are read, over connections of their own.
+        An earlier restore may have raised it.
         """
         if not plan.as_restore.cluster.bump_may_grow or member_statuses(answers) or _highest_revision_on_disks(plan):
             return 0
         nodes = [Target(plan, inputs, node) for node in STATUS.of(answers)]
         if not nodes:
             return 0
-        with open_host_disks(nodes) as disks:
-            return max(
-                (disk.revision for disk in disks if disk.is_position_consistent and disk.revision <= MAX_REVISION),
-                default=0,
-            )
+        revisions = [position.revision for position in read_positions(hosts, nodes).values()]
+        return max((revision for revision in revisions if revision <= MAX_REVISION), default=0)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Add the cluster's revision to the finding. After a total loss, it is the floor for a later run."""
