@@ -49,6 +49,23 @@ The result of a check, for each host or for the whole plan:
 Every warning and every blocking result shows what was found and what to do. A host that stops answering blocks, and so
 does a check that fails itself. The name in brackets is the check's reference; [errors.md](errors.md) lists all of them.
 
+## Ranks of warnings
+
+The prompt of `run`, the dry run, a refusal and the run's log list warnings in this order, so the gravest comes last.
+The prompt only counts the minor ones. `preview --check`, the run's log and its journal have them.
+JSON has every finding, and a warning's `rank`.
+
+| rank | the warning says |
+|---|---|
+| `minor` | nothing that could change your answer, such as an upgrade for later |
+| `unranked` | anything else |
+| `ignored` | that an ignored check would block |
+| `outside-plan` | that a host which is not in the plan may take part in the cluster |
+| `rollback` | that there may be no way back |
+| `data` | that data is lost, old or in doubt, or that the cluster is healthy |
+| `newer-data` | that newer data than the source's may exist |
+| `other-cluster` | that the source and the hosts may be of different clusters |
+
 ## Ignoring a check
 
 A check that *predicts* whether something will work can be wrong. Pass it with `--ignore-check ID` on `preview`, `run`,

@@ -10,6 +10,7 @@ from pathlib import Path
 import click
 
 from runbook.base import process
+from runbook.base.layout import Screen
 from runbook.base.process import interrupt_on_signals
 from runbook.base.text import visible
 from runbook.cli.confirm import build_confirmer
@@ -134,7 +135,7 @@ def _build_question(plan: Plan, prepared: PreparedRun, retry_command: str) -> Ca
         plan.name,
         require_terminal_now=require_terminal_now,
     )
-    return _with_preamble(format_announcement(plan, options.pause_at, options.skip), ask)
+    return _with_preamble(format_announcement(plan, options.pause_at, options.skip, Screen.current()), ask)
 
 
 def _with_preamble(preamble: str, ask: Callable[[str], None]) -> Callable[[str], None]:

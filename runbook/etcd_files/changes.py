@@ -93,8 +93,8 @@ class Changes:
     def summary(self) -> dict[str, Any]:
         """Return plain JSON data of a limited size, for findings and the journal.
 
-        Each verb has its count. ``kinds`` has, by verb, the most frequent kinds. ``named`` has the lists that a
-        responder must see before a restore, each as :func:`count_and_name` returns it, if it is not empty.
+        Each verb has its count. ``kinds`` has, by verb, the most frequent kinds, and Nodes last. ``named`` has the
+        lists that a responder must see before a restore, each as :func:`count_and_name` returns it, if it is not empty.
         """
         lists = {
             "namespaces-gone": _summarize_kind(self.created, "namespaces"),
@@ -133,6 +133,11 @@ class Changes:
 def counts_as_loss(key: bytes, known: Container[bytes]) -> bool:
     """Return False for what the control plane keeps by itself, which is no loss. ``known`` has the Nodes' keys."""
     return key not in _WRITTEN_BY_API_SERVERS and not (key.startswith(_MIRRORS) and mirroring_node(key) in known)
+
+
+def is_written_by_cluster(key: bytes) -> bool:
+    """Return True for a Node, a static pod of the control plane, and what API servers write by themselves."""
+    return key.startswith((b"/registry/minions/", *_MIRRORS)) or key in _WRITTEN_BY_API_SERVERS
 
 
 def last_write(key: bytes, stamp: Stamp) -> int:
@@ -186,7 +191,7 @@ def _summarize_by_kind(keys: Sequence[bytes]) -> list[dict[str, Any]]:
     by_kind: dict[str, list[bytes]] = defaultdict(list)
     for key in keys:
         by_kind[kind_of(key)].append(key)
-    ordered = sorted(by_kind.items(), key=lambda pair: (-len(pair[1]), pair[0]))[:MAX_NAMES]
+    ordered = sorted(by_kind.items(), key=lambda pair: (pair[0] == "nodes", -len(pair[1]), pair[0]))[:MAX_NAMES]
     return [
         {
             "kind": printable_key(kind.encode()),

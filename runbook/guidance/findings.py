@@ -10,7 +10,7 @@ from runbook.base.layout import Screen
 from runbook.base.text import group_hosts_by_message, listed, plural, printable
 from runbook.model import check_ids
 from runbook.model.check import Check
-from runbook.model.finding import ADVICE_FOR_LATER, DEAD_WORKER, NO_ACTION, NO_WAY_BACK, REVISION_UNKNOWN, Finding
+from runbook.model.finding import ADVICE_FOR_LATER, DEAD_WORKER, NO_ACTION, NO_WAY_BACK, REVISION_UNKNOWN, Finding, Rank
 from runbook.model.plan import Plan
 from runbook.model.step import Target
 from runbook.procedures.registry import RESTORE, known_checks, procedure_for_plan
@@ -33,6 +33,7 @@ class FindingGroup:
     observation: str
     hosts: list[str] = field(default_factory=list)
     remedies: list[str] = field(default_factory=list)
+    rank: Rank = Rank.UNRANKED
 
     @property
     def text(self) -> str:
@@ -73,18 +74,20 @@ def drop_follow_on_findings(findings: Sequence[Finding]) -> list[Finding]:
 
 
 def group_problems(findings: Iterable[Finding]) -> list[FindingGroup]:
-    """Return the problems, worst first; equal ones are merged."""
+    """Return the problems, the gravest last, because a terminal shows the end; equal ones are merged."""
     groups: dict[tuple[str, str, str], FindingGroup] = {}
     for finding in _unify_worker_warnings(list(findings)):
         if finding.severity == "ok":
             continue
         key = (finding.check, finding.severity, finding.saw)
-        group = groups.setdefault(key, FindingGroup(str(finding.severity), finding.saw))
+        group = groups.setdefault(key, FindingGroup(str(finding.severity), finding.saw, rank=finding.rank))
         if finding.host not in group.hosts:
             group.hosts.append(finding.host)
         if finding.do and finding.do not in group.remedies:
             group.remedies.append(finding.do)
-    return sorted(groups.values(), key=lambda merged: _SEVERITIES_WORST_FIRST.index(merged.severity))
+    return sorted(
+        groups.values(), key=lambda merged: (-_SEVERITIES_WORST_FIRST.index(merged.severity), merged.rank.gravity)
+    )
 
 
 def _unify_worker_warnings(findings: list[Finding]) -> list[Finding]:
@@ -322,6 +325,7 @@ def build_document(findings: Sequence[Finding]) -> list[dict[str, Any]]:
             "severity": str(finding.severity),
             "saw": finding.saw,
             "do": finding.do,
+            **({"rank": str(finding.rank)} if finding.severity == "warns" else {}),
             **finding.ignoring_fields(),
             **({"lines": finding.lines} if finding.lines else {}),
         }

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar, TypeVar
 
-from runbook.model.finding import Finding, Severity, reference_of_check
+from runbook.model.finding import Finding, Rank, Severity, reference_of_check
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import EMPTY_PROBE, Action, Command, Probe, Result, RunInputs, Step, Target
 
@@ -34,6 +34,8 @@ class Check(ABC):
     """What to do in general if the check does not pass, for the list of references. Findings have the exact advice."""
     severity: ClassVar[Severity] = Severity.BLOCKS
     """The worst severity that the check reports for a host; every check may also warn."""
+    rank: ClassVar[Rank] = Rank.UNRANKED
+    """The rank of its findings, unless a warning names its own. Never MINOR: a look that fails has this rank too."""
     if_ignored: ClassVar[str | None] = None
     """For a check that predicts whether something will work: what happens if it is right, and is ignored. It goes on
     from "If the check is right, ". A check that can block has this, or ``guards``, or both."""
@@ -126,20 +128,23 @@ class Check(ABC):
         """Return a finding that all is well on this host. ``data``: the figures in ``saw``."""
         return Finding(self.id(), host, Severity.OK, saw, data=data or {})
 
-    def warns(self, host: str, saw: str, do: str, data: Mapping[str, Any] | None = None) -> Finding:
+    def warns(
+        self, host: str, saw: str, do: str, data: Mapping[str, Any] | None = None, *, rank: Rank | None = None
+    ) -> Finding:
         """Return a warning; the restore continues. ``data``: the figures in ``saw``."""
-        return Finding(self.id(), host, Severity.WARNS, saw, do, data=data or {})
+        return Finding(self.id(), host, Severity.WARNS, saw, do, data=data or {}, rank=rank or self.rank)
 
     def blocks(self, host: str, saw: str, do: str) -> Finding:
         """Return a finding that prevents the restore. It can be ignored if the check only predicts."""
-        return Finding(self.id(), host, Severity.BLOCKS, saw, do, if_ignored=None if self.guards else self.if_ignored)
+        if_ignored = None if self.guards else self.if_ignored
+        return Finding(self.id(), host, Severity.BLOCKS, saw, do, if_ignored=if_ignored, rank=self.rank)
 
     def predicts(self, host: str, saw: str, do: str) -> Finding:
         """Return a blocking finding that can be ignored, although the check also guards.
 
         The check must still judge all that it guards on this host.
         """
-        return Finding(self.id(), host, Severity.BLOCKS, saw, do, if_ignored=self.if_ignored)
+        return Finding(self.id(), host, Severity.BLOCKS, saw, do, if_ignored=self.if_ignored, rank=self.rank)
 
 
 @dataclass(frozen=True)

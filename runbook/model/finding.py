@@ -31,6 +31,35 @@ class Severity(StrEnum):
     """Another run has locked the host: exit code 6, which takes precedence over blocking findings."""
 
 
+class Rank(StrEnum):
+    """How much a warning could change the answer to the confirmation prompt, from the least to the most.
+
+    Screens keep this order, so that the gravest warning is nearest to the prompt.
+    """
+
+    MINOR = "minor"
+    """It cannot change the answer. The prompt only counts it; `preview --check` and the run's log show it."""
+    UNRANKED = "unranked"
+    """Nobody has judged it, so it is shown."""
+    IGNORED = "ignored"
+    """It would block, but its check is ignored."""
+    OUTSIDE_PLAN = "outside-plan"
+    """A host that is not in the plan may take part in the cluster."""
+    ROLLBACK = "rollback"
+    """There may be no way back."""
+    DATA = "data"
+    """Data is lost, old or in doubt, or the cluster needs no restore."""
+    NEWER_DATA = "newer-data"
+    """Newer data than the source's may exist."""
+    OTHER_CLUSTER = "other-cluster"
+    """The source and the hosts may be of different clusters."""
+
+    @property
+    def gravity(self) -> int:
+        """The position in that order."""
+        return list(Rank).index(self)
+
+
 ADVICE_FOR_LATER: Mapping[str, Any] = {"later": True}
 """The ``data`` of a warning whose advice is for after the restore. The result of the run repeats the advice."""
 SETTLED_BY_RESTORE: Mapping[str, Any] = {"settled": True}
@@ -41,6 +70,8 @@ NO_OLD_DATA: Mapping[str, Any] = {**SETTLED_BY_RESTORE, "no_old_data": True}
 """The ``data`` of the warning that a host has no data to set aside."""
 NO_WAY_BACK: Mapping[str, Any] = {"no_way_back": True}
 """The ``data`` of the warning that no host has old data that a rollback could read."""
+OBSTACLE = "obstacle"
+"""In the data of a warning about a rollback: what may prevent one, in a few words."""
 DEAD_WORKER: Mapping[str, Any] = {"dead_worker": True}
 """The ``data`` of the warning that a worker does not answer. Many of these are shown as one."""
 OTHER_CA: Mapping[str, Any] = {**SETTLED_BY_RESTORE, "other_ca": True}
@@ -107,6 +138,7 @@ class Finding:
     """What happens if this finding is right, and is ignored. None: it cannot be ignored."""
     ignored: bool = False
     """It would block, and only warns because the responder has said so."""
+    rank: Rank = field(default=Rank.UNRANKED, compare=False)
 
     @property
     def reference(self) -> str:
@@ -138,6 +170,8 @@ class Finding:
     def journal_fields(self) -> dict[str, object]:
         """Return the fields that its line in the journal always has."""
         fields: dict[str, object] = {"check": self.check, "severity": self.severity, "saw": self.saw, "do": self.do}
+        if self.severity is Severity.WARNS and self.rank is not Rank.UNRANKED:
+            fields["rank"] = self.rank
         return fields | self.ignoring_fields()
 
     def has_mark(self, mark: Mapping[str, Any]) -> bool:

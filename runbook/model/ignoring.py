@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.plan import IgnoredCheck, Plan
 from runbook.model.step import RunInputs
 
@@ -32,7 +32,8 @@ def _ignore_if_named(finding: Finding, entries: Iterable[IgnoredCheck]) -> Findi
             reason = f" (reason: {entry.reason})" if entry.reason else ""
             saw = f"ignored [{finding.reference}]: {finding.saw}{reason}"
             do = f"if the check is right, {finding.if_ignored}; to prevent that, {finding.do}"
-            return replace(finding, severity=Severity.WARNS, saw=saw, do=do, ignored=True)
+            rank = max(finding.rank, Rank.IGNORED, key=lambda rank: rank.gravity)
+            return replace(finding, severity=Severity.WARNS, saw=saw, do=do, ignored=True, rank=rank)
         if finding.severity is Severity.BLOCKS and not finding.silent and finding.answers_to(entry.check):
             return replace(finding, saw=f"{finding.saw} (this finding is a guard, and cannot be ignored)")
     return finding

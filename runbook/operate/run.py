@@ -74,7 +74,7 @@ def _check_and_ask(prepared: PreparedRun, plan: Plan, consent: Consent) -> Seque
     will_run_refuse = not consent.ask and blocking_groups(verdict.findings)
     if not will_run_refuse and (refusal := verdict.build_refusal(prepared.retry_command)):
         raise refusal
-    summary = partial(consent_view.render, plan, inputs, prepared.snapshot_note, verdict.findings, verdict.upload_rate)
+    summary = partial(consent_view.render, plan, inputs, verdict.findings, verdict.upload_rate)
     if consent.ask:
         consent.request(Assessment(at_stake, verdict.findings, summary))
     else:

@@ -13,7 +13,7 @@ from functools import cached_property
 from typing import Any, TypeVar
 
 from runbook.model.events import Event
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.states import StepState
 from runbook.runs.journal import Line
 
@@ -114,6 +114,7 @@ class CheckResult(Entry):
     reference: str = ""
     if_ignored: str = ""
     ignored: bool = False
+    rank: str = ""
 
     @cached_property
     def finding(self) -> Finding:
@@ -129,6 +130,7 @@ class CheckResult(Entry):
             data=self.data,
             if_ignored=self.if_ignored or None,
             ignored=self.ignored,
+            rank=next((rank for rank in Rank if rank == self.rank), Rank.UNRANKED),
         )
 
 

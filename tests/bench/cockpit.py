@@ -14,7 +14,7 @@ import pytest
 
 from runbook.base.text import columns
 from runbook.cli.main import cli
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.trouble import HostFailureCause
 from tests.fake.desk import Desk
 
@@ -22,7 +22,7 @@ ROOT = Path(__file__).resolve().parents[2]
 USUAL = [
     *(Finding(check, "", Severity.OK, check) for check in ("SnapshotWhole", "SnapshotContent", "WhatIsLost")),
     Finding("Clocks", "m2", Severity.WARNS, "its clock is 9 s behind", "start chronyd"),
-    Finding("RestoreNeeded", "", Severity.WARNS, "the cluster is healthy", "think again"),
+    Finding("RestoreNeeded", "", Severity.WARNS, "the cluster is healthy", "think again", rank=Rank.DATA),
 ]
 """Findings that are always shown, and two warnings."""
 FULL = Finding("DiskSpace", "m3", Severity.BLOCKS, "1 MiB free", "free disk space")

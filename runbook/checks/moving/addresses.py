@@ -19,7 +19,7 @@ from runbook.cluster.ports import CONNECT_TIMEOUT, REACH_SCRIPT
 from runbook.hosts.commands import is_node, read_only_command, read_only_script
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
-from runbook.model.finding import ADVICE_FOR_LATER, Finding
+from runbook.model.finding import ADVICE_FOR_LATER, Finding, Rank
 from runbook.model.network_address import host_and_port, host_of, is_self_address, normalize_host, parse_ip_address
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -119,7 +119,9 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
                 continue
             if stale := [url for url in config.api.urls("etcd-servers") if _leads_to(url, old_addresses)]:
                 saw = f"the API server has {listed(stale)} in --etcd-servers, which the repair leaves as it is"
-                yield self.warns(node.name, saw, "afterwards, write the new address there", ADVICE_FOR_LATER)
+                yield self.warns(
+                    node.name, saw, "afterwards, write the new address there", ADVICE_FOR_LATER, rank=Rank.MINOR
+                )
 
     def _judge_move(self, target: Target, host_addresses: Sequence[str], answers: Answers) -> Iterator[Finding]:
         plan = target.plan

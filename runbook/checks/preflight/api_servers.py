@@ -24,7 +24,7 @@ from runbook.cluster.ports import CONNECT_TIMEOUT, REACH_SCRIPT, parse_tried_por
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_api_host, is_member, is_node, read_only_command, read_only_script, ssh_command
 from runbook.model.check import Answers, hosts_that_answered
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, Rank
 from runbook.model.network_address import Address, host_and_port, host_of, normalize_host, parse_ip_address
 from runbook.model.plan import ApiServer, Node, Plan
 from runbook.model.services import API_SERVER
@@ -299,6 +299,7 @@ UNIT_HOST_ADDRESSES = Fact(
 class ApiServersListed(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id="ApiServersListed"):
     """Every API server that uses an external etcd is in the plan."""
 
+    rank = Rank.OUTSIDE_PLAN
     advice = "Add the host to `spec.controlPlane.hosts`, or make sure that its API server never starts again."
     guards = "an API server that is not stopped could write from its old cache into the restored data"
     skip_on_catch_up = True

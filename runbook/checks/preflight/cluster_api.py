@@ -15,7 +15,7 @@ from runbook.cluster.cluster_api import MANAGEMENT_CLUSTER, ClusterApiCluster
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.objects.kept import kept_objects
 from runbook.model.check import Answers
-from runbook.model.finding import SETTLED_BY_RESTORE, Finding, Severity
+from runbook.model.finding import SETTLED_BY_RESTORE, Finding, Rank, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import RunInputs
 
@@ -25,6 +25,7 @@ DANGER = "Cluster API may replace machines during the run, and a control plane t
 class ClusterApi(Surveyed, id="ClusterApi"):
     """Cluster API does not manage the control planes."""
 
+    rank = Rank.DATA
     advice = "Pause the Cluster with the command in the message. The run's result has the command that resumes it."
     severity = Severity.WARNS
     skip_on_catch_up = True

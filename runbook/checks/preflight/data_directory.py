@@ -15,7 +15,7 @@ from runbook.cluster.host_config import MemberConfig
 from runbook.hosts.commands import is_member, read_only_script, ssh_command
 from runbook.model import data_directories
 from runbook.model.check import Answers, Check, hosts_that_answered
-from runbook.model.finding import ADVICE_FOR_LATER, NO_OLD_DATA, SETTLED_BY_RESTORE, Finding
+from runbook.model.finding import ADVICE_FOR_LATER, NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Rank
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 
@@ -109,11 +109,13 @@ class DataDirectory(Check, id="DataDirectory"):
         if missing:
             do = "no action needed if the disk was lost; otherwise correct spec.paths in the plan"
             data = SETTLED_BY_RESTORE if has_member else NO_OLD_DATA
-            yield self.warns(node.name, f"{listed(missing)} is missing: there is no old data to keep", do, data)
+            yield self.warns(
+                node.name, f"{listed(missing)} is missing: there is no old data to keep", do, data, rank=Rank.ROLLBACK
+            )
         elif not has_member:
             do = "no action needed if the data was lost; otherwise correct spec.paths.dataDir in the plan"
             saw = f"{data_directory.path} has no directory `member`: there is no old data to keep"
-            yield self.warns(node.name, saw, do, NO_OLD_DATA)
+            yield self.warns(node.name, saw, do, NO_OLD_DATA, rank=Rank.ROLLBACK)
         leftovers = (_LEFTOVER.fullmatch(name) for directory in directories for name in directory.hidden)
         runs = dict.fromkeys(leftover["run"] for leftover in leftovers if leftover)
         earlier_runs = [run for run in runs if run != inputs.run]
@@ -121,7 +123,7 @@ class DataDirectory(Check, id="DataDirectory"):
             commands = "; ".join(f"runbook finish {run}" for run in earlier_runs)
             saw = f"{node.paths.data_dir} contains data of earlier runs: {listed(earlier_runs)}"
             do = f"when you no longer need this data, remove it (after this restore, with --accept): {commands}"
-            yield self.warns(node.name, saw, do)
+            yield self.warns(node.name, saw, do, rank=Rank.MINOR)
         elif not missing and has_member:
             yield self.ok(node.name, "; ".join(map(_describe_directory, directories)))
 
@@ -181,4 +183,4 @@ class Ownership(Surveyed, id="Ownership"):
         if mode and not mode.endswith("00"):
             saw = f"{path} has mode {mode} instead of 700, so other users can reach the cluster's Secrets"
             do = f"correct the mode after this run: {ssh_command(node, 'chmod', '700', path)}"
-            yield self.warns(node.name, saw, do, ADVICE_FOR_LATER)
+            yield self.warns(node.name, saw, do, ADVICE_FOR_LATER, rank=Rank.MINOR)

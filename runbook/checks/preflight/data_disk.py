@@ -12,7 +12,7 @@ from runbook.cluster import data_location
 from runbook.cluster.data_location import DataLocation
 from runbook.hosts.commands import is_member, ssh_command
 from runbook.model.check import Answers, Check, hosts_that_answered
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, Rank
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, RunInputs, Target
 
@@ -20,6 +20,7 @@ from runbook.model.step import Command, RunInputs, Target
 class DataDisk(Check, id="DataDisk"):
     """The disk for etcd's data is mounted."""
 
+    rank = Rank.DATA
     advice = "Stop etcd, mount the disk, and run `runbook triage`. If the disk is gone, remove its entry or its unit."
     guards = "the newest data could be overlooked, and the next mount would hide what the run writes"
 

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 from runbook.base.text import duration, listed, plural
 from runbook.checks.preflight import running_keys
+from runbook.checks.preflight.newer_places import rank_source_warning
 from runbook.checks.preflight.running_keys import KEY_LISTING, RunningKeys, parse_live_keys
 from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.cluster import identity
@@ -26,7 +27,7 @@ from runbook.members.recovery.election import Standing
 from runbook.model import check_ids
 from runbook.model.check import Answers
 from runbook.model.counted_loss import SALVAGED, VERBS
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.recovery_report import Note, RecoveryReport
 from runbook.model.stakes import Stakes
@@ -102,6 +103,7 @@ class _RestoredData:
 class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
     """Writes since the snapshot, which a restore loses."""
 
+    rank = Rank.DATA
     reads_data = True
     advice = "Ask `runbook triage` for an option that loses less, or save the new objects first."
     severity = Severity.WARNS
@@ -148,7 +150,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
             )
         if copies:
             saw = f"the restored data lacks writes that are in {newer_copies.describe(copies)}"
-            yield self.warns("", saw, newer_copies.advise(copies), {"newer_copies": copies})
+            yield self.warns("", saw, newer_copies.advise(copies), {"newer_copies": copies}, rank=Rank.NEWER_DATA)
 
     def _judge_snapshot_file(
         self, plan: Plan, content: Content, running: RunningMembers, source: _RestoredData, silence: str, elsewhere: str
@@ -179,9 +181,10 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         yield from self._warn_of_unfinished_jobs(content)
         if serving:
             saw = f"etcd on {serving.node.name} answers; what it has beyond the salvaged data is lost"
-            yield self.warns("", saw, SAVE_FIRST, {"beside": serving.node.name})
+            yield self.warns("", saw, SAVE_FIRST, {"beside": serving.node.name}, rank=Rank.NEWER_DATA)
         for note in notes:
-            yield self.warns("", note["saw"], note["do"], {"note": note["id"], **note["data"]})
+            note_data = {"note": note["id"], **note["data"]}
+            yield self.warns("", note["saw"], note["do"], note_data, rank=rank_source_warning(note_data))
 
     def _judge_recovered_data(
         self, report: RecoveryReport, content: Content, running: RunningMembers, now: float, elsewhere: str
@@ -216,14 +219,17 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
     def _warn_of_diverged_member(self, name: str, data: RunningKeys) -> Finding:
         objects = f" with {plural(len(data.keys), 'object')}" if data.is_complete else ""
         saw = f"{name} serves diverged data, now at revision {data.revision}{objects}; its writes are lost"
-        warning = self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": name})
+        do = "if clients wrote there what you need, save it first"
+        warning = self.warns("", saw, do, {"beside": name}, rank=Rank.NEWER_DATA)
         return replace(warning, stakes=_uncompared_stakes([data]))
 
     def _report_note(self, note: Note) -> Finding:
         data = {"note": note["id"], **note["data"]}
         if note["id"] == "disk":
             data["usable"] = _is_usable(data)
-        return self.warns("", note["saw"], note["do"], data) if note["do"] else self.ok("", note["saw"], data)
+        if not note["do"]:
+            return self.ok("", note["saw"], data)
+        return self.warns("", note["saw"], note["do"], data, rank=rank_source_warning(data))
 
     def _warn_if_histories_are_united(self, plan: Plan, notes: Sequence[Note]) -> Iterator[Finding]:
         """After the plan of one history, that of another would succeed too, and seem to have brought its data back."""
@@ -349,6 +355,13 @@ def find_snapshot_time(content: Content, latest: float) -> tuple[float, bool]:
     if 0 < content.renewed <= latest + CLOCK_TOLERANCE.total_seconds():
         return min(content.renewed, latest), False
     return _file_date(content), True
+
+
+def find_time_of_data(plan: Plan, content: Content, now: float) -> float:
+    """Return the time of the restored data, as the loss names it, in seconds since 1970; 0 if it is unknown."""
+    if report := plan.as_restore.snapshot.recovery_report:
+        return _date_built_snapshot({note["id"]: note["data"] for note in report.notes}, content, now).timestamp
+    return _date_snapshot_file(plan, content, now).timestamp
 
 
 def _file_date(content: Content) -> float:

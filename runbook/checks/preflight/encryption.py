@@ -27,7 +27,7 @@ from runbook.cluster.host_yaml import KEY_NAMES
 from runbook.etcd_files.format.content import Content, Encrypted
 from runbook.hosts.commands import read_only_script, ssh_command
 from runbook.model.check import Answers
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
@@ -128,6 +128,7 @@ ENCRYPTION = Fact(
 class Encryption(ContentCheck, id="Encryption"):
     """Every API server has the snapshot's keys, and its KMS plugins."""
 
+    rank = Rank.DATA
     advice = "Give the API server the encryption keys from the time of the snapshot, and start its KMS plugins."
     if_ignored = "the API server cannot read the encrypted objects, and may not become ready"
     collectors = (CONFIG, CONTROL_PLANE_NODES, ENCRYPTION)

@@ -20,7 +20,7 @@ from runbook.cluster.member_questions import all_statuses_question
 from runbook.hosts.commands import is_member
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
-from runbook.model.finding import SETTLED_BY_RESTORE, Finding, TriageAdvice
+from runbook.model.finding import SETTLED_BY_RESTORE, Finding, Rank, TriageAdvice
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.timeouts import with_longer_timeout
@@ -59,6 +59,7 @@ def advise_on_unplanned_member(plan: Plan, inputs: RunInputs, add: str) -> str:
 class Members(Surveyed, id=check_ids.MEMBERS):
     """Every running member of the cluster is in the plan."""
 
+    rank = Rank.OUTSIDE_PLAN
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
     guards = "a member outside the plan could go on serving the old data: a split brain"
     skip_on_catch_up = True
@@ -148,13 +149,15 @@ class Members(Surveyed, id=check_ids.MEMBERS):
                 "check the addresses in the plan: a member with another cluster ID belongs to another cluster, or was "
                 "restored alone; `etcdctl endpoint status -w json` on a host shows its ID"
             )
-            yield self.warns("", saw, do, SETTLED_BY_RESTORE)
+            yield self.warns("", saw, do, SETTLED_BY_RESTORE, rank=Rank.OTHER_CLUSTER)
         learners = [
             node.name for member in members.values() if member.is_learner and (node := _find_planned_node(plan, member))
         ]
         if learners:
             saw = f"these etcd members are learners, and will be voting members after the restore: {listed(learners)}"
-            yield self.warns("", saw, "if you do not want that, remove these members after the restore")
+            yield self.warns(
+                "", saw, "if you do not want that, remove these members after the restore", rank=Rank.MINOR
+            )
         if members and not unplanned:
             yield self.ok("", f"{len(running_ids)} of {plural(len(members), 'member')} answered; all are in the plan")
 
@@ -177,6 +180,7 @@ def _is_planned_node(plan: Plan, node: KubeNode) -> bool:
 class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
     """Every control-plane node in Kubernetes is in the plan."""
 
+    rank = Rank.OUTSIDE_PLAN
     advice = "Add the node to `spec.nodes`, or delete it from Kubernetes."
     if_ignored = "that host comes back with its old data, and its clients get errors or outdated answers"
     guards = "a running control plane could go on working with the old data"

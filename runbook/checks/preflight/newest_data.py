@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Iterator, Sequence
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 
 from runbook.base.text import duration, utc
 from runbook.base.untrusted import parse_digits
 from runbook.checks.facts.cluster import STATUS, member_statuses
+from runbook.checks.preflight.data_loss import find_time_of_data
+from runbook.checks.preflight.newer_places import rank_source_warning
 from runbook.checks.preflight.restore_needed import identity_questions
 from runbook.checks.preflight.running_keys import ask_identity
 from runbook.checks.preflight.snapshot_content import ContentCheck
@@ -18,9 +20,10 @@ from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_member, is_node, read_only_command, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.plan import Plan
 from runbook.model.recovery_report import RecoveryReport
+from runbook.model.snapshot_url import parse_reference
 from runbook.model.step import Command, RunInputs, Target
 from runbook.sources.foreign.belonging import UNPROVEN, find_objection, is_certain
 from runbook.survey.collecting import Cost
@@ -28,11 +31,14 @@ from runbook.survey.collecting import Cost
 LAST_WRITE_SCRIPT = shell("log_written", "newest_data.WRITTEN")
 TOLERATED_LAG_SECONDS = 60
 """Seconds by which a followed log may end before a member's: a follower ships every few seconds, and clocks differ."""
+OLD_SOURCE_AGE = timedelta(days=2)
+"""Even daily backups have missed a day by then."""
 
 
 class SnapshotChoice(Check, id="SnapshotChoice"):
     """Choice of the snapshot from the store."""
 
+    rank = Rank.DATA
     advice = "Look at `runbook snapshot list`. To use the shipped log, restore from `STORE?latest`."
     skip_on_catch_up = True
     severity = Severity.WARNS
@@ -45,14 +51,44 @@ class SnapshotChoice(Check, id="SnapshotChoice"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Report what was found when the snapshot was selected, so that it stands before the question."""
         for warning in plan.as_restore.snapshot.warnings:
-            yield self.warns("", warning.saw, warning.do, {"id": warning.id, "empty": warning.is_about_empty_data})
+            data = {"id": warning.id, "empty": warning.is_about_empty_data}
+            yield self.warns("", warning.saw, warning.do, data, rank=rank_source_warning(data))
         if plan.as_restore.snapshot.is_fetched and not plan.as_restore.snapshot.warnings:
             yield self.ok("", plan.as_restore.snapshot.by_date or plan.as_restore.snapshot.display_name)
+
+
+class SourceOld(ContentCheck, id="SourceOld"):
+    """The data that the source selects is at most two days old."""
+
+    advice = "Look at `runbook snapshot list`: the backups may have stopped, or may go to another store."
+    severity = Severity.WARNS
+    rank = Rank.DATA
+
+    def applies(self, plan: Plan) -> bool:
+        """Only for a selector. A file with its name, and the moment of ``until=``, are old on purpose."""
+        source = plan.as_restore.snapshot
+        if source.recovery:
+            return source.recovery.from_store and not source.recovery.until
+        return source.store is not None and not parse_reference(source.source).name
+
+    def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+        """Only warn: old data may be all that is left."""
+        timestamp = find_time_of_data(plan, content, now)
+        if not timestamp:
+            return
+        age = timedelta(seconds=now - timestamp)
+        when = utc(datetime.fromtimestamp(timestamp, UTC))
+        if age <= OLD_SOURCE_AGE:
+            yield self.ok("", f"the source selects data from {when}")
+            return
+        saw = f"the source selects data that is {age.days} days old, from {when} [{self.reference()}]"
+        yield self.warns("", saw, "check with `runbook snapshot list` whether the backups have stopped")
 
 
 class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
     """End of the shipped log, compared with the members' logs."""
 
+    rank = Rank.NEWER_DATA
     reads_data = True
     advice = "Find out why the log ends early. If the members' disks are intact, restore from `member://freshest`."
     skip_on_catch_up = True
@@ -111,6 +147,7 @@ CLUSTER_AT_ANY_PREFIX = Fact(
 class BackupsCluster(ContentCheck, id="BackupsCluster"):
     """The newest backup in the directory is of this cluster."""
 
+    rank = Rank.OTHER_CLUSTER
     advice = "Name one file in `spec.snapshot.from`. `runbook triage` finds the newest backup of this cluster."
     guards = "the data of another cluster could replace this one's"
     why_unchanging = "The run is bound to the snapshot's checksum, and another cluster on the hosts shows as new data."

@@ -13,7 +13,7 @@ from runbook.cluster.host_config import DEFAULT_QUOTA, MemberConfig
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import ssh_command
 from runbook.model.check import Answers
-from runbook.model.finding import ADVICE_FOR_LATER, Finding, Severity
+from runbook.model.finding import ADVICE_FOR_LATER, Finding, Rank, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.repairs import NOSPACE
 from runbook.model.step import RunInputs, Target
@@ -67,7 +67,9 @@ class Quota(DiskSpace, id="Quota"):
         for name in inputs.absent:
             defragment = etcdctl_by_hand(Target(plan, inputs, plan.node(name)), "defrag")
             saw = f"{name} is left out, so its database may stay as large as the snapshot, and raise NOSPACE again"
-            yield self.warns("", saw, f"once {name} has caught up, type there: {defragment}", ADVICE_FOR_LATER)
+            yield self.warns(
+                "", saw, f"once {name} has caught up, type there: {defragment}", ADVICE_FOR_LATER, rank=Rank.MINOR
+            )
 
     def _judge_quota(
         self, plan: Plan, node: Node, member: MemberConfig, octets: int, *, is_defragmented: bool

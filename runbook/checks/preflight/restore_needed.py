@@ -19,7 +19,7 @@ from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import Content
 from runbook.model import check_ids
 from runbook.model.check import Answers
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.plan import Plan
 from runbook.model.stakes import ServiceLevel, Stakes
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -50,6 +50,7 @@ RUNNING_CLUSTER = Fact(
 class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_ids.RESTORE_NEEDED):
     """State of the cluster before the restore."""
 
+    rank = Rank.DATA
     advice = (
         "Restore a healthy cluster only to undo a mistake, such as deleted objects. To get one object back, use "
         "`runbook undelete`. If only one member is broken, ask `runbook triage`."
@@ -122,7 +123,8 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_i
                 saw = f"etcd on {', '.join(hosts)} holds another Kubernetes cluster than the snapshot: the namespace "
                 saw += "kube-system is not the same. A restore replaces that whole cluster"
                 do = "make sure that the plan has the right hosts and the right snapshot"
-            yield self.warns("", saw, do, {"state": reason, "hosts": hosts})
+            rank = Rank.DATA if reason == identity.EMPTY else Rank.OTHER_CLUSTER
+            yield self.warns("", saw, do, {"state": reason, "hosts": hosts}, rank=rank)
 
     def _warn_of_serving_cluster(self, plan: Plan, *, is_identified: bool) -> Finding:
         saw = "all members and all API servers answer"

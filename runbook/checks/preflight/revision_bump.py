@@ -27,7 +27,7 @@ from runbook.members.recovery.note_texts import BUILT_EARLIER
 from runbook.members.recovery.stopped_databases import read_positions
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
-from runbook.model.finding import NO_ACTION, REVISION_UNKNOWN, Finding
+from runbook.model.finding import NO_ACTION, REVISION_UNKNOWN, Finding, Rank
 from runbook.model.generation import MAX_REVISION, round_up_bump
 from runbook.model.plan import Cluster, Plan
 from runbook.model.step import Command, RunInputs, Target
@@ -250,7 +250,7 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
             f"no action needed unless the cluster was restored, or has made {restored - known} revisions, since "
             f"revision {known}; then raise spec.cluster.bumpRevision by those bumps and revisions"
         )
-        return self.warns("", saw, do)
+        return self.warns("", saw, do, rank=Rank.MINOR)
 
     def _judge_without_revision(self, snapshot: int, restored: int, current: int | None, safe_revision: int) -> Finding:
         """Judge without a usable revision: no etcd answers, or etcd started empty after the data was lost."""
@@ -265,7 +265,7 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
             f"no action needed unless the cluster was restored, or has made {restored - snapshot} revisions, since "
             f"this snapshot; then set spec.cluster.bumpRevision: {safe_revision - snapshot}"
         )
-        return self.warns("", saw, do)
+        return self.warns("", saw, do, rank=Rank.MINOR)
 
 
 def _known_snapshot_revision(inputs: RunInputs) -> int | None:

@@ -40,7 +40,7 @@ from runbook.cluster.kept_server import parse_kept_version, version_question
 from runbook.hosts.commands import is_member, read_only_script, ssh_command
 from runbook.model import check_ids, data_directories
 from runbook.model.check import Answers, Check, hosts_that_answered
-from runbook.model.finding import NO_WAY_BACK, SETTLED_BY_RESTORE, Finding, Severity
+from runbook.model.finding import NO_WAY_BACK, OBSTACLE, SETTLED_BY_RESTORE, Finding, Rank, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.stakes import DataState, OldData, Stakes
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -58,6 +58,7 @@ PAGE_CHECK_SECONDS = 60.0
 class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
     """What a rollback needs after the API servers have started."""
 
+    rank = Rank.ROLLBACK
     reads_data = True
     advice = "Install an etcd server of the same version, free disk space, or use a workspace without noexec."
     severity = Severity.WARNS
@@ -97,7 +98,8 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
             warnings = []
             if why := describe_noexec(node, mount):
                 saw = f"{why}, so a rollback is impossible once API servers have started: it runs a copy of etcd there"
-                warnings.append(self.warns(node.name, saw, advise_move_or_remount(node, mount)))
+                do = advise_move_or_remount(node, mount)
+                warnings.append(self.warns(node.name, saw, do, {OBSTACLE: "a workspace with noexec"}))
             if not has_server:
                 warnings.append(self._warn_of_missing_server(node))
             if shortage:
@@ -116,7 +118,7 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
             "install the `etcd` program, in the version of the cluster's etcd, on this host's PATH; without "
             "it, a rollback may be impossible once API servers have started"
         )
-        return self.warns(node.name, saw, do, SETTLED_BY_RESTORE)
+        return self.warns(node.name, saw, do, {**SETTLED_BY_RESTORE, OBSTACLE: "no etcd program"})
 
     def _warn_of_shortage(self, target: Target, shortage: str) -> Finding:
         workspace_parent = target.node.paths.workspace.rpartition("/")[0] or "/"
@@ -126,7 +128,7 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
             "free disk space on this host before the run, but do not delete etcd's data; to see the free "
             f"space: {ssh_command(target.node, 'df', '-h', *directories)}"
         )
-        return self.warns(target.name, saw, do)
+        return self.warns(target.name, saw, do, {OBSTACLE: "too little disk space"})
 
     def _judge_old_data(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
         """One host with readable data is enough."""
@@ -144,7 +146,8 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
             causes = "; ".join(f"{listed(names)}: {text}" for text, names in hosts_by_fault.items())
             saw = f"no host has readable old data, so a rollback is impossible once API servers have started ({causes})"
             do = "make sure that this is the right source; old files stay until `runbook finish`"
-            warning = self.warns("", saw, do, NO_WAY_BACK if len(faults) == len(plan.members) else {})
+            obstacle = {OBSTACLE: f"no intact old data on {listed(faults)}"}
+            warning = self.warns("", saw, do, NO_WAY_BACK if len(faults) == len(plan.members) else obstacle)
             yield replace(warning, stakes=stakes)
         elif faults:
             readable = listed(name for name, fault in faults.items() if not fault)
@@ -209,6 +212,7 @@ def _describe_shortage(
 class KeptServer(Check, id=check_ids.KEPT_SERVER):
     """Each host has the etcd binary that a rollback needs."""
 
+    rank = Rank.ROLLBACK
     advice = "Install an etcd server of the same version, or set `spec.tools.etcd`."
     severity = Severity.WARNS
 

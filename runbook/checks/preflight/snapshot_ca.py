@@ -10,7 +10,7 @@ from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.cluster.certificates import public_keys
 from runbook.etcd_files.format.content import Content
 from runbook.model.check import Answers
-from runbook.model.finding import OLD_CLUSTER_INFO, OTHER_CA, Finding, Severity
+from runbook.model.finding import OLD_CLUSTER_INFO, OTHER_CA, Finding, Rank, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.survey.facts.certificates import CA
 
@@ -18,6 +18,7 @@ from runbook.survey.facts.certificates import CA
 class SnapshotCa(ContentCheck, id="SnapshotCa"):
     """The snapshot's objects name the hosts' CA."""
 
+    rank = Rank.OTHER_CLUSTER
     advice = "If the cluster was installed anew, restore it, and then do the tasks that the result lists."
     severity = Severity.WARNS
     collectors = (CERTIFICATES,)

@@ -29,7 +29,7 @@ from runbook.etcd_files.format.content import Content
 from runbook.hosts.address import Address
 from runbook.model import check_ids
 from runbook.model.check import Answers
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, Rank
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.sources.opening import flaws, opener
@@ -162,6 +162,7 @@ class ContentCheck(Surveyed, LookingCheck[Content | UnreadSnapshot]):
 class SnapshotContent(ContentCheck, id=check_ids.SNAPSHOT_CONTENT):
     """The snapshot contains a cluster with the same etcd version."""
 
+    rank = Rank.DATA
     advice = "Use another snapshot."
     if_ignored = "etcd does not start on the restored data, and the run halts with the cluster down"
     guards = "a file without a usable cluster could replace the cluster's data"
@@ -212,7 +213,7 @@ class SnapshotContent(ContentCheck, id=check_ids.SNAPSHOT_CONTENT):
         if in_snapshot and not in_snapshot & in_plan and not plan.fresh_hosts:
             members = listed(f"{member.name} ({listed(member.peer_urls)})" for member in content.members)
             saw = f"the snapshot is from other etcd members than those in the plan: {members}"
-            yield self.warns("", saw, "make sure that the snapshot is from this cluster")
+            yield self.warns("", saw, "make sure that the snapshot is from this cluster", rank=Rank.OTHER_CLUSTER)
         if not content_flaws:
             yield self.ok("", summary, {CLUSTER_UID: content.identity.uid})
 

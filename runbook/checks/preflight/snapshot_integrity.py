@@ -23,7 +23,7 @@ from runbook.etcd_files.format.trailer import TRAILER, SnapshotFacts
 from runbook.hosts.commands import read_only_script, runtime_command, ssh_command
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
-from runbook.model.finding import SETTLED_BY_RESTORE, Finding, Severity
+from runbook.model.finding import SETTLED_BY_RESTORE, Finding, Rank, Severity
 from runbook.model.plan import Node, Plan, SourceProblem
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.sources.opening import flaws
@@ -88,6 +88,7 @@ def snapshot_status_question(target: Target) -> Command:
 class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
     """The snapshot is complete, undamaged, and the planned one."""
 
+    rank = Rank.DATA
     advice = "Use another copy, or another snapshot."
     guards = "damaged data, or data that nobody has approved, could replace the cluster's"
     why_unchanging = "The run is bound to the snapshot's checksum, and each host verifies its copy."

@@ -40,7 +40,7 @@ from runbook.hosts.commands import is_member, read_only_script
 from runbook.model import check_ids, data_directories
 from runbook.model.check import Answers
 from runbook.model.earlier_look import NAMED_MEMBERS
-from runbook.model.finding import Finding, TriageAdvice
+from runbook.model.finding import Finding, Rank, TriageAdvice
 from runbook.model.ignoring import ignores_any
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -121,6 +121,7 @@ def _remembers_peers(search: OutsiderSearch) -> bool:
 class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_ids.PEERS):
     """No member named by the hosts or the snapshot runs outside the plan."""
 
+    rank = Rank.OUTSIDE_PLAN
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
     guards = "a member outside the plan could go on serving the old data: a split brain"
     skip_on_catch_up = True

@@ -9,7 +9,7 @@ from runbook.checks.surveyed import (
     LookingCheck,
 )
 from runbook.model.check import Answers
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.model.webhook import MEANINGS, Webhook
@@ -38,7 +38,7 @@ class Webhooks(LookingCheck[list[UnusableSecret | None]], id="Webhooks"):
                 yield self.ok("", f"{where}: the URL is there")
             else:
                 do = f"{MEANINGS[error.fault].advice.removesuffix('.')}; the restore works without it"
-                yield replace(self.warns("", f"{where}: {error}", do), code=str(error.fault))
+                yield replace(self.warns("", f"{where}: {error}", do, rank=Rank.MINOR), code=str(error.fault))
 
 
 def _find_secret_fault(webhook: Webhook) -> UnusableSecret | None:

@@ -32,7 +32,7 @@ from runbook.members.recovery.rebuild import open_database, refusing_damage
 from runbook.members.remote_reader import Unreadable
 from runbook.model import check_ids, repair_order
 from runbook.model.check import Answers, hosts_that_answered
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, Rank
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
@@ -132,6 +132,7 @@ class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NE
     another revision at the same log entry.
     """
 
+    rank = Rank.NEWER_DATA
     reads_data = True
     advice = "Restore the cluster from that host's data, or move the data away if you do not want it."
     guards = "the only copy of some writes could be replaced"

@@ -22,7 +22,7 @@ from runbook.members import remote_reader
 from runbook.members.recovery import skimming
 from runbook.members.recovery.disks import HostDisk, open_host_disks
 from runbook.model.check import Answers
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, Rank
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
@@ -78,6 +78,7 @@ class OwnData(Surveyed, id="OwnData"):
     etcd takes the ID from the log. Two hosts would vote and acknowledge as one member, which can lose writes.
     """
 
+    rank = Rank.DATA
     advice = "Type `runbook triage`, which finds the host with the copy, and replaces its member."
     guards = "two hosts could vote as one member, which can lose acknowledged writes"
     collectors = (LOG_HEAD,)
@@ -139,6 +140,7 @@ class WholeLog(Surveyed, ExaminingCheck[Sequence[_LogState]], id="WholeLog"):
     etcd cuts its log at a hole, and drops the acknowledged writes behind it. A quorum that serves still has them.
     """
 
+    rank = Rank.DATA
     reads_data = True
     advice = "Type `runbook triage`, which states the loss, and offers a restore or a salvage."
     guards = "etcd would drop the acknowledged writes behind the hole"

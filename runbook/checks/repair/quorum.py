@@ -16,7 +16,7 @@ from runbook.cluster.identity import BY_WORKLOADS, setup_of
 from runbook.hosts.commands import is_member, read_only_script
 from runbook.model import check_ids, repair_order
 from runbook.model.check import Answers
-from runbook.model.finding import Finding, TriageAdvice
+from runbook.model.finding import Finding, Rank, TriageAdvice
 from runbook.model.plan import Plan
 from runbook.model.repairs import CORRUPT
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -112,6 +112,7 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
     The repairs are applied in their order to the member list, with the members that serve now.
     """
 
+    rank = Rank.DATA
     advice = "Change the plan as the message says, or type `runbook triage`."
     guards = "the repair could cost the quorum, or spread the data of the wrong cluster"
     collectors = (CONFIG, CLUSTER_VIEW, CLUSTER_SIGNS)
@@ -298,6 +299,7 @@ class SameData(Surveyed, id="SameData"):
     A newcomer copies the leader's data, and a compaction would hide a difference.
     """
 
+    rank = Rank.DATA
     advice = "Type `runbook triage --deep`, which finds the member with the wrong data."
     guards = "wrong data could be copied to another member, or the difference hidden for good"
     collectors = (CLUSTER_VIEW, STAYING_HASHES)

@@ -24,7 +24,7 @@ from runbook.hosts.commands import (
 )
 from runbook.model import check_ids
 from runbook.model.check import Answers, Check, hosts_that_answered
-from runbook.model.finding import NO_ACTION, Finding, Severity
+from runbook.model.finding import NO_ACTION, Finding, Rank, Severity
 from runbook.model.network_address import host_of, is_self_url
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -85,7 +85,12 @@ class Runtime(Check, id=check_ids.RUNTIME):
             if result.code == 127 and not self.after_upload:  # the check of all tools reports a missing crictl
                 if "crictl" in tools.uploaded_tools(plan, inputs):
                     saw = "the host has no crictl, so its runtime and its ports are checked only after the upload"
-                    yield self.warns(node.name, saw, "no action needed: the run checks them before it stops anything")
+                    yield self.warns(
+                        node.name,
+                        saw,
+                        "no action needed: the run checks them before it stops anything",
+                        rank=Rank.MINOR,
+                    )
             elif containers is None:
                 saw = f"`crictl ps` fails: {result.tail()}"
                 do = (

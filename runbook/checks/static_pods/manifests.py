@@ -16,7 +16,7 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.surveyed import Surveyed
 from runbook.hosts.commands import has_pods, read_only_script, ssh_command
 from runbook.model.check import Answers, Check, hosts_that_answered
-from runbook.model.finding import ADVICE_FOR_LATER, Finding, Severity, TriageAdvice
+from runbook.model.finding import ADVICE_FOR_LATER, Finding, Rank, Severity, TriageAdvice
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import ETCD, KUBE_SYSTEM
 from runbook.model.step import Command, RunInputs, Target
@@ -165,7 +165,7 @@ class OtherManifests(ManifestCheck, id="OtherManifests"):
         if unrelated:
             saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(unrelated)}"
             do = "expect these pods to fail during the restore if they need etcd or the API server; check them after it"
-            yield self.warns(node.name, saw, do)
+            yield self.warns(node.name, saw, do, rank=Rank.MINOR)
         if not duplicates and not unrelated:
             yield self.ok(node.name, "no copy of a manifest" if plan.repair else "no other static pod")
 
@@ -343,6 +343,6 @@ class ManifestLinks(Check, id="ManifestLinks"):
                 saw = f"{path} was a link to {target}, and is a plain file now, because their contents differ"
                 link = ssh_command(node, "ln", "-sf", "--", target, path)
                 do = f"make {target} equal to {path}, then create the link again: {link}"
-                yield self.warns(node.name, saw, do, ADVICE_FOR_LATER)
+                yield self.warns(node.name, saw, do, ADVICE_FOR_LATER, rank=Rank.MINOR)
             if result.ok and not replaced:
                 yield self.ok(node.name, "no link was replaced by a file")

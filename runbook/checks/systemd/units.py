@@ -18,7 +18,7 @@ from runbook.cluster import etcd_config, repair_files
 from runbook.cluster.host_config import MemberConfig
 from runbook.hosts.commands import ssh_command
 from runbook.model.check import Answers, hosts_that_answered
-from runbook.model.finding import ADVICE_FOR_LATER, Finding
+from runbook.model.finding import ADVICE_FOR_LATER, Finding, Rank
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import COMPONENTS, ETCD
 from runbook.model.step import Command, RunInputs, Target
@@ -93,7 +93,11 @@ class UnitsUsable(UnitCheck, id="Units"):
         if facts.get("UnitFileState") == "disabled":
             do = f"enable it after this run: {ssh_command(node, 'systemctl', 'enable', name)}"
             yield self.warns(
-                node.name, f"{name} is disabled, so it does not start after a reboot", do, ADVICE_FOR_LATER
+                node.name,
+                f"{name} is disabled, so it does not start after a reboot",
+                do,
+                ADVICE_FOR_LATER,
+                rank=Rank.MINOR,
             )
         control_plane_units = {plan.runs_as.unit_of(component) for component in COMPONENTS}
         if others := [follower for follower in unit.dependents if follower not in control_plane_units]:

@@ -20,7 +20,7 @@ from runbook.etcd_files.objects.order import Wave
 from runbook.hosts.commands import read_only_command
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
-from runbook.model.finding import TASK, Finding
+from runbook.model.finding import TASK, Finding, Rank
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
@@ -118,6 +118,7 @@ class Undeletable(
 ):
     """The API server can take the deleted objects. What cannot come back is named."""
 
+    rank = Rank.DATA
     needs_download = True
     advice = "Read each warning before you answer. docs/repairs.md explains them."
     if_ignored = "the API server refuses those objects, and the run stops before all are back"

@@ -6,12 +6,15 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from runbook.base.text import list_first_few, listed
+from runbook.base.text import list_first_few
+from runbook.etcd_files.changes import is_written_by_cluster
 from runbook.etcd_files.format.object_names import kind_of, name_of
 from runbook.etcd_files.wal.writes import printable_key
 
 MAX_NAMES = 20
 """Objects that one note lists."""
+MAX_EXAMPLES = 3
+"""Objects that a note lists if none of them is lost."""
 BUILT_EARLIER = "built-earlier"
 """The note of a snapshot that an earlier command has built. The disks may have changed since."""
 
@@ -21,12 +24,17 @@ def printable_names(keys: Iterable[bytes]) -> list[str]:
     return [printable_key(name_of(key)) for key in keys]
 
 
-def describe_by_kind(keys: Sequence[bytes]) -> str:
-    """Count objects by kind, and name some. Rare kinds come first, so that pods do not hide a namespace."""
+def describe_by_kind(keys: Sequence[bytes], limit: int = MAX_NAMES) -> str:
+    """Count objects by kind, and name some: people's objects before Nodes and static pods.
+
+    Among them, rare kinds are named first, so that pods do not hide a namespace. ``limit``: the most kinds and names.
+    """
     kinds = Counter(map(kind_of, keys))
-    first = printable_names(sorted(keys, key=lambda key: kinds[kind_of(key)])[:MAX_NAMES])
-    counts = listed(f"{printable_key(kind.encode())} {count}" for kind, count in kinds.most_common(MAX_NAMES))
-    return f"{counts} ({list_first_few(first, MAX_NAMES, total=len(keys))})"
+    peoples_kinds = {kind_of(key) for key in keys if not is_written_by_cluster(key)}
+    named_keys = sorted(keys, key=lambda key: (is_written_by_cluster(key), kinds[kind_of(key)]))[:limit]
+    ordered_kinds = sorted(kinds, key=lambda kind: (kind not in peoples_kinds, -kinds[kind]))
+    counts = list_first_few([f"{printable_key(kind.encode())} {kinds[kind]}" for kind in ordered_kinds], limit)
+    return f"{counts} ({list_first_few(printable_names(named_keys), limit, total=len(keys))})"
 
 
 @dataclass(frozen=True)

@@ -23,7 +23,7 @@ from runbook.etcd_files.wal.records import MAX_RECORD_BYTES, encode_message, par
 from runbook.etcd_files.wal.writes import printable_key
 from runbook.members.recovery import moment
 from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.note_texts import MAX_NAMES, describe_by_kind, printable_names
+from runbook.members.recovery.note_texts import MAX_EXAMPLES, MAX_NAMES, describe_by_kind, printable_names
 from runbook.model.counted_loss import VERBS
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
@@ -175,7 +175,7 @@ def _note_moment(
     if recovery.until:
         report.add_note("window", f"this source can restore {window}", first=window.first, last=window.last)
     if recovery.base and (kept := [key for _, key in moment.changes_between(keyspace, window.first, revision)]):
-        report.add_note("kept", f"changes that the log adds to the snapshot: {describe_by_kind(kept)}", count=len(kept))
+        report.add_note("kept", f"the log adds: {describe_by_kind(kept, MAX_EXAMPLES)}", count=len(kept))
     _note_undone_changes(find_undone_changes(keyspace, revision), report)
     if any(alarm == requests.CORRUPT for _, alarm in keyspace.alarms) and not recovery.base:
         saw = "the cluster has a CORRUPT alarm: its members have different data, and this member's may be wrong"

@@ -26,7 +26,7 @@ from runbook.guidance.findings import (
 from runbook.model.check import CheckList, CheckStep
 from runbook.model.earlier_look import NAMED_MEMBERS, EarlierLook
 from runbook.model.events import Event
-from runbook.model.finding import Finding, Severity, reference_of_check
+from runbook.model.finding import Finding, Rank, Severity, reference_of_check
 from runbook.model.plan import Plan
 from runbook.model.reason import CHECK_FAILED, NO_ANSWER, Reason
 from runbook.model.states import YES, HostAnswer, HostAnswers, ProbeVerdict
@@ -210,8 +210,15 @@ def _outcome(findings: Sequence[Finding], check: str) -> list[object]:
 def record_findings(
     active_run: RunHandle, step: Step, findings: Sequence[Finding], shown: Sequence[Finding] = ()
 ) -> None:
-    """Journal findings of the step. A warning that a prompt has ``shown`` is marked, so that no view repeats it."""
-    shown_warnings = {_identify_warning(finding) for finding in shown if finding.severity is Severity.WARNS}
+    """Journal findings of the step. A warning that a prompt has ``shown`` is marked, so that no view repeats it.
+
+    A minor one was only counted there.
+    """
+    shown_warnings = {
+        _identify_warning(finding)
+        for finding in shown
+        if finding.severity is Severity.WARNS and finding.rank is not Rank.MINOR
+    }
     for finding in findings:
         fields = finding.journal_fields()
         if finding.data:

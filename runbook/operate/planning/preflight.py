@@ -110,7 +110,7 @@ class PreflightResult:
         shown_in_stakes: list[Finding] = []
         if not self.error:
             stakes = self._summarize_stakes(Screen.current(), restore.MAX_KINDS)
-            shown_in_stakes = [*stakes.warnings, *stakes.data_warnings]
+            shown_in_stakes = list(stakes.warnings)
         return [
             heading,
             *finding_text.format_table(

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 from runbook.checks.preflight.webhooks import Webhooks
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, Rank
 from runbook.model.plan import Plan
 from runbook.model.webhook import MEANINGS, Fault, Webhook
 from runbook.planfile.webhooks import UnusableSecret, read_webhook_url
@@ -22,7 +22,7 @@ def find_unreachable_webhooks(plan: Plan) -> list[Finding]:
         if fault:
             problem = f"spec.notify[{index}]: this machine cannot connect to the webhook"
             remedy = f"{MEANINGS[fault].advice.removesuffix('.')}; the restore works without it"
-            warnings.append(replace(Webhooks().warns("", problem, remedy), code=str(fault)))
+            warnings.append(replace(Webhooks().warns("", problem, remedy, rank=Rank.MINOR), code=str(fault)))
     return warnings
 
 

@@ -31,7 +31,7 @@ from runbook.checks.preflight.etcd_tools import EtcdTools, EtcdVersion, NewerVer
 from runbook.checks.preflight.host_locks import Locks, OtherJobs
 from runbook.checks.preflight.login_address import LoginAddress
 from runbook.checks.preflight.members import ControlPlaneNodes, Members
-from runbook.checks.preflight.newest_data import BackupsCluster, FollowedLogEnd, SnapshotChoice
+from runbook.checks.preflight.newest_data import BackupsCluster, FollowedLogEnd, SnapshotChoice, SourceOld
 from runbook.checks.preflight.peer_network import ApiAddress, PeerPorts
 from runbook.checks.preflight.quota import Quota
 from runbook.checks.preflight.restore_needed import RestoreNeeded
@@ -98,6 +98,7 @@ PREFLIGHT = CheckList(
         FollowedLogEnd(),
         RestoreNeeded(),
         SnapshotChoice(),
+        SourceOld(),
         Members(),
         ControlPlaneNodes(),
         ApiServersListed(),
@@ -217,6 +218,7 @@ ON_FRESH_HOSTS = CheckList(
             Token(),
             Bump(),
             WhatIsLost(),
+            SourceOld(),
             DataDisk(),
             DiskSpace(),
             WorkspaceOwner(),

@@ -6,12 +6,10 @@ from collections.abc import Iterator
 
 from runbook.base.layout import Screen
 from runbook.base.text import visible
-from runbook.checks.preflight.data_loss import WhatIsLost
-from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.step import RunInputs
-from runbook.view.preview import addresses, collect, fresh_hosts
+from runbook.view.preview import circumstances, collect
 from runbook.view.preview.collect import RunOutline
 from runbook.view.preview.stakes import SummaryRow, format_rows
 from runbook.view.preview.summary import describe_hosts
@@ -53,21 +51,9 @@ def _format_steps(outline: RunOutline) -> list[str]:
 
 
 def _list_extra_rows(outline: RunOutline, checked: PreviewChecks, estimate: str) -> Iterator[SummaryRow]:
-    """Yield what only some restores have."""
-    plan = outline.plan
-    rows = addresses.describe_moves(plan)
-    if plan.fresh_hosts:
-        rows += fresh_hosts.describe_changes(plan)
-    for label, text in rows:
-        yield SummaryRow(label.capitalize(), text)
+    """Yield the rows of the prompt, and those that it leaves out."""
+    yield from circumstances.list_deciding_rows(outline.plan, outline.inputs, checked.findings)
     if checked.snapshot_sha256:
         yield SummaryRow("sha256", describe_checksum(outline, checked))
+    yield from circumstances.list_size_rows(checked.findings)
     yield SummaryRow("Time", estimate)
-    yield from (SummaryRow("Disks", finding.saw) for finding in checked.findings if _is_doubt(finding))
-
-
-def _is_doubt(finding: Finding) -> bool:
-    """Return True for a note, which is no warning, about a disk that is unusable or that no other one confirms."""
-    if finding.check != WhatIsLost.id() or finding.severity != "ok":
-        return False
-    return finding.data.get("usable") is False or finding.data.get("confirmed_by") == []

@@ -1,38 +1,43 @@
-"""The text above the confirmation prompt of a restore: the circumstances, then what is at stake."""
+"""The text above the confirmation prompt of a restore: only what could change the answer."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
 from runbook.base.layout import Screen
-from runbook.base.text import group_hosts_by_message, listed, size, visible
-from runbook.checks.preflight.data_loss import WhatIsLost
-from runbook.checks.preflight.disk_space import DiskSpace
+from runbook.base.text import visible
+from runbook.guidance.stakes import stakes_of_plan
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
+from runbook.model.stakes import ServiceLevel
 from runbook.model.step import RunInputs
-from runbook.view.preview import addresses, estimate, fresh_hosts, restore
+from runbook.view.preview import circumstances, estimate, restore
 from runbook.view.preview.stakes import SummaryRow, format_rows
+
+API_OUTAGE = "from when all hosts are prepared, until the API servers are ready"
 
 
 def render(
-    plan: Plan,
-    inputs: RunInputs,
-    note: str,
-    findings: Sequence[Finding],
-    rate: float | None = None,
-    screen: Screen | None = None,
+    plan: Plan, inputs: RunInputs, findings: Sequence[Finding], rate: float | None = None, screen: Screen | None = None
 ) -> str:
-    """Return the text. ``findings`` are those of the preflight checks; ``note`` describes the snapshot.
+    """Return the text. ``findings`` are those of the preflight checks.
 
     ``rate``: bytes per second to the slowest node, as just measured.
     """
     screen = screen or Screen.current()
-    stakes = restore.summarize_stakes(plan, inputs, findings, screen)
+    everything = restore.summarize_stakes(plan, inputs, findings, screen)
+    stakes = everything.without_minor_warnings()
+    is_down = stakes_of_plan(plan, inputs, findings).service is ServiceLevel.DOWN
+    snapshot_rate = estimate.estimate_snapshot_rate(plan, findings, rate)
+    counts = (f"{_count_passed_checks(findings)} passed", everything.describe_minor_warnings())
+    rows = [
+        *circumstances.list_deciding_rows(plan, inputs, findings),
+        SummaryRow("Time", estimate.describe_slow_copy(estimate.snapshot_bytes(findings), snapshot_rate)),
+        SummaryRow("API outage", "" if is_down or plan.fresh_hosts else API_OUTAGE),
+        SummaryRow("Checks", "; ".join(filter(None, counts))),
+    ]
     lines = [
-        *format_rows(
-            screen, (SummaryRow(label, text) for label, text in _list_circumstances(plan, inputs, note, findings, rate))
-        ),
+        *format_rows(screen, rows),
         "",
         *stakes.lines(screen),
         *screen.wrap(f"Restore this cluster? {stakes.reminder(screen)}"),
@@ -41,39 +46,16 @@ def render(
 
 
 def render_for_resume(plan: Plan, inputs: RunInputs, findings: Sequence[Finding]) -> str:
-    """Return the text for a run that has waited before its outage."""
+    """Return the text for a run that has waited before its outage.
+
+    Minor warnings stand at its top: the run has locked the hosts, so no dry run could show them.
+    """
     screen = Screen.current()
     stakes = restore.summarize_stakes(plan, inputs, findings, screen)
     question = f"Go on with the restore, and stop this cluster? {stakes.reminder(screen)}"
     return visible("\n".join([*stakes.lines(screen), *screen.wrap(question)]))
 
 
-def _list_circumstances(
-    plan: Plan, inputs: RunInputs, note: str, findings: Sequence[Finding], rate: float | None
-) -> list[tuple[str, str]]:
-    absent = f"without {listed(inputs.absent)}: the steps run there when the node is back" if inputs.absent else ""
+def _count_passed_checks(findings: Sequence[Finding]) -> int:
     with_problems = {finding.check for finding in findings if finding.severity != "ok"}
-    passed = len({finding.check for finding in findings} - with_problems)
-    snapshot_size = estimate.snapshot_bytes(findings)
-    notes = [finding for finding in findings if finding.severity == "ok"]
-    room = group_hosts_by_message((finding.host, finding.saw) for finding in notes if finding.check == DiskSpace.id())
-    built = [finding.saw for finding in notes if finding.check == WhatIsLost.id() and "note" in finding.data]
-    rate = estimate.estimate_snapshot_rate(plan, findings, rate)
-    outage = "begins once all hosts are prepared, and lasts until the API servers are ready again"
-    times = [
-        ("Time", estimate.describe_estimate(estimate.find_earlier_timings(plan), snapshot_size, rate)),
-        ("API outage", outage),
-    ]
-    return [
-        *(("Snapshot", text) for text in (note, *built) if text),
-        ("Hosts", absent),
-        *((label.capitalize(), text) for label, text in addresses.describe_moves(plan)),
-        ("Checks", f"{passed} passed"),
-        *(("Disk space", text) for text in room or ["not measured"]),
-        ("To copy", f"{size(snapshot_size)} to each host, before the outage" if snapshot_size else "not measured"),
-        *(_fresh_hosts_rows(plan) if plan.fresh_hosts else times),
-    ]
-
-
-def _fresh_hosts_rows(plan: Plan) -> list[tuple[str, str]]:
-    return [(label[0].upper() + label[1:], text) for label, text in fresh_hosts.describe_changes(plan)]
+    return len({finding.check for finding in findings} - with_problems)

@@ -110,15 +110,15 @@ def estimate_snapshot_rate(plan: Plan, findings: Sequence[Finding], link_rate: f
     return link_rate / compression.estimate_ratio(path) if link_rate and path else link_rate
 
 
-def describe_estimate(earlier: RunTimings | None, size_in_bytes: int | None, rate_now: float | None = None) -> str:
-    """Return the estimate for a snapshot of this size, or else what was measured. ``rate_now``: bytes per second."""
-    if rate_now and size_in_bytes and size_in_bytes / rate_now > progress.SLOW_COPY_SECONDS:
-        return (
-            f"{FASTER_NEARBY_HINT}: from here, the copy takes roughly {duration(math.ceil(size_in_bytes / rate_now))}"
-        )
-    if rate_now and size_in_bytes and not (earlier and earlier.seconds_for(size_in_bytes)):
-        copy = f"roughly {duration(math.ceil(size_in_bytes / rate_now))} to copy"
-        return f"{copy}, at the {size(round(rate_now))}/s measured just now; then each host restores its copy"
+def describe_slow_copy(size_in_bytes: int | None, rate_now: float | None) -> str:
+    """Return how long the copy takes at so many bytes per second; "" unless another machine would save minutes."""
+    if not (rate_now and size_in_bytes and size_in_bytes / rate_now > progress.SLOW_COPY_SECONDS):
+        return ""
+    return f"{FASTER_NEARBY_HINT}: from here, the copy takes roughly {duration(math.ceil(size_in_bytes / rate_now))}"
+
+
+def describe_estimate(earlier: RunTimings | None, size_in_bytes: int | None) -> str:
+    """Return the estimate for a snapshot of this size, or else what was measured."""
     if not earlier:
         return UNKNOWN
     outage = f"its outage took {duration(earlier.outage_seconds)}"

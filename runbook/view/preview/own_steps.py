@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from runbook.base.layout import Screen
 from runbook.base.text import clipped, duration, printable
 from runbook.model.own_step import list_own_steps
 from runbook.model.plan import Plan
+from runbook.view.preview.stakes import SummaryRow, format_rows
 
 BRIEF_LENGTH = 80
 """Characters of a step's text in the short preview."""
@@ -47,7 +49,7 @@ def format_definitions(plan: Plan) -> list[str]:
     return ["", heading, *lines, "  The digest covers these texts, but not the files that they call."]
 
 
-def format_announcement(plan: Plan, pause_at: Collection[str], skip: Collection[str]) -> str:
+def format_announcement(plan: Plan, pause_at: Collection[str], skip: Collection[str], screen: Screen) -> str:
     """Return the lines that name the steps of this run by point, before its prompt; "" if it has none."""
     by_point: dict[str, list[str]] = {}
     for step in list_own_steps(plan.steps, pause_at):
@@ -59,4 +61,5 @@ def format_announcement(plan: Plan, pause_at: Collection[str], skip: Collection[
         elif step.is_pause:
             name += " (a pause)"
         by_point.setdefault(step.at, []).append(name)
-    return "".join(f"Your steps at {point}: {', '.join(names)}\n" for point, names in by_point.items())
+    texts = (f"at {point}: {', '.join(names)}" for point, names in by_point.items())
+    return "".join(f"{line}\n" for line in format_rows(screen, (SummaryRow("Your steps", text) for text in texts)))

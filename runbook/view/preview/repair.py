@@ -10,7 +10,7 @@ from runbook.checks.undelete.beforehand import Undeletable
 from runbook.guidance import findings as finding_text
 from runbook.guidance.before_the_run import warns_of_other_data
 from runbook.model import repair_order
-from runbook.model.finding import ADVICE_FOR_LATER, Finding, Severity
+from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.step import Phase, RunInputs
@@ -113,12 +113,7 @@ def summarize_stakes(
         else SummaryRow("Newer data", ""),
         SummaryRow("Rollback", f"possible until {until}"),
     ]
-    return StakesSummary(
-        [finding for finding in rest if finding.has_mark(ADVICE_FOR_LATER)],
-        [finding for finding in rest if not finding.has_mark(ADVICE_FOR_LATER)],
-        summary,
-        [*finding_text.verbatim_lines(findings), *format_rows(screen, facts)],
-    )
+    return StakesSummary(rest, summary, [*finding_text.verbatim_lines(findings), *format_rows(screen, facts)])
 
 
 def _describe_loss(plan: Plan, newer: Sequence[Finding]) -> str:
@@ -137,6 +132,12 @@ def _describe_loss(plan: Plan, newer: Sequence[Finding]) -> str:
 def format_prompt(plan: Plan, inputs: RunInputs, procedure: Procedure, findings: Sequence[Finding]) -> str:
     """Return the text above the confirmation prompt. ``findings`` are those of the repair's first checks."""
     screen = Screen.current()
-    at_stake = summarize_stakes(plan, inputs, procedure, findings, screen)
-    prompt = screen.wrap(f"Repair this cluster? {at_stake.reminder(screen)}")
-    return visible("\n".join([*screen.wrap(describe_kept_files(plan)), *at_stake.lines(screen), *prompt]))
+    everything = summarize_stakes(plan, inputs, procedure, findings, screen)
+    at_stake = everything.without_minor_warnings()
+    lines = [
+        *screen.wrap(describe_kept_files(plan)),
+        *format_rows(screen, [SummaryRow("Checks", everything.describe_minor_warnings())]),
+        *at_stake.lines(screen),
+        *screen.wrap(f"Repair this cluster? {at_stake.reminder(screen)}"),
+    ]
+    return visible("\n".join(lines))

@@ -10,23 +10,19 @@ from typing import Any, NamedTuple
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
 from runbook.base.text import duration, listed, plural, utc
-from runbook.checks.preflight.cluster_api import ClusterApiRestore
 from runbook.checks.preflight.data_loss import WhatIsLost
-from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
-from runbook.checks.preflight.restore_needed import RestoreNeeded
+from runbook.checks.preflight.newer_places import locate_newer_data
 from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import EFFECTS
 from runbook.guidance import findings as finding_text
 from runbook.guidance.stakes import find_loss_finding, stakes_of_plan
 from runbook.model.counted_loss import VERBS
-from runbook.model.finding import Finding
+from runbook.model.finding import OBSTACLE, Finding
 from runbook.model.kinds import inflect_kind
 from runbook.model.plan import Plan
 from runbook.model.stakes import Loss, RollbackProspect, ServiceLevel, Stakes
 from runbook.model.step import RunInputs
-from runbook.sources import newer_copies
-from runbook.sources.copies.in_store import UNSEARCHED
 from runbook.view.preview.stakes import NONE_KNOWN, StakesSummary, SummaryRow, cluster_row, format_rows, newer_data_row
 
 LABEL_WIDTH = 17
@@ -44,26 +40,8 @@ NAMED_OBJECT_ROWS = {
     "access-changed": ("Valid again", "the earlier content of {}"),
 }
 """Label and text for the findings that name objects."""
-OBJECTS_HEADING = "What the restore undoes, by kind of object:"
+OBJECTS_HEADING = "What the restore undoes:"
 UNNAMED = "any account, binding or Secret deleted since the snapshot"
-DOUBTFUL = "may be impossible once the API servers start: see the warning above"
-NEWER_DATA_PLACES = {
-    "newer-log": "in the store's shipped log",
-    "newer-suspect": "in a suspect snapshot",
-    "newer-deltas": "in another tool's delta files",
-    "newer-copy": "perhaps in another backup",
-    "backups-unread": "perhaps in a backup that was not read",
-    "newer-faulty": "in a faulty backup",
-    UNSEARCHED: "perhaps in a place that was not searched",
-    "later-release": "in files of a later release",
-    "behind": "in another member's log",
-    "passed-over": "on another member's disk",
-    "given-up": "on the other side of a split brain",
-    "other-history": "perhaps on a member that has diverged",
-}
-"""Where newer data is, by the ID of the warning or note about the choice of the source."""
-DATA_CHECKS = {check.id() for check in (RestoreNeeded, SnapshotChoice, WhatIsLost, WayBack, ClusterApiRestore)}
-"""Checks whose warnings come last."""
 
 
 def summarize_stakes(
@@ -76,13 +54,13 @@ def summarize_stakes(
     data = figures.data if figures else {}
     shown_elsewhere = [finding for finding in loss_findings if finding is figures or "about" in finding.data]
     warnings = [finding for finding in finding_text.problems_to_read(findings) if finding not in shown_elsewhere]
-    newer_warnings = [warning for warning in warnings if _locate_newer_data(warning)]
+    newer_warnings = [warning for warning in warnings if locate_newer_data(warning.data)]
     other_warnings = [warning for warning in warnings if warning not in newer_warnings]
     advice = figures.do if figures else ""
     is_counted = at_stake.loss is not None
     objects = _format_objects(screen, plan, loss_findings, data, kinds, advice if newer_warnings or is_counted else "")
     if newer_warnings:
-        newer_row = newer_data_row(newer_warnings, map(_locate_newer_data, newer_warnings))
+        newer_row = newer_data_row(newer_warnings, (locate_newer_data(warning.data) for warning in newer_warnings))
     else:
         newer_row = SummaryRow("Newer data", _describe_newer_in_cluster(at_stake.loss, data, advice))
     summary = [
@@ -91,19 +69,16 @@ def summarize_stakes(
         SummaryRow("Age", _describe_age(data, _find_revision(loss_findings))),
         SummaryRow("You lose", _describe_whole_loss(at_stake, data, newer_warnings)),
         newer_row,
-        SummaryRow("Rollback", _describe_rollback(plan, at_stake)),
+        SummaryRow("Rollback", _describe_rollback(plan, at_stake, warnings)),
     ]
-    data_warnings = [warning for warning in other_warnings if warning.check in DATA_CHECKS]
-    general_warnings = [warning for warning in other_warnings if warning.check not in DATA_CHECKS]
-    return StakesSummary(general_warnings, data_warnings, summary, objects)
+    return StakesSummary(other_warnings, summary, objects)
 
 
 def _format_objects(
     screen: Screen, plan: Plan, loss_findings: Sequence[Finding], data: Mapping[str, Any], max_kinds: int, advice: str
 ) -> list[str]:
     """Return the lines about the objects that the restore changes, and what to do about them first."""
-    table = list(_format_kind_table(screen, data, max_kinds)) if "kinds" in data else []
-    lines = [OBJECTS_HEADING, *table] if table else []
+    lines = list(_format_kind_table(screen, data, max_kinds)) if "kinds" in data else []
     is_fully_counted = "kinds" in data and not data.get("at_least")
     lines += format_rows(screen, _list_named_objects(loss_findings, counted=is_fully_counted), LABEL_WIDTH)
     lines += format_rows(screen, [SummaryRow("Not counted", _describe_uncounted(data))], LABEL_WIDTH)
@@ -112,7 +87,7 @@ def _format_objects(
     )
     if any(data.get(verb) for verb in VERBS):
         lines += _format_diff_command(screen, plan, loss_findings)
-    return lines
+    return [OBJECTS_HEADING, *lines] if lines else []
 
 
 def _describe_whole_loss(at_stake: Stakes, data: Mapping[str, Any], newer_warnings: Sequence[Finding]) -> str:
@@ -144,19 +119,6 @@ def _describe_uncounted(data: Mapping[str, Any]) -> str:
     return f"runbook cannot count what you lose: {why}" if why and "created" not in data else why
 
 
-def _locate_newer_data(finding: Finding) -> str:
-    """Return where the newer data is that a warning is about; "" for any other warning."""
-    if finding.check == FollowedLogEnd.id():
-        return "on the members' disks"
-    if "newer_copies" in finding.data:
-        return f"in {newer_copies.name_copies(finding.data['newer_copies'])}"
-    if "beside" in finding.data:
-        return f"in the running etcd on {finding.data['beside']}"
-    if finding.data.get("empty"):
-        return ""
-    return NEWER_DATA_PLACES.get(finding.data.get("id") or finding.data.get("note", ""), "")
-
-
 def _list_urgent_advice(loss_findings: Sequence[Finding], advice: str) -> list[str]:
     """Return the advice on the loss that comes too late after the run."""
     urgent = {"volumes-gone": "volumes", "jobs": "Jobs"}
@@ -184,7 +146,7 @@ def _describe_age(data: Mapping[str, Any], revision: int | None) -> str:
 
 def _describe_loss(loss: Loss | None, data: Mapping[str, Any]) -> str:
     if data.get("salvaged"):
-        return "what the warnings above name, and perhaps more"
+        return "whatever is damaged on that disk, perhaps more than can be named"
     everything = "every change that is newer than the source"
     if loss is None:
         return everything
@@ -199,14 +161,28 @@ def _describe_loss(loss: Loss | None, data: Mapping[str, Any]) -> str:
     return text
 
 
-def _describe_rollback(plan: Plan, at_stake: Stakes) -> str:
+def _describe_rollback(plan: Plan, at_stake: Stakes, warnings: Sequence[Finding]) -> str:
     if plan.fresh_hosts:
         return "only empties the new machines, because they have no old data"
     if at_stake.is_final:
         return "IMPOSSIBLE once the API servers start: no host has intact old data"
     if at_stake.rollback is RollbackProspect.DOUBTFUL:
-        return DOUBTFUL
+        return f"may be impossible once the API servers start: {_describe_obstacles(warnings)}"
     return "possible with `runbook rollback`, until you type `runbook finish`"
+
+
+def _describe_obstacles(warnings: Sequence[Finding]) -> str:
+    """Say in a few words what may prevent a rollback, and where."""
+    hosts_by_obstacle: dict[str, list[str]] = {}
+    for warning in warnings:
+        if warning.check == WayBack.id():
+            hosts_by_obstacle.setdefault(warning.data.get(OBSTACLE, "unconfirmed requirements"), []).append(
+                warning.host
+            )
+    return "; ".join(
+        f"{obstacle} on {listed(dict.fromkeys(hosts))}" if all(hosts) else obstacle
+        for obstacle, hosts in hosts_by_obstacle.items()
+    )
 
 
 class _KindCount(NamedTuple):

@@ -6,12 +6,12 @@ What matters least comes first, because the responder sees the end.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from runbook.base.layout import Screen
-from runbook.base.text import listed, printable
+from runbook.base.text import listed, plural, printable
 from runbook.guidance import findings as finding_text
-from runbook.model.finding import ADVICE_FOR_LATER, Finding
+from runbook.model.finding import Finding, Rank
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 
@@ -36,29 +36,37 @@ class SummaryRow:
 
 @dataclass(frozen=True)
 class StakesSummary:
-    """The parts, in the order of the screen. ``objects`` are formatted lines; ``data_warnings`` are warnings."""
+    """The warnings, the formatted lines about ``objects``, and the closing rows."""
 
     warnings: Sequence[Finding]
-    data_warnings: Sequence[Finding]
     summary: Sequence[SummaryRow]
     objects: Sequence[str] = field(default_factory=list)
 
+    def without_minor_warnings(self) -> StakesSummary:
+        """Return only what could change the answer to a prompt."""
+        return replace(self, warnings=[finding for finding in self.warnings if finding.rank is not Rank.MINOR])
+
+    def describe_minor_warnings(self) -> str:
+        """Count the warnings that a prompt leaves out, and say where they are; "" if there are none."""
+        count = sum(group.rank is Rank.MINOR for group in finding_text.group_problems(self.warnings))
+        return f"`runbook preview --check` shows {plural(count, 'minor warning')}" if count else ""
+
     def lines(self, screen: Screen) -> list[str]:
-        """Return all parts. Nothing is left out to fit the screen."""
+        """Return all parts, the warnings by rank. Nothing is left out to fit the screen."""
         summary, moved = self._fit_summary(screen)
+        groups = finding_text.group_problems([*self.warnings, *moved])
+        grave_groups = [group for group in groups if group.rank.gravity >= Rank.ROLLBACK.gravity]
         above = [
-            *_format_warnings(
-                screen, sorted(self.warnings, key=lambda finding: not finding.has_mark(ADVICE_FOR_LATER))
-            ),
+            *_format_warnings(screen, [group for group in groups if group not in grave_groups]),
             *self.objects,
-            *_format_warnings(screen, [*self.data_warnings, *moved]),
+            *_format_warnings(screen, grave_groups),
         ]
         return [*above, "", *format_rows(screen, summary)] if above else format_rows(screen, summary)
 
     def reminder(self, screen: Screen) -> str:
         """Return the sentence that points to the warnings above the summary; "" if there are none."""
         _, moved = self._fit_summary(screen)
-        count = len(finding_text.group_problems([*self.warnings, *self.data_warnings, *moved]))
+        count = len(finding_text.group_problems([*self.warnings, *moved]))
         if count == 1:
             return "Read the warning above."
         return f"Read the {count} warnings above." if count else ""
@@ -101,9 +109,9 @@ def newer_data_row(warnings: Sequence[Finding], places: Iterable[str]) -> Summar
     full_text = "; ".join(
         text for group in finding_text.group_problems(warnings) for text in (group.text, group.remedy) if text
     )
-    return SummaryRow("Newer data", full_text, f"{listed(dict.fromkeys(places))}: see the warning above", warnings)
+    return SummaryRow("Newer data", full_text, "; ".join(dict.fromkeys(places)), warnings)
 
 
-def _format_warnings(screen: Screen, findings: Sequence[Finding]) -> list[str]:
-    lines = finding_text.format_groups(finding_text.group_problems(findings))
+def _format_warnings(screen: Screen, groups: Sequence[finding_text.FindingGroup]) -> list[str]:
+    lines = finding_text.format_groups(groups)
     return [row for line in lines for row in screen.wrap(line.removeprefix("  "))]

@@ -277,7 +277,7 @@ def _finding_items(history: RunHistory) -> list[Item]:
         finding for finding in problems if not (finding.severity == "warns" and finding.check in over)
     )
     items: list[Item] = []
-    for group in groups:
+    for group in sorted(groups, key=lambda group: (group.severity == "warns", -group.rank.gravity)):
         css_class = "open" if group.severity == "warns" else "bad"
         hosts = listed(filter(None, group.hosts)) or "plan"
         items.append((css_class, hosts, _prose(group.observation), _prose(group.remedy)))

@@ -120,7 +120,7 @@ WayBack KeptServer:
   newMachines repairs: Its rollback restores no data.
 
 # The snapshot
-FollowedLogEnd SnapshotChoice SnapshotWhole SnapshotContent KnownObjects SnapshotsCluster BackupsCluster Token Bump:
+FollowedLogEnd SnapshotChoice SourceOld SnapshotWhole SnapshotContent KnownObjects SnapshotsCluster BackupsCluster Token Bump:
   rollback: It makes its snapshot of the cluster's own kept data, and sets token and revision itself.
   repairs: It restores no snapshot.
 SnapshotCa:

@@ -62,7 +62,7 @@ def test_a_webhook_that_may_refuse_writes(tmp_path, objects, on_old_hosts, on_ne
 def test_the_command_is_whole_in_the_question_and_without_one(tmp_path) -> None:
     found, small = warnings(tmp_path, webhook()), Screen(60, 10)
     progress = "\n".join(row for line in describe_findings(found, brief=True) for row in small.wrap(line))
-    for shown in (consent.render(PLAN, BOUND, "", found, screen=small), progress):
+    for shown in (consent.render(PLAN, BOUND, found, screen=small), progress):
         command = shown.replace("\\\n", "").partition("kubectl")[2].splitlines()[0].removesuffix(";")
         assert ["kubectl", *shlex.split(command)] == shlex.split(SUSPEND)
 

@@ -25,6 +25,7 @@ VARIES = re.compile(r"\b[0-9a-f]{12}…|(?<=bumpRevision: )\d{16}|while parsing 
 SCALE = [Severity.OK, Severity.WARNS, Severity.BLOCKS, Severity.LOCKED_BY_OTHER_RUN]
 ELSEWHERE = {
     "local-scripts",
+    "source-old",
     "snapshot-content",
     "snapshot-users",
     "snapshot-ca",

@@ -21,4 +21,4 @@ def test_the_snapshots_cluster_is_named_before_the_prompt(tmp_path):
     plan = planned(tmp_path, [(2, b"/registry/minions/m1", node.encode())])
     answers = SurveyAnswers({}, {CONTROL_PLANE_NODES.field: {}}, read(plan.snapshot.path))
     found = list(ClusterApiRestore().judge(plan, BOUND, answers))
-    assert PAUSE in consent.render(plan, BOUND, "", found, screen=Screen(120, 24))
+    assert PAUSE in consent.render(plan, BOUND, found, screen=Screen(120, 24))

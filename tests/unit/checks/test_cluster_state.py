@@ -14,7 +14,7 @@ from runbook.cluster.identity import EMPTY, OTHER
 from runbook.cluster.member_questions import all_statuses_question, member_list_question
 from runbook.hosts.commands import is_node
 from runbook.members.recovery.moment import rfc3339
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.plan import CHOSEN_BY_TRIAGE, ChoiceWarning, Plan, Recovery, Snapshot, StoreLocation
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, Result, Target
@@ -91,6 +91,7 @@ def test_a_warning_of_the_selection_stands_before_the_question() -> None:
     )
     (found,) = of("SnapshotChoice", replace(PLAN, snapshot=source))
     assert (found.severity, found.data) == (Severity.WARNS, {"id": "newer-log", "empty": False})
+    assert found.rank is Rank.NEWER_DATA
 
 
 @pytest.mark.slow

@@ -59,7 +59,7 @@ def test_a_controller_is_known_in_both_encodings(tmp_path, workload, tool) -> No
 
 def test_the_prompt_has_the_warning(tmp_path) -> None:
     findings = warnings(tmp_path, stored(labels={PART_OF: "argocd"}))
-    assert "ops/main" in consent.render(PLAN, BOUND, "", findings, screen=Screen(80, 24))
+    assert "ops/main" in consent.render(PLAN, BOUND, findings, screen=Screen(80, 24))
 
 
 def test_encrypted_workloads_are_a_doubt(tmp_path) -> None:

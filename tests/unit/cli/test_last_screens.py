@@ -14,7 +14,7 @@ from runbook.base.layout import Screen
 from runbook.checks.facts.host import API_URLS_SCRIPT
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
 from runbook.checks.verify.endpoint import EndpointAnswers
-from runbook.model.finding import NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Severity
+from runbook.model.finding import NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Rank, Severity
 from runbook.model.host_fault import MAKE_ROOM
 from runbook.model.step import Result
 from runbook.runs.directory import all_runs
@@ -81,7 +81,9 @@ def test_triage_comes_first_if_a_disk_may_have_newer_data(you):
 
 @pytest.mark.parametrize("more", [[], MANY], ids=["usual", "many-warnings"])
 def test_a_preview_that_passed(you, more):
-    lost = Finding("WhatIsLost", "", Severity.WARNS, "386 objects are gone afterwards", "use a newer snapshot")
+    lost = Finding(
+        "WhatIsLost", "", Severity.WARNS, "386 objects are gone afterwards", "use a newer snapshot", rank=Rank.DATA
+    )
     you.desk.findings["preflight"] = [*more, *(f for f in USUAL if f.check != lost.check), lost]
     screen = you.sees("preview", "--check", "plan.yaml")
     assert "PASSED" in screen
@@ -218,7 +220,7 @@ def test_the_question(you):
     plan = healthy_cluster.PLAN
     source = replace(plan.snapshot, source="file:///srv/etcd.db", path=Path("/srv/etcd.db"))
     plan = replace(plan, snapshot=source, file=Path("plan.yaml"))
-    question = consent.render(plan, healthy_cluster.BOUND, "", healthy_cluster.findings(CASES["accident"]))
+    question = consent.render(plan, healthy_cluster.BOUND, healthy_cluster.findings(CASES["accident"]))
     screen = you.shown(f"{question}\n\nType {plan.name} to continue: ")
     assert "390" in screen
     assert "runbook snapshot diff " in screen

@@ -307,7 +307,7 @@ def test_only_what_is_about_a_host_is_asked_of_a_node_that_is_back() -> None:
         "ApiAddress", "Bump", "ControlPlaneNodes", "Encryption", "KnownObjects", "KubeletObeys", "Members", "Peers",
         "RestoreNeeded", "SnapshotContent", "SnapshotWhole", "SnapshotsCluster", "Token", "WhatIsLost",
         "FollowedLogEnd", "SnapshotChoice", "ApiServersListed", "AdmissionWebhooks", "BackupsCluster",
-        "ClusterApiRestore", "RestoredControllers", "SnapshotCa", "SnapshotUsers", "StepSyntax",
+        "ClusterApiRestore", "RestoredControllers", "SnapshotCa", "SnapshotUsers", "StepSyntax", "SourceOld",
     }  # fmt: skip
     assert {check.id() for check in all_checks("verify") if check.skip_on_catch_up} == {"NoSecondCluster"}
 

@@ -37,7 +37,7 @@ def test_the_table_has_a_mark_in_every_cell_and_tells_what_to_do() -> None:
     assert rows["Lock"] == ["✗"]
     assert rows["Snapshot"] == ["✓"]
     told = lines[5:]
-    assert told[1:3] == ["✗ w1: ops@laptop has it", "    do: runbook runs"]
+    assert told[-4:-2] == ["✗ w1: ops@laptop has it", "    do: runbook runs"]
     assert any(one.startswith("✗ m2: full") for one in told)
     assert "    do: make room" in told
     golden(told[-1])
@@ -67,7 +67,7 @@ def test_no_findings_at_all() -> None:
 def test_the_document() -> None:
     document = json.loads(json.dumps(findings.build_document(FINDINGS)))
     space = {"check": "Space", "reference": "space", "host": "m1", "severity": "warns"}
-    assert document[2] == {**space, "saw": "8% free", "do": "make room"}
+    assert document[2] == {**space, "saw": "8% free", "do": "make room", "rank": "unranked"}
     assert document[-1]["host"] is None
 
 

@@ -35,5 +35,5 @@ def test_triage_counts_one_compressed_upload_for_each_member() -> None:
 
 
 def test_a_copy_that_takes_minutes_begins_with_where_it_is_faster() -> None:
-    assert estimate.describe_estimate(None, 2_000_000_000, 2e6).startswith(FASTER_NEARBY_HINT)
-    assert FASTER_NEARBY_HINT not in estimate.describe_estimate(None, 2_000_000_000, 2e8)
+    assert estimate.describe_slow_copy(2_000_000_000, 2e6).startswith(FASTER_NEARBY_HINT)
+    assert FASTER_NEARBY_HINT not in estimate.describe_slow_copy(2_000_000_000, 2e8)

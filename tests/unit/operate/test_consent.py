@@ -15,7 +15,7 @@ import pytest
 from runbook.base.errors import UsageError
 from runbook.base.text import size
 from runbook.model.check import CheckList
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.step import RunInputs
 from runbook.model.trouble import HostFailureCause
 from runbook.operate.consent import prompt
@@ -24,7 +24,6 @@ from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.view.preview import estimate
-from runbook.view.preview.restore import DOUBTFUL
 from tests.bench.cockpit import FULL
 from tests.fake.desk import Desk
 from tests.fake.sessions import SHA256
@@ -119,27 +118,36 @@ def test_room_bytes_and_a_time_that_was_measured(desk: Desk, questions: list[str
         Finding("DiskSpace", "m1", Severity.OK, "12 GiB free"),
     ]
     desk.type("run", str(desk.plan_path), code=2)
-    assert all(part in questions[0] for part in ("12 GiB free", size(800 << 20), estimate.UNKNOWN))
+    dry_run = desk.type("preview", "--check", str(desk.plan_path)).out
+    assert all(part in dry_run and part not in questions[0] for part in ("12 GiB free", size(800 << 20)))
     run = desk.restore()
     earlier = estimate.find_earlier_timings(desk.plan)
     assert earlier
     assert (earlier.run, earlier.seconds_for(1600 << 20)) == (run.id, 2 * earlier.prepare_seconds)
     assert earlier.seconds_for(1 << 20) is None
     assert estimate.find_earlier_timings(replace(desk.plan, nodes=desk.plan.nodes[:1])) is None
-    desk.type("run", str(desk.plan_path), code=2)
     said = estimate.describe_estimate(earlier, 800 << 20)
-    assert said in " ".join(questions[1].split())
     assert said in desk.type("preview", "--check", str(desk.plan_path)).out
 
 
-def test_a_measured_rate_is_used_unless_an_earlier_run_is_similar() -> None:
+def test_only_a_slow_copy_is_named_before_the_question() -> None:
     octets, rate = 800 << 20, 80 << 20
-    assert "10 s" in estimate.describe_estimate(None, octets, rate)
-    earlier = estimate.RunTimings("earlier", octets, 9, 12)
-    assert estimate.describe_estimate(earlier, octets, rate) == estimate.describe_estimate(earlier, octets)
-    assert "40 s" in estimate.describe_estimate(earlier, octets, rate // 4), (
-        "on a slow line, the earlier run says nothing"
-    )
+    assert estimate.describe_slow_copy(octets, rate) == ""
+    assert "40 s" in estimate.describe_slow_copy(octets, rate // 4)
+
+
+def test_a_minor_warning_is_counted_at_the_prompt_and_stands_in_the_log(desk: Desk, questions: list[str]) -> None:
+    desk.findings["preflight"] = [
+        Finding("Webhooks", "", Severity.WARNS, "no URL", rank=Rank.MINOR),
+        Finding("Clocks", "m1", Severity.WARNS, "a late clock"),
+    ]
+    desk.type("run", str(desk.plan_path), code=2)
+    assert ["no URL" in questions[0], "1 minor" in questions[0], "a late clock" in questions[0]] == [False, True, True]
+    ran = desk.type("run", str(desk.plan_path), "--yes")
+    assert all(saw in ran.out + ran.err for saw in ("no URL", "a late clock"))
+    (history,) = map(replay_run, all_runs())
+    ranks = {finding.saw: finding.rank for finding in history.findings if finding.severity is Severity.WARNS}
+    assert ranks == {"no URL": Rank.MINOR, "a late clock": Rank.UNRANKED}
 
 
 def test_a_finding_that_blocks_comes_before_any_question(desk: Desk, questions: list[str]) -> None:
@@ -250,7 +258,7 @@ def test_a_doubtful_way_back_is_not_promised(desk: Desk, questions: list[str]) -
     for severity in (Severity.OK, Severity.WARNS):
         desk.findings["preflight"] = [Finding("WayBack", "m1", severity, "seen")]
         desk.type("run", str(desk.plan_path), code=2)
-    assert [DOUBTFUL in question for question in questions] == [False, True]
+    assert ["may be impossible" in question for question in questions] == [False, True]
 
 
 @pytest.mark.usefixtures("long_prompt")

@@ -10,7 +10,7 @@ import pytest
 
 from runbook.base.layout import Screen
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
-from runbook.model.finding import NO_ACTION, NO_WAY_BACK, Finding, Severity
+from runbook.model.finding import NO_ACTION, NO_WAY_BACK, Finding, Rank, Severity
 from runbook.model.plan import Plan, Recovery
 from runbook.view.preview import consent
 from tests.support.golden import golden
@@ -24,7 +24,7 @@ def question(change: Change, shown: Plan = PLAN, screen: Screen = SCREEN) -> lis
     source = replace(shown.snapshot, source=shown.snapshot.source if shown.snapshot.recovery else "file:///srv/etcd.db")
     plan = replace(shown, snapshot=replace(source, path=Path("/srv/etcd.db")), file=Path("plan.yaml"))
     found = [f for f in findings(change) if f.check != "RestoreNeeded"]
-    text = consent.render(plan, BOUND, "24 KiB, revision 51", found, screen=screen)
+    text = consent.render(plan, BOUND, found, screen=screen)
     return re.sub(r"\d+ d( \d+ h)?( \d+ min)?\b|\d+ h( \d+ min)?", "AGE", text).splitlines()
 
 
@@ -48,15 +48,16 @@ def test_the_last_twelve_lines_have_the_decision_and_no_warning_is_dropped(lengt
         "the log in the store goes on; " * length + "end",
         "use ?latest",
         data={"id": "newer-log"},
+        rank=Rank.NEWER_DATA,
     )
     others = [Finding("Clocks", "m2", Severity.WARNS, f"clock {number} is late") for number in range(20)]
-    gone = Finding("WayBack", "", Severity.WARNS, "no old data", data=NO_WAY_BACK)
+    gone = Finding("WayBack", "", Severity.WARNS, "no old data", data=NO_WAY_BACK, rank=Rank.ROLLBACK)
     moot = [
         Finding("WayBack", "m1", Severity.WARNS, "no etcd program"),
         Finding("KubeletObeys", "", Severity.WARNS, "no API server", data=NO_ACTION),
     ]
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, source="file:///srv/etcd.db", path=Path("/srv/etcd.db")))
-    text = consent.render(plan, BOUND, "", [newer, *findings(CASES["dead"]), *others, gone, *moot], screen=SCREEN)
+    text = consent.render(plan, BOUND, [newer, *findings(CASES["dead"]), *others, gone, *moot], screen=SCREEN)
     last = "\n".join(text.splitlines()[-11:])  # an empty line follows
     wanted = (
         PLAN.name,

@@ -143,7 +143,7 @@ def test_a_newer_copy_is_named_on_every_screen(plan, member, final):
     place = "host://m2/<b>$(id).db"
     plan = replace(plan, newer_copies=(NewerCopy(place, 77, "2026-04-09T15:00:00Z"), NewerCopy(plan.snapshot.source)))
     found = checked(plan, member)
-    assert place in "".join(consent.render(plan, BOUND, "", found, screen=Screen(80, 24)).splitlines()[-12:])
+    assert place in "".join(consent.render(plan, BOUND, found, screen=Screen(80, 24)).splitlines()[-12:])
     history = run(found, final)
     report = document.gather_contents(history.lines, history)
     assert [one["source"] for one in report["lost"].document()["newer_copies"]] == [place]

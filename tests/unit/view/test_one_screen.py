@@ -1,0 +1,189 @@
+"""The whole prompt of a restore from `?latest`, from the real checks of simulated hosts, in a terminal of 80 by 24."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import time
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.base.layout import Screen
+from runbook.checks.preflight.newest_data import LAST_WRITE_SCRIPT
+from runbook.checks.preflight.rollback_requirements import FAULT_SCRIPT
+from runbook.guidance import findings as finding_text
+from runbook.members.recovery.moment import rfc3339
+from runbook.members.recovery.note_texts import MAX_EXAMPLES, describe_by_kind
+from runbook.model.finding import Finding, Rank, Severity
+from runbook.model.own_step import BEFORE_CONTROLLERS, OwnStep
+from runbook.model.plan import Plan, Recovery, StoreLocation
+from runbook.model.recovery_report import RecoveryReport
+from runbook.model.services import COMPONENTS
+from runbook.model.step import RunInputs
+from runbook.model.webhook import SecretFrom, Webhook
+from runbook.operate.planning.preflight import PreflightResult
+from runbook.procedures.registry import RESTORE
+from runbook.runs.entries import CheckResult
+from runbook.survey.collectors.disks import READ_DISKS_SCRIPT
+from runbook.view.preview import checked, consent
+from runbook.view.preview.own_steps import format_announcement
+from runbook.view.progress.sentences import describe_findings
+from tests.support.golden import golden
+from tests.support.healthy_cluster import BOUND, NAMES, PLAN, findings, says, where
+from tests.support.question_cases import CASES
+
+SCREEN = Screen(80, 24)
+DAY = 86_400
+STORE = "file:///home/oncall/store"
+PAUSE = "the database team agrees"
+STEPS = (
+    OwnStep("list the volumes", BEFORE_CONTROLLERS, run="true"),
+    OwnStep(PAUSE, BEFORE_CONTROLLERS, pause="ask them"),
+)
+LOGGED_KEYS = [
+    *(f"/registry/minions/{name}".encode() for name in (*NAMES, "w1")),
+    *(f"/registry/pods/kube-system/{component}-{name}".encode() for component in COMPONENTS for name in NAMES),
+    *(f"/registry/configmaps/default/invoice-{number}".encode() for number in range(1, 18)),
+]
+OLD_ETCD = where(lambda _: True, lambda _, result: replace(result, out=result.out.replace("3.5.24", "3.5.16")), on="")
+DEAD = (
+    CASES["dead"],
+    where(
+        lambda words: bool({"endpoint", "member", "get"} & set(words)) and "--help" not in words,
+        says(code=1, err="connection refused"),
+        on="",
+    ),
+    where(FAULT_SCRIPT, says("the write-ahead log is damaged\n"), on=""),
+)
+
+
+def plan_from_latest(end: float) -> Plan:
+    """A team's plan, after its snapshot was built from a shipped log that ends then."""
+    report = RecoveryReport(revision=51, complete=False)
+    saw = (
+        f"applies the shipped log to prod-20270104t045114z-49c1.db.zst.age; the log has the writes up to {rfc3339(end)}"
+    )
+    report.add_note("followed", saw, end=rfc3339(end))
+    report.add_note("moment", "restores revision 51: the end of the log", revision=51)
+    report.add_note("kept", f"the log adds: {describe_by_kind(LOGGED_KEYS, MAX_EXAMPLES)}")
+    recovery = Recovery(base=f"{STORE}?latest=verified", from_store=True)
+    source = replace(PLAN.snapshot, source=f"{STORE}?latest", recovery=recovery, recovery_report=report)
+    return replace(
+        PLAN, snapshot=source, steps=STEPS, notify=(Webhook(SecretFrom("NO_SUCH_WEBHOOK")),), file=Path("restore.yaml")
+    )
+
+
+def prompt(plan: Plan, inputs: RunInputs, found: list[Finding], skip: tuple[str, ...] = ()) -> list[str]:
+    """The terminal's rows from the typed command to the cursor."""
+    assert not finding_text.blocking_groups(found)
+    text = format_announcement(plan, (), skip, SCREEN) + consent.render(plan, inputs, found, screen=SCREEN)
+    lines = ["$ runbook run restore.yaml", *text.splitlines(), "", "Type prod to continue:"]
+    too_wide = [line for line in lines if len(line) > SCREEN.columns]
+    assert all(line.startswith("  runbook ") for line in too_wide), "only the terminal may break a command"
+    golden(re.sub(r"(?m)^(Age +).*\(", r"\1AGE (", "\n".join(lines)))
+    return [line[at : at + SCREEN.columns] for line in lines for at in range(0, len(line) or 1, SCREEN.columns)]
+
+
+def flat(lines: list[str]) -> str:
+    return " ".join(" ".join(lines).split())
+
+
+def warnings_of(found: list[Finding]) -> dict[str, Finding]:
+    return {finding.reference: finding for finding in found if finding.severity is Severity.WARNS}
+
+
+@pytest.mark.slow
+def test_a_dead_cluster_takes_thirty_lines_and_the_other_views_keep_the_rest() -> None:
+    plan = plan_from_latest(time.time() - 95)
+    found = findings(OLD_ETCD, *DEAD, plan=plan)
+    warnings = warnings_of(found)
+    lines = prompt(plan, BOUND, found)
+    assert len(lines) <= 30
+    assert warnings["way-back"].saw in flat(lines[-SCREEN.lines :])
+    assert "invoice-1" in flat(lines)
+    assert "nodes/m1" not in flat(lines)
+
+    minor = [finding for finding in warnings.values() if finding.rank is Rank.MINOR]
+    assert {finding.reference for finding in minor} == {"etcd-version", "bump", "webhook-url-missing"}
+    assert not any(finding.saw in flat(lines) for finding in minor)
+    result = PreflightResult(plan, BOUND, found)
+    dry_run = flat(checked.render(plan, BOUND, RESTORE, result).splitlines())
+    log = flat(describe_findings(found, brief=False))
+    for text in (dry_run, log):
+        assert all(text.index(finding.saw) < text.index(warnings["way-back"].saw) for finding in minor)
+    assert all(name in dry_run for name in ("prod-20270104t045114z-49c1", "invoice-1"))
+    assert len(result.document()["findings"]) == len(found)
+
+
+@pytest.mark.slow
+def test_after_log_shipping_has_stopped_the_newer_data_is_nearest_to_the_question() -> None:
+    end = int(time.time()) - 642
+    plan = plan_from_latest(end)
+    inputs = replace(BOUND, ignored_checks=("disks-work", "disk-space"))
+    unreadable_disks = where(READ_DISKS_SCRIPT, says("202 4096 1572864 76831 3085148 3085020 rw / disk-m2\n"))
+    later_writes = where(LAST_WRITE_SCRIPT, says(f"{end + 631}\n"), on="")
+    found = findings(OLD_ETCD, CASES["accident"], unreadable_disks, later_writes, plan=plan, inputs=inputs)
+    warnings = warnings_of(found)
+    lines = prompt(plan, inputs, found, skip=(PAUSE,))
+    assert len(lines) <= 57
+    last_screen = flat(lines[-SCREEN.lines :])
+    newer = warnings["followed-log-end"]
+    assert last_screen.rpartition("! ")[2].startswith(f"{newer.saw} do: {newer.do}")
+    assert warnings["restore-needed"].saw in last_screen
+    places = [
+        flat(lines).index(warnings[reference].saw[:40]) for reference in ("disks-work", "disk-space", "restore-needed")
+    ]
+    assert max(places) == places[-1]
+    rows = last_screen.partition("Newer data")[2].partition("Restore this cluster?")[0]
+    assert "m1, m2, m3" in rows.partition("Rollback")[0]
+    assert "m2" in rows.partition("Rollback")[2]
+
+
+def test_warnings_stand_by_rank_and_only_minor_ones_are_left_out() -> None:
+    found = [Finding("Any", "", Severity.WARNS, f"<{rank}>", rank=rank) for rank in reversed(Rank)]
+    shown = re.findall(r"<(.*)>", consent.render(PLAN, BOUND, found, screen=SCREEN))
+    assert shown == [rank for rank in Rank if rank is not Rank.MINOR]
+    assert re.findall(r"<(.*)>", consent.render_for_resume(PLAN, BOUND, found)) == list(Rank)
+    blocking = [replace(finding, severity=Severity.BLOCKS) for finding in found]
+    refusal = finding_text.format_refusal("checks failed", finding_text.blocking_groups(blocking))
+    assert re.findall(r"<(.*)>", refusal) == list(Rank)
+
+
+def test_no_check_makes_all_its_warnings_minor() -> None:
+    assert [check.id() for check in RESTORE.first_checks if check.rank is Rank.MINOR] == []
+
+
+@pytest.mark.parametrize(
+    ("stored", "rank"), [("data", Rank.DATA), ("", Rank.UNRANKED), ("of-a-later-release", Rank.UNRANKED)]
+)
+def test_a_journalled_warning_keeps_a_known_rank(stored: str, rank: Rank) -> None:
+    assert CheckResult({}, severity="warns", rank=stored).finding.rank is rank
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("age", "until", "warns"), [(2 * DAY - 600, "", False), (2 * DAY + 600, "", True), (40 * DAY, "51", False)]
+)
+def test_the_end_of_a_log_is_old_after_two_days(age: int, until: str, warns: bool) -> None:
+    plan = plan_from_latest(time.time() - age)
+    plan = replace(plan, snapshot=replace(plan.snapshot, recovery=replace(plan.snapshot.recovery, until=until)))
+    found = findings(plan=plan)
+    assert not finding_text.blocking_groups(found)
+    ranks = [finding.rank for reference, finding in warnings_of(found).items() if reference == "source-old"]
+    assert ranks == ([Rank.DATA] if warns else [])
+    assert ("source-old" in consent.render(plan, BOUND, found, screen=SCREEN)) is warns
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("choice", "warns"), [("?latest=verified", True), ("?at=2030-01-01T00:00:00Z", True), ("/etcd.db.zst", False)]
+)
+def test_only_a_selected_snapshot_is_called_old(tmp_path: Path, choice: str, warns: bool) -> None:
+    path = Path(shutil.copy(PLAN.snapshot.path, tmp_path))
+    os.utime(path, (0, time.time() - 40 * DAY))
+    name = "prod-20260101t000000z-0a1b.db.zst"
+    source = replace(PLAN.snapshot, source=STORE + choice, store=StoreLocation(STORE), path=path, name=name)
+    assert ("source-old" in warnings_of(findings(plan=replace(PLAN, snapshot=source)))) is warns
