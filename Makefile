@@ -67,7 +67,7 @@ real-tools: more-tools ## build the newest Kubernetes for the real cluster
 soak-tools: lab-tools stores real-tools ## install the programs of all long tests
 	@sh tools/packages.sh chromium:chromium chromedriver:chromium-driver fish:fish ksh:ksh tcsh:tcsh csh:csh
 
-PACKAGES = ssh:openssh-client busybox:busybox shellcheck:shellcheck systemd-analyze:systemd git:git zsh:zsh curl:curl
+PACKAGES = ssh:openssh-client busybox:busybox shellcheck:shellcheck systemd-analyze:systemd git:git zsh:zsh curl:curl rclone:rclone
 
 lint: lint-code ## formatting, types, and the layers between packages
 	$(BIN)/pytest -q -m "" tests/unit/test_layout.py

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey, read_identities
+from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey, choose_identity_file, read_identities
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.redaction.typed import mask_input
 from runbook.etcd_files.format.trailer import NotASnapshot
@@ -162,9 +162,13 @@ class SnapshotRequest:
     identities: Sequence[Any]
     tell: Tell
     cluster: str = ""
+    is_plan: bool = False
+    """The argument is a backup plan, which means the latest data of its store."""
 
     def list_command(self) -> str:
         """Return the command that lists the snapshot's store, or the directory of a local file."""
+        if self.is_plan:
+            return snapshot_command("list", self.argument)
         if self.argument.startswith("host://") and self.hosts:
             return snapshot_command("list", str(self.hosts.file))
         url = f"file://{quote(str(Path(self.argument).absolute().parent))}"
@@ -192,6 +196,21 @@ def resolve_snapshot_argument(
     hosts = backup.hosts if backup else None
     cluster = backup.name if backup else ""
     return SnapshotRequest(argument, location, hosts, keys, tell, cluster)
+
+
+def is_plan_file(argument: str) -> bool:
+    """Return True if an argument that may be a snapshot has the name of a plan."""
+    return "://" not in argument and argument.endswith((".yaml", ".yml")) and not os.path.isdir(argument)
+
+
+def resolve_latest_data(
+    plan: str, identity_file: Path | None, endpoint: str, region: str, tell: Tell
+) -> SnapshotRequest:
+    """Return the request for the latest data of a backup plan's store."""
+    backup = load_backup_plan(Path(plan), tell)
+    location = replace(backup.store, endpoint=endpoint or backup.store.endpoint, region=region or backup.store.region)
+    keys = load_identities(identity_file or choose_identity_file(backup.drill.identity_file if backup.drill else None))
+    return SnapshotRequest(plan, location, backup.hosts, keys, tell, backup.name, is_plan=True)
 
 
 def load_identities(file: Path | None) -> list[Any]:

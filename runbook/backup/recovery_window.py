@@ -17,6 +17,7 @@ from runbook.base.errors import Refused
 from runbook.base.text import utc
 from runbook.members.followed import segment
 from runbook.members.followed.restoring import BaseSnapshot
+from runbook.model.snapshot_url import UNREADABLE_SUFFIX
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.foreign import names
 from runbook.sources.opening.stored import Backup
@@ -116,7 +117,8 @@ def _date_usable_files(
         if summary:
             is_usable = not summary.why and own_uid in ("", summary.cluster)
         else:
-            is_usable = bool(backup.entry.size) and names.is_likely(backup.entry)
+            entry = backup.entry
+            is_usable = bool(entry.size) and names.is_likely(entry) and not UNREADABLE_SUFFIX.search(entry.name)
         if is_usable and (date := date_data(backup, summary)) <= now + CLOCK_TOLERANCE:
             dates[backup] = date
     if own or not top_level.isdisjoint(dates):  # a folder may be of another cluster
@@ -125,6 +127,8 @@ def _date_usable_files(
 
 
 def _find_own_window(argument: StoreArgument, contents: Catalogue, now: datetime) -> RecoveryWindow:
+    if not contents.items:
+        return RecoveryWindow(obstacle="the store has no snapshot of runbook")
     store = argument.store
     read_back = ReadBack(store, argument.signed_by, _RECENT_SEGMENTS)
     try:

@@ -18,6 +18,7 @@ from urllib.parse import quote
 from runbook.backup import other_backups
 from runbook.backup.arguments import SnapshotRequest, Tell, translate_errors
 from runbook.backup.other_backups import BackupSummary
+from runbook.backup.verify_log import VerifiedLog, find_followed_base, verify_log
 from runbook.base import formats
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.redaction.typed import mask_input
@@ -63,6 +64,7 @@ class VerifiedSnapshot:
     warnings: tuple[str, ...] = ()
     token_fits: bool = False
     bundle: BundleVerdict | None = None
+    log: VerifiedLog | None = None
 
     @staticmethod
     def from_opened(opened: OpenedSnapshot) -> VerifiedSnapshot:
@@ -88,6 +90,8 @@ class VerifiedSnapshot:
             document["token_fits"] = True
         if self.bundle:
             document["bundle"] = asdict(self.bundle)
+        if self.log:
+            document["log"] = asdict(self.log)
         return document
 
     def text(self) -> str:
@@ -95,21 +99,25 @@ class VerifiedSnapshot:
         agrees = "matches its metadata file" if self.has_sidecar else "no metadata file to compare with"
         token = "\nthe token fits: it decrypts the snapshot's bootstrap data" if self.token_fits else ""
         bundle = f"\n{self.bundle.saw}" if self.bundle else ""
+        log = f"\n{self.log.describe()}" if self.log else ""
         return (
             f"{self.name}: intact: {size(self.facts.size)}, revision {self.facts.revision}, "
-            f"{plural(self.content.keys, 'key')}; {agrees}\nsha256 {self.facts.sha256}{token}{bundle}"
+            f"{plural(self.content.keys, 'key')}; {agrees}\nsha256 {self.facts.sha256}{token}{bundle}{log}"
         )
 
 
 def verify(source: SnapshotRequest, tell: Tell, token: ServerToken | None = None) -> VerifiedSnapshot:
     """Verify a local file or a stored snapshot, and that a token fits it. A stored one's sidecar gets the result."""
     argument = source.argument
-    if is_local_file(argument):
+    if not source.is_plan and is_local_file(argument):
         with translating_errors_for(argument, source.list_command()):
             return _verify_local(Path(argument), token)
-    reference = parse_argument(source)
-    with translating_errors_for(argument, source.list_command()):
+    reference = SnapshotReference(source.location.url, latest="verified") if source.is_plan else parse_argument(source)
+    with translating_errors_for(reference.store_url if source.is_plan else argument, source.list_command()):
         store = source.open_store(reference.store_url)
+        base = find_followed_base(store, source.cluster, tell) if source.is_plan else None
+        if base:
+            reference = SnapshotReference(reference.store_url, base.sidecar.name)
         snapshot = select(store, reference, source.cluster, tell)
         with (
             marking_if_damaged(store, snapshot, tell),
@@ -119,6 +127,8 @@ def verify(source: SnapshotRequest, tell: Tell, token: ServerToken | None = None
             proof = _with_token(VerifiedSnapshot.from_opened(opened), opened.path, token)
             proof = _with_bundle(proof, store, snapshot, source.identities, opened.path)
             note(proof.content)
+            if base:
+                proof = replace(proof, log=verify_log(base, opened.path, source.identities))
     _record_in_sidecar(store, snapshot, upload.rfc3339(datetime.now(UTC)), "", tell, proof.bundle)
     return proof
 

@@ -43,7 +43,7 @@ def build_rows(window: RecoveryWindow, drill: LastDrill | None, now: datetime) -
         yield "Newest data", "\n".join(_describe_newest(window, window.period.end, now))
         yield "Log", "\n".join(_describe_log(window))
     else:
-        yield "Restorable", f"NOT with ?latest: {window.obstacle}"
+        yield "Restorable", f"no: ?latest would fail, because {window.obstacle}"
     yield "Last drill", _describe_drill(drill, now)
     yield "Unchecked", _describe_unchecked(window)
 

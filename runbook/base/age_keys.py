@@ -148,3 +148,8 @@ def identities_from_environment() -> list[Any]:
     """
     file_name = os.environ.get(IDENTITY_VARIABLE)
     return read_identities(Path(file_name).expanduser()) if file_name else []
+
+
+def choose_identity_file(planned: Path | None) -> Path | None:
+    """Return a backup plan's key file, unless the environment names one: the plan's path is of the backup machine."""
+    return None if os.environ.get(IDENTITY_VARIABLE) else planned

@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
+from urllib.parse import unquote
 
+from runbook.base.age_keys import choose_identity_file
 from runbook.base.errors import UsageError
 from runbook.base.redaction.typed import mask_input
+from runbook.model.backup_plan import Backup
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import StoreLocation
 from runbook.model.recovery_url import parse_recovery, with_absolute_times
-from runbook.model.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, parse_reference
+from runbook.model.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, looks_like_store, parse_reference
 from runbook.planfile.drill import NO_HOSTS
-from runbook.planfile.load import load_drill
+from runbook.planfile.load import load_backup, load_drill, read_kind
 from runbook.planfile.locations import check_store_url
-from runbook.planfile.schema import DRILL, editor_comments
+from runbook.planfile.schema import BACKUP, DRILL, editor_comments
 from runbook.planfile.sources import route_through_store
 from runbook.planfile.writer import format_scalar
 from runbook.stores import catalogue, cluster_names
@@ -27,7 +32,7 @@ from runbook.view.templating import fill
 
 
 def drill_for_argument(argument: str, tell: Callable[[str], None]) -> Drill:
-    """Return the drill for a plan file, a snapshot file or a URL. Raises UsageError and PlanErrors."""
+    """Return the drill for a drill plan, a backup plan, a snapshot file or a URL. Raises UsageError and PlanErrors."""
     if "?" in argument and "://" not in argument and not Path(argument).exists():
         directory, _, choice = argument.partition("?")
         argument = f"{store_url_of(directory)}?{choice}"
@@ -37,24 +42,46 @@ def drill_for_argument(argument: str, tell: Callable[[str], None]) -> Drill:
     if path.name.endswith((".db", *PACKED_SUFFIXES, *SEALED_SUFFIXES)) and not path.exists():
         raise UsageError(f"there is no file {path}", reference="file-unreadable")
     if path.suffix in (".yaml", ".yml", ".json") or not path.exists():
-        drill, warnings = load_drill(path)
+        plan, warnings = load_backup(path) if read_kind(path, DRILL, BACKUP) == BACKUP else load_drill(path)
         for warning in warnings:
             tell(str(warning))
-        return drill
+        return _drill_for_backup(plan) if isinstance(plan, Backup) else plan
     path = path.resolve()
     if path.is_dir():
-        return Drill(StoreLocation(path.as_uri()))
+        return _drill_for_latest(StoreLocation(path.as_uri()))
     return Drill(StoreLocation(path.parent.as_uri()), snapshot=path.name)
 
 
+def _drill_for_latest(store: StoreLocation) -> Drill:
+    return Drill(store, follow=True, require_log=False, as_latest=True)
+
+
+def _drill_for_backup(backup: Backup) -> Drill:
+    store_url_of(backup.store.url)  # refuses a store on a node
+    key_file = choose_identity_file(backup.drill.identity_file if backup.drill else None)
+    latest = _drill_for_latest(backup.store)
+    return replace(latest, name=backup.name, identity_file=key_file, file=backup.file, text=backup.text)
+
+
+def _is_bare_store(url: str) -> bool:
+    if "?" in url:
+        return False
+    if url.startswith("file://"):
+        return os.path.isdir(unquote(url.removeprefix("file://")))
+    return url.endswith("/") or looks_like_store(url)
+
+
 def _drill_for_url(url: str, tell: Callable[[str], None]) -> Drill:
+    if _is_bare_store(url):
+        return _drill_for_latest(StoreLocation(store_url_of(url)))
     url = with_absolute_times(route_through_store(url, Path.cwd()), datetime.now(UTC))
     try:
         recovery = parse_recovery(url)
         if recovery and recovery.from_store:
             if parse_reference(recovery.base).name:
                 raise _invalid_url_error(url, "has name= after ?latest, which a drill does not take; leave it out")
-            return Drill(StoreLocation(store_url_of(url.partition("?")[0])), follow=True, until=recovery.until)
+            store = StoreLocation(store_url_of(url.partition("?")[0]))
+            return Drill(store, follow=True, as_latest=not recovery.until, until=recovery.until)
         reference = parse_reference(url)
     except ValueError as error:
         raise _invalid_url_error(url, str(error)) from error

@@ -32,7 +32,7 @@ from runbook.sources.selection import NoneFits, SelectedSnapshot, find, require_
 from runbook.stores import bundles, catalogue, cluster_names
 from runbook.stores.base import Store
 from runbook.stores.sealing import Locked
-from runbook.stores.sidecar import Sidecar, cluster_of, is_signed
+from runbook.stores.sidecar import Sidecar, base_of, cluster_of, is_signed
 from runbook.stores.upload import rfc3339
 from runbook.supervisors.kubeadm import stored_bundle
 
@@ -69,7 +69,7 @@ def _with_specific_references() -> Iterator[None]:
 @_with_specific_references()
 def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record: DrillRecord) -> OpenedSnapshot:
     """Put the plain snapshot into ``directory``. Raises Refused for a bad backup, StoreTrouble, and OSError."""
-    if drill.follow and (drill.until or not StoreFiles.from_store(store).is_foreign):
+    if _wants_log(drill, store):
         try:
             return _build_from_log(drill, store, keys, directory, record)
         except Refused as error:
@@ -101,6 +101,21 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
         record.snapshot["taken"] = rfc3339(taken)
         record.rpo = max(0, round((record.began - (newest or taken)).total_seconds()))
     return verified
+
+
+def _wants_log(drill: Drill, store: Store) -> bool:
+    if not drill.follow or drill.until:
+        return drill.follow
+    if StoreFiles.from_store(store).is_foreign:
+        return False
+    if not drill.as_latest:
+        return True
+    try:
+        latest = next(restoring.find_bases_of_any_tool(store, drill.name, ""))
+    except NoneFits:
+        return False  # the choice of a snapshot says what is wrong with them
+    is_log_missing = drill.require_log and not any(base_of(entry.name) for entry in store.entries())
+    return bool(latest.segments) or is_log_missing
 
 
 def _note_idle_leases(content: Content, taken: datetime, record: DrillRecord) -> None:

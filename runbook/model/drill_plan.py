@@ -40,6 +40,8 @@ class Drill:
     follow: bool = False
     """Restore the followed log: to its end, or to the moment ``until``."""
     require_log: bool = field(default=True, kw_only=True)
+    as_latest: bool = field(default=False, kw_only=True)
+    """Leave the log out if ``?latest`` would, because a newer snapshot has more."""
     until: str = ""
     identity_file: Path | None = None
     signed_by: tuple[str, ...] = ()

@@ -30,7 +30,7 @@ PACKED_SUFFIXES = (".gz", ".tgz", ".zst", ".zstd", ".tzst", ".xz", ".txz", ".bz2
 LATEST = "latest=verified"
 CHOICES_HINT = "?latest=verified or ?at=TIME; in a restore, ?latest includes the shipped log"
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._=+@:-]*")
-_UNREADABLE_SUFFIX = re.compile(r"\.(lz4|7z|age|gpg)\Z")
+UNREADABLE_SUFFIX = re.compile(r"\.(lz4|7z|age|gpg)\Z")
 _LOOKS_LIKE_FILE = re.compile(r"\.|\d{4}|snapshot(?!s)", re.IGNORECASE)
 """Typical of a file name but rare in a folder name: an extension, a date, or the word "snapshot"."""
 
@@ -120,7 +120,7 @@ def parse_reference(text: str) -> SnapshotReference:
         raise ValueError("has a snapshot name with characters other than letters, digits, . _ = + @ : -")
     if location.endswith(("/", ":")):
         raise ValueError("has no bucket or directory before the snapshot's name")
-    if not name.endswith(SEALED_SUFFIXES) and (packed := _UNREADABLE_SUFFIX.search(name)):
+    if not name.endswith(SEALED_SUFFIXES) and (packed := UNREADABLE_SUFFIX.search(name)):
         advice = "download it with the store's own tool, unpack it, and use the unpacked file"
         raise ValueError(f"names a packed file ({packed[0]}); {advice}")
     return SnapshotReference(location, name)

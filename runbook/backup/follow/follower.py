@@ -20,6 +20,7 @@ from runbook.backup.suspicion import Baseline
 from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused, RunbookError, Unavailable
 from runbook.base.sshsig import load_key
+from runbook.base.text import group_hosts_by_message
 from runbook.cluster import identity
 from runbook.cluster.divergence import RevisionPoint
 from runbook.cluster.identity import Identity
@@ -160,12 +161,13 @@ class Follower:
 
     def _follow_once(self) -> None:
         tail = self.tail
+        why_changed = ""
         if self.chain and tail:
             try:
                 self._continue(self.chain, tail, tail.member.status())
                 return
             except Unreadable as error:
-                self._tell(f"warning: {tail.member.name}: {error}")
+                why_changed = f"{tail.member.name}: {error}"
                 self.tail = None
         try:
             self._choose_member()
@@ -175,6 +177,8 @@ class Follower:
                 with contextlib.suppress(Unreadable):
                     self._ship(self.chain, tail, None)
             raise
+        if why_changed:  # if no member is left, the round's error says it
+            self._tell(f"warning: {why_changed}")
 
     def _choose_member(self) -> None:
         """Continue with any member that can. Only if none can, take a new base."""
@@ -227,7 +231,7 @@ class Follower:
             try:
                 fit.append((member, pending.result()))
             except Unreadable as error:
-                failed.append(f"{member.name}: {error}")
+                failed.append((member.name, str(error)))
         points = {member: RevisionPoint(status.applied, status.revision, pending=1) for member, status in fit}
         lagging = [
             member for member, point in points.items() if any(other.is_ahead_of(point) for other in points.values())
@@ -237,7 +241,7 @@ class Follower:
             member, status = answer
             return member in lagging, -status.applied
 
-        return sorted(fit, key=most_advanced_first), failed
+        return sorted(fit, key=most_advanced_first), group_hosts_by_message(failed)
 
     def _has_the_data(self, status: MemberStatus, why: BrokenLog) -> bool:
         """Members that lose their disks start an empty cluster. Its base must not become what ``?latest`` restores.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -32,6 +33,9 @@ READ = load(__file__, "read_log", "member.READ")
 CLOCK = load(__file__, "clock", "member.CLOCK")
 STATUS_TIMEOUT = 15.0
 """Seconds for the status, which shows a dead member. Reads get more, because they yield to a busy host."""
+_NO_CONNECTION = re.compile(r"connect:errno=111\b|connection refused", re.IGNORECASE)
+_OPENSSL_DETAILS = re.compile(r"\w+:error:\w+:[^:]*:[^:]*:([^:]*):\S+:\d+:")
+"""A line of OpenSSL's has a thread, a code, a library, a function, the reason, a file and a line."""
 
 
 @dataclass(frozen=True)
@@ -78,7 +82,7 @@ class FollowedMember:
             term = int(document["raftTerm"])
             return MemberStatus(f"{cluster_id:x}", revision, applied, term, str(document["version"]), at)
         except (ValueError, KeyError, TypeError):
-            raise Unreadable(f"etcd does not answer: {result.tail(2)}") from None
+            raise Unreadable(_describe_silence(result)) from None
 
     def read_clock(self) -> datetime | None:
         """Return the host's time; None if it does not answer."""
@@ -141,6 +145,14 @@ class FollowedMember:
 
     def _ask(self, commands: Sequence[Command]) -> Sequence[Result]:
         return remote_command.ask(self._link, commands)
+
+
+def _describe_silence(result: Result) -> str:
+    """A tool's own words help only if they may have a cause, such as a certificate that etcd refuses."""
+    if _NO_CONNECTION.search(result.err):
+        return "etcd is down"
+    cause = _OPENSSL_DETAILS.sub(r"\1", result.tail(2))
+    return f"etcd does not answer: {cause}" if cause else "etcd does not answer"
 
 
 def _wal_dir_of(target: Target) -> str:

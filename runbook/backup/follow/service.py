@@ -18,6 +18,7 @@ from runbook.backup.follow.plan_file import PlanChanged, WatchedPlanFile, requir
 from runbook.backup.member_choice import targets
 from runbook.base.background import run_in_thread
 from runbook.base.errors import HostLocked, Refused, RunbookError
+from runbook.base.text import duration
 from runbook.hosts.connecting import enter_lab
 from runbook.model.backup_plan import Backup, LogShipping
 from runbook.stores.registry import open_store
@@ -83,6 +84,9 @@ class Service:
         self._follower = follower
         self._tell = tell
         self._told_fault = ""
+        self._told_failures: set[str] = set()
+        """What was said since the last round that succeeded."""
+        self._stopped_at = 0.0
         self._pruning: Future[None] | None = None
         self._pruned_for = ""
         self._next_prune = 0.0
@@ -96,7 +100,6 @@ class Service:
         rounds_per_check = max(1, min(ROUNDS_PER_STORE_CHECK, int(STORE_CHECK_EVERY / every)))
         deadline = 0.0
         failures = 0
-        is_waiting = False
         was_refused = False
         while True:
             began = time.monotonic()
@@ -106,24 +109,23 @@ class Service:
                     with translating_to_unavailable():
                         self._follower.sync_with_store()
                 self._round()
+                self._tell_recovery()
                 deadline = time.monotonic() + every + GIVE_UP_AFTER
                 failures = 0
-                is_waiting = was_refused = False
+                was_refused = False
             except RunbookError as error:
                 was_refused = error.reference == "follow-other-history"
                 lock = None if once else _find_restore_lock(self._follower, error)
                 if lock:
                     # A restore takes as long as it takes, and backups are needed most right after it.
-                    if not is_waiting:
-                        self._tell(f"waiting for a restore to end: {lock.message}")
+                    self._tell_failure(lock.reference, f"waiting for a restore to end: {lock.message}")
                     deadline = time.monotonic() + every + GIVE_UP_AFTER
                     failures = 1
-                    is_waiting = True
                 elif time.monotonic() > deadline and (once or not self._plan.fault):  # no restart would succeed
                     raise
                 else:
                     failures += 1
-                    self._tell(f"warning: {error.message}; trying again")
+                    self._tell_failure(error.message, f"warning: {error.message}; nothing is shipped, trying again")
             if not failures:
                 self._prune_if_due()
             if once and self._pruning:
@@ -132,6 +134,19 @@ class Service:
             if once and (chain := self._follower.chain) and chain.count:
                 return chain
             self._sleep(max(failures, began + every - time.monotonic()))
+
+    def _tell_failure(self, cause: str, text: str) -> None:
+        """Say each cause once, however many rounds it spoils."""
+        if not self._told_failures:
+            self._stopped_at = time.monotonic()
+        if cause not in self._told_failures:
+            self._told_failures.add(cause)
+            self._tell(text)
+
+    def _tell_recovery(self) -> None:
+        if self._told_failures:
+            self._told_failures.clear()
+            self._tell(f"shipping again, after {duration(time.monotonic() - self._stopped_at)}")
 
     def _refresh(self) -> None:
         self._plan.refresh()

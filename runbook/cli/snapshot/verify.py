@@ -6,6 +6,7 @@ from pathlib import Path
 
 import click
 
+from runbook.backup.arguments import is_plan_file, resolve_latest_data
 from runbook.backup.verify import verify as verify_snapshot
 from runbook.base.errors import RunbookError
 from runbook.cli.error_advice import add_advice
@@ -16,7 +17,7 @@ from runbook.etcd_files import server_token
 
 
 @click.command(epilog="Example: runbook snapshot verify /srv/backups/etcd.db")
-@click.argument("file_or_url", metavar="FILE|URL")
+@click.argument("file_or_url", metavar="FILE|URL|PLAN")
 @click.option(
     "--token-file",
     type=click.Path(path_type=Path),
@@ -40,9 +41,15 @@ def verify(
     """Read a whole snapshot and check it: checksum, database, keys, metadata. Exit code 3: damaged.
 
     URL is STORE/NAME or STORE?latest=verified. FILE may be compressed, an archive, or a directory of backups.
-    Its bundle is checked too; a fault of the bundle is only a warning.
+    PLAN is a backup plan, and means the latest data of its store, with the shipped log.
+    A snapshot's bundle is checked too; a fault of the bundle is only a warning.
     """
-    source = resolve_snapshot(file_or_url, plan, identity_file, endpoint, region)
+    if not is_plan_file(file_or_url):
+        source = resolve_snapshot(file_or_url, plan, identity_file, endpoint, region)
+    elif plan:
+        raise click.UsageError("give one plan: either as the argument, or as --plan with a snapshot's URL")
+    else:
+        source = resolve_latest_data(file_or_url, identity_file, endpoint, region, print_notice)
     try:
         proof = verify_snapshot(source, print_notice, server_token.read(token_file) if token_file else None)
     except RunbookError as error:

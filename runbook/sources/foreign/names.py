@@ -36,7 +36,8 @@ _VARYING = re.compile(
 _UNIX_TIME = re.compile(r"(?<![0-9a-f])(1[5-9]\d{8}|2[01]\d{8})(?:\d{3})?(?![0-9a-f])")
 _NO_BACKUP = re.compile(
     r"(^|/)(\.|member/|static_kuberesources|dpkg\.|apt\.|alternatives\.tar|(passwd|group|g?shadow)\.bak|readme)"
-    r"|\.drill\.|\.(json|ya?ml|log|txt|md|sh|py|conf|crt|key|pem|pub|sig|asc|lock|bundle|prom)$|(sha\d+|md5)(sums?)?$",
+    r"|\.drill\.|\.(json|ya?ml|log|txt|md|sh|py|conf|crt|key|pem|pub|sig|asc|lock|bundle|prom)$|(sha\d+|md5)(sums?)?$"
+    r"|\.\w{8}\.partial$",  # rclone's name for a file that it still writes
     re.IGNORECASE,
 )
 _HIDING = re.compile(r"\..*(etcd|snap|backup|sync|old|trash|version)", re.IGNORECASE)

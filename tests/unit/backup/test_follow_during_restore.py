@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import socket
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
@@ -11,12 +13,15 @@ from unittest import mock
 import pytest
 
 from runbook.backup.follow import service
+from runbook.backup.follow.follower import Follower
 from runbook.backup.follow.plan_file import WatchedPlanFile
 from runbook.base.errors import HostLocked, RunbookError, Unavailable
+from runbook.members.remote_reader import Unreadable
 from tests.support.backup_plan import backup
 from tests.support.following import LocalMember, Site
 from tests.support.healthy_cluster import NODES, FakeClock, manifest
 from tests.support.members import cluster
+from tests.support.memory_store import MemoryStore
 
 LOCKED, DOWN = HostLocked("locked", reference="host-locked"), Unavailable("down", reference="follow-unavailable")
 
@@ -98,3 +103,32 @@ def test_no_base_is_taken_during_an_outage(tmp_path: Path, capsys: pytest.Captur
         follower.run_round()
         assert follower.chain
         assert follower.chain.base.name in capsys.readouterr().out
+
+
+def test_an_outage_is_said_once_and_so_is_its_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = FakeClock(1)
+    monkeypatch.setattr(service, "time", SimpleNamespace(monotonic=clock.monotonic, sleep=clock.sleep))
+    rounds: list[Any] = [(None, False), *[(DOWN, False)] * 5, (None, False), (None, False)]
+    told: list[str] = []
+    with pytest.raises(StopIteration):
+        service.Service(WatchedPlanFile(backup(tmp_path)), Scripted(rounds * 2), told.append).loop(once=False)
+    assert [line.split()[0] for line in told] == ["warning:", "shipping"] * 2
+
+
+def test_a_closed_port_is_said_in_plain_words(tmp_path: Path) -> None:
+    key, certificate = tmp_path / "tls.key", tmp_path / "tls.crt"
+    request = ["req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=etcd"]
+    subprocess.run(["openssl", *request, "-keyout", key, "-out", certificate], check=True, capture_output=True)
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{closed.getsockname()[1]}"
+        node = {"name": "m1", "host": "127.0.0.1", "peerURLs": ["https://127.0.0.1:2380"]}
+        paths = {"etcdCA": str(certificate), "etcdCert": str(certificate), "etcdKey": str(key)}
+        plan = backup(tmp_path, nodes=[node | {"clientURLs": [f"https://{address}"]}], paths=paths)
+        members = [LocalMember(plan, tmp_path / name) for name in ("m1", "m2", "m3")]
+        with pytest.raises(Unavailable, match=r"(?m)^cannot follow the cluster: m1, m2, m3: etcd is down$"):
+            Follower(plan, MemoryStore(), members, print).run_round()
+        key.unlink()
+        with pytest.raises(Unreadable, match=r"tls\.key") as raised:
+            members[0].status()
+        assert ":error:" not in str(raised.value)

@@ -217,8 +217,10 @@ def test_a_backup_plan_is_not_answered_with_another_cluster(history):
 
 def test_another_tools_file_counts_and_is_named_as_unchecked(history, monkeypatch):
     history.save(50)
-    (history.shelf.path / f"etcd-{history.ago(1):%Y%m%d-%H%M%S}.db").write_bytes(DATA)
     monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
+    (history.shelf.path / "etcd.db.gpg").write_bytes(b"no restore can open this")
+    assert judge(history, "2h") == "backup-too-old"
+    (history.shelf.path / f"etcd-{history.ago(1):%Y%m%d-%H%M%S}.db").write_bytes(DATA)
     assert judge(history, "2h") == ""
     assert "another tool's files are unchecked" in history.list(history.plan()).stdout
     assert judge(history, "2h", history.plan(**history.signed)) == "backup-too-old"

@@ -1,0 +1,38 @@
+"""rclone copies a store from a directory to S3 and back, and each copy restores the same data."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.stores.conftest import Site
+from tests.support.shipped_logs import History
+
+pytestmark = [pytest.mark.stores, pytest.mark.skipif(not shutil.which("rclone"), reason="rclone is not installed")]
+
+
+def test_a_signed_store_with_a_log_survives_the_way_there_and_back(aws: Site, tmp_path: Path) -> None:
+    history = History(tmp_path)
+    history.save(9)
+    history.ship(history.save(5), [4, 3, 2])
+    expected = history.restore(history.plan(**history.signed))
+    place = aws.place()
+    settings = {
+        "RCLONE_S3_PROVIDER": "Other",
+        "RCLONE_S3_ENDPOINT": place.endpoint,
+        "RCLONE_S3_ACCESS_KEY_ID": os.environ["AWS_ACCESS_KEY_ID"],
+        "RCLONE_S3_SECRET_ACCESS_KEY": os.environ["AWS_SECRET_ACCESS_KEY"],
+        "RCLONE_S3_NO_CHECK_BUCKET": "true",
+    }
+    remote = place.url.replace("s3://", ":s3:")
+    for source, target in ((history.shelf.path, remote), (remote, tmp_path / "back")):
+        copy = ["rclone", "--config", os.devnull, "copy", str(source), str(target)]
+        subprocess.run(copy, env=os.environ | settings, check=True)
+    for url, access in ((place.url, {"store": {"endpoint": place.endpoint}}), ((tmp_path / "back").as_uri(), {})):
+        plan = history.plan(f"{url}?latest", **history.signed, **access)
+        listed = history.json(plan, "--max-age=3h")
+        assert history.restore(plan) == (listed["latest_source"], listed["restorable"]["latest"]) == expected
