@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import bisect
 import contextlib
+import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
@@ -69,9 +70,10 @@ class RecoveryWindow:
         """The periods since the first log began that no log has."""
         if not (self.period and self.logged):
             return []
-        next_starts = [*(log.start for log in self.logged[1:]), self.period.end]
-        pairs = zip(self.logged, next_starts, strict=True)
-        return [Period(log.end, next_start) for log, next_start in pairs if log.end < next_start]
+        gaps = [Period(earlier.end, later.start) for earlier, later in itertools.pairwise(self.logged)]
+        if self.period.end - self.logged[-1].end > CLOCK_TOLERANCE:  # a new snapshot may be just ahead of a live log
+            gaps.append(Period(self.logged[-1].end, self.period.end))
+        return gaps
 
 
 def find_window(

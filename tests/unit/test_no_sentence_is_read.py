@@ -12,6 +12,7 @@ from tests.support.source import modules
 SEARCHES = {"startswith", "endswith", "partition", "rpartition", "split", "removeprefix", "removesuffix", "replace"}
 SEARCHES |= {"find", "index", "count", "compile", "search", "match", "fullmatch", "sub", "findall", "finditer"}
 READERS = {
+    "backup/follow/member.py": "openssl and etcdctl",
     "base/redaction/forms.py": "PEM",
     "checks/preflight/client_access.py": "openssl and etcdctl",
     "checks/preflight/distribution.py": "a script's lines of kind and name",

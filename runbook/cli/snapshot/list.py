@@ -1,4 +1,4 @@
-"""Say what a store can restore, and list its snapshots."""
+"""Show what a store can restore."""
 
 from __future__ import annotations
 

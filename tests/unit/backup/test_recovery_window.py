@@ -175,6 +175,13 @@ def test_a_log_counts_up_to_its_gap_and_fails_the_check_like_latest(history, spo
     assert "BROKEN" in history.list(history.plan()).stdout
 
 
+@pytest.mark.parametrize(("log_end", "gaps"), [(0.01, 0), (1, 1)])
+def test_a_log_that_has_stopped_is_a_gap_and_one_that_lags_by_seconds_is_not(history, log_end, gaps):
+    history.ship(history.save(9), [log_end], writes=0)
+    history.save(0, revision=99)
+    assert len(history.json(history.plan())["log_gaps"]) == gaps
+
+
 def test_an_unsigned_log_does_not_count_for_a_plan_that_requires_signatures(history):
     history.ship(history.save(9), [0], signed=False)
     assert judge(history, "1h") == ""
