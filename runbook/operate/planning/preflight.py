@@ -23,6 +23,7 @@ from runbook.checks.runner import inspect
 from runbook.guidance import findings as finding_text
 from runbook.guidance.foreign_lock import host_locked_error
 from runbook.guidance.ignored_checks import advice_to_ignore, find_needless_entries
+from runbook.hosts import throughput
 from runbook.hosts.connecting import find_missing_login_files, host_connector, plan_targets
 from runbook.hosts.parallel import SshHosts
 from runbook.model.command_lines import (
@@ -43,7 +44,7 @@ from runbook.operate.snapshots import snapshot_supply
 from runbook.operate.undelete.deleted_objects import capture_deleted_objects
 from runbook.procedures.registry import procedure_for_plan
 from runbook.stores.copying import shared_copy
-from runbook.view.preview import repair, restore
+from runbook.view.preview import estimate, repair, restore
 from runbook.view.preview.stakes import StakesSummary
 from runbook.view.progress import waiting
 
@@ -175,7 +176,7 @@ def run_first_checks(
 ) -> PreflightResult:
     """Run all read-only checks on all participating hosts, with the snapshot already on this machine.
 
-    ``measure_rate``: if nothing blocks, also measure how fast the nodes receive data. ``before_run``: keep the
+    ``measure_rate``: also measure how fast the nodes receive a large snapshot. ``before_run``: keep the
     connections open for the run that follows, and note the nodes' states, so that a restore need not check again.
     """
     if isinstance(plan, RestorePlan) and plan.snapshot.is_fetched:
@@ -202,7 +203,7 @@ def run_first_checks(
         with caching, waiting.showing_activity(sys.stderr, lambda: stages[-1]):
             findings = inspect(checks, plan, inputs, hosts, participants, RealClock(), tell=stages.append)
             upload_rate = None
-            if measure_rate and isinstance(hosts, SshHosts) and not finding_text.blocking_groups(findings):
+            if measure_rate and isinstance(hosts, SshHosts) and _is_rate_worth_measuring(findings):
                 upload_rate = hosts.measure_upload_rate(
                     [node.name for node in plan.members if node.name not in inputs.absent]
                 )
@@ -216,6 +217,12 @@ def run_first_checks(
         return PreflightResult(plan, inputs, findings, unasked_hosts, error, upload_rate=upload_rate)
     finally:
         hosts.close()
+
+
+def _is_rate_worth_measuring(findings: Sequence[Finding]) -> bool:
+    """The test data must not take longer than the snapshot itself."""
+    is_large = (estimate.snapshot_bytes(findings) or 0) > throughput.MAX_BYTES
+    return is_large and not finding_text.blocking_groups(findings)
 
 
 def _find_blocking_error(

@@ -7,7 +7,8 @@
 # stopped one is not started. Other pods keep running.
 #
 # The runtime may still work on the old kubelet's last request. Only a container that exists can be started, so all
-# are removed, in whatever state, until a listing shows none.
+# are removed, in whatever state, until a listing shows none. It answers when it has done the work, so the second
+# listing needs no pause.
 #
 # ``kubelet-refuses`` spares the next stop its wait: without an API server, the new kubelet deletes no pods.
 #
@@ -82,7 +83,6 @@ while :; do
     fi
     exit 1
   fi
-  # The runtime answers when it has done the work, so the first listing after it needs no pause.
   if [ -z "$is_first" ]; then sleep 0.2; fi
   is_first=
 done
