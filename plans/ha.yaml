@@ -118,6 +118,8 @@ spec:
   steps: []                     # your own commands and pauses, as in gitops.yaml; for example:
   # steps: [{name: hold, at: before-outage, run: ./hold.sh, undo: ./free.sh, timeout: 60s, onFailure: halt, pause: ""}]
 
+  directory: ""                 # where relative paths and local commands start; default: beside this file
+
   ignoreChecks: []              # checks that are wrong about this cluster, and shall only warn; for example:
   # ignoreChecks: [{check: disk-space, reason: the volume grows on demand}]
 

@@ -604,7 +604,7 @@ def _warn_restore(plan: PlanView) -> Iterator[PathAndMessage]:
         )
     source = plan.get((*SPEC, "snapshot", "from"))
     where = (*SPEC, "snapshot", "identityFile")
-    may_be_local_store = source and "://" not in source and not source.endswith(".db")
+    may_be_local_store = source and "://" not in source and "?" in source
     if plan.get(where, "") and source and not (may_be_local_store or is_store_reference(snapshot_part(source))):
         yield where, "identityFile has no effect here: spec.snapshot.from names a plain file, which is not decrypted"
     where = (*SPEC, "snapshot", "allowMissingTrailer")

@@ -392,6 +392,7 @@ SAFE = {
     "variable-or-empty": r"([A-Za-z_][A-Za-z0-9_]*)?",
 }
 FREE = {"line", "title", "shell", "snapshot-url", "local-path", "local-path-or-empty", "store-url", "recipient"}
+FREE |= {"local-directory-or-empty"}
 FREE |= {"source-or-empty", "deleted-object", "time-or-empty", "reason"}
 SEVERAL_LINES = {"shell", "shell-or-empty", "text-or-empty"}
 FREE |= SEVERAL_LINES
