@@ -2,7 +2,7 @@
 # only metadata.name, store.url, and name, host and peerURLs of each node.
 #
 #   runbook snapshot save plans/backup.yaml        takes a snapshot now
-#   runbook snapshot list plans/backup.yaml        lists the snapshots, and names the newest verified one
+#   runbook snapshot list plans/backup.yaml        says what can be restored; --max-age 1h: a check for CI
 #   runbook snapshot schedule plans/backup.yaml    prints a CronJob and alerts; --systemd: a timer
 #
 # In a restore plan, the newest data, with the shipped log, is: from: "s3://example-backups/prod-eu1?latest"

@@ -8,7 +8,7 @@ from pathlib import Path
 def put_stand_ins(directory: Path) -> None:
     """Fill a directory for PATH. `install` puts /etc below it, and `systemctl` only notes its words in `calls`.
 
-    A call fails if it is a line of the file `failing`.
+    `sudo` notes its words in `sudo-calls`. A call fails if it is a line of the file `failing`.
     """
     directory.mkdir()
     (directory / "etc/systemd/system").mkdir(parents=True)
@@ -21,7 +21,7 @@ def put_stand_ins(directory: Path) -> None:
         "systemctl": noting,
         "journalctl": noting,
         "install": f'{move_etc}; exec {install} "$@"',
-        "sudo": 'if [ "$1" = -H ]; then shift 3; fi; exec "$@"',
+        "sudo": f'echo "$@" >> {here}/sudo-calls; if [ "$1" = -H ]; then shift 3; fi; exec "$@"',
     }
     for name, body in programs.items():
         (directory / name).write_text(f"#!/bin/sh\n{body}\n")

@@ -62,6 +62,18 @@ def test_it_installs_starts_and_tries_everything_and_can_be_repeated(tmp_path):
     assert machine.installed() == {file.name: file.read_text() for file in machine.files if file.suffix != ".yaml"}
 
 
+def test_another_user_runs_runbook_as_the_services_user_and_the_rest_as_root(tmp_path):
+    machine = Machine(tmp_path, drill={})
+    other_user = machine.stand_ins / "id"
+    other_user.write_text(f"#!/bin/sh\necho {os.geteuid() + 1}\n")
+    other_user.chmod(0o755)
+    calls = machine.install()
+    through_sudo = (machine.stand_ins / "sudo-calls").read_text()
+    assert through_sudo.count(f"-H -u #{os.geteuid()} ") == 2
+    assert [call for call in calls if call.startswith("systemctl") and call not in through_sudo] == []
+    assert "install -m 644" in through_sudo
+
+
 def test_a_plain_plan_gets_only_its_timer(tmp_path):
     assert Machine(tmp_path).install()[2:] == [
         "systemctl enable --now runbook-snapshot-prod-eu1.timer",
