@@ -11,7 +11,7 @@ import hashlib
 import json
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -33,6 +33,7 @@ from runbook.stores.upload import rfc3339
 
 READ_BUDGET = 16 << 20
 """Stored bytes of this machine's newest files that a listing reads by itself."""
+_MAX_ZONE_OFFSET = timedelta(hours=14)
 
 
 @dataclass(frozen=True)
@@ -93,8 +94,14 @@ def summarize(backups: Sequence[Backup]) -> dict[Backup, BackupSummary | None]:
 
 def date_data(backup: Backup, summary: BackupSummary | None) -> datetime:
     """Return the date of a file, or of its Leases if those are older: a copy has a new date, and so has frozen data."""
-    taken = names.time_taken(backup.entry)
+    taken = _date_file(backup)
     return min(taken, datetime.fromtimestamp(summary.last_write, UTC)) if summary and summary.last_write else taken
+
+
+def _date_file(backup: Backup) -> datetime:
+    """A name in local time may be some hours later than the file was written."""
+    named, written = names.time_taken(backup.entry), backup.entry.modified_at
+    return written if written < named <= written + _MAX_ZONE_OFFSET else named
 
 
 def document(backup: Backup, summary: BackupSummary | None, now: datetime) -> dict[str, Any]:
@@ -121,7 +128,7 @@ def build_table(
         known = summary or BackupSummary()
         entry = backup.entry
         mark = _mark_of(summary)
-        age = rough_age(names.time_taken(entry), now)
+        age = rough_age(_date_file(backup), now)
         cluster = f"{known.cluster[:8]} {known.members}".strip() or "?"
         rows.append((mark, age, str(known.revision or "?"), size(entry.size), cluster, entry.name))
         if known.why:

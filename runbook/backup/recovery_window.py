@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import bisect
-import contextlib
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -23,7 +22,7 @@ from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.foreign import names
 from runbook.sources.opening.stored import Backup
 from runbook.sources.selection import only_others_count
-from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.base import Store, StoreEntry, StoreTrouble
 from runbook.stores.catalogue import CLOCK_TOLERANCE, Catalogue
 from runbook.stores.cluster_names import all_names_of
 from runbook.stores.sealing import Unsealable
@@ -31,6 +30,8 @@ from runbook.stores.sidecar import Sidecar, is_signed, segment_name
 
 _RECENT_SEGMENTS = 16
 """How many of the newest segments are read: few, so that the answer costs less than a restore."""
+_UNFINISHED_SUFFIXES = (".part", ".partial", ".tmp")
+"""etcdctl and most scripts rename such a file once it is complete."""
 
 
 @dataclass(frozen=True)
@@ -55,10 +56,12 @@ class RecoveryWindow:
     """The periods in which any moment can be restored, oldest first."""
     log_fault: str = ""
     """Why ``?latest`` is refused, although the ``period`` can be restored by asking for a moment."""
+    has_later_format: bool = False
+    """The ``log_fault`` is no damage: a later release has written the rest of the log."""
     unchanged_since: datetime | None = None
     """Since when all backups have had one revision. A cluster that works renews its Leases every few seconds."""
     doubts: Sequence[str] = ()
-    """Why the period ends earlier than the dates in the store suggest."""
+    """Why the newest data may be older than the dates in the store suggest."""
 
     @property
     def is_foreign(self) -> bool:
@@ -90,7 +93,7 @@ def find_window(
         window = RecoveryWindow(obstacle="the store has no usable backup")
     else:
         window = _find_own_window(argument, contents, now)
-        if not window.snapshot or argument.needs_bundle:
+        if not _find_uid(window.snapshot) or argument.needs_bundle:  # ?latest then takes no other tool's file
             return window
     dates = _date_usable_files(files, others, window.snapshot, now)
     if not dates:
@@ -105,27 +108,44 @@ def find_window(
         freeze = window.period.end - window.unchanged_since
         if dates[newest] - window.period.end > freeze:  # a file from soon after a long freeze is as frozen
             window = replace(window, unchanged_since=None)
-    return replace(window, period=Period(start, dates[newest]), obstacle="", source=newest)
+    doubts = list(_doubt_foreign_file(newest, files, others))
+    return replace(window, period=Period(start, dates[newest]), obstacle="", source=newest.entry.name, doubts=doubts)
+
+
+def _find_uid(sidecar: Sidecar | None) -> str:
+    return sidecar.identity.uid if sidecar and sidecar.identity else ""
+
+
+def _doubt_foreign_file(
+    newest: Backup, files: StoreFiles, others: Mapping[Backup, BackupSummary | None]
+) -> Iterator[str]:
+    summary = others[newest]
+    if not (summary and summary.last_write) and not names.parse_date(newest.entry.name):
+        yield "that is the file's time, which a copy renews; its name gives no date"
+    if newest not in files.top_level_backups and others.keys() - files.backups_near(newest.entry.name):
+        yield "several folders have backups; if they are of several clusters, list only this cluster's folder"
 
 
 def _date_usable_files(
     files: StoreFiles, others: Mapping[Backup, BackupSummary | None], own: Sidecar | None, now: datetime
-) -> dict[str, datetime]:
+) -> dict[Backup, datetime]:
     """Return the date of each file of another tool against which nothing is known."""
-    own_uid = own.identity.uid if own and own.identity else ""
+    own_uid = _find_uid(own)
     top_level = set(files.top_level_backups)
     dates = {}
     for backup, summary in others.items():
-        if summary:
-            is_usable = not summary.why and own_uid in ("", summary.cluster)
-        else:
-            entry = backup.entry
-            is_usable = bool(entry.size) and names.is_likely(entry) and not UNREADABLE_SUFFIX.search(entry.name)
+        is_usable = (not summary.why and own_uid in ("", summary.cluster)) if summary else _looks_usable(backup.entry)
         if is_usable and (date := date_data(backup, summary)) <= now + CLOCK_TOLERANCE:
             dates[backup] = date
     if own or not top_level.isdisjoint(dates):  # a folder may be of another cluster
-        return {backup.entry.name: date for backup, date in dates.items() if backup in top_level}
-    return {backup.entry.name: date for backup, date in dates.items()}
+        return {backup: date for backup, date in dates.items() if backup in top_level}
+    return dates
+
+
+def _looks_usable(entry: StoreEntry) -> bool:
+    if not entry.size or entry.name.endswith(_UNFINISHED_SUFFIXES):
+        return False
+    return names.is_likely(entry) and not UNREADABLE_SUFFIX.search(entry.name)
 
 
 def _find_own_window(argument: StoreArgument, contents: Catalogue, now: datetime) -> RecoveryWindow:
@@ -162,7 +182,8 @@ def _measure_window(
     base = point.base
     window = RecoveryWindow(source=base.sidecar.name, snapshot=base.sidecar, log_fault=point.fault)
     if point.fault:
-        end = _find_intact_end(base, signers)
+        end, has_later_format = _find_intact_end(base, signers)
+        window = replace(window, has_later_format=has_later_format)
     elif point.at:
         end = datetime.fromtimestamp(point.at, UTC)
     else:
@@ -171,7 +192,7 @@ def _measure_window(
     if end > now + CLOCK_TOLERANCE:
         window = replace(window, doubts=[f"the log is dated {utc(end)}, in the future, so only its snapshot counts"])
         end = base.sidecar.taken_at
-    if base.sidecar.leaderless:
+    if base.sidecar.leaderless and not base.segments:
         doubt = f"{base.sidecar.name} is of a member without a leader, so the snapshot before it gives the date"
         window = replace(window, doubts=[doubt])
     logs = list(_measure_older_logs(base, good, contents, end))
@@ -184,16 +205,18 @@ def _measure_window(
     return window
 
 
-def _find_intact_end(base: BaseSnapshot, signers: Sequence[str]) -> datetime:
-    """Return the time up to which a broken log can be restored."""
+def _find_intact_end(base: BaseSnapshot, signers: Sequence[str]) -> tuple[datetime, bool]:
+    """Return the time up to which a faulty log can be restored, and whether a later release has written the rest."""
     keys = sshsig.public_keys(signers)
     end = base.sidecar.taken_at
-    with contextlib.suppress(Unsealable):
+    try:
         for next_segment in base.read_segments():
             if signers and not next_segment.is_signed(keys):
                 break
             end = _time_of(next_segment.header)
-    return end
+    except Unsealable as error:
+        return end, isinstance(error, segment.LaterSegment)
+    return end, False
 
 
 def _measure_older_logs(

@@ -8,6 +8,7 @@ from typing import Any
 
 from runbook.backup.arguments import StoreArgument, snapshot_command
 from runbook.backup.recovery_window import Period, RecoveryWindow
+from runbook.base import formats
 from runbook.base.errors import NextStep, Refused
 from runbook.base.text import duration, format_timestamp, utc
 from runbook.stores.catalogue import CLOCK_TOLERANCE
@@ -25,6 +26,7 @@ def build_document(window: RecoveryWindow, drill: LastDrill | None) -> dict[str,
         "latest_source": window.source or None,
         "latest_problem": window.obstacle or window.log_fault or None,
         "unchanged_since": rfc3339(window.unchanged_since) if window.unchanged_since else None,
+        "doubts": list(window.doubts),
         "log_periods": [_period_document(log) for log in window.logged],
         "log_gaps": [_period_document(gap) for gap in window.gaps],
         "last_drill": drill,
@@ -42,8 +44,10 @@ def build_rows(window: RecoveryWindow, drill: LastDrill | None, now: datetime) -
         yield "Restorable", _format_period(window.period)
         yield "Newest data", "\n".join(_describe_newest(window, window.period.end, now))
         yield "Log", "\n".join(_describe_log(window))
+    elif window.snapshot:
+        yield "Restorable", f"unknown: {window.obstacle}"
     else:
-        yield "Restorable", f"no: ?latest would fail, because {window.obstacle}"
+        yield "Restorable", f"no: {window.obstacle}"
     yield "Last drill", _describe_drill(drill, now)
     yield "Unchecked", _describe_unchecked(window)
 
@@ -85,7 +89,9 @@ def _describe_log(window: RecoveryWindow) -> Iterator[str]:
         yield f"any moment from {_format_period(log)}"
         if log.end in gaps:
             yield f"GAP: no log from {_format_period(gaps[log.end])}"
-    if window.log_fault:
+    if window.has_later_format:
+        yield f"{window.log_fault}; {formats.UPGRADE}"
+    elif window.log_fault:
         yield f"BROKEN: {window.log_fault}"
         yield "?latest is refused; its error gives the ?until= that still works"
 
@@ -115,6 +121,9 @@ def find_refusal(window: RecoveryWindow, max_age: float, argument: StoreArgument
     plan = argument.argument if argument.backup else "BACKUP-PLAN"
     save = NextStep(snapshot_command("save", plan), "where backups run: takes one now, or says why it cannot")
     facts = "nothing was changed"
+    if window.has_later_format:
+        meaning = f"this release cannot tell how old the data is: {formats.UPGRADE}"
+        return Refused(window.log_fault, reference="later-release", facts=facts, meaning=meaning)
     if excess := _describe_excess_age(window, max_age, now):
         message, meaning = excess
         return Refused(message, reference="backup-too-old", facts=facts, meaning=meaning, next=(save,))
@@ -128,7 +137,7 @@ def find_refusal(window: RecoveryWindow, max_age: float, argument: StoreArgument
 def _describe_excess_age(window: RecoveryWindow, max_age: float, now: datetime) -> tuple[str, str] | None:
     """Return what is too old, and what that means."""
     if not window.period:
-        return f"?latest can restore no recent data: {window.obstacle}", "do not rely on this store as it is"
+        return f"no recent data was found: {window.obstacle}", "do not rely on this store as it is"
     limit = f"--max-age is {duration(max_age)}"
     end = window.period.end
     if (now - end).total_seconds() > max_age:

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
-from urllib.parse import unquote
 
 from runbook.base.age_keys import choose_identity_file
 from runbook.base.errors import UsageError
@@ -16,7 +14,7 @@ from runbook.model.backup_plan import Backup
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import StoreLocation
 from runbook.model.recovery_url import parse_recovery, with_absolute_times
-from runbook.model.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, looks_like_store, parse_reference
+from runbook.model.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, parse_reference
 from runbook.planfile.drill import NO_HOSTS
 from runbook.planfile.load import load_backup, load_drill, read_kind
 from runbook.planfile.locations import check_store_url
@@ -48,32 +46,18 @@ def drill_for_argument(argument: str, tell: Callable[[str], None]) -> Drill:
         return _drill_for_backup(plan) if isinstance(plan, Backup) else plan
     path = path.resolve()
     if path.is_dir():
-        return _drill_for_latest(StoreLocation(path.as_uri()))
+        return Drill(StoreLocation(path.as_uri()))
     return Drill(StoreLocation(path.parent.as_uri()), snapshot=path.name)
-
-
-def _drill_for_latest(store: StoreLocation) -> Drill:
-    return Drill(store, follow=True, require_log=False, as_latest=True)
 
 
 def _drill_for_backup(backup: Backup) -> Drill:
     store_url_of(backup.store.url)  # refuses a store on a node
     key_file = choose_identity_file(backup.drill.identity_file if backup.drill else None)
-    latest = _drill_for_latest(backup.store)
+    latest = Drill(backup.store, follow=True, require_log=False, as_latest=True)
     return replace(latest, name=backup.name, identity_file=key_file, file=backup.file, text=backup.text)
 
 
-def _is_bare_store(url: str) -> bool:
-    if "?" in url:
-        return False
-    if url.startswith("file://"):
-        return os.path.isdir(unquote(url.removeprefix("file://")))
-    return url.endswith("/") or looks_like_store(url)
-
-
 def _drill_for_url(url: str, tell: Callable[[str], None]) -> Drill:
-    if _is_bare_store(url):
-        return _drill_for_latest(StoreLocation(store_url_of(url)))
     url = with_absolute_times(route_through_store(url, Path.cwd()), datetime.now(UTC))
     try:
         recovery = parse_recovery(url)

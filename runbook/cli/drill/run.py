@@ -44,8 +44,8 @@ PATH = click.Path(path_type=Path)
 def run(ctx: click.Context, /, source: str, endpoint: str, region: str, output: str, **settings: Any) -> None:
     """Restore a snapshot on this machine, check the result, and write signed evidence. Logs in to no real host.
 
-    Give a drill plan (default: drill.yaml), a snapshot file, STORE/NAME or STORE?latest=verified. A backup plan or a
-    bare STORE means the latest data, with the shipped log.
+    Give a drill plan (default: drill.yaml), a snapshot file, STORE/NAME or STORE?latest=verified. A backup plan means
+    the latest data of its store, with the shipped log.
 
     Levels, each with the ones before it. data: a throwaway etcd serves the snapshot. api: a real kube-apiserver reads
     every kind. cluster: the whole restore runs on a lab, and is killed and resumed once; needs root.

@@ -50,7 +50,7 @@ def find_last_drill(store: Store, clusters: Collection[str]) -> Json | None:
     result = audit_stored(store, name, AuditPolicy(None))
     facts = result.facts
     if facts.get("file") != name:
-        return {"file": name, "verdict": str(result.refusal)}
+        return {"file": name, "verdict": result.refusal.message if result.refusal else f"{name} names another file"}
     verdict = "missed a target" if facts["missed"] else RESULTS[facts["result"]]
     return {"file": name, "verdict": verdict} | {key: facts[key] for key in ("result", "finished", "level")}
 

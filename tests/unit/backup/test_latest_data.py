@@ -22,21 +22,22 @@ def site(tmp_path, monkeypatch):
         yield Site(tmp_path, members)
 
 
-def test_a_backup_plan_and_a_bare_store_mean_what_latest_restores(site, monkeypatch):
+def test_a_backup_plan_means_what_latest_restores_and_a_bare_store_its_newest_snapshot(site, monkeypatch):
     drills = Drills(site.home, monkeypatch)
     follower = site.follow()
     shipped = site.members[0].put(KEY, "shipped")
     follower.run_round()
     plan = site.backup(drill={"identityFile": str(site.home / "age")}).file
     key = ("--identity-file", site.home / "age")
-    for words in ([plan], [site.shelf.path, *key], [site.shelf.url, *key]):
-        assert drills.run(*words)["drill"]["snapshot"]["revision"] == shipped
+    assert drills.run(plan)["drill"]["snapshot"]["revision"] == shipped
     assert drills.json("snapshot", "verify", plan)["log"]["revision"] == shipped
     assert drills.json("snapshot", "list", plan)["last_drill"]["result"] != "FAILED"
 
     site.files(".log")[0].write_text("rot")
     assert drills.json("snapshot", "verify", plan, code=3)["reference"] == "followed-log-broken"
     assert drills.run(plan, code=3)["reference"] == "followed-log-broken"
+    for store in (site.shelf.path, site.shelf.url, f"{site.shelf.url}/"):  # as in 0.7.0
+        assert (site.shelf.path / drills.run(store, *key)["drill"]["snapshot"]["name"]).is_file()
 
     soon = datetime.now(UTC) + timedelta(seconds=1)
     newer = site.members[0].put(KEY, "after log shipping has stopped")

@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import re
 import shutil
 from datetime import UTC, datetime, timedelta
 
@@ -11,6 +12,7 @@ import pytest
 from runbook.backup.arguments import StoreArgument
 from runbook.backup.listing import list_store
 from runbook.base.errors import RunbookError
+from runbook.cluster.identity import Identity
 from runbook.drill.evidence.last_drill import find_last_drill
 from runbook.drill.evidence.statement import build_statement
 from runbook.drill.record import DrillRecord
@@ -207,6 +209,8 @@ def test_a_freeze_that_is_older_than_the_newest_metadata_files_is_dated(history)
 def test_a_member_without_a_leader_gives_no_newer_date(history):
     history.save(0, leaderless=True)
     assert judge(history, "100d") == "backup-too-old"
+    assert history.restore(history.plan())
+    assert history.list(history.plan()).stdout.startswith("Restorable   unknown")
     history.save(5)
     assert (judge(history, "4h"), judge(history, "6h")) == ("backup-too-old", "")
 
@@ -223,7 +227,7 @@ def test_a_backup_plan_is_not_answered_with_another_cluster(history):
 
 
 def test_another_tools_file_counts_and_is_named_as_unchecked(history, monkeypatch):
-    history.save(50)
+    history.save(50, identity=Identity(kube_system=True, uid="a"))
     monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
     (history.shelf.path / "etcd.db.gpg").write_bytes(b"no restore can open this")
     assert judge(history, "2h") == "backup-too-old"
@@ -247,6 +251,53 @@ def test_another_tools_file_counts_and_is_named_as_unchecked(history, monkeypatc
 def test_a_new_file_time_does_not_make_another_tools_file_recent(history, name, content):
     (history.shelf.path / name).write_bytes(content)
     assert judge(history, "1h") == "backup-too-old"
+
+
+def test_another_tools_file_does_not_count_where_latest_cannot_tell_its_cluster(history):
+    own = history.save(50)
+    (history.shelf.path / f"etcd-{history.ago(1):%Y%m%d-%H%M%S}.db").write_bytes(DATA)
+    assert history.restore(history.plan())[0] == history.json(history.plan())["latest_source"] == own.name
+    assert judge(history, "2h") == "backup-too-old"
+
+
+@pytest.mark.parametrize(("written", "reference"), [(0, ""), (3, "backup-too-old")])
+def test_a_name_in_local_time_is_not_from_the_future(history, written, reference):
+    file = history.shelf.path / f"etcd-{history.ago(written - 9):%Y%m%d-%H%M%S}.db"
+    file.write_bytes(DATA)
+    os.utime(file, (0, history.ago(written).timestamp()))
+    assert history.restore(history.plan())[0] == history.json(history.plan())["latest_source"] == file.name
+    assert judge(history, "2h") == reference
+
+
+@pytest.mark.parametrize("name", ["etcd.db.part", "etcd.db.gz.tmp"])
+def test_what_a_failed_save_has_left_does_not_count_unread(history, monkeypatch, name):
+    monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
+    (history.shelf.path / name).write_bytes(DATA[:9000])
+    with pytest.raises(RunbookError):
+        history.restore(history.plan())
+    assert judge(history, "2h") == "backup-too-old"
+
+
+@pytest.mark.parametrize(
+    ("files", "doubt"), [(["etcd.db"], "a copy renews"), (["a/etcd-{}.db", "b/etcd-{}.db"], "several folders")]
+)
+def test_a_guess_about_another_tools_file_is_named(history, monkeypatch, files, doubt):
+    monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
+    for name in files:
+        file = history.shelf.path / name.format(f"{history.ago(1):%Y%m%d-%H%M%S}")
+        file.parent.mkdir(exist_ok=True)
+        file.write_bytes(DATA)
+    (said,) = history.json(history.plan(), "--max-age=2h")["doubts"]
+    assert doubt in said
+
+
+def test_the_log_of_a_later_release_is_not_called_broken(history):
+    last = history.ship(history.save(1), [0.5, 0])[-1]
+    last.write_bytes(re.sub(rb"/v\d+", b"/v99", last.read_bytes(), count=1))
+    with pytest.raises(RunbookError) as refusal:
+        history.restore(history.plan())
+    assert judge(history, "2h") == refusal.value.reference == "later-release"
+    assert "broken" not in history.list(history.plan(), "--max-age=2h", code=3).output.lower()
 
 
 @pytest.mark.parametrize("source", ["member://freshest", "/srv/etcd.db", "host://m1/srv/etcd.db"])
