@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Sequence
 
-from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.position import Position, position_of
+from runbook.etcd_files.format.position import Position
 from runbook.members import remote_database
 from runbook.members.recovery.byte_sources import CommandSource
+from runbook.members.recovery.disks import Disk
 from runbook.members.remote_reader import Unreadable
 from runbook.model.step import Result, Target
 from runbook.model.transport import Hosts
@@ -22,13 +23,11 @@ def read_positions(hosts: Hosts, nodes: Sequence[Target]) -> dict[str, Position]
 
 
 def _read_position(hosts: Hosts, name: str, path: str, first_answer: Result) -> Position | None:
-    source = CommandSource(hosts, name)
     try:
         if position := remote_database.parse_position_answer(first_answer):
             return position
-        database = source.open_database(path)
-        position = position_of(database)
-        is_unchanged = source.open_database(path).meta.txid == database.meta.txid
-    except (NotBolt, Unreadable):
+    except Unreadable:
         return None
-    return position if is_unchanged else None
+    disk = Disk(name, CommandSource(hosts, name), posixpath.dirname(path), "")
+    disk.read_position()
+    return disk.position if disk.is_position_consistent else None

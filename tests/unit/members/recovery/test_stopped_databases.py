@@ -43,6 +43,18 @@ def at_revision(revision):
     return keyspace([(revision, b"/registry/a", b"a")], 2, 4096, {b"consistent_index": (9).to_bytes(8, "big")})
 
 
+def after_commit(database):
+    """Raise the transaction ID of both meta pages."""
+    pages = bytearray(database)
+    for start in (16, 4096 + 16):
+        pages[start + 48] += 2
+        checksum = 0xCBF29CE484222325
+        for byte in pages[start : start + 56]:
+            checksum = (checksum ^ byte) * 0x100000001B3 % 2**64
+        pages[start + 56 : start + 64] = checksum.to_bytes(8, "little")
+    return bytes(pages)
+
+
 def revisions(hosts, nodes):
     return {name: position.revision for name, position in read_positions(hosts, nodes).items()}
 
@@ -63,3 +75,16 @@ def test_the_shortcut_and_the_long_way_agree(tmp_path, has_awk):
 def test_one_unreadable_database_hides_no_other(tmp_path, database, silent):
     nodes = [member(tmp_path, "m2", database), member(tmp_path, "m3", at_revision(7))]
     assert revisions(LocalHosts(silent=silent), nodes) == {"m3": 7}
+
+
+def test_the_long_way_reads_again_if_etcd_has_written_meanwhile(tmp_path):
+    """An etcd that refuses our certificate looks dead, and goes on writing."""
+    node = member(tmp_path, "m1", at_revision(7))
+
+    class WritingHosts(LocalHosts):
+        def ask(self, asks):
+            if self.round_trips == 2:
+                (tmp_path / "m1/member/snap/db").write_bytes(after_commit(at_revision(8)))
+            return super().ask(asks)
+
+    assert revisions(WritingHosts(has_awk=False), [node]) == {"m1": 8}
