@@ -308,7 +308,7 @@ class _Pass:
                 kept = (
                     finding for finding in findings if finding.host != host.name or finding.severity is not Severity.OK
                 )
-                findings = [*kept, gap]
+                findings = [*kept, replace(gap, gap=why)]
         return findings
 
     def _report_lost_hosts(self, check: Check, lost: Mapping[str, Result], known: Sequence[Finding]) -> list[Finding]:

@@ -139,6 +139,8 @@ class Finding:
     ignored: bool = False
     """It would block, and only warns because the responder has said so."""
     rank: Rank = field(default=Rank.UNRANKED, compare=False)
+    gap: str = field(default="", compare=False)
+    """The fact that the host did not show, if the finding is about that. Several checks may lack the same one."""
 
     @property
     def reference(self) -> str:

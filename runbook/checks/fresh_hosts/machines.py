@@ -16,7 +16,7 @@ from runbook.checks.surveyed import Fact, Surveyed, on_nodes
 from runbook.cluster import ports, tools
 from runbook.hosts.commands import is_node, read_only_command, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered, plan_hosts
-from runbook.model.finding import ADVICE_FOR_LATER, Finding
+from runbook.model.finding import ADVICE_FOR_LATER, Finding, Rank
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.kubeadm import new_machine
@@ -134,7 +134,7 @@ class MachinePrograms(Surveyed, id="MachinePrograms"):
             yield self.blocks(node.name, saw, do)
         if answers.kubelet_enabled.out.strip() == "disabled":
             do = "type `systemctl enable kubelet` there"
-            yield self.warns(node.name, "the kubelet does not start at a boot", do, ADVICE_FOR_LATER)
+            yield self.warns(node.name, "the kubelet does not start at a boot", do, ADVICE_FOR_LATER, rank=Rank.MINOR)
         if lacking := _find_missing_images(plane.images, answers.images):
             do = "pull them with `crictl pull IMAGE`: the run takes etcdctl and etcdutl from etcd's image"
             yield self.warns(node.name, f"the host lacks the images {printable(listed(lacking))}", do)

@@ -123,7 +123,7 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         elif remote_urls and is_stacked:
             saw = f"--etcd-servers names etcd members on other hosts: {listed(remote_urls)}"
             do = "no action needed: runbook stops, restores and starts all members together"
-            yield self.warns(node.name, saw, do)
+            yield self.warns(node.name, saw, do, rank=Rank.MINOR)
         yield from self._warn_of_other_storage(node, api)
         if not (unplanned or faults or (remote_urls and is_stacked)):
             uses = "the etcd on its host" if is_stacked else "the members in the plan"
@@ -156,13 +156,14 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         server_count = len(set(api.urls("etcd-servers")))
         if len(balancers) == server_count:
             saw = f"{listed(unproven)} in --etcd-servers may be a load balancer, but runbook cannot see where it leads"
-            return self.warns(node.name, saw, "make sure that it runs, and leads only to the members in the plan")
+            do = "make sure that it runs, and leads only to the members in the plan"
+            return self.warns(node.name, saw, do, rank=Rank.OUTSIDE_PLAN)
         are_closed = all(_is_open(url, results) is False for url in unproven)
         if _should_use_local_member(plan, node) or len(unproven) == server_count or not are_closed:
             return self.blocks(node.name, saw, do)
         # As in a restore on the survivors.
         do = "remove it from --etcd-servers before the run: if it starts again, the API server uses two clusters"
-        return self.warns(node.name, f"{saw}, and does not answer", do)
+        return self.warns(node.name, f"{saw}, and does not answer", do, rank=Rank.OUTSIDE_PLAN)
 
     def _warn_of_other_storage(self, node: Node, api: ApiServerConfig) -> Iterator[Finding]:
         """Warn about objects outside ``/registry`` or in another etcd, which checks and steps do not see."""
@@ -171,7 +172,7 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         if prefix != "/registry":
             saw = f"--etcd-prefix is {prefix}, so other clusters may share this etcd"
             do = f"make sure that nothing else uses this etcd: all its keys go back; to see the setting: {command}"
-            yield self.warns(node.name, saw, do)
+            yield self.warns(node.name, saw, do, rank=Rank.DATA)
         if overrides := api.flag("etcd-servers-overrides"):
             saw = f"--etcd-servers-overrides is {overrides}: runbook does not restore the objects in that other etcd"
             do = f"if you need these objects, restore the other etcd separately; to see the setting: {command}"

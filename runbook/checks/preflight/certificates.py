@@ -12,7 +12,7 @@ from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster.kubeadm_certificates import kubeadm_pki_directory
 from runbook.hosts.commands import ssh_command
 from runbook.model.check import Answers
-from runbook.model.finding import Finding, Severity, TriageAdvice
+from runbook.model.finding import Finding, Rank, Severity, TriageAdvice
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import RunInputs
@@ -218,7 +218,7 @@ class SnapshotsCluster(CertificateCheck, id="SnapshotsCluster"):
                 "check that the snapshot is from this cluster; if the CA was replaced after the snapshot, tokens and "
                 "kubelet certificates from that time are invalid"
             )
-            yield self.warns("", saw, do)
+            yield self.warns("", saw, do, rank=Rank.OTHER_CLUSTER)
         elif match_count:
             yield self.ok("", "the CA fingerprints in the snapshot's metadata file match the hosts' CAs")
 

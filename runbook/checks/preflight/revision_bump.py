@@ -265,7 +265,8 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
             f"no action needed unless the cluster was restored, or has made {restored - snapshot} revisions, since "
             f"this snapshot; then set spec.cluster.bumpRevision: {safe_revision - snapshot}"
         )
-        return self.warns("", saw, do, rank=Rank.MINOR)
+        has_margin = restored >= snapshot + MARGIN // 2
+        return self.warns("", saw, do, rank=Rank.MINOR if has_margin else Rank.UNRANKED)
 
 
 def _known_snapshot_revision(inputs: RunInputs) -> int | None:

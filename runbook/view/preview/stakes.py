@@ -54,8 +54,8 @@ class StakesSummary:
     def lines(self, screen: Screen) -> list[str]:
         """Return all parts, the warnings by rank. Nothing is left out to fit the screen."""
         summary, moved = self._fit_summary(screen)
-        groups = finding_text.group_problems([*self.warnings, *moved])
-        grave_groups = [group for group in groups if group.rank.gravity >= Rank.ROLLBACK.gravity]
+        groups = _group_warnings([*self.warnings, *moved])
+        grave_groups = _select_grave_groups(groups)
         above = [
             *_format_warnings(screen, [group for group in groups if group not in grave_groups]),
             *self.objects,
@@ -66,7 +66,7 @@ class StakesSummary:
     def reminder(self, screen: Screen) -> str:
         """Return the sentence that points to the warnings above the summary; "" if there are none."""
         _, moved = self._fit_summary(screen)
-        count = len(finding_text.group_problems([*self.warnings, *moved]))
+        count = len(_group_warnings([*self.warnings, *moved]))
         if count == 1:
             return "Read the warning above."
         return f"Read the {count} warnings above." if count else ""
@@ -110,6 +110,25 @@ def newer_data_row(warnings: Sequence[Finding], places: Iterable[str]) -> Summar
         text for group in finding_text.group_problems(warnings) for text in (group.text, group.remedy) if text
     )
     return SummaryRow("Newer data", full_text, "; ".join(dict.fromkeys(places)), warnings)
+
+
+def _group_warnings(warnings: Sequence[Finding]) -> list[finding_text.FindingGroup]:
+    """Say once that a host does not show a fact. Ignored checks and warnings about data always stay."""
+    kept = [
+        warning
+        for warning in warnings
+        if not warning.gap or warning.ignored or warning.rank.gravity >= Rank.DATA.gravity
+    ]
+    for warning in sorted(warnings, key=lambda warning: -warning.rank.gravity):
+        if warning.gap and not any((other.host, other.gap) == (warning.host, warning.gap) for other in kept):
+            kept.append(warning)
+    return finding_text.group_problems(kept)
+
+
+def _select_grave_groups(groups: Sequence[finding_text.FindingGroup]) -> list[finding_text.FindingGroup]:
+    """Return the warnings that the objects must not push off the screen: at least the gravest, unless it is minor."""
+    gravest = max(rank.gravity for rank in (Rank.UNRANKED, *(group.rank for group in groups)))
+    return [group for group in groups if group.rank.gravity >= min(gravest, Rank.ROLLBACK.gravity)]
 
 
 def _format_warnings(screen: Screen, groups: Sequence[finding_text.FindingGroup]) -> list[str]:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.shell import Script
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.finding import reference_of_check as of_check
 from runbook.model.step import Command, Target
 from tests.support.check_cases import hosts_of, read, timeless
@@ -61,6 +61,20 @@ def test_case(path: Path) -> None:
         saw, do = (VARIES.sub("…", text) for text in (finding.saw, finding.do))
         hosts[timeless(f"{finding.severity}: {saw}\n  do: {do}")].append(finding.host or "plan")
     golden(*(f"{', '.join(names)} {text}" for text, names in hosts.items()))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "rank"),
+    [
+        ("api-server-manifest/etcd-of-another-host", Rank.MINOR),
+        ("api-server-manifest/other-prefix", Rank.DATA),
+        ("snapshots-cluster/other-ca", Rank.OTHER_CLUSTER),
+    ],
+)
+def test_a_warning_has_the_rank_of_what_it_says(name: str, rank: Rank) -> None:
+    (path,) = [path for path in CASES if f"{path.parent.name}/{path.stem}" == name]
+    assert [finding.rank for finding in verified(path)] == [rank]
 
 
 def verified(path: Path) -> list[Finding]:

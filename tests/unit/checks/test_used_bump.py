@@ -16,7 +16,7 @@ from runbook.discovery import settings
 from runbook.discovery.draft import Draft
 from runbook.guidance.findings import always_recorded_check_ids
 from runbook.model.events import Event
-from runbook.model.finding import Severity
+from runbook.model.finding import Rank, Severity
 from runbook.model.plan import Cluster, NewerCopy, Ssh
 from runbook.runs import directory as runs
 from runbook.runs.grown_bump import GROWN
@@ -245,3 +245,9 @@ def test_the_clock_proves_nothing_about_a_cluster_that_is_ahead_of_it():
     advised = int(too_low.do.split()[-1])
     assert advised > 2 * now
     assert judged(advised, ahead).do.startswith("no action needed unless")
+
+
+@pytest.mark.parametrize(("bump", "rank"), [(1000, Rank.UNRANKED), (BILLION, Rank.MINOR)])
+def test_a_bump_that_a_dead_cluster_may_well_have_passed_stands_at_the_prompt(bump, rank):
+    finding = judged(bump)
+    assert (finding.severity, finding.rank) == (Severity.WARNS, rank)

@@ -128,7 +128,7 @@ def test_after_log_shipping_has_stopped_the_newer_data_is_nearest_to_the_questio
     found = findings(OLD_ETCD, CASES["accident"], unreadable_disks, later_writes, plan=plan, inputs=inputs)
     warnings = warnings_of(found)
     lines = prompt(plan, inputs, found, skip=(PAUSE,))
-    assert len(lines) <= 57
+    assert len(lines) <= 54
     last_screen = flat(lines[-SCREEN.lines :])
     newer = warnings["followed-log-end"]
     assert last_screen.rpartition("! ")[2].startswith(f"{newer.saw} do: {newer.do}")
@@ -142,6 +142,22 @@ def test_after_log_shipping_has_stopped_the_newer_data_is_nearest_to_the_questio
     assert "m2" in rows.partition("Rollback")[2]
 
 
+@pytest.mark.slow
+def test_the_gravest_warning_stands_below_a_long_table_whatever_its_rank() -> None:
+    plan = plan_from_latest(time.time() - 95)
+    loss = [finding for finding in findings(CASES["accident"], plan=plan) if finding.check == "WhatIsLost"]
+    nodes = [
+        replace(PLAN.nodes[0], name=f"m{number}", host=f"control-plane-{number}.prod.eu-central-1.example.com")
+        for number in range(5)
+    ]
+    source = f"s3://{'backups/' * 12}?latest"
+    plan = replace(plan, nodes=tuple(nodes), snapshot=replace(plan.snapshot, source=source))
+    for rank in list(Rank)[1:]:
+        warning = Finding("Any", "m2", Severity.WARNS, "<grave> " + "word " * 25, "word " * 25, rank=rank)
+        lines = [*consent.render(plan, BOUND, [warning, *loss], screen=SCREEN).splitlines(), "", "Type prod:"]
+        assert "<grave>" in flat(lines[-SCREEN.lines :]), rank
+
+
 def test_warnings_stand_by_rank_and_only_minor_ones_are_left_out() -> None:
     found = [Finding("Any", "", Severity.WARNS, f"<{rank}>", rank=rank) for rank in reversed(Rank)]
     shown = re.findall(r"<(.*)>", consent.render(PLAN, BOUND, found, screen=SCREEN))
@@ -150,6 +166,15 @@ def test_warnings_stand_by_rank_and_only_minor_ones_are_left_out() -> None:
     blocking = [replace(finding, severity=Severity.BLOCKS) for finding in found]
     refusal = finding_text.format_refusal("checks failed", finding_text.blocking_groups(blocking))
     assert re.findall(r"<(.*)>", refusal) == list(Rank)
+
+
+def test_a_gap_is_not_said_again_unless_its_check_is_ignored_or_about_data() -> None:
+    found = [
+        Finding(str(rank), "m2", Severity.WARNS, f"<{rank}>", rank=rank, ignored=rank is Rank.IGNORED, gap="the disks")
+        for rank in (Rank.UNRANKED, Rank.IGNORED, Rank.ROLLBACK, Rank.DATA)
+    ]
+    assert re.findall(r"<(.*)>", consent.render(PLAN, BOUND, found, screen=SCREEN)) == ["ignored", "data"]
+    assert re.findall(r"<(.*)>", consent.render(PLAN, BOUND, found[::2], screen=SCREEN)) == ["rollback"]
 
 
 def test_no_check_makes_all_its_warnings_minor() -> None:
