@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import bisect
+import functools
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -200,7 +201,7 @@ def _measure_window(
         logs.append(Period(base.sidecar.taken_at, end))
     start = min(end, *(sidecar.taken_at for sidecar in good))
     window = replace(window, period=Period(start, end), logged=_join(logs))
-    if not point.fault and (first_seen := _find_first_sighting(point, good)) < end:
+    if not point.fault and (first_seen := _find_first_sighting(point, good, contents)) < end:
         return replace(window, unchanged_since=first_seen)
     return window
 
@@ -254,25 +255,43 @@ def _join(periods: Sequence[Period]) -> list[Period]:
     return joined
 
 
-def _find_first_sighting(point: restorable.LatestChoice, good: Sequence[Sidecar]) -> datetime:
+def _find_first_sighting(point: restorable.LatestChoice, good: Sequence[Sidecar], contents: Catalogue) -> datetime:
     """Return when the store first got the revision that ``?latest`` restores."""
     base = point.base
-    if point.revision <= base.sidecar.revision:
-        same = [sidecar.taken_at for sidecar in good if sidecar.has_same_revision(base.sidecar)]
-        return min([base.sidecar.taken_at, *same])
-    headers: dict[int, segment.Header | None] = {len(base.segments) - 1: base.end}
+    if point.revision > base.sidecar.revision:
+        return _find_arrival_in_log(base, point.revision) or base.sidecar.taken_at
+    same = [sidecar.taken_at for sidecar in good if sidecar.has_same_revision(base.sidecar)]
+    first = min([base.sidecar.taken_at, *same])
+    earlier_bases = [
+        sidecar
+        for sidecar in good
+        if sidecar.name in contents.logs and sidecar.taken_at < first and base.sidecar.overtakes(sidecar)
+    ]
+    if not earlier_bases:
+        return first
+    previous = max(earlier_bases, key=lambda sidecar: sidecar.sort_key)
+    log = BaseSnapshot(base.store, previous, contents.segments(previous.name))
+    return min(first, _find_arrival_in_log(log, point.revision) or first)
+
+
+def _find_arrival_in_log(log: BaseSnapshot, revision: int) -> datetime | None:
+    """Return when a log reached the revision with which it ends; None if it ends with another."""
+
+    @functools.cache
+    def read_header(number: int) -> segment.Header | None:
+        return _read_newest_header(log.store, [log.segments[number]])
 
     def has_revision(number: int) -> bool:
-        if number not in headers:
-            headers[number] = _read_newest_header(base.store, [base.segments[number]])
-        header = headers[number]
-        return header is not None and header.revision >= point.revision
+        header = read_header(number)
+        return header is not None and header.revision == revision
 
-    first = len(base.segments) - 1
+    first = len(log.segments) - 1
+    if not has_revision(first):
+        return None
     if first and has_revision(first - 1):  # only the log of a frozen cluster needs a search
         first = bisect.bisect_left(range(first - 1), True, key=has_revision)
-    header = headers[first]
-    return _time_of(header) if header else base.sidecar.taken_at
+    header = read_header(first)
+    return _time_of(header) if header else None
 
 
 def _time_of(header: segment.Header) -> datetime:

@@ -24,7 +24,7 @@ from tests.support.drills import DATA
 from tests.support.memory_store import MemoryStore
 from tests.support.mock_store import serving
 from tests.support.shipped_logs import History
-from tests.support.store import PUBLIC, SAMPLE
+from tests.support.store import PUBLIC, REVISION, SAMPLE
 
 pytestmark = pytest.mark.slow
 
@@ -198,6 +198,15 @@ def test_the_heartbeats_of_a_frozen_cluster_are_no_new_data(history, writes, sin
     assert listed["unchanged_since"] == rfc3339(history.ago(since))
     assert (judge(history, "1h"), judge(history, "10h")) == ("backup-too-old", "")
     assert "FROZEN" in history.list(history.plan()).stdout
+
+
+@pytest.mark.parametrize("has_log", [False, True])
+def test_a_new_base_does_not_end_a_freeze(history, has_log):
+    history.ship(history.save(9, cluster_id="a"), range(8, 0, -1), writes=2)
+    base = history.save(0.5, cluster_id="a", revision=REVISION + 2)
+    if has_log:
+        history.ship(base, [0.2, 0], writes=2)
+    assert history.json(history.plan(), "--max-age=1h", code=3)["unchanged_since"] == rfc3339(history.ago(7))
 
 
 def test_a_freeze_that_is_older_than_the_newest_metadata_files_is_dated(history):
