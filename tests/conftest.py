@@ -107,7 +107,6 @@ def _no_local_host(monkeypatch: pytest.MonkeyPatch) -> None:
 def _plain_commands(monkeypatch: pytest.MonkeyPatch) -> None:
     """What one test records about the program's start must not show in the next one's commands."""
     monkeypatch.setattr(invocation, "_start", invocation.NAME)
-    invocation.set_triage_command()
 
 
 @pytest.fixture(autouse=True)

@@ -24,11 +24,8 @@ _IN_A_CHAIN = re.compile(rf"(?:(?<=&& )|(?<=; )|(?<=then )){NAME}(?= lab )")
 """A later command for a lab's host; see ``lab_network.keep_within_lab``."""
 _IN_PROSE = re.compile(rf"(?<=`){NAME}(?= )|(?<=: ){NAME}(?= (?:{VERBS})\b)|{_IN_A_CHAIN.pattern}")
 
-_PLAIN_TRIAGE = f"{NAME} triage"
-
 _start = NAME
 _is_repeated = False
-_triage = _PLAIN_TRIAGE
 
 
 def record() -> None:
@@ -46,12 +43,6 @@ def always_repeat() -> None:
     """Repeat the start for scripts too. On a control plane, runbook is rarely on ``PATH``."""
     global _is_repeated
     _is_repeated = True
-
-
-def set_triage_command(command: str = _PLAIN_TRIAGE) -> None:
-    """Note what a sentence means by `runbook triage`: a command that has a restore plan lets it name that plan."""
-    global _triage
-    _triage = command
 
 
 def has_sudo() -> bool:
@@ -93,7 +84,6 @@ def command_to_type(command: str) -> str:
 
 def adapt_commands_in_prose(text: str) -> str:
     """Do the same for the commands within a sentence: in backticks, or after a colon."""
-    text = text.replace(f"`{_PLAIN_TRIAGE}`", f"`{_triage}`")
     return _IN_PROSE.sub(lambda _: _start, text) if _is_repeated else text
 
 

@@ -79,16 +79,16 @@ def with_host_options(host_help: str, *, required: bool = True, etcd_first: bool
     return decorate
 
 
-def missing_host_error() -> click.UsageError:
-    """Return the error for a command that needs a host."""
-    alternatives = "Or use --local on a control plane, --inventory, or --kubeconfig."
+def missing_host_error(advice: str = "") -> click.UsageError:
+    """Return the error for a command that needs a host. ``advice`` comes before the usual alternatives."""
+    alternatives = f"{advice} Or use --local on a control plane, --inventory, or --kubeconfig.".lstrip()
     return click.MissingParameter(alternatives, param_hint="'--host'", param_type="option")
 
 
-def hosts_or_this_machine(hosts: tuple[str, ...]) -> tuple[str, ...]:
+def hosts_or_this_machine(hosts: tuple[str, ...], advice: str = "") -> tuple[str, ...]:
     """Return the hosts; without any, this machine if it is a control plane."""
     if not (hosts or this_machine.is_control_plane()):
-        raise missing_host_error()
+        raise missing_host_error(advice)
     return hosts or (local_host_argument(),)
 
 

@@ -145,7 +145,6 @@ def cli() -> None:
     Environment: RUNBOOK_STATE_DIR (where runs are stored), RUNBOOK_AGE_IDENTITY (key file for encrypted snapshots),
     NO_COLOR, TMPDIR.
     """
-    invocation.set_triage_command()
     _remove_expired_copies()
 
 

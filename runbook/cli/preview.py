@@ -13,7 +13,6 @@ from runbook.base.text import as_json, visible
 from runbook.cli.colour import colourise
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import IGNORE_CHECK, OUTPUT, PLAN, SNAPSHOT, WITHOUT
-from runbook.guidance.plan_handle import name_in_triage_advice
 from runbook.guidance.stakes import stakes_of_plan
 from runbook.operate.planning import approval, preflight
 from runbook.operate.planning.prepare import prepare_preview
@@ -79,7 +78,6 @@ def show_preview(
 ) -> None:
     """Load the plan, and print its preview. Raises the error of a check that blocks."""
     loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
-    name_in_triage_advice(loaded_plan)
     for warning in warnings:
         click.echo(visible(str(warning)), err=True)
     prepared = prepare_preview(loaded_plan, without, check=check, ignored_checks=ignored_checks)

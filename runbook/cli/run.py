@@ -19,7 +19,6 @@ from runbook.cli.options import IGNORE_CHECK, OUTPUT, PAUSE_AT, PLAN, SKIP_STEP,
 from runbook.cli.output import listener_for, show_nothing_to_do, show_run_result
 from runbook.cli.preview import show_preview
 from runbook.guidance import later_refusal
-from runbook.guidance.plan_handle import name_in_triage_advice
 from runbook.model.plan import Plan
 from runbook.operate.outcome import NoRunNeeded
 from runbook.operate.own_steps.step_options import NO_OPTIONS, StepOptions
@@ -104,7 +103,6 @@ def run_plan(
     """Load the plan, ask, and carry it out. ``retry_command`` is the command that was typed, if that is not `run`."""
     with later_refusal.noting_refusal(plan):
         loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
-        name_in_triage_advice(loaded_plan)
         for warning in warnings:
             click.echo(visible(str(warning)), err=True)
         options.require_usable(loaded_plan, has_approved_digest=approve is not None)

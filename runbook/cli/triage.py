@@ -113,7 +113,7 @@ def triage(
         report = replay(saved.read(facts), facts)
     else:
         request = InitRequest(
-            hosts if plan else hosts_or_this_machine(hosts),
+            hosts if plan else hosts_or_this_machine(hosts, "If you have a restore plan, type `runbook triage PLAN`."),
             parse_login(login_options),
             snapshot,
             tools=resolve_tools_directory(tools),

@@ -24,6 +24,7 @@ from runbook.model.plan import (
     Paths,
     Plan,
     RunsAs,
+    Snapshot,
     Ssh,
     StoreLocation,
     Worker,
@@ -85,6 +86,8 @@ class Draft:
     """The commands that move each misplaced etcd.yaml back to the kubelet's directory."""
     origin_file: str = ""
     """The restore plan that triage was given."""
+    origin_backup: Snapshot | None = None
+    """Its source, which says how to open the backups."""
     kept: dict[str, Any] = field(default_factory=dict)
     """The values of ``spec`` that are kept from that plan."""
     kept_metadata: dict[str, Any] = field(default_factory=dict)

@@ -72,6 +72,7 @@ class Origin:
         draft.kept = {key: spec[key] for key in ("timeouts", "notify") if spec.get(key)}
         draft.kept["directory"] = _without_dots(plan.directory)
         draft.tools |= {tool: path for tool, path in spec.get("tools", {}).items() if tool != "upload" and path}
+        draft.origin_backup = plan.snapshot.base or plan.snapshot
         self._keep_workspaces(draft)
         if plan.workers:  # a step must not reach a worker that the team has left out
             draft.workers = [replace(worker, ssh=self.typed_login.override(worker.ssh)) for worker in plan.workers]
@@ -93,6 +94,10 @@ class Origin:
             draft.forget("owner")
         if self.plan.uses_new_directory and not draft.readdress:
             draft.kept["restore"] = {"strategy": self.plan.strategy}
+        if spec.get("cluster", {}).get("bumpRevision", 0) > draft.bump:  # the team may know of higher revisions
+            draft.bump = self.plan.cluster.bump_revision
+            draft.forget("bump")
+            draft.note("bump", f"as in {self.plan.file.name}")
         if ignored := listed(entry.check for entry in self.plan.ignore_checks):
             draft.note("name", f"{self.plan.file.name} ignores {ignored}; this plan does not")
 
@@ -122,7 +127,9 @@ class Origin:
             else:
                 moment = f"at {entry['at']}" if "at" in entry else "afterwards"
                 left_out = f'the plan leaves out {place}, and so your {noun} "{entry["name"]}"'
-                draft.warn(BY_HAND, f"{left_out}; if it is still needed, do it by hand {moment}: {entry['run']}")
+                undo = f"; after a rollback: `{entry['undo']}`" if entry.get("undo") else ""
+                work = f"do it by hand {moment}: `{entry['run']}`{undo}"
+                draft.warn(BY_HAND, f"{left_out}; if it is still needed, {work}")
 
     def _keep_snapshot_settings(self, draft: Draft) -> Values:
         """Return the keys of ``spec.snapshot`` that apply to the draft's source."""

@@ -12,11 +12,12 @@ from runbook import __version__
 from runbook.discovery import plan_writer
 from runbook.discovery.draft import Draft
 from runbook.discovery.init import InitRequest, ask_hosts, make_plan_from
-from runbook.model.plan import Node
+from runbook.model.plan import Node, Snapshot
 from runbook.model.plan_keys import values_by_key
-from runbook.model.recovery_url import with_absolute_times
+from runbook.model.recovery_url import snapshot_part, with_absolute_times
 from runbook.model.repair import Repair
 from runbook.model.repairs import Undelete
+from runbook.model.snapshot_url import is_store_reference
 from runbook.planfile.schema import REPAIR, path_of
 from runbook.planfile.writer import MODELINE, Commented, format_document
 from runbook.undelete.kept_copy import KeptCopy
@@ -38,7 +39,7 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
     )
     next_triage = _render_next_triage(draft)
     spec: dict[str, Any] = {
-        "repair": [_render_repair(repair) for repair in repairs],
+        "repair": [_render_repair(_with_access_to_backups(repair, draft.origin_backup)) for repair in repairs],
         "nodes": plan_writer.render_nodes(draft, ()),
         **({"workers": plan_writer.render_workers(draft)} if draft.readdress else {}),
         "ssh": plan_writer.render_ssh(draft),
@@ -60,6 +61,16 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
 def _render_next_triage(draft: Draft) -> dict[str, str]:
     values = {"plan": draft.origin_file, "snapshot": draft.typed_snapshot if draft.origin_file else draft.source.url}
     return {key: value for key, value in values.items() if value}
+
+
+def _with_access_to_backups(repair: Repair, backup: Snapshot | None) -> Repair:
+    """Give an undelete from a store the key and the endpoint with which triage has read that store."""
+    if not (backup and isinstance(repair, Undelete) and is_store_reference(snapshot_part(repair.source))):
+        return repair
+    repair = replace(repair, identity_file=str(backup.identity_file or ""))
+    if backup.store and backup.store.url.partition("://")[0] == repair.source.partition("://")[0]:
+        return replace(repair, store_endpoint=backup.store.endpoint, store_region=backup.store.region)
+    return repair
 
 
 def _render_repair(repair: Repair) -> dict[str, Any]:

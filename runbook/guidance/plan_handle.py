@@ -7,9 +7,7 @@ import os
 from dataclasses import replace
 from pathlib import Path
 
-from runbook.base import invocation
-from runbook.model.command_lines import triage_command
-from runbook.model.plan import Plan, RepairPlan, RestorePlan
+from runbook.model.plan import Plan
 from runbook.planfile import load as planfile
 
 _UNUSED_SOURCE = "s3://bucket/snapshot.db"
@@ -30,13 +28,6 @@ def load_handle(file: Path) -> Plan:
             plan, _ = planfile.load_with_warnings(file, started=True, snapshot=_UNUSED_SOURCE)
             return replace(plan, is_from_own_file=False)  # no command may get the unused source
         raise
-
-
-def name_in_triage_advice(plan: Plan) -> None:
-    """Let this command's screens advise `triage PLAN`. A plan for new machines lacks the hosts that they mean."""
-    is_own_restore = isinstance(plan, RestorePlan) and plan.is_from_own_file and not plan.fresh_hosts
-    if is_own_restore or (isinstance(plan, RepairPlan) and plan.triage_plan):
-        invocation.set_triage_command(triage_command(plan))
 
 
 def start_time_in(run_id: str) -> str:

@@ -167,9 +167,7 @@ def load_named_plan(name: str | None) -> Plan | None:
         return None
     if any(run.id.startswith(name) for run in _list_run_directories()):
         return None
-    plan = plan_handle.load_handle(Path(name))
-    plan_handle.name_in_triage_advice(plan)
-    return plan
+    return plan_handle.load_handle(Path(name))
 
 
 def _list_run_directories() -> list[Run]:

@@ -257,11 +257,13 @@ class Undelete(Repair):
     encryption_config: str = ""
     store_endpoint: str = ""
     store_region: str = ""
+    identity_file: str = field(default="", compare=False)
+    """The age key. It is each responder's own, so it is neither pinned nor digested."""
     partial: bool = False
     via: str = field(default="", metadata=derived_from("spec.nodes"))
     """The plan's first host with an API server."""
 
-    verb, options = "undelete", ("from", "encryptionConfig", "storeEndpoint", "storeRegion", "partial")
+    verb, options = "undelete", ("from", "encryptionConfig", "storeEndpoint", "storeRegion", "identityFile", "partial")
     names_node = needs_host = False
     needs_own_plan = True
     changes_hosts = may_interrupt_api = False
@@ -281,7 +283,9 @@ class Undelete(Repair):
         if source and "://" not in source:
             source = str(base / expanduser(source))
         encryption_config = self.encryption_config and str(base / expanduser(self.encryption_config))
-        return replace(self, source=source, encryption_config=encryption_config, via=plan.api_hosts[0].name)
+        identity_file = self.identity_file and str(base / expanduser(self.identity_file))
+        via = plan.api_hosts[0].name
+        return replace(self, source=source, encryption_config=encryption_config, identity_file=identity_file, via=via)
 
     def with_local_files(self, change: Callable[[str], str]) -> Repair:
         return replace(self, source=change(self.source), encryption_config=change(self.encryption_config))
@@ -411,7 +415,9 @@ FORMS: Forms = {
     Add: Form(_COMMON_FIELDS, when_set="discard_writes"),
     PrepareRestore: Form(_COMMON_FIELDS),
     Fence: Form(_COMMON_FIELDS),
-    Undelete: Form(f"{_COMMON_FIELDS} source encryption_config store_endpoint store_region partial via"),
+    Undelete: Form(
+        f"{_COMMON_FIELDS} source encryption_config store_endpoint store_region partial via", left_out="identity_file"
+    ),
     RevertManifests: Form(f"{_COMMON_FIELDS} source components data_dir sha256"),
 }
 """The keys in a journal, and in the plan's digest. A new option of a released repair belongs in ``when_set``."""

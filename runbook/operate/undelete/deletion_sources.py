@@ -247,8 +247,9 @@ class DeletionSources:
                 url = f"{_MEMBERS_URL}{separator}{query}"
                 hosts_plan = planfile.load_hosts(Path(unquote(path.removeprefix("file://"))))
             store = StoreLocation("", entry.store_endpoint, entry.store_region)
+            age_key = Path(entry.identity_file) if entry.identity_file else None
             snapshot = self.stack.enter_context(
-                readable_copy.readable_snapshot(url, hosts_plan, store, None, self.stream, self.keys)
+                readable_copy.readable_snapshot(url, hosts_plan, store, age_key, self.stream, self.keys)
             )
             warnings = {
                 problem: warning_id

@@ -121,6 +121,17 @@ def test_a_shell_without_credentials_keeps_the_stored_ones(tmp_path, monkeypatch
     assert "hunter2" in (tmp_path / "kept/prod-eu1.env").read_text()
 
 
+def test_a_shell_with_only_a_region_does_not_erase_the_stored_keys(tmp_path, monkeypatch):
+    monkeypatch.setattr(install_script, "CREDENTIALS_DIRECTORY", tmp_path / "kept")
+    file = tmp_path / "kept/prod-eu1.env"
+    machine = Machine(tmp_path, CREDENTIALS)
+    machine.install(**CREDENTIALS)
+    machine.install(code=1, AWS_REGION="here")
+    assert "hunter2" in file.read_text()
+    machine.install(**CREDENTIALS | {"AWS_SECRET_ACCESS_KEY": "rotated"})
+    assert "rotated" in file.read_text()
+
+
 @pytest.mark.skipif(not shutil.which("shellcheck"), reason="shellcheck is not installed")
 @pytest.mark.parametrize("spec", [{}, {"follow": {}, "drill": {}}], ids=["plain", "complete"])
 def test_shellcheck_finds_nothing(tmp_path, spec):

@@ -7,6 +7,7 @@ import pytest
 from runbook.planfile.load import read
 
 OPEN, CLOSE, EN_DASH = "\u201c", "\u201d", "\u2013"
+APOSTROPHE = "\u2019"
 PLAN = """\
 apiVersion: runbook/v1
 kind: EtcdRestore
@@ -45,6 +46,33 @@ def test_the_warning_points_at_the_character(rest, key, character):
 
 def test_texts_for_people_may_have_them():
     assert not warnings_of(f"{STEP}      pause: Ask {OPEN}the DBA{CLOSE}  # 9{EN_DASH}5\n")
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        f'echo "restore {EN_DASH} do not deploy"',
+        f"notify 'it{APOSTROPHE}s done {EN_DASH} go on'",
+        f"./stop  # Argo {EN_DASH} see the wiki",
+    ],
+)
+def test_a_message_in_a_command_may_have_punctuation(command):
+    assert not warnings_of(f"{STEP}      run: |\n        {command}\n")
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        f'echo "a {EN_DASH} b"; ls {EN_DASH}l',
+        f'kubectl exec "pod" {EN_DASH} ls "/"',
+        f'sh -c "kubectl scale {EN_DASH}replicas=0"',
+        f"curl -d '{OPEN}'",
+    ],
+)
+def test_a_message_hides_no_mistake(command):
+    text = f"{STEP}      run: |\n        {command}\n"
+    (warning,) = warnings_of(text)
+    assert warning.column - 9 == max(command.rfind(EN_DASH), command.rfind(OPEN))
 
 
 def test_a_key_beside_the_relative_path_of_a_store_has_an_effect():

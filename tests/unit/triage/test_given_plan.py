@@ -12,15 +12,14 @@ import yaml
 from click.testing import CliRunner
 
 from runbook.base import age_keys
-from runbook.base.errors import HostLocked
+from runbook.base.errors import HostLocked, format_closing
 from runbook.base.layout import Screen
 from runbook.cli import triage as command
 from runbook.cli.main import cli
 from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts
-from runbook.guidance.plan_handle import name_in_triage_advice
 from runbook.model.command_lines import triage_command
 from runbook.model.host_lock import LockHolder
-from runbook.model.repairs import repair_from_values
+from runbook.model.repairs import Undelete, repair_from_values
 from runbook.planfile.load import load, load_with_warnings, validate
 from runbook.stores.known_location import find_location
 from runbook.survey.cause import Cure
@@ -129,7 +128,43 @@ def test_a_step_on_a_node_that_is_left_out_is_work_by_hand(team):
     team.desk.machines = team.desk.machines[:1]
     way = team.restore("wiped silent silent")
     assert [step.name for step in load(Path(way.plan)).steps] == ["pause Argo CD", "agree"]
-    assert any("by hand at after-verify: flush-cache" in step for step in way.steps)
+    assert any("by hand at after-verify: `flush-cache`" in step for step in way.steps)
+
+
+def test_work_by_hand_has_the_teams_commands_unchanged(team):
+    run, undo = "stop (now) ; flush-cache; echo done", "start; warm-cache"
+    team.write(steps=[{"name": "flush", "at": "before-outage", "on": "m3", "run": run, "undo": undo}])
+    team.desk.machines = team.desk.machines[:1]
+    screen = "\n".join(format_closing("", "", team.restore("wiped silent silent").steps, Screen(80)))
+    assert run in screen
+    assert undo in screen
+
+
+@pytest.mark.parametrize(("bump", "is_kept"), [(10**16, True), (1000, False)])
+def test_a_bump_is_never_less_than_the_teams(team, bump, is_kept):
+    team.write(cluster={"bumpRevision": bump})
+    written = load(Path(team.restore().plan)).as_restore.cluster.bump_revision
+    assert written == bump if is_kept else written > bump
+
+
+@pytest.mark.parametrize(
+    ("source", "has_key", "has_endpoint"),
+    [
+        ("s3://backups/prod?latest&until=before-delete:namespace/shop", True, True),
+        ("file:///srv/backups?latest", True, False),
+        ("", False, False),
+    ],
+)
+def test_an_undelete_opens_the_store_as_the_plan_does(team, source, has_key, has_endpoint):
+    store = {"endpoint": "http://127.0.0.1:9", "region": "here"}
+    team.write(snapshot={"from": "s3://backups/prod?latest", "store": store, "identityFile": "age.key"})
+    request = team.ask()
+    draft = draft_hosts(request, ask_hosts(request)[0], SnapshotCandidate())
+    writer = PlanWriter(situation(cluster("up up up")), draft, team.out, str)
+    way = writer.with_run(Way(Cure.UNDELETE, True, "why"), [Undelete("namespace/shop", source=source)], "u", "")
+    (entry,) = load(Path(way.plan), repairs=True).repair
+    assert entry.identity_file == (str(team.file.with_name("age.key")) if has_key else "")
+    assert (entry.store_endpoint, entry.store_region) == (tuple(store.values()) if has_endpoint else ("", ""))
 
 
 def test_a_signature_stays_required_or_its_lack_is_named(team):
@@ -204,9 +239,20 @@ def test_only_a_restore_plan_is_taken(team):
 
 def test_advice_names_the_plan_but_not_a_runs_copy(team):
     plan, _ = load_with_warnings(Path("git/team.yaml"), snapshot="file:///other?latest")
-    name_in_triage_advice(plan)
-    assert Screen(80).wrap("ask `runbook triage`") == ["ask `runbook triage git/team.yaml --snapshot file:///other`"]
+    assert triage_command(plan) == "runbook triage git/team.yaml --snapshot file:///other"
     assert "--host root@10.0.1.10" in triage_command(load(team.file, base=team.out))
+
+
+def test_a_plans_text_is_shown_as_it_is(team):
+    team.write(steps=[{"name": "agree", "at": "before-controllers", "pause": "Ask `runbook triage`."}])
+    assert "Ask `runbook triage`." in CliRunner().invoke(cli, ["preview", "git/team.yaml"]).output
+
+
+def test_triage_without_a_host_asks_for_the_plan(team, monkeypatch):
+    monkeypatch.setattr("runbook.hosts.this_machine.is_control_plane", lambda: False)
+    result = CliRunner().invoke(cli, ["triage"])
+    assert result.exit_code == 2
+    assert "runbook triage PLAN" in " ".join(result.output.split())
 
 
 def test_the_directory_is_absolute_and_a_run_keeps_its_own(team):
