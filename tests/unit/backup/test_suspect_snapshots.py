@@ -18,6 +18,7 @@ from click.testing import CliRunner
 
 from runbook.backup import metrics, pruning
 from runbook.backup.suspicion import Baseline
+from runbook.checks.preflight.newer_places import locate_newer_data
 from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.cli.snapshot.list import list_
 from runbook.cli.snapshot.push import push
@@ -37,7 +38,6 @@ from runbook.stores.base import StoreTrouble
 from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import SIGNED_FIELDS, Sidecar, is_signed, signed_payload
 from runbook.stores.upload import SnapshotMetadata
-from runbook.view.preview.restore import _locate_newer_data
 from tests.support.backup_plan import backup
 from tests.support.cluster_data import (
     CONFIG,
@@ -289,4 +289,4 @@ def test_an_empty_snapshot_is_no_newer_data(backups: Backups, suspect: str, is_n
     plan = restore(**{"from": f"{backups.shelf.url}?latest"})
     plan = replace(plan, snapshot=replace(plan.snapshot, warnings=(warning,)))
     (finding,) = SnapshotChoice().judge(plan, RunInputs(run="run"), {})
-    assert bool(_locate_newer_data(finding)) == is_newer
+    assert bool(locate_newer_data(finding.data)) == is_newer
