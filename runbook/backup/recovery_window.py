@@ -13,9 +13,11 @@ from runbook.backup import restorable
 from runbook.backup.arguments import StoreArgument
 from runbook.backup.other_backups import BackupSummary, date_data
 from runbook.backup.read_back import ReadBack
+from runbook.backup.suspicion import profile_of
 from runbook.base import sshsig
 from runbook.base.errors import Refused
 from runbook.base.text import utc
+from runbook.cluster.identity import SetupStage
 from runbook.members.followed import segment
 from runbook.members.followed.restoring import BaseSnapshot
 from runbook.model.snapshot_url import UNREADABLE_SUFFIX
@@ -62,7 +64,7 @@ class RecoveryWindow:
     unchanged_since: datetime | None = None
     """Since when all backups have had one revision. A cluster that works renews its Leases every few seconds."""
     doubts: Sequence[str] = ()
-    """Why the newest data may be older than the dates in the store suggest."""
+    """Why the newest data may be older, or less, than the store suggests."""
 
     @property
     def is_foreign(self) -> bool:
@@ -196,6 +198,8 @@ def _measure_window(
     if base.sidecar.leaderless and not base.segments:
         doubt = f"{base.sidecar.name} is of a member without a leader, so the snapshot before it gives the date"
         window = replace(window, doubts=[doubt])
+    if profile_of(base.sidecar).stage is SetupStage.EMPTY:  # a store's first snapshot is never suspect
+        window = replace(window, doubts=[*window.doubts, f"{base.sidecar.name} is of an empty cluster"])
     logs = list(_measure_older_logs(base, good, contents, end))
     if base.segments:
         logs.append(Period(base.sidecar.taken_at, end))

@@ -47,7 +47,7 @@ class Baseline:
     def reference(self) -> Sidecar | None:
         """The snapshot to compare with. One without an identity was never compared, and may itself be empty."""
         trusted = (
-            sidecar for sidecar in self.snapshots if sidecar.identity or _profile(sidecar).stage is SetupStage.SET_UP
+            sidecar for sidecar in self.snapshots if sidecar.identity or profile_of(sidecar).stage is SetupStage.SET_UP
         )
         return next(trusted, self.snapshots[0] if self.snapshots else None)
 
@@ -70,7 +70,7 @@ class Baseline:
             identity.is_same_cluster(metadata.identity, sidecar.identity) for sidecar in self.snapshots
         ):
             return metadata
-        return replace(metadata, suspect=identity.find_mismatch(new, _profile(reference)))
+        return replace(metadata, suspect=identity.find_mismatch(new, profile_of(reference)))
 
     def warning(self, sidecar: Sidecar) -> str:
         """Return what a person must know about a suspect snapshot that was stored."""
@@ -84,7 +84,8 @@ class Baseline:
         )
 
 
-def _profile(sidecar: Sidecar) -> ClusterProfile:
+def profile_of(sidecar: Sidecar) -> ClusterProfile:
+    """Return what the metadata says of a snapshot's cluster."""
     return ClusterProfile(
         sidecar.identity, sidecar.kinds or None, sidecar.fingerprints, sidecar.taken_at.timestamp(), sidecar.revision
     )

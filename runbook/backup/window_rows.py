@@ -102,7 +102,8 @@ def _describe_drill(drill: LastDrill | None, now: datetime) -> str:
     if "finished" not in drill:
         return f"unknown: {drill['verdict']}"
     age = _format_age(datetime.fromisoformat(drill["finished"]), now)
-    return f"{drill['verdict']}, {age} ago ({format_timestamp(drill['finished'])}), level {drill['level']}"
+    when = f"{age} ago ({format_timestamp(drill['finished'])})"
+    return f"{drill['verdict']}, {when}, level {drill['level']}; signature not verified"
 
 
 def _describe_unchecked(window: RecoveryWindow) -> str:
@@ -113,7 +114,7 @@ def _describe_unchecked(window: RecoveryWindow) -> str:
             "another tool's files are unchecked unless marked with +, and dated by their names or file times; "
             "only a drill proves that they restore"
         )
-    return "all this is from metadata: no data was decrypted, and the drill's signature was not verified"
+    return "all this is from metadata: no data was decrypted or restored"
 
 
 def find_refusal(window: RecoveryWindow, max_age: float, argument: StoreArgument, now: datetime) -> Refused | None:

@@ -300,6 +300,12 @@ def test_a_guess_about_another_tools_file_is_named(history, monkeypatch, files, 
     assert doubt in said
 
 
+def test_a_first_snapshot_of_an_empty_cluster_is_named(history):
+    history.save(1, kinds={"namespaces": 4}, identity=Identity(uid="a", kube_system=True))
+    (said,) = history.json(history.plan())["doubts"]
+    assert "empty cluster" in said
+
+
 def test_the_log_of_a_later_release_is_not_called_broken(history):
     last = history.ship(history.save(1), [0.5, 0])[-1]
     last.write_bytes(re.sub(rb"/v\d+", b"/v99", last.read_bytes(), count=1))
