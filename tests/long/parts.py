@@ -56,7 +56,7 @@ DRAWS: dict[str, tuple[Draw | Some, ...]] = {
     "labs": (
         Draw("lab/test_every_command"),
         Draw("lab/test_manual", ("a_page",), most=1),
-        Draw("lab/test_manual", ("the_teams_example",)),
+        Draw("lab/test_manual", ("the_teams_recipe",)),
         Some(
             3,
             (
