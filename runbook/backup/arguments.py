@@ -25,6 +25,7 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.snapshot_url import store_command
 from runbook.planfile import load as planfile
 from runbook.planfile.locations import check_store_url
+from runbook.planfile.misplaced import refuse_restore_plan
 from runbook.planfile.schema import BACKUP, RESTORE
 from runbook.planfile.sources import route_through_store
 from runbook.stores.base import Store, StoreTrouble
@@ -108,8 +109,13 @@ def load_backup_plan(path: Path, tell: Tell) -> Backup:
     return backup
 
 
-def open_store_argument(argument: str, tell: Tell, endpoint: str = "", region: str = "") -> StoreArgument:
-    """Open the store that a plan, a directory or a URL names. Raises UsageError, Refused, PlanErrors."""
+def open_store_argument(
+    argument: str, tell: Tell, endpoint: str = "", region: str = "", typed: str = ""
+) -> StoreArgument:
+    """Open the store that a plan, a directory or a URL names. Raises UsageError, Refused, PlanErrors.
+
+    ``typed`` is the command line, to try again.
+    """
     if argument and "://" not in argument and os.path.isdir(argument):
         argument = Path(argument).resolve().as_uri()
     if "://" not in argument:
@@ -128,15 +134,17 @@ def open_store_argument(argument: str, tell: Tell, endpoint: str = "", region: s
             next=("runbook snapshot list --help",),
         )
     location = StoreLocation(argument, endpoint, region)
-    with translate_errors([NextStep(store_command("list", location), "once the problem is fixed")]):
+    with translate_errors([NextStep(typed or store_command("list", location), "once the problem is fixed")]):
         return StoreArgument(argument, location, open_store(location, None, tell))
 
 
-def open_listed_store(argument: str, tell: Tell, endpoint: str = "", region: str = "") -> StoreArgument:
+def open_listed_store(
+    argument: str, tell: Tell, endpoint: str = "", region: str = "", typed: str = ""
+) -> StoreArgument:
     """Like :func:`open_store_argument`, and a restore plan means the store of its source."""
     path = Path(argument)
     if "://" in argument or os.path.isdir(path) or planfile.read_kind(path, BACKUP, RESTORE) == BACKUP:
-        return open_store_argument(argument, tell, endpoint, region)
+        return open_store_argument(argument, tell, endpoint, region, typed)
     plan = planfile.load(path)
     planned = (plan.snapshot.base or plan.snapshot).store if isinstance(plan, RestorePlan) else None
     if not (planned and isinstance(plan, RestorePlan)):
@@ -207,6 +215,7 @@ def resolve_latest_data(
     plan: str, identity_file: Path | None, endpoint: str, region: str, tell: Tell
 ) -> SnapshotRequest:
     """Return the request for the latest data of a backup plan's store."""
+    refuse_restore_plan(Path(plan), "snapshot verify")
     backup = load_backup_plan(Path(plan), tell)
     location = replace(backup.store, endpoint=endpoint or backup.store.endpoint, region=region or backup.store.region)
     keys = load_identities(identity_file or choose_identity_file(backup.drill.identity_file if backup.drill else None))

@@ -40,10 +40,15 @@ class Listing:
     warnings: Sequence[str]
 
 
-def list_store(argument: StoreArgument, now: datetime, find_last_drill: FindLastDrill, *, read_all: bool) -> Listing:
-    """List the store. Without ``read_all``, only the metadata files that decide the answer are read."""
+def list_store(
+    argument: StoreArgument, now: datetime, find_last_drill: FindLastDrill, *, read_all: bool, typed: str = ""
+) -> Listing:
+    """List the store. Without ``read_all``, only the metadata files that decide the answer are read.
+
+    ``typed`` is the command line, to try again.
+    """
     store = argument.store
-    retry = NextStep(argument.command_line("list"), "once the problem is fixed")
+    retry = NextStep(typed or argument.command_line("list"), "once the problem is fixed")
     with translate_errors([retry]), store.cached_listing():
         contents = catalogue.read(store, now) if read_all else catalogue.read_overview(store, now)
         files = StoreFiles.from_store(store)

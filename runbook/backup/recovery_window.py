@@ -12,14 +12,13 @@ from datetime import UTC, datetime
 from runbook.backup import restorable
 from runbook.backup.arguments import StoreArgument
 from runbook.backup.other_backups import BackupSummary, date_data
-from runbook.backup.read_back import ReadBack
 from runbook.backup.suspicion import profile_of
-from runbook.base import sshsig
 from runbook.base.errors import Refused
 from runbook.base.text import utc
 from runbook.cluster.identity import SetupStage
 from runbook.members.followed import segment
-from runbook.members.followed.restoring import BaseSnapshot
+from runbook.members.followed.read_back import FEW_SEGMENTS, ReadBack
+from runbook.members.followed.restoring import FIRST_MOMENT_DELAY, BaseSnapshot
 from runbook.model.snapshot_url import UNREADABLE_SUFFIX
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.foreign import names
@@ -31,8 +30,6 @@ from runbook.stores.cluster_names import all_names_of
 from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import Sidecar, is_signed, segment_name
 
-_RECENT_SEGMENTS = 16
-"""How many of the newest segments are read: few, so that the answer costs less than a restore."""
 _UNFINISHED_SUFFIXES = (".part", ".partial", ".tmp")
 """etcdctl and most scripts rename such a file once it is complete."""
 
@@ -155,7 +152,7 @@ def _find_own_window(argument: StoreArgument, contents: Catalogue, now: datetime
     if not contents.items:
         return RecoveryWindow(obstacle="the store has no snapshot of runbook")
     store = argument.store
-    read_back = ReadBack(store, argument.signed_by, _RECENT_SEGMENTS)
+    read_back = ReadBack(store, argument.signed_by, FEW_SEGMENTS)
     try:
         point = restorable.choose_latest(store, contents, argument.cluster, read_back)
     except StoreTrouble as error:
@@ -204,7 +201,7 @@ def _measure_window(
     if base.segments:
         logs.append(Period(base.sidecar.taken_at, end))
     start = min(end, *(sidecar.taken_at for sidecar in good))
-    window = replace(window, period=Period(start, end), logged=_join(logs))
+    window = replace(window, period=Period(start, end), logged=_begin_after_bases(_join(logs)))
     if not point.fault and (first_seen := _find_first_sighting(point, good, contents)) < end:
         return replace(window, unchanged_since=first_seen)
     return window
@@ -212,16 +209,8 @@ def _measure_window(
 
 def _find_intact_end(base: BaseSnapshot, signers: Sequence[str]) -> tuple[datetime, bool]:
     """Return the time up to which a faulty log can be restored, and whether a later release has written the rest."""
-    keys = sshsig.public_keys(signers)
-    end = base.sidecar.taken_at
-    try:
-        for next_segment in base.read_segments():
-            if signers and not next_segment.is_signed(keys):
-                break
-            end = _time_of(next_segment.header)
-    except Unsealable as error:
-        return end, isinstance(error, segment.LaterSegment)
-    return end, False
+    intact, fault = base.cut_at_fault(signers)
+    return _time_of(intact.end) if intact.end else base.sidecar.taken_at, isinstance(fault, segment.LaterSegment)
 
 
 def _measure_older_logs(
@@ -257,6 +246,11 @@ def _join(periods: Sequence[Period]) -> list[Period]:
         elif period.start < period.end:
             joined.append(period)
     return joined
+
+
+def _begin_after_bases(periods: Sequence[Period]) -> list[Period]:
+    """``until=`` with a base's own date needs an older log, which a period's first base does not have."""
+    return [Period(period.start + FIRST_MOMENT_DELAY, period.end) for period in periods]
 
 
 def _find_first_sighting(point: restorable.LatestChoice, good: Sequence[Sidecar], contents: Catalogue) -> datetime:

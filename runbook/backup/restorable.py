@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import KW_ONLY, dataclass
 
-from runbook.backup.read_back import ReadBack
 from runbook.base.errors import Refused
 from runbook.members.followed import restoring
+from runbook.members.followed.read_back import ReadBack
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import Catalogue
 from runbook.stores.sealing import Unsealable

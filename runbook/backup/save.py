@@ -18,7 +18,6 @@ from runbook.backup.differing_members import LISTING_TIMEOUT
 from runbook.backup.etcd_tools import LocalTool, read_uploads
 from runbook.backup.inspection import Inspection
 from runbook.backup.member_choice import ChosenMember, choose, snapshot_command, targets
-from runbook.backup.read_back import ReadBack
 from runbook.backup.suspicion import Baseline
 from runbook.backup.unfinished_run import read_holder, require_no_outage
 from runbook.base import untrusted
@@ -37,6 +36,7 @@ from runbook.hosts.commands import read_only_script
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.connection import Link
 from runbook.hosts.parallel import connect
+from runbook.members.followed.read_back import ReadBack
 from runbook.model.backup_plan import Backup
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import READ_ONLY_CLAIM

@@ -11,6 +11,7 @@ from runbook.backup.recovery_window import Period, RecoveryWindow
 from runbook.base import formats
 from runbook.base.errors import NextStep, Refused
 from runbook.base.text import duration, format_timestamp, utc
+from runbook.members.followed.restoring import FIRST_MOMENT_DELAY
 from runbook.stores.catalogue import CLOCK_TOLERANCE
 from runbook.stores.upload import rfc3339
 
@@ -41,7 +42,8 @@ def _period_document(period: Period) -> dict[str, str]:
 def build_rows(window: RecoveryWindow, drill: LastDrill | None, now: datetime) -> Iterator[tuple[str, str]]:
     """Yield the answer for people, as labels with their texts."""
     if window.period:
-        yield "Restorable", _format_period(window.period)
+        is_one_moment = window.period.start == window.period.end
+        yield "Restorable", utc(window.period.end) if is_one_moment else _format_period(window.period)
         yield "Newest data", "\n".join(_describe_newest(window, window.period.end, now))
         yield "Log", "\n".join(_describe_log(window))
     elif window.snapshot:
@@ -53,8 +55,6 @@ def build_rows(window: RecoveryWindow, drill: LastDrill | None, now: datetime) -
 
 
 def _format_period(period: Period) -> str:
-    if period.start == period.end:
-        return utc(period.end)
     return f"{utc(period.start).removesuffix(' UTC')} to {utc(period.end)}"
 
 
@@ -82,7 +82,7 @@ def _describe_freeze(since: datetime, now: datetime) -> str:
 def _describe_log(window: RecoveryWindow) -> Iterator[str]:
     if not window.logged:
         yield "none: only the moments of the snapshots can be restored"
-    elif window.period and window.period.start < window.logged[0].start:
+    elif window.period and window.period.start + FIRST_MOMENT_DELAY < window.logged[0].start:
         yield f"only snapshots before {utc(window.logged[0].start)}"
     gaps = {gap.start: gap for gap in window.gaps}
     for log in window.logged:

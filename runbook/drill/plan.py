@@ -18,6 +18,7 @@ from runbook.model.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, parse_r
 from runbook.planfile.drill import NO_HOSTS
 from runbook.planfile.load import load_backup, load_drill, read_kind
 from runbook.planfile.locations import check_store_url
+from runbook.planfile.misplaced import refuse_restore_plan
 from runbook.planfile.schema import BACKUP, DRILL, editor_comments
 from runbook.planfile.sources import route_through_store
 from runbook.planfile.writer import format_scalar
@@ -40,6 +41,7 @@ def drill_for_argument(argument: str, tell: Callable[[str], None]) -> Drill:
     if path.name.endswith((".db", *PACKED_SUFFIXES, *SEALED_SUFFIXES)) and not path.exists():
         raise UsageError(f"there is no file {path}", reference="file-unreadable")
     if path.suffix in (".yaml", ".yml", ".json") or not path.exists():
+        refuse_restore_plan(path, "drill")
         plan, warnings = load_backup(path) if read_kind(path, DRILL, BACKUP) == BACKUP else load_drill(path)
         for warning in warnings:
             tell(str(warning))

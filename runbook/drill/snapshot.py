@@ -145,6 +145,8 @@ def _build_from_log(
     with record.phase("select"):
         try:
             bases = restoring.find_bases(store, drill.name, drill.until, followed=True)
+            if last_resort := restoring.as_last_resort(bases[0], drill.until):
+                bases.append(last_resort)
         except NoneFits as error:
             raise Refused(str(error), reference="drill-no-snapshot") from error
         _note_missing_disks(store, record)

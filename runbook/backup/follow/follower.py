@@ -15,7 +15,6 @@ from runbook.backup.follow import chain as chains
 from runbook.backup.follow.chain import Chain
 from runbook.backup.follow.member import FollowedMember, MemberStatus
 from runbook.backup.follow.tail import BATCH_BYTES, BrokenLog, OtherHistory, Tail, entry_mark
-from runbook.backup.read_back import ReadBack
 from runbook.backup.suspicion import Baseline
 from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused, RunbookError, Unavailable
@@ -27,6 +26,7 @@ from runbook.cluster.identity import Identity
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.hosts.upload import SourceError
+from runbook.members.followed.read_back import ReadBack
 from runbook.members.remote_reader import Unreadable
 from runbook.model.backup_plan import Backup
 from runbook.stores import catalogue

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from datetime import UTC, datetime
 
 import click
@@ -35,9 +36,11 @@ def list_(plan_or_url: str, max_age: float | None, wants_all: bool, endpoint: st
     PLAN is a backup plan or a restore plan. The newest good snapshot comes first, and + marks verified ones.
     """
     now = datetime.now(UTC)
-    argument = open_listed_store(plan_or_url, print_notice, endpoint, region)
+    words = click.get_current_context().meta.get("words")
+    typed = shlex.join(["runbook", *words]) if words else ""
+    argument = open_listed_store(plan_or_url, print_notice, endpoint, region, typed)
     is_inventory = output == "json" and not max_age  # programs rely on getting every snapshot
-    listing = list_store(argument, now, find_last_drill, read_all=wants_all or is_inventory)
+    listing = list_store(argument, now, find_last_drill, read_all=wants_all or is_inventory, typed=typed)
     refusal = find_refusal(listing.window, max_age, argument, now) if max_age else None
     show(listing.document | (refusal.document() if refusal else {}), listing.text, output)
     if output == "text":

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
-from datetime import UTC, datetime
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime, timedelta
 from functools import cached_property, partial
 from typing import IO, Any
 
@@ -18,7 +18,7 @@ from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.entries import Entries
 from runbook.members.followed import segment
-from runbook.members.recovery.moment import rfc3339
+from runbook.members.recovery.moment import ShippedTimes, rfc3339
 from runbook.members.recovery.rebuild import LogToApply, open_database, rebuild
 from runbook.model.plan import ChoiceWarning, Recovery
 from runbook.model.recovery_report import RecoveryReport
@@ -49,6 +49,8 @@ BASE_TOO_NEW = ("deletion-not-found", "moment-outside-window")
 """After these errors, an older base may have the moment."""
 _MAX_BACKUPS_TRIED = 5
 """How many of another tool's backups are tried for a moment. A member's log rarely reaches further back."""
+FIRST_MOMENT_DELAY = timedelta(seconds=1)
+"""A base is dated with the second in which its copy began, so only the next second is after it."""
 LATER_RELEASE = "later-release"
 """The ID of warnings and notes about a file that this program is too old for."""
 
@@ -70,6 +72,10 @@ class BaseSnapshot:
     """About newer backups that were skipped, or that may not have been seen."""
     late: Sequence[Sidecar] = ()
     """See :func:`late_arrivals.find_late_snapshots`. Empty unless the latest data was asked for."""
+    next_log_hint: str = ""
+    """For an error: where the next log begins, if that is just after the time that was asked for."""
+    trusts_date: bool = False
+    """See :class:`ShippedTimes`."""
 
     def read_segments(self) -> Iterator[segment.Segment]:
         """Read by number, not by the store's list, so that a gap shows. Raises StoreTrouble and Unsealable."""
@@ -86,10 +92,27 @@ class BaseSnapshot:
                 previous = next_segment.header.sha256
                 yield next_segment
 
+    def cut_at_fault(self, signed_by: Sequence[str] = ()) -> tuple[BaseSnapshot, Unsealable | None]:
+        """Read all of the log. Return the base with the part before the first fault, and that. Raises StoreTrouble."""
+        keys = sshsig.public_keys(signed_by)
+        intact = 0
+        try:
+            for next_segment in self.read_segments():
+                if signed_by and not next_segment.is_signed(keys):
+                    raise Unsealable("is not signed by a key in signedBy")
+                intact += 1
+        except Unsealable as error:
+            return replace(self, segments=self.segments[:intact]), error
+        return self, None
+
     @cached_property
     def end(self) -> segment.Header | None:
         """The last header of the log. Raises StoreTrouble and LaterSegment."""
         return segment.newest_header(self.store, self.segments) if self.segments else None
+
+    def url_until(self, end: segment.Header) -> str:
+        """Return the source that restores this log up to a segment."""
+        return f"{self.store.url}?latest&name={self.sidecar.name}&until={end.revision}"
 
     def copy_at(self, end: segment.Header) -> Copy:
         """Describe the snapshot with its log, up to this segment."""
@@ -156,9 +179,10 @@ def find_bases(
     old_enough = [base for base in all_bases if _is_requested(base.sidecar, name, until)]
     if name and not old_enough:
         raise Refused(f"{store.url} no longer has an intact {name}", reference="snapshot-unavailable")
+    hint = _describe_next_log(all_bases, until)
     if not old_enough:
         oldest = all_bases[-1].sidecar
-        message = f"until={until} is before the oldest base in {store.url}, from {oldest.at}"
+        message = hint or f"until={until} is before the oldest base in {store.url}, from {oldest.at}"
         raise Refused(f"{message}; the store has nothing from before that moment", reference="moment-outside-window")
     if not name:
         require_no_gap(
@@ -168,8 +192,27 @@ def find_bases(
         return list(_skip_covered_bases(old_enough, continues_by_metadata))
     bases = _take_bases_to_try(_skip_covered_bases(old_enough, continues), until)
     if until or name:
-        return bases
+        return [replace(base, next_log_hint=hint) for base in bases]
     return [replace(base, late=late_arrivals.find_late_snapshots(listed, base.sidecar)) for base in bases]
+
+
+def _describe_next_log(newest_first: Sequence[BaseSnapshot], until: str) -> str:
+    """Return "" unless ``until`` is a time just before a log begins."""
+    time = _parse_until_time(until)
+    for base in reversed(newest_first):
+        if time and base.segments and timedelta() <= base.sidecar.taken_at - time < catalogue.CLOCK_TOLERANCE:
+            first = rfc3339(int((base.sidecar.taken_at + FIRST_MOMENT_DELAY).timestamp()))
+            return f"until={until} is before the first moment of the log of {base.sidecar.name}, which is {first}"
+    return ""
+
+
+def as_last_resort(base: BaseSnapshot, until: str) -> BaseSnapshot | None:
+    """Return the base to try once more if none has had a time: a fast clock's Lease may have hidden its log's start."""
+    time = _parse_until_time(until)
+    with contextlib.suppress(StoreTrouble, segment.LaterSegment):
+        if time and base.end and base.sidecar.taken_at < time and time.timestamp() <= base.end.at:
+            return replace(base, trusts_date=True)
+    return None
 
 
 def warn_of_late_snapshots(base: BaseSnapshot, continues: ContinuityTest) -> Iterator[ChoiceWarning]:
@@ -340,8 +383,7 @@ def warning_about_skipped_log(log: BaseSnapshot, end: segment.Header, chosen: Si
     saw = f"passing over the shipped log of {log.sidecar.name}, which ends at {rfc3339(end.at)} "
     saw += f"(revision {end.revision}): nothing proves that it continues {chosen.name} (revision {chosen.revision}), "
     saw += "so the log may be damaged, or the cluster may have been restored between them"
-    url = f"{log.store.url}?latest&name={log.sidecar.name}&until={end.revision}"
-    return ChoiceWarning("newer-copy", saw, f"to use that log instead, restore from {url}")
+    return ChoiceWarning("newer-copy", saw, f"to use that log instead, restore from {log.url_until(end)}")
 
 
 def describe_unread(unread: Sequence[catalogue.CatalogueItem]) -> str:
@@ -366,6 +408,7 @@ class StoredLog:
     end: int = 0
     has_later_format: bool = False
     """The log continues with a segment of a later release."""
+    _clock: list[tuple[int, int]] = field(default_factory=list, init=False)
 
     def build(self, snapshot: IO[bytes], recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
         """Apply the log to the verified ``snapshot`` of the base. Raises Refused, StoreTrouble and OSError.
@@ -378,7 +421,8 @@ class StoredLog:
             try:
                 fault = self.load(open_database(snapshot).applied(), entries)
                 self._add_notes(report, fault, until)
-                rebuild(snapshot, LogToApply(entries, entries.last), wanted, out, report)
+                shipped = ShippedTimes(tuple(self._clock), self.base.trusts_date)
+                rebuild(snapshot, LogToApply(entries, entries.last, shipped=shipped), wanted, out, report)
             except NotBolt as error:
                 raise Refused(f"{name} {error}", reference="snapshot-invalid") from error
             except Refused as error:
@@ -399,6 +443,7 @@ class StoredLog:
         """Add the entries after ``index``. Return what is wrong with the first bad segment, or ""."""
         sidecar, keys = self.base.sidecar, sshsig.public_keys(self.signed_by)
         self.end, good_segments = int(sidecar.taken_at.timestamp()), 0
+        self._clock = [(sidecar.revision, self.end)]
         try:
             for next_segment in self.base.read_segments():
                 if self.signed_by and not next_segment.is_signed(keys):
@@ -409,6 +454,7 @@ class StoredLog:
                 for number, entry in enumerate(data, index + 1):
                     entries.add(records.RaftEntry(number, 0, records.NORMAL, entry))
                 index, self.end, good_segments = next_segment.header.last, next_segment.header.at, good_segments + 1
+                self._clock.append((next_segment.header.revision, self.end))
         except Unsealable as error:
             self.has_later_format = isinstance(error, segment.LaterSegment)
             return f"{self.base.store.url}/{segment_name(sidecar.name, good_segments)} {error}"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
 from runbook.base.errors import NotFound, Refused
@@ -37,12 +37,29 @@ def rfc3339(seconds: int) -> str:
 
 
 @dataclass(frozen=True)
+class ShippedTimes:
+    """What the follower's clock says of a shipped log. It decides only where the Leases do not.
+
+    ``clock`` has revision and time of the base and of each segment. ``trusts_base_date``: the base counts as older
+    than any time after its date, even if it has a later Lease renewal.
+    """
+
+    clock: tuple[tuple[int, int], ...] = ()
+    trusts_base_date: bool = False
+
+    def covers(self, time: int) -> bool:
+        """Return True if the base is older than a time, and the log has all writes up to it."""
+        return bool(self.clock) and self.clock[0][1] < time <= self.clock[-1][1]
+
+
+@dataclass(frozen=True)
 class RevisionWindow:
     """The revisions that can be restored. ``clock`` has revision and time of each Lease renewal, oldest first."""
 
     first: int
     last: int
     clock: tuple[tuple[int, int], ...]
+    shipped: ShippedTimes = field(default_factory=ShippedTimes)
 
     @property
     def skew(self) -> int:
@@ -63,7 +80,7 @@ class RevisionWindow:
         return revisions(self.first, self.last) + times
 
 
-def find_window(keyspace: Keyspace, first: int) -> RevisionWindow:
+def find_window(keyspace: Keyspace, first: int, shipped: ShippedTimes) -> RevisionWindow:
     """Return the window from the revision ``first`` to the end."""
     clock = []
     for change in keyspace.newest_first():
@@ -71,7 +88,7 @@ def find_window(keyspace: Keyspace, first: int) -> RevisionWindow:
             clock.append((change.revision, renewed_at))
             if change.revision <= first:
                 break
-    return RevisionWindow(first, keyspace.revision, tuple(reversed(clock)))
+    return RevisionWindow(first, keyspace.revision, tuple(reversed(clock)), shipped)
 
 
 def find_revision(
@@ -84,7 +101,7 @@ def find_revision(
     elif until.isdecimal():
         revision, precision = int(until), "exactly the requested revision"
     elif until:
-        revision, precision = _find_revision_at_time(window, until), f"the last Lease renewal before {until}"
+        revision, precision = _find_revision_before_time(window, until, report)
     else:
         revision, precision = window.last, "the end of the log"
     if not window.first <= revision <= window.last:
@@ -106,6 +123,26 @@ def _suggest_alternative(window: RevisionWindow, until: str) -> str:
     if revision := find_nearest_revision(window, until):
         return f"the nearest point is until={revision}"
     return "it has nothing from before that moment, so use an older snapshot"
+
+
+def _find_revision_before_time(window: RevisionWindow, until: str, report: RecoveryReport) -> tuple[int, str]:
+    """A shipped log goes on after its last Lease renewal, and its base may have one from after its own date."""
+    precision = f"the last Lease renewal before {until}"
+    if not window.shipped.covers(int(parse_time(until).timestamp())):
+        return _find_revision_at_time(window, until), precision
+    revision = _find_revision_at_time(window, until) if window.clock else window.last + 1
+    if revision > window.last:
+        shipped = _find_revision_at_time(replace(window, clock=window.shipped.clock), until)
+        if window.clock and window.clock[-1][0] > shipped:
+            return window.clock[-1][0], precision
+        return min(shipped, window.last), f"the last revision that was shipped before {until}"
+    if revision < window.first and window.shipped.trusts_base_date:
+        saw = f"the snapshot is dated before {until}, but has a Lease renewal from {rfc3339(window.clock[0][1])}, "
+        saw += "so it may have writes from after that moment"
+        seconds = window.clock[0][1] - window.shipped.clock[0][1]
+        report.add_note("skew", saw, "if the accident was that close, use an older snapshot", seconds=seconds)
+        return window.first, "the snapshot with which the log begins"
+    return revision, precision
 
 
 def _find_revision_at_time(window: RevisionWindow, until: str) -> int:

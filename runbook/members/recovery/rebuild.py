@@ -6,7 +6,7 @@ import contextlib
 import hashlib
 import os
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import IO
 
 from runbook.base import scratch
@@ -49,6 +49,7 @@ class LogToApply:
     entries: Entries
     committed: int
     landmarks: tuple[tuple[int, int], ...] = ()
+    shipped: moment.ShippedTimes = field(default_factory=moment.ShippedTimes)
 
 
 def open_database(file: IO[bytes]) -> Database:
@@ -65,6 +66,7 @@ class Replayed:
     entries: Entries
     base: int
     certain: int
+    shipped: moment.ShippedTimes = field(default_factory=moment.ShippedTimes)
 
 
 @contextlib.contextmanager
@@ -92,7 +94,7 @@ def replay(keyspace: Keyspace, log: LogToApply) -> Replayed:
     _replay_up_to(keyspace, log, log.committed)
     certain = keyspace.revision
     _replay_up_to(keyspace, log, log.entries.last)
-    return Replayed(keyspace, log.entries, base, certain)
+    return Replayed(keyspace, log.entries, base, certain, log.shipped)
 
 
 def write_moment(replayed: Replayed, recovery: Recovery, out: IO[bytes], report: RecoveryReport) -> None:
@@ -103,7 +105,8 @@ def write_moment(replayed: Replayed, recovery: Recovery, out: IO[bytes], report:
     """
     keyspace, certain = replayed.keyspace, replayed.certain
     with refusing_damage():
-        window = moment.find_window(keyspace, replayed.base if recovery.base else max(1, keyspace.database.compacted()))
+        first = replayed.base if recovery.base else max(1, keyspace.database.compacted())
+        window = moment.find_window(keyspace, first, replayed.shipped)
         revision, precision = moment.find_revision(keyspace, window, recovery, report)
         if revision > certain:
             _note_uncertain(keyspace, certain, revision, recovery.drop_uncertain, report)

@@ -183,30 +183,39 @@ def _build_on_stored_base(
             bases = iter(restoring.find_bases(store, plan.name, recovery.until, requested_name, continues=continues))
         newest_base = next(bases)
         late_warnings = tuple(restoring.warn_of_late_snapshots(newest_base, continues))
-    failures: list[SnapshotUnavailable] = []
-    for base in itertools.chain([newest_base], bases):
+
+    def build_on(base: restoring.BaseSnapshot) -> RestorePlan:
         name = base.sidecar.name
         log = None
         if base.segments or recovery.until in ("", str(base.sidecar.revision)):
             keys = load_keys_if_encrypted(source, SelectedSnapshot(name, base.sidecar), f"{base.store.url}/{name}")
             log = restoring.StoredLog(base, keys.identities, source.signed_by)
+        snapshot_with_base = replace(plan.snapshot, base=replace(source, name=name))
+        built_plan = _build_from_log(replace(plan, snapshot=snapshot_with_base), recovery, stack, stream, log)
+        with translating_recovery_errors():
+            owner_warnings = in_store.warnings_about_strange_owner(store, name)
+        warnings = tuple(dict.fromkeys((*base.warnings, *late_warnings, *owner_warnings)))
+        if log and base.segments and plan.fresh_hosts:
+            with translating_store_errors(required_store_location(source), name):
+                bundle, bundle_warnings = _choose_bundle_for_end_of_log(built_plan, log)
+            built_plan = replace(built_plan, snapshot=replace(built_plan.snapshot, bundle=bundle))
+            warnings += bundle_warnings
+        return replace(built_plan, snapshot=replace(built_plan.snapshot, base=source, warnings=warnings))
+
+    failures: list[SnapshotUnavailable] = []
+    for base in itertools.chain([newest_base], bases):
         try:
-            snapshot_with_base = replace(plan.snapshot, base=replace(source, name=name))
-            built_plan = _build_from_log(replace(plan, snapshot=snapshot_with_base), recovery, stack, stream, log)
-            with translating_recovery_errors():
-                owner_warnings = in_store.warnings_about_strange_owner(store, name)
-            warnings = tuple(dict.fromkeys((*base.warnings, *late_warnings, *owner_warnings)))
-            if log and base.segments and plan.fresh_hosts:
-                with translating_store_errors(required_store_location(source), name):
-                    bundle, bundle_warnings = _choose_bundle_for_end_of_log(built_plan, log)
-                built_plan = replace(built_plan, snapshot=replace(built_plan.snapshot, bundle=bundle))
-                warnings += bundle_warnings
-            return replace(built_plan, snapshot=replace(built_plan.snapshot, base=source, warnings=warnings))
+            return build_on(base)
         except SnapshotUnavailable as error:
             failures.append(error)
             if error.reference not in restoring.BASE_TOO_NEW:
                 break
+    is_too_new = failures[0].reference in restoring.BASE_TOO_NEW
+    if is_too_new and (last_resort := restoring.as_last_resort(newest_base, recovery.until)):
+        return build_on(last_resort)
     problems = [error.problem for error in failures]
+    if newest_base.next_log_hint:
+        problems[0] = f"{newest_base.next_log_hint}; with the older {newest_base.sidecar.name}: {problems[0]}"
     remedy = failures[0].remedy
     if newest_base.faulty:
         warning = restoring.warning_about_faulty(newest_base.faulty)

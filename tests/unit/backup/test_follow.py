@@ -385,7 +385,7 @@ def test_a_scheduled_drill_takes_the_log_as_soon_as_there_is_one(site: Site, mon
 
 @pytest.mark.parametrize(("ending", "recent"), [(".log", 128), (".log", 1), (".age", 128)])
 def test_a_log_that_cannot_be_restored_is_reported_and_replaced(site: Site, monkeypatch, ending, recent) -> None:
-    monkeypatch.setattr("runbook.backup.read_back.RECENT_SEGMENTS", recent)
+    monkeypatch.setattr("runbook.members.followed.read_back.RECENT_SEGMENTS", recent)
     follower = site.follow()
     for key in "abc":
         revision = site.members[0].put(key)

@@ -362,7 +362,8 @@ def test_the_screen_begins_with_the_answer_and_fits_80_columns(history):
     assert max(map(len, text.splitlines())) <= 80
     listed = history.json(history.shelf.url)
     assert listed["restorable"] == {"earliest": rfc3339(history.ago(200)), "latest": rfc3339(history.ago(0.5))}
-    assert listed["log_gaps"] == [{"from": rfc3339(history.ago(20)), "to": rfc3339(history.ago(10))}]
+    first_moment = history.ago(10) + timedelta(seconds=1)
+    assert listed["log_gaps"] == [{"from": rfc3339(history.ago(20)), "to": rfc3339(first_moment)}]
     assert (len(listed["log_periods"]), text.count("GAP")) == (2, 1)
 
 

@@ -19,6 +19,8 @@ from runbook.stores.sidecar import Sidecar, segment_name
 
 RECENT_SEGMENTS = 128
 """More segments than a follower usually stores between two looks at the store, so that it reads each one once."""
+FEW_SEGMENTS = 16
+"""How many of the newest segments are read for an answer that must cost less than a restore."""
 
 
 class ReadBack:

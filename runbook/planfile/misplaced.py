@@ -1,0 +1,39 @@
+"""The error for a restore plan that was given to a command which checks backups."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from runbook.base.errors import NextStep, UsageError, command
+from runbook.model.plan import RestorePlan
+from runbook.planfile.load import load, read_kind
+from runbook.planfile.problems import PlanErrors, file_name
+from runbook.planfile.schema import RESTORE
+
+
+def refuse_restore_plan(path: Path, command_name: str) -> None:
+    """Raise UsageError if the file has a valid restore plan."""
+    try:
+        read_kind(path, RESTORE)
+    except PlanErrors:  # the caller knows which kinds it allows, and reports the errors
+        return
+    raise UsageError(
+        f"{file_name(path)} is a restore plan, but `runbook {command_name}` takes a backup plan or a source",
+        reference="backup-plan-needed",
+        facts="nothing was changed",
+        meaning="give your backup plan, or the place of this plan's backups",
+        next=(_suggest_command(load(path).as_restore, path, command_name),),
+    )
+
+
+def _suggest_command(plan: RestorePlan, path: Path, command_name: str) -> NextStep:
+    backup = plan.snapshot.base or plan.snapshot
+    source = backup.place_of_backups
+    if not source or backup.recovery or source.startswith("host://"):  # only the plan has the logins
+        return NextStep(command(("runbook", "preview", str(path), "--check"), {}), "checks this plan's source")
+    options = {"--identity-file": str(backup.identity_file or "")}
+    if backup.store:
+        options |= {"--endpoint": backup.store.endpoint, "--region": backup.store.region}
+        source += "?latest=verified"
+    note = "for the newest snapshot in this plan's store" if backup.store else "for this plan's snapshot"
+    return NextStep(command(("runbook", *command_name.split(), source), options), note)

@@ -1,0 +1,122 @@
+"""The moments and commands that are printed about a store work as typed."""
+
+import io
+import json
+import shlex
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+from click.testing import CliRunner
+
+from runbook.backup.follow.chain import Chain
+from runbook.base.errors import RunbookError
+from runbook.cli.main import cli
+from runbook.etcd_files.wal.records import encode_message
+from runbook.members.followed.segment import Header
+from runbook.members.recovery.rebuild import open_database
+from runbook.operate.snapshots.snapshot_supply import local_snapshot
+from runbook.operate.snapshots.store_selection import select_snapshot
+from runbook.planfile.load import load
+from runbook.stores.upload import rfc3339
+from tests.support.shipped_logs import History
+from tests.support.store import REVISION, SAMPLE
+
+pytestmark = pytest.mark.slow
+SECOND = timedelta(seconds=1)
+
+
+@pytest.fixture
+def history(tmp_path, monkeypatch):
+    monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "state"))
+    monkeypatch.setattr("runbook.base.process.limit_output_wait", lambda *_: None)
+    return History(tmp_path)
+
+
+def ship_writes(history, base, hours, key="/registry/leases/a/b"):
+    """Each segment has one write, three seconds before its time."""
+    with SAMPLE.open("rb") as file:
+        head = Header(open_database(file).applied())
+    chain = Chain(history.shelf.store, history.key, base, head)
+    for number, age in enumerate(hours, 1):
+        value = json.dumps({"spec": {"renewTime": rfc3339(history.ago(age) - 3 * SECOND)}})
+        put = encode_message(0, 0, 0, encode_message(key.encode(), value.encode()))
+        at = int(history.ago(age).timestamp())
+        chain.append(replace(head, last=head.last + number, at=at, revision=REVISION + number), [put])
+    return sorted(history.shelf.path.glob(f"{base.name}.*.log"))
+
+
+def restore(history, source):
+    with local_snapshot(load(history.plan(source)), "again", None) as built:
+        return built.snapshot.recovery_report
+
+
+def restore_until(history, moment):
+    return restore(history, f"{history.shelf.url}?latest&until={moment}")
+
+
+@pytest.mark.parametrize(("key", "last"), [("/registry/leases/a/b", 2), ("/registry/configmaps/a/b", 1)])
+def test_each_printed_boundary_is_restored(history, key, last):
+    history.save(40)
+    bases = [history.save(30, cluster_id="a"), history.save(10, cluster_id="b")]
+    ship_writes(history, bases[0], [25, 20], key)
+    ship_writes(history, bases[1], [5, 1], key)
+    listed = history.json(history.plan())
+    assert listed["restorable"] == {"earliest": rfc3339(history.ago(40)), "latest": listed["log_periods"][-1]["to"]}
+    for base, period in zip(bases, listed["log_periods"], strict=True):
+        reports = [restore_until(history, period[side]) for side in ("from", "to")]
+        assert [(one.base, one.revision) for one in reports] == [(base.name, REVISION), (base.name, REVISION + last)]
+    with pytest.raises(RunbookError, match=r"outside the window|no Lease"):
+        restore_until(history, rfc3339(history.ago(1) + SECOND))
+
+
+def test_a_base_with_a_lease_from_a_fast_clock_is_restored_with_a_warning(history, monkeypatch):
+    ship_writes(history, base := history.save(10), [5])
+    monkeypatch.setattr("runbook.members.recovery.moment.LEASES", b"/")
+    monkeypatch.setattr("runbook.members.recovery.moment.lease_time", lambda *_: int(base.taken_at.timestamp()) + 9)
+    report = restore_until(history, history.json(history.plan())["log_periods"][0]["from"])
+    assert report.revision == REVISION
+    assert any(note["id"] == "skew" and note["do"] for note in report.notes)
+
+
+@pytest.mark.parametrize("has_older", [False, True])
+def test_a_moment_just_before_a_log_is_told_where_it_begins(history, has_older):
+    if has_older:
+        ship_writes(history, history.save(30, cluster_id="a"), [20])
+    ship_writes(history, history.save(10, cluster_id="b"), [5])
+    with pytest.raises(RunbookError, match=f"first moment .* {rfc3339(history.ago(10) + SECOND)}"):
+        restore_until(history, rfc3339(history.ago(10)))
+
+
+@pytest.mark.parametrize("spoil", [lambda file: file.unlink(), lambda file: file.write_text("rot")])
+@pytest.mark.parametrize("intact", [0, 2])
+def test_the_warning_of_a_newer_log_stops_at_its_gap(history, spoil, intact):
+    spoil(ship_writes(history, history.save(10), [9, 8, 7, 6])[intact])
+    (warning,) = select_snapshot(load(history.plan(history.shelf.url)), "again", io.StringIO()).snapshot.warnings
+    assert "broken" in warning.saw
+    assert f"revision {REVISION + 4}" not in warning.saw
+    if intact:
+        assert restore(history, warning.do.split()[-1]).revision == REVISION + intact
+    else:
+        assert "?latest" not in warning.do
+
+
+def invoke(*words):
+    return CliRunner().invoke(cli, list(map(str, words)), prog_name="runbook")
+
+
+def test_the_retry_of_a_list_keeps_its_options(history):
+    plan = history.plan(f"{history.shelf.url}/gone?latest")
+    assert f"runbook snapshot list {plan} --max-age 1h" in invoke("snapshot", "list", plan, "--max-age", "1h").stderr
+
+
+@pytest.mark.parametrize("command", ["drill", "snapshot verify"])
+@pytest.mark.parametrize("query", ["?latest", "?latest=verified", ""])
+def test_a_restore_plan_leads_to_a_command_for_its_source(history, command, query):
+    history.save(1)
+    done = invoke(*command.split(), history.plan(history.shelf.url + query))
+    assert done.exit_code == 2
+    assert "backup plan" in done.stderr
+    line = next(line for line in done.stderr.splitlines() if history.shelf.url in line)
+    followed = invoke(*shlex.split(line[line.index("runbook ") :], comments=True)[1:])
+    assert followed.exit_code == 0, followed.output
