@@ -76,6 +76,14 @@ def listed_keys(listing: list[str]) -> Iterator[tuple[bytes, int, int]]:
         yield key, create_revision, mod_revision
 
 
+def listed_outside_keys(listing: list[str]) -> list[bytes] | None:
+    """Return the first keys outside the prefix; None if etcd did not answer that."""
+    if "outside unknown" in listing:
+        return None
+    start = 'outside "'
+    return [_ESCAPE.sub(_unescape, line[len(start) : -1].encode()) for line in listing if line.startswith(start)]
+
+
 def _rows(listing: list[str]) -> Iterator[tuple[str, int, int, str]]:
     for line in listing:
         match line.split(" ", 3):

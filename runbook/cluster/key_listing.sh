@@ -4,6 +4,7 @@
 # Etcd also reads the values of all requested keys, so each request is for about 64 MiB of values,
 # and for at most ten thousand keys. Prints each key's place below /registry, its two revisions, and the rest of it.
 # If /registry has no key, prints the cluster's own prefix, and lists that instead.
+# For the current revision, also prints the first keys on either side of the prefix, in quotes.
 
 set -u
 own=$1 before=$2 seconds=$3 rev=$4 skipped=$5
@@ -24,7 +25,13 @@ for url in $before; do
   fi
   echo "elsewhere $url"; exit 0
 done
-end=$(( $(cut -d. -f1 /proc/uptime) + seconds )) root=/registry from=/registry/ limit=20 known=
+end=$(( $(cut -d. -f1 /proc/uptime) + seconds )) root=/registry from=/registry/ limit=20 known= asked=$rev
+outside() {
+  "$@" --endpoints="$own" --rev="$rev" --limit=20 --keys-only --consistency=s -w fields 2> /dev/null | awk '
+    $1 == "\"Revision\"" { answered = 1 }
+    $1 == "\"Key\"" { print "outside", substr($0, 9) }
+    END { if (!answered) print "outside unknown" }'
+}
 list() {
   while :; do
     page=$("$@" --endpoints="$own" get "$from" "${root}0" --rev="$rev" --limit="$limit" --keys-only --consistency=s \
@@ -56,6 +63,10 @@ list() {
       fi ;;
     esac
     [ -n "$known" ] || [ "$leader" != 0 ] || echo leaderless
+    case "$asked $last" in '0 page '*' more '*) ;; '0 page '*)
+      outside "$@" get "$(printf '\001')" "$root/"
+      outside "$@" get "${root}0" --from-key ;;
+    esac
     printf '%s\n' "$page"
     case $last in page\ *\ more\ *) ;; *) return ;; esac
     [ "$rev" != 0 ] || { rev=${last#page }; rev=${rev%% *}; }

@@ -19,10 +19,11 @@ from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.cluster import identity
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import Changes, Stamp
-from runbook.etcd_files.format import inventory
+from runbook.etcd_files.format import inventory, outside_keys
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.etcd_files.wal.summary import LogTail
+from runbook.etcd_files.wal.writes import printable_key
 from runbook.members.recovery.election import Standing
 from runbook.model import check_ids
 from runbook.model.check import Answers
@@ -284,7 +285,8 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
             )
         source = replace(source, compared_with=node.name)
         summary = changes.compare(restored, live.keys, unfinished.__contains__).summary()
-        yield from self._report_counts(source, summary, why, *elsewhere)
+        outside = _describe_outside_keys(live, content) if gap or why else ""
+        yield from self._report_counts(source, summary, why, outside, *elsewhere)
 
     def _report_counts(self, source: _RestoredData, summary: Mapping[str, Any], *uncounted: str) -> Iterator[Finding]:
         """``uncounted``: what the counts lack; "" for nothing."""
@@ -330,6 +332,14 @@ def _read_stamps(content: Content) -> dict[bytes, Stamp]:
         for key, revision in inventory.unpack(content.inventory)
         if not key.startswith(CONSTANTLY_WRITTEN_KEYS)
     }
+
+
+def _describe_outside_keys(live: RunningKeys, content: Content) -> str:
+    """Name the keys that are not compared, although the restore resets them too; "" if neither side has any."""
+    prefixes = outside_keys.name_prefixes([*(live.outside or ()), *(start.encode() for start in content.outside)])
+    if prefixes:
+        return f"keys outside {live.prefix}, such as {listed(map(printable_key, prefixes))}"
+    return f"any keys outside {live.prefix}, which etcd did not list" if live.outside is None else ""
 
 
 def _describe_unseen_writes(plan: Plan, members: RunningMembers) -> str:

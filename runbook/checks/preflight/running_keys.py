@@ -40,6 +40,8 @@ class RunningKeys:
     prefix: str = ETCD_PREFIX
     has_leader: bool = True
     identity: Identity | None = None
+    outside: Sequence[bytes] | None = ()
+    """The first keys outside the prefix; None if they are unknown."""
 
 
 def parse_live_keys(result: Result, identifying: Sequence[Result] = ()) -> RunningKeys | None:
@@ -52,6 +54,7 @@ def parse_live_keys(result: Result, identifying: Sequence[Result] = ()) -> Runni
         prefix=key_listing.listed_prefix(rows),
         has_leader="leaderless" not in rows[:2],
         identity=identity_keys.parse_identity(identifying),
+        outside=key_listing.listed_outside_keys(rows),
     )
     for line in (row for row in rows if row.startswith(("page ", "late", "failed"))):
         match line.split():

@@ -123,6 +123,8 @@ class Content:
     """Both are of the last Raft entry; 0 if unknown."""
     removed: tuple[str, ...] = field(default=(), compare=False)
     """The IDs of former members."""
+    outside: tuple[str, ...] = field(default=(), compare=False)
+    """The first prefixes of the live keys outside ``prefix``."""
 
     @staticmethod
     def from_json(text: str) -> Content:
@@ -137,7 +139,7 @@ class Content:
         )
         value["near"] = {key: tuple(names) for key, names in value["near"].items()}
         value["identity"] = Identity(**value["identity"])
-        for name in ("deleted", "created", "removed"):
+        for name in ("deleted", "created", "removed", "outside"):
             value[name] = tuple(value.get(name, ()))
         lists = ("volumes", "namespaces", "present", "voters", "touched", "unfinished_jobs", "inventory", "authorities")
         return Content(**value | {name: tuple(value[name]) for name in (*lists, "alarms", "join_authorities")})
@@ -247,6 +249,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         index=index,
         term=database.term(),
         removed=tuple(as_text(key) for key, *_ in database.newest_first(b"members_removed")),
+        outside=tuple(start.decode(errors="replace") for start in tally.outside),
     )
 
 

@@ -13,7 +13,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from runbook.cluster.identity import CLUSTER_INFO, KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED_CAS_KEY
-from runbook.etcd_files.format import controllers, inventory, kept_values, lease_clock
+from runbook.etcd_files.format import controllers, inventory, kept_values, lease_clock, outside_keys
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.defragmented_size import DefragmentedSize
 from runbook.etcd_files.format.protobuf import find_value_offset, has_job_ended, parse_renew_time, varint
@@ -78,6 +78,8 @@ class Tally:
     controllers: dict[str, str] = field(default_factory=dict)
     identifying: dict[bytes, bytes] = field(default_factory=dict)
     """The values of the keys that may identify the cluster, below any prefix."""
+    outside: list[bytes] = field(default_factory=list)
+    """The first prefixes of the keys outside ``/registry``."""
     value_locations: dict[bytes, tuple[int, int]] = field(default_factory=dict)
     """For each key whose value may be kept, the offset and the size of its entry after the key."""
 
@@ -97,6 +99,7 @@ class Tally:
         self.renewals += other.renewals
         self.bumped_to = other.bumped_to
         self.identifying |= other.identifying
+        self.outside = outside_keys.name_prefixes([*self.outside, *other.outside])
         self.value_locations |= other.value_locations
         self.missing_revisions = other.missing_revisions
         self.live_size += other.live_size
@@ -208,6 +211,8 @@ class _Pass:
                     created.clear()
                     self.tally.inventory.append(inventory.pack(objects))
                     objects.clear()
+            elif not key.startswith(b"/registry/"):
+                self._note_outside(key)
             if head.find(b"k8s:enc:", end, end + 48) >= 0:
                 self._count_encrypted(kind_path, head, end)
             if kind_path in _SPECIAL_KIND_PATHS:
@@ -236,6 +241,11 @@ class _Pass:
             if kind_path in self.tally.count_by_kind_path or len(self.tally.count_by_kind_path) < _MAX_KINDS
             else b""
         )
+
+    def _note_outside(self, key: bytes) -> None:
+        known = self.tally.outside
+        if len(known) < outside_keys.MAX_PREFIXES:
+            self.tally.outside = outside_keys.name_prefixes([*known, key])
 
     def _take_special(
         self, kind_path: bytes, key: bytes, revision: bytes, rest: bytes, location: tuple[int, int]

@@ -249,6 +249,7 @@ case " $* " in
   *" --print-value-only "*) echo "${figures##* }"; exit ;;
 esac
 [ "$url" = https://own ] || exit 9
+case " $* " in *" get /registry/"*) ;; *) echo '"Revision" : 90'; exit ;; esac
 echo "$*" >> "$LOG"
 while [ "$1" != get ]; do shift; done
 printf '"ClusterID" : 1\n"MemberID" : 17\n"Revision" : %s\n"RaftTerm" : 2\n' "$((90 + $(wc -l < "$LOG")))"
