@@ -78,10 +78,14 @@ def listed_keys(listing: list[str]) -> Iterator[tuple[bytes, int, int]]:
 
 def listed_outside_keys(listing: list[str]) -> list[bytes] | None:
     """Return the first keys outside the prefix; None if etcd did not answer that."""
-    if "outside unknown" in listing:
-        return None
-    start = 'outside "'
-    return [_ESCAPE.sub(_unescape, line[len(start) : -1].encode()) for line in listing if line.startswith(start)]
+    keys = []
+    for line in listing:
+        match line.partition(' "'):
+            case ["outside unknown", "", ""]:
+                return None
+            case ["outside", _, quoted]:
+                keys.append(_ESCAPE.sub(_unescape, quoted[:-1].encode()))
+    return keys
 
 
 def _rows(listing: list[str]) -> Iterator[tuple[str, int, int, str]]:

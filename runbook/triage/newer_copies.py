@@ -22,6 +22,8 @@ class NewerOption:
     copy: FoundCopy
     way: Way | None = None
     other_cluster: bool = False
+    awaits_key: bool = False
+    """Whether the cluster needs nothing, and the key is only wanted to compare the copy with it."""
 
     @property
     def warning(self) -> tuple[str, str]:

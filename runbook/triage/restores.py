@@ -97,6 +97,14 @@ def _describe_search(cluster: ClusterFacts) -> str:
     return f"{text}, and saw {result}"
 
 
+def with_key_to_compare(newer_copy: NewerOption) -> NewerOption:
+    """For a cluster that needs nothing: if this machine cannot decrypt the copy, ask only for its key."""
+    way, snapshot = newer_copy.way, newer_copy.copy.snapshot
+    if way and snapshot and (step := _step_to_fetch_key(snapshot, way, "compares the backup with the cluster")):
+        return replace(newer_copy, way=replace(way, steps=(step,)), awaits_key=True)
+    return newer_copy
+
+
 def with_plan_for_newer(
     newer_copy: NewerOption, writer: PlanWriter, request: InitRequest, seen: Sequence[HostFacts], plan_name: str
 ) -> NewerOption:
@@ -346,7 +354,7 @@ def _steps_after_run(situation: Situation, hosts: _RestoreHosts) -> Iterator[Nex
     yield by_hand("to add members again, run the repair plan that the restore names, or triage again")
 
 
-def _step_to_fetch_key(snapshot: SnapshotCandidate, way: Way) -> NextStep | None:
+def _step_to_fetch_key(snapshot: SnapshotCandidate, way: Way, then: str = "writes the plan") -> NextStep | None:
     """Return the step for a source that this machine cannot decrypt."""
     if not (snapshot.recipients and way.source.startswith(snapshot.url)):
         return None
@@ -357,7 +365,7 @@ def _step_to_fetch_key(snapshot: SnapshotCandidate, way: Way) -> NextStep | None
     if invocation.has_sudo():
         how = f"and run triage again with `{age_keys.IDENTITY_VARIABLE}=FILE` after sudo"
     text = f"the snapshot is encrypted for {listed(snapshot.recipients)}, but {why}"
-    return by_hand(f"{text}: fetch the private key, {how}; it then writes the plan")
+    return by_hand(f"{text}: fetch the private key, {how}; it then {then}")
 
 
 def _shield_workers(situation: Situation) -> Iterator[NextStep]:

@@ -117,6 +117,8 @@ class _Planner:
     def plan_newer_copies(self, ways: Sequence[Way]) -> tuple[NewerOption, ...]:
         """Return the copies with writes that the recommended way gives up, each with its plan."""
         copies = find_newer_options(self.situation.cluster, ways)
+        if ways[0].id is Cure.NOTHING:
+            copies = map(restores.with_key_to_compare, copies)
         return tuple(self._plan_newer_copy(copy, number) for number, copy in enumerate(copies, 1))
 
     def _must_wait(self, best: Way) -> bool:

@@ -310,7 +310,8 @@ class VerdictScreen:
             return
         best, *others = remaining
         plan = f". Its plan is {best.way.plan}" if best.way and best.way.plan else ""
-        yield from self._format_labelled("Newer:", f"{best.copy}: {best.copy.reason}{plan}")
+        unread = " could not be compared with the cluster without the age key; so far," if best.awaits_key else ":"
+        yield from self._format_labelled("Newer:", f"{best.copy}{unread} {best.copy.reason}{plan}")
         if best.way:
             steps = _steps_before_plan(best.way) if plan and not best.copy.unplanned_host else best.way.steps
             yield from self._format_commands(step for step in steps if step not in self.ways[0].steps)

@@ -10,7 +10,9 @@ from click.testing import CliRunner
 from runbook.base.age_keys import IDENTITY_VARIABLE
 from runbook.cli.main import cli
 from runbook.discovery import draft as drafting
+from runbook.sources.copies.copy import CopyKind, CopyState
 from runbook.survey import saved
+from runbook.survey.facts.snapshot import FoundCopy
 from runbook.triage import run
 from runbook.triage.grouping import merge_sentences
 from tests.support import live_triage
@@ -89,6 +91,25 @@ def test_an_encrypted_snapshot_gets_a_plan_only_with_its_key(live, given, monkey
     made = live(sketches.facts_of(sketches.cluster("wiped wiped wiped", snapshot=snapshot)))
     assert bool(list(PLANS.glob("*.yaml"))) == (given == "right")
     assert (IDENTITY_VARIABLE in made.text()) == (given != "right")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_key", [False, True])
+def test_a_healthy_cluster_needs_the_key_only_to_compare_a_backup(live, has_key, monkeypatch):
+    key = pyrage.x25519.Identity.generate()
+    Path("key").write_text(str(key))
+    monkeypatch.setenv(IDENTITY_VARIABLE, "key" if has_key else "")
+    snapshot = replace(BACKUP, recipients=(str(key.to_public()),))
+    backup = FoundCopy(BACKUP.url, CopyKind.BACKUP, next(iter(CopyState)), "the reason", 700, snapshot=snapshot)
+    member = replace(backup, source="member://freshest", kind=CopyKind.MEMBER, lacks=(BACKUP.url,), snapshot=None)
+    made = live(sketches.facts_of(sketches.cluster("up up up", snapshot=snapshot, copies=(member, backup))))
+    text = made.text()
+    assert "Verdict: do nothing" in text
+    assert "the reason" in text.partition("Newer:")[2]
+    assert made.newer_options[0].warning[0] == "snapshot-newer"
+    assert ("could not be compared" in text, IDENTITY_VARIABLE in text) == (not has_key, not has_key)
+    assert "writes the plan" not in text
+    assert bool(made.newer_options[0].way.plan) == has_key
 
 
 @pytest.mark.slow
