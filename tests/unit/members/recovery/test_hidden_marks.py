@@ -42,7 +42,8 @@ def offset(story: str, decrypt=None) -> int:
             put, delete = proto((1, key.encode()), (2, value)), proto((1, key.encode()))
             keyspace.apply(proto((requests.DELETE, delete) if "-" in word else (requests.PUT, put)))
         how = Recovery(until=f"before-delete:{key}", decrypt=decrypt)
-        return moment.find_revision(keyspace, moment.find_window(keyspace, 1), how, RecoveryReport())[0] - right
+        window = moment.find_window(keyspace, 1, moment.ShippedTimes())
+        return moment.find_revision(keyspace, window, how, RecoveryReport())[0] - right
 
 
 @pytest.mark.parametrize("story", SHOWN)
