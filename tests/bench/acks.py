@@ -45,14 +45,23 @@ def crash(members: list[Member], number: int, acknowledged: dict[str, int], unan
         writer.join()
 
 
+def was_repaired(member: Member) -> bool:
+    """Whether an earlier kill tore a record of the last file, about once in 1,000 rounds. etcd then truncates it."""
+    last_file = max(member.data.glob("member/wal/*.wal"))
+    return last_file.with_suffix(".wal.broken").exists()
+
+
 def judge(disks: list[Member], acknowledged: dict[str, int], unanswered: set[str]) -> Counter[str]:
     account = recover(disks)
     with disks[0].restored() as restored:
         found = restored.keys()
     missing = acknowledged.keys() - found
     assert found <= acknowledged.keys() | unanswered
-    assert account.complete == (len(disks) > 1) != ("minority" in noted(account))
-    assert not (missing and account.complete), missing
+    repaired = [disk for disk in disks if was_repaired(disk)]
+    assert account.complete == (len(disks) - len(repaired) > 1), account.notes
+    assert ("minority" in noted(account)) != account.complete, account.notes
+    assert ("shortened" in noted(account)) == (bool(repaired) and not account.complete), account.notes
+    assert not (missing and len(disks) > 1), missing
     if missing:
         log = b"".join(path.read_bytes().rstrip(b"\0") for path in disks[0].data.glob("member/wal/*.wal"))
         assert not [key for key in missing if f"{key}\x12".encode() + b"\xac\x02" in log[:-400]]

@@ -35,11 +35,9 @@ def note_election(
     if election.is_empty and len(disks) > 1:
         saw = f"{winner.name} started on an empty disk, and its cluster never had a {winner.cluster_setup.name}"
         report.add_note("empty", saw, "this is what a wiped node looks like; use another member, or a snapshot")
-    if winner.is_log_shortened and not election.complete:
-        saw = f"the log of {winner.name} may have been cut after entry {winner.entries.last}: its last file lacks the "
-        report.add_note(
-            "shortened", f"{saw}zeros that etcd preallocates", "if this is a copy, make sure that it is whole"
-        )
+    for disk in disks:
+        if disk.is_log_shortened and election.standing[disk.name] is Standing.SAME and not election.complete:
+            _note_shortened(disk, report)
     if winner.log:
         _note_log(election, database, disks, member, report)
     else:
@@ -55,6 +53,13 @@ def note_damage(disk: Disk, report: RecoveryReport) -> None:
     if disk.log and disk.log.tail is LogTail.CORRUPT:
         saw = f"the log of {disk.name} is damaged, and its entries after {disk.log.last_index} are lost: {disk.log.why}"
         report.add_note("damaged", saw, _ANOTHER_DISK)
+
+
+def _note_shortened(disk: Disk, report: RecoveryReport) -> None:
+    saw = f"the log of {disk.name} may have been cut after entry {disk.entries.last}: "
+    saw += "its last file lacks the zeros that etcd preallocates"
+    do = "if this is a copy, make sure that it is whole; etcd itself removes the zeros when it repairs a torn write"
+    report.add_note("shortened", saw, do, name=disk.name)
 
 
 def _note_no_log(used: Disk, report: RecoveryReport) -> None:
@@ -76,7 +81,7 @@ def _note_log(
         saw += f"; {logs} is intact, so it has every write that a majority has acknowledged so far"
         report.add_note("majority", saw)
     elif candidate.log_end == newest:
-        saw += "; no majority of the logs is intact, so writes that only the other members had are lost"
+        saw += "; no majority of the logs is known to be intact, so writes that only the other members had are lost"
         report.add_note("minority", saw, _ANOTHER_DISK)
     elif candidate.end >= newest and winner.applied >= best.entries.last:
         saw += f"; the log of {best.name} is longer, but goes no further than this database"

@@ -6,8 +6,9 @@ import pytest
 
 from runbook.base.errors import Refused, Unavailable
 from runbook.drill import programs
+from runbook.etcd_files.wal import records
 from tests.bench import acks, wal_fuzz
-from tests.support.members import b64, cluster, recover
+from tests.support.members import Member, b64, cluster, disks_of, noted, recover
 from tests.support.series import EVERY
 from tests.support.workload import Workload
 
@@ -111,6 +112,41 @@ def test_a_write_after_one_of_two_alarms_is_disarmed(series: str) -> None:
 @pytest.mark.parametrize("rounds", [10, pytest.param(100, marks=pytest.mark.sweep)])
 def test_no_acknowledged_write_is_lost(rounds: int) -> None:
     assert acks.play(rounds)["acknowledged writes"] >= rounds
+
+
+def tear_next_record(member: Member) -> None:
+    """Leave the log as a kill in the middle of a write does."""
+    with disks_of([member]) as (disk,):
+        disk.read_log()
+        end = disk.log.end
+    record, _ = records.encode_record(records.ENTRY, b"x" * 4 * records.SECTOR, end.crc)
+    written = 2 * records.SECTOR - end.offset % records.SECTOR
+    with (member.data / "member/wal" / end.file).open("r+b") as file:
+        file.seek(end.offset)
+        file.write(record[:written])
+
+
+def test_a_log_that_etcd_has_repaired_is_named_as_the_reason_for_doubt() -> None:
+    """etcd cuts a torn record off, and the preallocated zeros with it. A copy that was cut looks the same."""
+    with cluster(3) as members:
+        untouched, repaired, _ = members
+        acknowledged = {"/before": repaired.put("/before")}
+        for member in members:
+            member.kill()
+        tear_next_record(repaired)
+        for member in members:
+            member.start(members)
+        for member in members:
+            member.wait()
+        acknowledged["/after"] = untouched.put("/after")
+        for member in members:
+            member.kill()
+        assert list(repaired.data.glob("member/wal/*.wal.broken"))
+
+        for disks in ([repaired], [untouched, repaired], members):
+            acks.judge(disks, acknowledged, set())
+        assert noted(recover([untouched, repaired]))["shortened"] == {"name": repaired.name}
+        assert "shortened" not in noted(recover(members))
 
 
 def test_a_damaged_log_never_gives_a_wrong_entry() -> None:
