@@ -127,7 +127,7 @@ def tear_next_record(member: Member) -> None:
 
 
 def test_a_log_that_etcd_has_repaired_is_named_as_the_reason_for_doubt() -> None:
-    """etcd cuts a torn record off, and the preallocated zeros with it. A copy that was cut looks the same."""
+    """A start cuts a torn record off, and the preallocated zeros with it. A copy that was cut looks the same."""
     with cluster(3) as members:
         untouched, repaired, _ = members
         acknowledged = {"/before": repaired.put("/before")}
