@@ -9,7 +9,8 @@ are more than ``_MAX_HASHES``, in several passes.
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
 from runbook.cluster.identity import CLUSTER_INFO, KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED_CAS_KEY
@@ -27,11 +28,12 @@ _MAX_NAMES = 100_000
 _MAX_SAME_KIND = 20_000
 """At most this many names of the wanted kinds are compared with the wanted keys."""
 _IDENTIFYING = (KUBE_SYSTEM.encode(), KUBEADM_CONFIG.encode(), PUBLISHED_CAS_KEY.encode(), CLUSTER_INFO.encode())
+_IDENTIFYING_NAMES = frozenset(key.rpartition(b"/")[2] for key in _IDENTIFYING)
 _NAMESPACE_BYTES = 1 << 15
 _KEY_FIELD_TAG = 0x0A
 """The first byte of a ``KeyValue``: protobuf's tag of its key."""
-_VARINT_CONTINUES = 0x80
-"""A length below this takes one byte."""
+_SHORT_KEY_END = 2 + 0x7F
+"""The end of the longest key whose length takes one byte."""
 _TOMBSTONE_REVISION_BYTES = 18
 _SPECIAL_KIND_PATHS = frozenset(
     [b"leases", b"jobs", b"persistentvolumes", b"namespaces", *kept_values.KIND_PATHS, *controllers.KIND_PATHS]
@@ -118,6 +120,16 @@ def _value_of_entry(entry: bytes, end: int) -> bytes:
     return entry[start:] if start else b""
 
 
+def _choose_kind_path(key: bytes, counted: Collection[bytes]) -> bytes:
+    """Return the key's path below ``/registry``; b"" beyond ``_MAX_KINDS`` kinds, which no cluster has."""
+    kind_path = kind_path_of(key)
+    return kind_path if kind_path in counted or len(counted) < _MAX_KINDS else b""
+
+
+_LiveEntry = tuple[bytes, bytes, bytes, int, int, int]
+"""Key, revision, the entry's first bytes, the key's end in those, and the entry's offset and size."""
+
+
 class _TooManyKeys(Exception):
     """There are more keys than one pass may remember."""
 
@@ -145,106 +157,108 @@ class _Pass:
 
     def __init__(self, database: Database, compacted: int, wanted: frozenset[bytes], max_hashes: int) -> None:
         self.database = database
-        self.compacted_revision = compacted.to_bytes(8, "big")
+        self.compacted = compacted
         self.wanted = wanted
         self.wanted_kinds = frozenset(kind_path_of(key) for key in wanted)
         self.max_hashes = max_hashes
         self.tally = Tally()
+        self.objects: list[bytes] = []  # these three are not packed yet
+        self.created: list[bytes] = []
+        self.deleted: list[bytes] = []
 
     def run(self, number: int, passes: int, prefix: bytes) -> Tally:
-        """Run one pass. The inner loop takes about 4 µs per entry, half of them in :meth:`Database.newest_first`."""
-        seen: set[int] = set()
+        """Run one pass. It takes about 4 µs per entry, half of them in :meth:`Database.newest_first`."""
         kind_path_by_directory: dict[bytes, bytes] = {}  # all keys in one directory have the same kind
-        counts, compacted_revision, max_hashes, wanted = (
-            self.tally.count_by_kind_path,
-            self.compacted_revision,
-            self.max_hashes,
-            self.wanted,
-        )
-        wanted_kinds, same_kind, revisions = (
-            self.wanted_kinds,
-            self.tally.keys_of_wanted_kinds,
-            RevisionGaps(self.database.compacted()),
-        )
-        objects: list[bytes] = []
-        created: list[bytes] = []
-        deleted: list[bytes] = []
+        counts: defaultdict[bytes, int] = defaultdict(int)  # faster than a Counter
         live_size = DefragmentedSize(self.database.meta.page_size)
+        for key, revision, head, end, offset, size in self._live_entries(number, passes, prefix):
+            directory, _, name = key.rpartition(b"/")
+            if (kind_path := kind_path_by_directory.get(directory)) is None:
+                kind_path = _choose_kind_path(key, counts)
+                if len(kind_path_by_directory) < _MAX_NAMES:
+                    kind_path_by_directory[directory] = kind_path
+            counts[kind_path] += 1
+            live_size.add(size)
+            if kind_path:  # nearly every entry, so a call here would slow the loop
+                self.objects.append(revision[:8] + key)
+                if creation := inventory.creation_revision(head, end, revision):
+                    self.created.append(creation + key)
+                if len(self.objects) == inventory.CHUNK:
+                    self._pack_objects()
+            else:
+                self._note_if_outside(key)
+            if head.find(b"k8s:enc:", end, end + 48) >= 0:
+                self._count_encrypted(kind_path, head, end)
+            if kind_path in _SPECIAL_KIND_PATHS:
+                self._take_special(kind_path, key, revision, head[end:], (offset + end, size - end))
+            if name in _IDENTIFYING_NAMES:
+                self._keep_identifying(key, end, offset, size)
+            if kind_path in self.wanted_kinds:
+                self._compare_with_wanted(key)
+        self.tally.count_by_kind_path.update(counts)
+        self.tally.live_size = live_size.total()
+        self._pack_objects()
+        self._pack_deleted()
+        return self.tally
+
+    def _live_entries(self, number: int, passes: int, prefix: bytes) -> Iterator[_LiveEntry]:
+        """Yield the newest entry of each key of this pass, unless it is a tombstone. Raises _TooManyKeys."""
+        seen: set[int] = set()
+        revisions = RevisionGaps(self.database.compacted())
         for revision, head, offset, size in self.database.newest_first(b"key"):
-            revisions.take(revision)
+            main_revision = revisions.take(revision)
             if not size:  # written by a restore with --bump-revision, only so that the revision exists
-                self.tally.bumped_to = self.tally.bumped_to or int.from_bytes(revision[:8])
+                self.tally.bumped_to = self.tally.bumped_to or main_revision
                 continue
-            if size > 2 and head[0] == _KEY_FIELD_TAG and head[1] < _VARINT_CONTINUES and head[1] + 2 <= len(head):
-                end = head[1] + 2
+            if size > 2 and head[0] == _KEY_FIELD_TAG and (end := head[1] + 2) <= len(head) and end <= _SHORT_KEY_END:
                 key = head[2:end]
             else:
                 key, end, head = self._parse_long_key(head, offset, size)
             key_hash = hash(key)
             if key_hash in seen or (passes > 1 and key_hash % passes != number):
                 continue
-            if revision[:8] > compacted_revision:  # below the compaction, each key occurs only once
+            if main_revision > self.compacted:  # below the compaction, each key occurs only once
                 seen.add(key_hash)
-                if len(seen) > max_hashes:
+                if len(seen) > self.max_hashes:
                     raise _TooManyKeys
             if prefix and key.startswith(prefix):
                 key = b"/registry/" + key.removeprefix(prefix)
             if len(revision) == _TOMBSTONE_REVISION_BYTES:
-                deleted.append(revision[:8] + key)
-                if len(deleted) == inventory.CHUNK:
-                    self.tally.deleted.append(inventory.pack(deleted))
-                    deleted.clear()
-                continue
-            directory = key[: key.rfind(b"/")]
-            if (kind_path := kind_path_by_directory.get(directory)) is None:
-                kind_path = self._kind_path(key)
-                if len(kind_path_by_directory) < _MAX_NAMES:
-                    kind_path_by_directory[directory] = kind_path
-            counts[kind_path] += 1
-            live_size.add(size)
-            if kind_path:
-                objects.append(revision[:8] + key)
-                if creation := inventory.creation_revision(head, end, revision):
-                    created.append(creation + key)
-                if len(objects) == inventory.CHUNK:
-                    self.tally.created.append(inventory.pack(created))
-                    created.clear()
-                    self.tally.inventory.append(inventory.pack(objects))
-                    objects.clear()
-            elif not key.startswith(b"/registry/"):
-                self._note_outside(key)
-            if head.find(b"k8s:enc:", end, end + 48) >= 0:
-                self._count_encrypted(kind_path, head, end)
-            if kind_path in _SPECIAL_KIND_PATHS:
-                self._take_special(kind_path, key, revision, head[end:], (offset + end, size - end))
-            if key.endswith(_IDENTIFYING) and len(self.tally.identifying) < _MAX_KINDS:
-                entry = self.database.read(offset, min(size, _NAMESPACE_BYTES))
-                self.tally.identifying[key] = _value_of_entry(entry, end)
-            if kind_path in wanted_kinds:
-                if key in wanted:
-                    self.tally.wanted_keys_found.append(as_text(key))
-                elif len(same_kind) < _MAX_SAME_KIND:
-                    same_kind.append(as_text(key))
+                self._list_deleted(key, revision)
+            else:
+                yield key, revision, head, end, offset, size
         revisions.end()
-        self.tally.live_size = live_size.total()
         self.tally.missing_revisions = revisions.first_gap
-        self.tally.inventory.append(inventory.pack(objects))
-        self.tally.deleted.append(inventory.pack(deleted))
-        self.tally.created.append(inventory.pack(created))
-        return self.tally
 
-    def _kind_path(self, key: bytes) -> bytes:
-        """Return the key's path below ``/registry``; b"" beyond ``_MAX_KINDS`` kinds, which no cluster has."""
-        kind_path = kind_path_of(key)
-        return (
-            kind_path
-            if kind_path in self.tally.count_by_kind_path or len(self.tally.count_by_kind_path) < _MAX_KINDS
-            else b""
-        )
+    def _pack_objects(self) -> None:
+        self.tally.inventory.append(inventory.pack(self.objects))
+        self.tally.created.append(inventory.pack(self.created))
+        self.objects.clear()
+        self.created.clear()
 
-    def _note_outside(self, key: bytes) -> None:
+    def _list_deleted(self, key: bytes, revision: bytes) -> None:
+        self.deleted.append(revision[:8] + key)
+        if len(self.deleted) == inventory.CHUNK:
+            self._pack_deleted()
+
+    def _pack_deleted(self) -> None:
+        self.tally.deleted.append(inventory.pack(self.deleted))
+        self.deleted.clear()
+
+    def _keep_identifying(self, key: bytes, end: int, offset: int, size: int) -> None:
+        if key.endswith(_IDENTIFYING) and len(self.tally.identifying) < _MAX_KINDS:
+            entry = self.database.read(offset, min(size, _NAMESPACE_BYTES))
+            self.tally.identifying[key] = _value_of_entry(entry, end)
+
+    def _compare_with_wanted(self, key: bytes) -> None:
+        if key in self.wanted:
+            self.tally.wanted_keys_found.append(as_text(key))
+        elif len(self.tally.keys_of_wanted_kinds) < _MAX_SAME_KIND:
+            self.tally.keys_of_wanted_kinds.append(as_text(key))
+
+    def _note_if_outside(self, key: bytes) -> None:
         known = self.tally.outside
-        if len(known) < outside_keys.MAX_PREFIXES:
+        if len(known) < outside_keys.MAX_PREFIXES and not key.startswith(b"/registry/"):
             self.tally.outside = outside_keys.name_prefixes([*known, key])
 
     def _take_special(
