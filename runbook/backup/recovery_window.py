@@ -60,6 +60,8 @@ class RecoveryWindow:
     """The ``log_fault`` is no damage: a later release has written the rest of the log."""
     unchanged_since: datetime | None = None
     """Since when all backups have had one revision. A cluster that works renews its Leases every few seconds."""
+    changed_after: datetime | None = None
+    """With ``unchanged_since``: the earliest time that the last write can have; None if the store shows none."""
     doubts: Sequence[str] = ()
     """Why the newest data may be older, or less, than the store suggests."""
 
@@ -67,6 +69,11 @@ class RecoveryWindow:
     def is_foreign(self) -> bool:
         """Whether another tool's file has the newest data."""
         return bool(self.source) and not (self.snapshot and self.snapshot.name == self.source)
+
+    @property
+    def is_frozen(self) -> bool:
+        """Whether the backups have had one revision for longer than a working cluster has."""
+        return bool(self.period and self.unchanged_since and self.period.end - self.unchanged_since > CLOCK_TOLERANCE)
 
     @property
     def gaps(self) -> list[Period]:
@@ -192,19 +199,27 @@ def _measure_window(
     if end > now + CLOCK_TOLERANCE:
         window = replace(window, doubts=[f"the log is dated {utc(end)}, in the future, so only its snapshot counts"])
         end = base.sidecar.taken_at
-    if base.sidecar.leaderless and not base.segments:
-        doubt = f"{base.sidecar.name} is of a member without a leader, so the snapshot before it gives the date"
-        window = replace(window, doubts=[doubt])
-    if profile_of(base.sidecar).stage is SetupStage.EMPTY:  # a store's first snapshot is never suspect
-        window = replace(window, doubts=[*window.doubts, f"{base.sidecar.name} is of an empty cluster"])
+    window = replace(window, doubts=[*window.doubts, *_doubt_base(base)])
     logs = list(_measure_older_logs(base, good, contents, end))
     if base.segments:
         logs.append(Period(base.sidecar.taken_at, end))
     start = min(end, *(sidecar.taken_at for sidecar in good))
     window = replace(window, period=Period(start, end), logged=_begin_after_bases(_join(logs)))
-    if not point.fault and (first_seen := _find_first_sighting(point, good, contents)) < end:
-        return replace(window, unchanged_since=first_seen)
-    return window
+    if point.fault:
+        return window
+    changed_after, first_seen = _date_last_write(point, good, contents)
+    return replace(window, unchanged_since=first_seen, changed_after=changed_after) if first_seen < end else window
+
+
+def _doubt_base(base: BaseSnapshot) -> Iterator[str]:
+    sidecar = base.sidecar
+    if sidecar.leaderless and not base.segments:
+        yield f"{sidecar.name} is of a member without a leader, so the snapshot before it gives the date"
+    is_pushed = not sidecar.cluster_id
+    if is_pushed and sidecar.kinds and not sidecar.kinds.get("leases"):
+        yield f"{sidecar.name} has no Leases, so it has the time of the pushed file, which a copy renews"
+    if profile_of(sidecar).stage is SetupStage.EMPTY:  # a store's first snapshot is never suspect
+        yield f"{sidecar.name} is of an empty cluster"
 
 
 def _find_intact_end(base: BaseSnapshot, signers: Sequence[str]) -> tuple[datetime, bool]:
@@ -253,23 +268,38 @@ def _begin_after_bases(periods: Sequence[Period]) -> list[Period]:
     return [Period(period.start + FIRST_MOMENT_DELAY, period.end) for period in periods]
 
 
-def _find_first_sighting(point: restorable.LatestChoice, good: Sequence[Sidecar], contents: Catalogue) -> datetime:
-    """Return when the store first got the revision that ``?latest`` restores."""
+def _date_last_write(
+    point: restorable.LatestChoice, good: Sequence[Sidecar], contents: Catalogue
+) -> tuple[datetime | None, datetime]:
+    """Return the earliest time that the last write can have, if any is known, and when the store first had it."""
     base = point.base
     if point.revision > base.sidecar.revision:
-        return _find_arrival_in_log(base, point.revision) or base.sidecar.taken_at
-    same = [sidecar.taken_at for sidecar in good if sidecar.has_same_revision(base.sidecar)]
-    first = min([base.sidecar.taken_at, *same])
+        arrival = _find_arrival_in_log(base, point.revision) or base.sidecar.taken_at
+        return arrival, arrival
+    changed_after, first_seen = _date_by_snapshots(base.sidecar, good)
     earlier_bases = [
         sidecar
         for sidecar in good
-        if sidecar.name in contents.logs and sidecar.taken_at < first and base.sidecar.overtakes(sidecar)
+        if sidecar.name in contents.logs and sidecar.taken_at < first_seen and base.sidecar.overtakes(sidecar)
     ]
     if not earlier_bases:
-        return first
+        return changed_after, first_seen
     previous = max(earlier_bases, key=lambda sidecar: sidecar.sort_key)
     log = BaseSnapshot(base.store, previous, contents.segments(previous.name))
-    return min(first, _find_arrival_in_log(log, point.revision) or first)
+    logged_at = _find_arrival_in_log(log, point.revision)
+    return (logged_at, logged_at) if logged_at and logged_at < first_seen else (changed_after, first_seen)
+
+
+def _date_by_snapshots(chosen: Sidecar, newest_first: Sequence[Sidecar]) -> tuple[datetime | None, datetime]:
+    """Like :func:`_date_last_write`, without logs. After a restore, an old revision may come again by chance."""
+    first_seen = chosen.taken_at
+    for sidecar in newest_first:
+        if sidecar.sort_key >= chosen.sort_key:
+            continue
+        if not sidecar.has_same_revision(chosen):
+            return sidecar.taken_at if sidecar.revision < chosen.revision else None, first_seen
+        first_seen = sidecar.taken_at
+    return None, first_seen
 
 
 def _find_arrival_in_log(log: BaseSnapshot, revision: int) -> datetime | None:

@@ -12,7 +12,6 @@ from runbook.base import formats
 from runbook.base.errors import NextStep, Refused
 from runbook.base.text import duration, format_timestamp, utc
 from runbook.members.followed.restoring import FIRST_MOMENT_DELAY
-from runbook.stores.catalogue import CLOCK_TOLERANCE
 from runbook.stores.upload import rfc3339
 
 LastDrill = Mapping[str, Any]
@@ -70,13 +69,19 @@ def _describe_newest(window: RecoveryWindow, end: datetime, now: datetime) -> It
     else:
         place = window.source
     yield f"{_format_age(end, now)} old, in {place}"
-    if window.unchanged_since and end - window.unchanged_since > CLOCK_TOLERANCE:
-        yield f"FROZEN: {_describe_freeze(window.unchanged_since, now)}"
+    if window.is_frozen:
+        yield f"FROZEN: {_describe_freeze(window, now)}"
     yield from window.doubts
 
 
-def _describe_freeze(since: datetime, now: datetime) -> str:
-    return f"no backup has had a new write for {_format_age(since, now)}, since {utc(since)}"
+def _describe_freeze(window: RecoveryWindow, now: datetime) -> str:
+    since = window.unchanged_since or now
+    freeze = f"no backup has had a new write for {_format_age(since, now)}, since {utc(since)}"
+    if not window.changed_after:
+        return f"{freeze}; the data may be of any age"
+    if window.changed_after < since:
+        return f"{freeze}; the data may be up to {_format_age(window.changed_after, now)} old"
+    return freeze
 
 
 def _describe_log(window: RecoveryWindow) -> Iterator[str]:
@@ -144,7 +149,8 @@ def _describe_excess_age(window: RecoveryWindow, max_age: float, now: datetime) 
     if (now - end).total_seconds() > max_age:
         meaning = "a restore now would lose every later write; check the scheduled backups and log shipping"
         return f"the newest data is {_format_age(end, now)} old ({utc(end)}), and {limit}", meaning
-    if window.unchanged_since and (now - window.unchanged_since).total_seconds() > max_age:
+    last_write = window.changed_after if window.is_frozen else window.unchanged_since or end
+    if not last_write or (now - last_write).total_seconds() > max_age:
         meaning = "backups arrive, but of an etcd without writes; check that the cluster works, and uses this etcd"
-        return f"{_describe_freeze(window.unchanged_since, now)}, and {limit}", meaning
+        return f"{_describe_freeze(window, now)}, and {limit}", meaning
     return None

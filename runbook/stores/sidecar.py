@@ -184,8 +184,8 @@ class Sidecar:
         return len(uids - {""}) > 1
 
     def has_same_revision(self, other: Sidecar) -> bool:
-        """Return True if both were taken from one etcd cluster, which has had no write in between."""
-        is_one_etcd = bool(self.cluster_id) and self.cluster_id == other.cluster_id
+        """Return True if nothing shows a write, or another cluster, between them. A pushed file has no cluster ID."""
+        is_one_etcd = len({self.cluster_id, other.cluster_id} - {""}) <= 1
         return is_one_etcd and self.revision == other.revision and not self.is_of_another_cluster(other)
 
     def overtakes(self, other: Sidecar) -> bool:

@@ -8,10 +8,12 @@ import shutil
 from datetime import UTC, datetime, timedelta
 
 import pytest
+from click.testing import CliRunner
 
 from runbook.backup.arguments import StoreArgument
 from runbook.backup.listing import list_store
 from runbook.base.errors import RunbookError
+from runbook.cli.main import cli
 from runbook.cluster.identity import Identity
 from runbook.drill.evidence.last_drill import find_last_drill
 from runbook.drill.evidence.statement import build_statement
@@ -55,7 +57,7 @@ def with_log(history):
 
 
 def with_snapshot_after_the_log(history):
-    history.ship(history.save(30), [20, 10], writes=0)
+    history.ship(history.save(30, cluster_id="old"), [20, 10], writes=0)
     history.save(2, cluster_id="new")
 
 
@@ -79,7 +81,7 @@ def with_damaged_and_unverified(history):
 
 def with_old_snapshot_pushed_late(history):
     history.save(2)
-    history.save(900)
+    history.save(900, revision=REVISION - 1)
 
 
 def with_another_cluster(history):
@@ -190,7 +192,7 @@ def test_an_unsigned_log_does_not_count_for_a_plan_that_requires_signatures(hist
     assert judge(history, "1h", history.plan(**history.signed)) == "backup-too-old"
 
 
-@pytest.mark.parametrize(("writes", "since"), [(0, 9), (1, 8), (3, 6), (7, 2)])
+@pytest.mark.parametrize(("writes", "since"), [(1, 8), (3, 6), (7, 2)])
 def test_the_heartbeats_of_a_frozen_cluster_are_no_new_data(history, writes, since):
     history.ship(history.save(9), range(8, -1, -1), writes=writes)
     listed = history.json(history.plan())
@@ -213,6 +215,54 @@ def test_a_freeze_that_is_older_than_the_newest_metadata_files_is_dated(history)
     for hours in range(60, -1, -1):
         history.save(hours, cluster_id="a", revision=min(100 - hours, 55))
     assert history.json(history.plan(), "--max-age=44h", code=3)["unchanged_since"] == rfc3339(history.ago(45))
+
+
+def push(history, data, hours):
+    """Push a copy of a snapshot that was made so many hours ago."""
+    file = history.home / "etcd.db"
+    file.write_bytes(data)
+    os.utime(file, (0, history.ago(hours).timestamp()))
+    done = CliRunner().invoke(cli, ["snapshot", "push", str(file), history.shelf.url, "--name=prod"])
+    assert done.exit_code == 0, done.output
+
+
+def test_pushing_one_snapshot_without_leases_again_is_no_new_data(history):
+    push(history, DATA, 30)
+    (doubt,) = history.json(history.shelf.url)["doubts"]
+    assert "no Leases" in doubt
+    push(history, DATA, 0)
+    listed = history.json(history.shelf.url, "--max-age=7h", code=3)
+    assert (listed["reference"], listed["unchanged_since"]) == ("backup-too-old", rfc3339(history.ago(30)))
+
+
+def test_a_pushed_snapshot_with_leases_raises_no_doubt(history):
+    push(history, SAMPLE.read_bytes(), 0)
+    assert history.json(history.shelf.url)["doubts"] == []
+
+
+@pytest.mark.parametrize("cluster_id", ["a", ""], ids=["saved", "pushed"])
+@pytest.mark.parametrize(
+    ("revision_by_hours", "reference"),
+    [
+        pytest.param({2: 50, 1: 50, 0: 50}, "backup-too-old", id="frozen before all snapshots"),
+        pytest.param({24: 40, 1: 50, 0: 50}, "backup-too-old", id="frozen among pruned snapshots"),
+        pytest.param({3: 60, 1: 50, 0: 50}, "backup-too-old", id="frozen at older data"),
+        pytest.param({3: 40, 1: 50, 0: 50}, "", id="frozen recently"),
+        pytest.param({0: 50}, "", id="first snapshot"),
+        pytest.param({24: 40, 0.001: 50, 0: 50}, "", id="two snapshots between two writes"),
+        pytest.param({48: 50, 24: 60, 0: 50}, "", id="a revision comes again after a restore"),
+    ],
+)
+def test_frozen_data_passes_only_if_the_store_shows_a_recent_write(history, cluster_id, revision_by_hours, reference):
+    for hours, revision in revision_by_hours.items():
+        history.save(hours, cluster_id=cluster_id, revision=revision)
+    assert judge(history, "7h") == reference
+
+
+def test_a_log_without_any_write_may_be_of_any_age(history):
+    history.ship(history.save(2), [1, 0], writes=0)
+    assert judge(history, "100d") == "backup-too-old"
+    assert "FROZEN" in history.list(history.plan()).stdout
 
 
 def test_a_member_without_a_leader_gives_no_newer_date(history):
@@ -301,7 +351,7 @@ def test_a_guess_about_another_tools_file_is_named(history, monkeypatch, files, 
 
 
 def test_a_first_snapshot_of_an_empty_cluster_is_named(history):
-    history.save(1, kinds={"namespaces": 4}, identity=Identity(uid="a", kube_system=True))
+    history.save(1, cluster_id="a", kinds={"namespaces": 4}, identity=Identity(uid="a", kube_system=True))
     (said,) = history.json(history.plan())["doubts"]
     assert "empty cluster" in said
 
@@ -367,12 +417,20 @@ def test_the_screen_begins_with_the_answer_and_fits_80_columns(history):
     assert (len(listed["log_periods"]), text.count("GAP")) == (2, 1)
 
 
-@pytest.mark.parametrize("followed", [False, True])
-def test_a_large_store_costs_no_more_requests_than_latest(history, monkeypatch, followed):
-    for hours in range(200, 0, -1):
-        base = history.save(hours, signed=False)
-        if followed and hours % 6 == 1 and hours < 48:
-            history.ship(base, [hours - minutes / 60 for minutes in range(1, 41)], signed=False)
+@pytest.mark.parametrize(
+    ("older_logs", "segments", "extra"),
+    [(0, 0, 0), (0, 1, 0), (7, 40, 0), (7, 1, 2 * 7), (7, 0, 2 * 7)],
+    ids=["no log", "first log", "long newest log", "new base", "newest snapshot without a log"],
+)
+def test_a_large_store_costs_no_more_than_latest_but_for_the_ends_of_older_logs(
+    history, monkeypatch, older_logs, segments, extra
+):
+    for hours in range(200, 1, -1):
+        base = history.save(hours, signed=False, cluster_id="a", revision=REVISION - 1 - hours // 5)
+        if hours % 6 == 1 and hours // 6 <= older_logs:
+            history.ship(base, [hours - 1, hours - 2], signed=False, writes=-1)
+    base = history.save(1, signed=False, cluster_id="a")
+    history.ship(base, [1 - minutes / 60 for minutes in range(1, segments + 1)], signed=False)
     write_evidence(history, "prod", 5)
     with serving(monkeypatch, history.home) as mock:
         mock.files = {file.name: file.read_bytes() for file in history.shelf.path.iterdir()}
@@ -380,8 +438,10 @@ def test_a_large_store_costs_no_more_requests_than_latest(history, monkeypatch, 
         history.restore(plan)
         for_latest = len(mock.requests)
         mock.requests.clear()
-        assert "--all shows" in history.list(plan, "--max-age=2h").stdout
-        assert len(mock.requests) <= for_latest
+        text = history.list(plan, "--max-age=2h").stdout
+        assert len(mock.requests) <= for_latest + extra
+        assert "--all shows" in text
+        assert text.count("GAP") == older_logs
         assert len(history.json(plan)["snapshots"]) == history.list(plan, "--all").stdout.count("\n+ ") == 200
 
 
