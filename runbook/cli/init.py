@@ -25,8 +25,9 @@ from runbook.discovery.init import GeneratedPlan, InitRequest, make_plan, parse_
 from runbook.discovery.output_file import RetypeWithFile, require_writable, write
 from runbook.discovery.plan_hosts import list_plan_hosts, login_for_other_hosts
 from runbook.drill import plan as drill_plan
+from runbook.model.backup_plan import Backup
 from runbook.model.login_options import LoginOptions
-from runbook.model.plan import Cluster, StoreLocation
+from runbook.model.plan import Cluster, Ssh, StoreLocation
 from runbook.planfile.formats import check_plan_name
 from runbook.view.progress import waiting
 
@@ -115,40 +116,56 @@ def init(
 
     Hosts that are down are filled in from the others. Nothing is changed on any host.
     """
+    _require_valid_name(name)
+    _require_restore_options_fit(kind, fresh_hosts=fresh_hosts, start_kubelet=start_kubelet)
+    _require_store_options_fit(kind, store, has_store_settings=any((endpoint, region, key, recipients, metrics)))
+    if kind == "drill":
+        _init_drill_plan(snapshot, name or "", tools, out, force, output)
+        return
+    backup = _load_named_backup_plan(snapshot or "", fresh_hosts=fresh_hosts) if kind == "restore" else None
+    hosts, ssh = _choose_hosts(hosts, login_options, backup)
+    request = InitRequest(
+        hosts,
+        ssh,
+        snapshot or "",
+        out,
+        resolve_tools_directory(tools),
+        kind,
+        fresh_hosts=fresh_hosts,
+        start_kubelet=start_kubelet,
+        name=name or "",
+        backup=backup,
+    )
+    if store:
+        location = StoreLocation(store, endpoint, region)
+        plan_directory = out.parent if out else Path()
+        protected = protection.from_options(location, key, recipients, metrics, plan_directory)
+        request = replace(request, protection=protected)
+    _require_no_snapshot_for_backup(request)
+    _init_from_hosts(request, force, output)
+
+
+def _require_valid_name(name: str | None) -> None:
     if name is not None and (fault := check_plan_name(name)):
         raise click.UsageError(f"--name {name!r} {fault}; use at most 40 of a-z, 0-9 and -, as in prod-eu1")
+
+
+def _require_restore_options_fit(kind: str, *, fresh_hosts: bool, start_kubelet: bool) -> None:
     if fresh_hosts and kind != "restore":
         raise click.UsageError(f"--fresh-hosts is for restore plans only, not for --kind {kind}")
     if start_kubelet and (fresh_hosts or kind != "restore"):
         raise click.UsageError("--start-kubelet is only for a restore on the cluster's own hosts")
+
+
+def _require_store_options_fit(kind: str, store: str, *, has_store_settings: bool) -> None:
     if store and kind != "backup":
         raise click.UsageError("--store is for --kind backup; other plans take their store from --snapshot")
-    if not store and (endpoint or region or key or recipients or metrics):
+    if has_store_settings and not store:
         raise click.UsageError("--endpoint, --region, --key, --recipient and --metrics need --kind backup and --store")
-    if kind == "drill":
-        _init_drill_plan(snapshot, name or "", tools, out, force, output)
-        return
-    backup = None
-    if kind == "restore" and snapshot and shared_plan.names_a_plan(snapshot):
-        if fresh_hosts:
-            raise click.UsageError("with --fresh-hosts, give --snapshot the store's URL, not the backup plan")
-        backup = load_backup_plan(Path(snapshot), print_notice)
-        hosts = list_plan_hosts(backup.hosts.nodes, hosts, login_options)
-    if not hosts:
-        raise missing_host_error()
-    ssh, tools_to_upload = parse_login(login_options), resolve_tools_directory(tools)
-    if backup:
-        ssh = login_for_other_hosts(backup.hosts.nodes, login_options)
-    request = InitRequest(
-        hosts, ssh, snapshot or "", out, tools_to_upload, kind, fresh_hosts=fresh_hosts, start_kubelet=start_kubelet
-    )
-    request = replace(request, name=name or "", backup=backup)
-    if store:
-        store_location, plan_directory = StoreLocation(store, endpoint, region), out.parent if out else Path()
-        request = replace(
-            request, protection=protection.from_options(store_location, key, recipients, metrics, plan_directory)
-        )
-    if kind == "backup" and snapshot:
+
+
+def _require_no_snapshot_for_backup(request: InitRequest) -> None:
+    if request.kind == "backup" and request.snapshot:
         raise UsageError(
             "--snapshot is for restore plans only: a backup plan takes snapshots",
             reference="options-exclude-each-other",
@@ -156,20 +173,52 @@ def init(
             next=(replace(request, snapshot="").command_line(),),
         )
 
+
+def _load_named_backup_plan(snapshot: str, *, fresh_hosts: bool) -> Backup | None:
+    """Return the backup plan that ``--snapshot`` names; None if it names a source."""
+    if not shared_plan.names_a_plan(snapshot):
+        return None
+    if fresh_hosts:
+        raise click.UsageError("with --fresh-hosts, give --snapshot the store's URL, not the backup plan")
+    return load_backup_plan(Path(snapshot), print_notice)
+
+
+def _choose_hosts(
+    typed_hosts: tuple[str, ...], login_options: LoginOptions, backup: Backup | None
+) -> tuple[tuple[str, ...], Ssh]:
+    """Return the hosts to ask, and the login for those that bring none."""
+    if not (typed_hosts or backup):
+        raise missing_host_error()
+    typed_login = parse_login(login_options)  # also refuses a file that cannot be read
+    if not backup:
+        return typed_hosts, typed_login
+    nodes = backup.hosts.nodes
+    return list_plan_hosts(nodes, typed_hosts, login_options), login_for_other_hosts(nodes, login_options)
+
+
+def _init_from_hosts(request: InitRequest, force: bool, output: str) -> None:
+    """Write a restore or backup plan."""
+
     def retry_command(file: Path) -> str:
         return replace(request, out=file).command_line().removesuffix(" --force")
 
-    require_writable(out, force, retry_command)
-    with waiting.showing_activity(sys.stderr, "reading the hosts' configuration"):
-        generated = make_plan(request)
-    if request.protection:
-        key_warnings = request.protection.create()
-        generated = replace(generated, warnings=(*generated.warnings, *key_warnings))
-    if out:
-        _write_or_print(generated, out, force, retry_command, output)
+    require_writable(request.out, force, retry_command)
+    generated = _generate(request)
+    if request.out:
+        _write_or_print(generated, request.out, force, retry_command, output)
     for warning in generated.warnings:
         click.echo(visible(f"warning: {invocation.adapt_commands_in_prose(warning)}"), err=True)
-    _show_result(generated, out, output)
+    _show_result(generated, request.out, output)
+
+
+def _generate(request: InitRequest) -> GeneratedPlan:
+    """Make the plan from the hosts' answers, and only then the keys that it names."""
+    with waiting.showing_activity(sys.stderr, "reading the hosts' configuration"):
+        generated = make_plan(request)
+    if not request.protection:
+        return generated
+    key_warnings = request.protection.create()
+    return replace(generated, warnings=(*generated.warnings, *key_warnings))
 
 
 def _plan_as_json(generated: GeneratedPlan) -> dict[str, Any]:
