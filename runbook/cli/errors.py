@@ -107,8 +107,8 @@ def exit_with_error(error: RunbookError, argv: Sequence[str]) -> NoReturn:
     files = dict.fromkeys(problem.file for problem in getattr(error, "problems", ()))
     if files:  # one line per problem, like a compiler's: it begins with the file's name
         error.facts = "nothing was changed, and no host was contacted"
-        error.meaning = "a plan with errors is not used"
-        error.next = tuple(dict.fromkeys(map(_next_step_for_plan, files)))
+        correct_plan = ("a plan with errors is not used", tuple(dict.fromkeys(map(_next_step_for_plan, files))))
+        error.meaning, error.next = getattr(error, "advice", None) or correct_plan
     screen = Screen.current()
     label = "" if files or error.reference == "paused" else "Error: "  # a pause is what the plan asks for
     click.echo(colourise(visible(error.text(screen, label)), sys.stderr), err=True)

@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
-from runbook.planfile.problems import KeyPath
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path
+
+from runbook.base.errors import NextStep, command
+from runbook.base.pasting import Prose
+from runbook.planfile.problems import KeyPath, PlanErrors, Problem
 from runbook.planfile.schema import (
     BACKUP,
     DRILL,
@@ -24,6 +30,33 @@ _COMMANDS_BY_KIND = {
     DRILL: "`runbook drill`",
     FLEET: "`runbook fleet`",
 }
+_NOUNS_BY_KIND = {
+    RESTORE: "a restore plan",
+    REPAIR: "a repair plan",
+    BACKUP: "a backup plan",
+    DRILL: "a drill plan",
+    FLEET: "an inventory",
+}
+
+
+@dataclass(frozen=True)
+class OtherKind(Fault):
+    """The plan may be valid, but the command does not take its ``kind``."""
+
+    kind: str
+    allowed_kinds: tuple[str, ...]
+
+
+def other_kind_error(file: Path, fault: OtherKind, problems: Iterable[Problem]) -> PlanErrors:
+    """Return the error, with advice of its own: `validate` takes any kind, and would find nothing."""
+    wanted = " or ".join(f"{_NOUNS_BY_KIND[kind]} (kind: {kind})" for kind in fault.allowed_kinds)
+    steps = [NextStep(Prose("repeat the command with such a file"))]
+    if fault.kind == BACKUP and RESTORE in fault.allowed_kinds:
+        init = command(("runbook", "init"), {"--snapshot": str(file), "-o": "restore.yaml"})
+        steps.append(NextStep(init, "if you have none: writes a restore plan for these hosts and backups"))
+    error = PlanErrors(problems)
+    error.advice = (f"this is {_NOUNS_BY_KIND[fault.kind]}, but the command needs {wanted}", tuple(steps))
+    return error
 
 
 def determine_kind(tree: Mapping, allowed_kinds: tuple[str, ...]) -> str | Fault:
@@ -45,7 +78,7 @@ def determine_kind(tree: Mapping, allowed_kinds: tuple[str, ...]) -> str | Fault
         return Fault(find_position(tree, KIND), KIND, message)
     if allowed_kinds and kind not in allowed_kinds:
         message = f'found "{kind}", a plan for {_COMMANDS_BY_KIND[kind]}; allowed here: {", ".join(allowed_kinds)}'
-        return Fault(find_position(tree, KIND), KIND, message)
+        return OtherKind(find_position(tree, KIND), KIND, message, kind, allowed_kinds)
     return kind
 
 

@@ -31,7 +31,7 @@ from runbook.planfile import (
     whitespace,
 )
 from runbook.planfile.builder import build, find_directory
-from runbook.planfile.kind import determine_kind
+from runbook.planfile.kind import KIND, OtherKind, determine_kind, other_kind_error
 from runbook.planfile.pinned import pinned_differences as pinned_differences
 from runbook.planfile.problems import PlanErrors as PlanErrors
 from runbook.planfile.problems import Problem, file_name, format_key_path, sort_problems
@@ -126,7 +126,9 @@ def read_backup(data: bytes, file: Path) -> tuple[Backup, tuple[Problem, ...]]:
 
 def load_hosts(path: Path) -> Plan:
     """Load the hosts of a restore, repair or backup plan. Raises PlanErrors like ``load``."""
-    return load_backup(path)[0].hosts if is_backup(path) else load(path, repairs=True)
+    if read_kind(path, RESTORE, REPAIR, BACKUP) == BACKUP:
+        return load_backup(path)[0].hosts
+    return load(path, repairs=True)
 
 
 def is_backup(path: Path) -> bool:
@@ -242,12 +244,14 @@ def _validate_document(
     except UnreadableYaml as error:
         raise PlanErrors([_to_problem(file, error.fault)]) from None
     kind = determine_kind(tree, allowed_kinds)
+    if snapshot and kind == REPAIR:
+        message = f"found {REPAIR}, but --snapshot is only for {RESTORE}"
+        kind = OtherKind(find_position(tree, KIND), KIND, message, REPAIR, (RESTORE,))
     if isinstance(kind, Fault):
-        raise PlanErrors([_to_problem(file, fault) for fault in (*faults, kind)])
-    if snapshot and kind == RESTORE:
+        problems = [_to_problem(file, fault) for fault in (*faults, kind)]
+        raise other_kind_error(file, kind, problems) if isinstance(kind, OtherKind) else PlanErrors(problems)
+    if snapshot:
         snapshot_option.set_source(tree, snapshot)
-    elif snapshot:
-        faults += _locate(tree, [(("kind",), f"found {kind}, but --snapshot is only for {RESTORE}")])
     faults += destinations.split_destinations(tree)
     point_in_time.make_times_absolute(tree, started=started)
     values, schema_faults = check_against_schema(tree, kind)

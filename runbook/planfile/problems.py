@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from runbook.base.errors import UsageError
+from runbook.base.errors import NextStep, UsageError
 from runbook.base.redaction.typed import mask_input
 
 KeyPath = tuple[str | int, ...]
@@ -46,6 +46,8 @@ class PlanErrors(UsageError):
     def __init__(self, problems: Iterable[Problem], warnings: Iterable[Problem] = ()) -> None:
         self.problems = sort_problems(problems)
         self.warnings = sort_problems(warnings)
+        self.advice: tuple[str, tuple[NextStep, ...]] | None = None
+        """The meaning and the next steps, if correcting the plan is not the remedy."""
         super().__init__("\n".join(map(str, self.problems)), reference="plan-invalid")
 
     def __str__(self) -> str:

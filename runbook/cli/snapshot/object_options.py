@@ -29,6 +29,7 @@ from runbook.model.recovery_url import FRESHEST, needs_log, with_absolute_times
 from runbook.operate.snapshots import readable_copy
 from runbook.operate.undelete import deleted_objects
 from runbook.planfile import load as planfile
+from runbook.planfile.schema import BACKUP, RESTORE
 from runbook.planfile.sources import route_through_store
 from runbook.undelete.kept_copy import KeptCopy
 
@@ -160,7 +161,9 @@ class ObjectRequest:
 
     @cached_property
     def _restore_plan(self) -> RestorePlan | None:
-        return planfile.load(self.plan).as_restore if self.plan and not planfile.is_backup(self.plan) else None
+        if not self.plan or planfile.read_kind(self.plan, RESTORE, BACKUP) == BACKUP:
+            return None
+        return planfile.load(self.plan).as_restore
 
     def write_result(self, pieces: Iterable[str]) -> None:
         """Print the result as it comes, or write it to the file and print the file's name."""
