@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import Any
 
 from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
 from runbook.checks.preflight.unlisted_members import MAKES_A_COPY
 from runbook.checks.verify.workloads import OUTSIDE_PLAN_KEY
-from runbook.model.plan import Plan, default_peer_url
+from runbook.model.plan import Paths, Plan, default_peer_url
+from runbook.model.plan_keys import values_by_key
 from runbook.model.repairs import Add
 from runbook.planfile import load as planfile
 from runbook.planfile.destinations import parse_for_editing
@@ -60,6 +61,8 @@ def render_rejoin_plan(restore_text: bytes, base_dir: Path, missing_nodes: Mappi
     login = {key: spec["nodes"][0][key] for key in ("ssh", "paths") if key in spec["nodes"][0]}
     if (text_at(login, "ssh", "transport") or text_at(spec, "ssh", "transport")) == "local":
         login["ssh"] = {"transport": "auto"}
+    if issued := _find_issued_credentials(spec):
+        login["paths"] = login.get("paths", {}) | issued
     new_nodes = [
         {"name": name, "host": address, "peerURLs": [default_peer_url(address)], **login}
         for name, address in missing_nodes.items()
@@ -81,6 +84,22 @@ def render_rejoin_plan(restore_text: bytes, base_dir: Path, missing_nodes: Mappi
             },
         }
     )
+
+
+def _find_issued_credentials(spec: Mapping[str, Any]) -> dict[str, str]:
+    """Return kubeadm's files for those that the plan has elsewhere. A newcomer gets only kubeadm's."""
+    paths = {
+        key: text_at(spec["nodes"][0], "paths", key) or text_at(spec, "paths", key) or default
+        for key, default in values_by_key(Paths()).items()
+    }
+    etcd_pki = PurePosixPath(paths["etcdCA"]).parent
+    pki = etcd_pki.parent
+    issued: dict[str, str] = {}
+    if not PurePosixPath(paths["etcdCert"]).is_relative_to(pki):
+        issued |= {"etcdCert": f"{etcd_pki}/healthcheck-client.crt", "etcdKey": f"{etcd_pki}/healthcheck-client.key"}
+    if PurePosixPath(paths["kubeconfig"]).parent not in (pki.parent, PurePosixPath(Paths.kubeconfig).parent):
+        issued["kubeconfig"] = str(pki.parent / "admin.conf")
+    return issued
 
 
 def _make_paths_absolute(value: Any, base_dir: Path, key: str = "") -> Any:
