@@ -21,13 +21,16 @@ from runbook.cli.login_options import missing_host_error, with_host_options
 from runbook.cli.options import OUTPUT
 from runbook.cli.snapshot.output import print_notice
 from runbook.discovery import protection, shared_plan
+from runbook.discovery.fresh_hosts import can_read
 from runbook.discovery.init import GeneratedPlan, InitRequest, make_plan, parse_login, resolve_tools_directory
+from runbook.discovery.origin import Origin
 from runbook.discovery.output_file import RetypeWithFile, require_writable, write
 from runbook.discovery.plan_hosts import list_plan_hosts, login_for_other_hosts
 from runbook.drill import plan as drill_plan
 from runbook.model.backup_plan import Backup
 from runbook.model.login_options import LoginOptions
 from runbook.model.plan import Cluster, Ssh, StoreLocation
+from runbook.planfile import load as planfile
 from runbook.planfile.formats import check_plan_name
 from runbook.view.progress import waiting
 
@@ -51,7 +54,8 @@ from runbook.view.progress import waiting
     metavar="FILE|URL",
     help=(
         "The snapshot: a file, a directory, host://NODE/PATH, or a store's URL. "
-        "A backup plan gives its hosts and its store's newest data, for a plan to keep in Git."
+        "A backup plan gives its hosts and its store's newest data, for a plan to keep in Git. "
+        "With --fresh-hosts, your restore plan gives its backups, steps, checks and webhooks."
     ),
 )
 @click.option("--fresh-hosts", is_flag=True, help="The hosts are new machines, to be built from the snapshot's bundle.")
@@ -122,12 +126,14 @@ def init(
     if kind == "drill":
         _init_drill_plan(snapshot, name or "", tools, out, force, output)
         return
-    backup = _load_named_backup_plan(snapshot or "", fresh_hosts=fresh_hosts) if kind == "restore" else None
+    named_plan = Path(snapshot) if kind == "restore" and snapshot and shared_plan.names_a_plan(snapshot) else None
+    origin = _load_origin(named_plan, login_options) if named_plan and fresh_hosts else None
+    backup = load_backup_plan(named_plan, print_notice) if named_plan and not fresh_hosts else None
     hosts, ssh = _choose_hosts(hosts, login_options, backup)
     request = InitRequest(
         hosts,
         ssh,
-        snapshot or "",
+        origin.backups if origin else snapshot or "",
         out,
         resolve_tools_directory(tools),
         kind,
@@ -135,6 +141,7 @@ def init(
         start_kubelet=start_kubelet,
         name=name or "",
         backup=backup,
+        origin=origin,
     )
     if store:
         location = StoreLocation(store, endpoint, region)
@@ -174,13 +181,17 @@ def _require_no_snapshot_for_backup(request: InitRequest) -> None:
         )
 
 
-def _load_named_backup_plan(snapshot: str, *, fresh_hosts: bool) -> Backup | None:
-    """Return the backup plan that ``--snapshot`` names; None if it names a source."""
-    if not shared_plan.names_a_plan(snapshot):
-        return None
-    if fresh_hosts:
-        raise click.UsageError("with --fresh-hosts, give --snapshot the store's URL, not the backup plan")
-    return load_backup_plan(Path(snapshot), print_notice)
+def _load_origin(file: Path, login_options: LoginOptions) -> Origin:
+    """Load the restore plan that new machines take their backups and steps from."""
+    if planfile.is_backup(file):
+        raise click.UsageError("with --fresh-hosts, give --snapshot your restore plan or the store's URL")
+    origin = Origin.from_plan(planfile.load(file).as_restore, login_options)
+    if not can_read(origin.backups):
+        raise click.UsageError(
+            f"new machines cannot restore {origin.plan.snapshot.source}; in a copy of {file}, set spec.snapshot.from "
+            "to a backup on this machine or in a store, and give --snapshot that copy"
+        )
+    return origin
 
 
 def _choose_hosts(

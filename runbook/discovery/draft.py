@@ -18,6 +18,7 @@ from runbook.hosts.commands import ssh_command
 from runbook.model.network_address import host_of, is_loopback, parse_ip_address
 from runbook.model.plan import (
     ApiServer,
+    Cluster,
     FreshHosts,
     Move,
     Node,
@@ -68,6 +69,7 @@ class Draft:
     readdress: list[Move] = field(default_factory=list)
     fresh_hosts: FreshHosts | None = None
     source: SnapshotCandidate = field(default_factory=SnapshotCandidate)
+    token: str = Cluster.token
     bump: int = 1_000_000_000
     tools: dict[str, str] = field(default_factory=dict)
     upload: str = ""

@@ -60,6 +60,11 @@ class LostCluster:
         return control_plane.parse_control_plane(self.bundle)
 
 
+def can_read(source: str) -> bool:
+    """Return False for a source that is lost with the old hosts, and for none."""
+    return bool(source) and not source.startswith(("host://", "member://"))
+
+
 def read_backup(url: str, typed_command: str, cluster: str = "") -> LostCluster:
     """Download the snapshot and its bundle. Raises UsageError and Refused."""
     source = build_plan_snapshot({"from": url}, Path.cwd()) if url else None

@@ -175,7 +175,7 @@ class InitRequest:
     """The backup plan that ``snapshot`` names."""
     name: str = ""
     origin: Origin | None = field(default=None, compare=False)
-    """The PLAN of triage."""
+    """The PLAN of triage, or the restore plan that ``--snapshot`` names for new machines."""
     plan_facts: surveying.PlanFactsCache = field(default_factory=surveying.PlanFactsCache, compare=False)
     node_reader: NodeReader = field(default_factory=NodeReader, compare=False)
 
@@ -207,7 +207,7 @@ class InitRequest:
             "--kind": "" if self.restores else self.kind,
             "--name": self.name,
             **as_options(LoginOptions.from_ssh(self.ssh).as_plan_values()),
-            "--snapshot": self.snapshot,
+            "--snapshot": str(self.origin.plan.file) if self.origin and self.fresh_hosts else self.snapshot,
             "--tools": self.tools,
             "-o": str(self.out or self.plans or ""),
         }
@@ -241,7 +241,8 @@ class InitRequest:
 def make_plan(request: InitRequest) -> GeneratedPlan:
     """Ask the hosts, judge the answers, write the plan, and parse it again. Raises UsageError, Refused, HostLocked."""
     if request.fresh_hosts:
-        return _make_plan_for_fresh_hosts(request)
+        with request.origin.opening_backups() if request.origin else contextlib.nullcontext():
+            return _make_plan_for_fresh_hosts(request)
     hosts, snapshot = ask_hosts(request)
     if request.backup:
         snapshot = shared_plan.describe_source(request.backup)
@@ -256,13 +257,17 @@ def _make_plan_for_fresh_hosts(request: InitRequest) -> GeneratedPlan:
         file = Path(argument.path).resolve()
         url = store_file_url(file.parent.as_uri(), file.name)
         request = replace(request, snapshot=url)
-    backup = fresh_hosts.read_backup(url, request.command_line(), request.name)
+    name = request.name or (request.origin.plan.name if request.origin else "")
+    backup = fresh_hosts.read_backup(url, request.command_line(), name)
     hosts, snapshot = ask_hosts(request)
     backup = fresh_hosts.with_manifests(backup, hosts, request.command_line())
     draft = fresh_hosts.make_draft(backup, hosts, snapshot, request.command_line())
     draft.workers = worker_logins.with_configured_logins(draft.workers, hosts, request.hosts)
     draft.upload = request.tools
-    draft.name = request.name or draft.name
+    draft.name = name or draft.name
+    if request.origin:
+        request.origin.write_into(draft)
+        request.origin.write_into_restore(draft)
     return _render_restore_plan(draft, hosts, request)
 
 
@@ -342,7 +347,7 @@ def _choose_collectors(request: InitRequest, argument: RequestedSnapshot) -> Ite
 def draft_hosts(request: InitRequest, hosts: Sequence[HostFacts], snapshot: SnapshotCandidate) -> Draft:
     """Return a draft that is good for looking at the hosts, and for repairs. Raises Refused and HostLocked."""
     retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
-    with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request, hosts)):
+    with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request, hosts)), _keeping_origin(request):
         draft = make_draft(hosts, snapshot, _resolve_silent_hosts(hosts), upload=request.tools, retype=retype)
     _name_and_keep_origin(draft, request)
     if not planfile.has_valid_hosts(plan_writer.render_hosts(draft, ())):
@@ -377,6 +382,7 @@ def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: S
     _name_and_keep_origin(draft, request)
     if request.origin:
         request.origin.write_into_restore(draft)
+        request.origin.write_into_own_hosts(draft, hosts)
     if not request.is_for_undelete:
         own_addresses.write_into(draft, hosts)
     _warn_of_snapshot(draft, snapshot, hosts)
@@ -396,13 +402,40 @@ def _name_and_keep_origin(draft: Draft, request: InitRequest) -> None:
 def _step_to_fresh_hosts(request: InitRequest, hosts: Sequence[HostFacts]) -> NextStep:
     """New machines take no backup from a host. The command overwrites no file."""
     source = shared_plan.describe_source(request.backup).url if request.backup else request.snapshot
-    is_usable = source and not source.startswith(("host://", "member://"))
+    is_usable = fresh_hosts.can_read(source)
     snapshot = source if is_usable else "SNAPSHOT"
     answering = tuple(word for word, host in zip(request.hosts, hosts, strict=False) if not host.why_silent)
     fresh = InitRequest(answering, request.ssh, snapshot, tools=request.tools, fresh_hosts=True, name=request.name)
     out = request.out if request.is_restore_by_init and request.out else "new-machines.yaml"
-    note = "" if is_usable else "SNAPSHOT is a file on this machine or in a store, with the keys beside it"
-    return NextStep(f"{fresh.command_line()} -o {shlex.quote(str(out))}", note)
+    notes = [] if is_usable else ["SNAPSHOT is a file on this machine or in a store, with the keys beside it"]
+    if request.origin:
+        notes.append(_describe_origin_on_fresh_hosts(request, request.origin))
+        if _takes_origins_backups(request, request.origin):
+            fresh = replace(fresh, origin=request.origin)
+    return NextStep(f"{fresh.command_line()} -o {shlex.quote(str(out))}", "; ".join(notes))
+
+
+def _takes_origins_backups(request: InitRequest, origin: Origin) -> bool:
+    """Only then can ``--snapshot`` name the plan, in the place of the source."""
+    return request.snapshot == origin.backups and fresh_hosts.can_read(request.snapshot)
+
+
+def _describe_origin_on_fresh_hosts(request: InitRequest, origin: Origin) -> str:
+    file = origin.plan.file
+    if _takes_origins_backups(request, origin):
+        return f"with --snapshot {file}, the new plan keeps your steps, checks and webhooks"
+    return f"the new plan lacks the steps, checks and webhooks of {file}: copy them into it before the run"
+
+
+@contextlib.contextmanager
+def _keeping_origin(request: InitRequest) -> Iterator[None]:
+    """The refusal for silent hosts mentions new machines. Add what then becomes of the team's plan."""
+    try:
+        yield
+    except Refused as error:
+        if request.origin and error.reference == "no-host-answers":
+            error.meaning += f"; {_describe_origin_on_fresh_hosts(request, request.origin)}"
+        raise
 
 
 def _warn_of_snapshot(draft: Draft, snapshot: SnapshotCandidate, hosts: Sequence[HostFacts]) -> None:

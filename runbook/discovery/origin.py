@@ -1,4 +1,4 @@
-"""The restore plan of ``triage PLAN``: the hosts that it names, and what the plans that triage writes keep of it."""
+"""The team's restore plan, for ``triage`` and ``init --fresh-hosts``: its hosts, and what new plans keep of it."""
 
 from __future__ import annotations
 
@@ -6,25 +6,23 @@ import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
 
 from runbook.base import age_keys
 from runbook.base.text import listed
 from runbook.discovery.draft import Draft
+from runbook.discovery.kept_commands import BY_HAND, Values, place_commands
 from runbook.discovery.plan_hosts import list_plan_hosts, login_for_other_hosts
+from runbook.discovery.planned_paths import find_planned_node, note_replaced_paths
 from runbook.model.login_options import LoginOptions
-from runbook.model.own_step import WORKERS
-from runbook.model.plan import RestorePlan, Ssh
+from runbook.model.plan import Node, Paths, RestorePlan, Ssh
+from runbook.model.plan_keys import values_by_field
 from runbook.model.recovery_url import is_salvage, snapshot_part
 from runbook.model.snapshot_url import is_store_reference
 from runbook.planfile import load as planfile
+from runbook.planfile.formats import check_token
 from runbook.planfile.sources import absolute_local_path
 from runbook.stores import known_location
-
-BY_HAND = "by hand"
-"""The key of a draft's warnings about what it cannot keep."""
-
-Values = dict[str, Any]
+from runbook.survey.facts import HostFacts
 
 
 @dataclass(frozen=True)
@@ -71,7 +69,8 @@ class Origin:
         draft.typed_snapshot = draft.source.url if self.typed_snapshot else ""
         draft.kept = {key: spec[key] for key in ("timeouts", "notify") if spec.get(key)}
         draft.kept["directory"] = _without_dots(plan.directory)
-        draft.tools |= {tool: path for tool, path in spec.get("tools", {}).items() if tool != "upload" and path}
+        if not draft.fresh_hosts:  # new machines have their own programs
+            draft.tools |= {tool: path for tool, path in spec.get("tools", {}).items() if tool != "upload" and path}
         draft.origin_backup = plan.snapshot.base or plan.snapshot
         self._keep_workspaces(draft)
         if plan.workers:  # a step must not reach a worker that the team has left out
@@ -85,21 +84,47 @@ class Origin:
         verify = dict(spec.get("verify", {}))
         if is_salvage(draft.source.url):  # it may lack any object
             verify = {key: value for key, value in verify.items() if key not in ("secrets", "rbac")}
-        verify["checks"] = list(self._place_commands(draft, "check", verify.get("checks", ())))
+        verify["checks"], draft.kept["steps"] = place_commands(
+            draft, self.plan, verify.get("checks", ()), spec.get("steps", ())
+        )
         draft.kept["verify"] = {key: value for key, value in verify.items() if value != []}
-        draft.kept["steps"] = list(self._place_commands(draft, "step", spec.get("steps", ())))
         draft.kept["snapshot"] = self._keep_snapshot_settings(draft)
-        if self.plan.owner != RestorePlan.owner:  # otherwise the hosts may know better
-            draft.owner = self.plan.owner
-            draft.forget("owner")
-        if self.plan.uses_new_directory and not draft.readdress:
-            draft.kept["restore"] = {"strategy": self.plan.strategy}
+        self._keep_token(draft)
         if spec.get("cluster", {}).get("bumpRevision", 0) > draft.bump:  # the team may know of higher revisions
             draft.bump = self.plan.cluster.bump_revision
             draft.forget("bump")
             draft.note("bump", f"as in {self.plan.file.name}")
         if ignored := listed(entry.check for entry in self.plan.ignore_checks):
             draft.note("name", f"{self.plan.file.name} ignores {ignored}; this plan does not")
+
+    def write_into_own_hosts(self, draft: Draft, hosts: Sequence[HostFacts]) -> None:
+        """Also give it what holds only for the machines that the plan was written for."""
+        if self.plan.owner != RestorePlan.owner:  # otherwise the hosts may know better
+            draft.owner = self.plan.owner
+            draft.forget("owner")
+        if self.plan.uses_new_directory and not draft.readdress:
+            draft.kept["restore"] = {"strategy": self.plan.strategy}
+        answering = {host.setup.name for host in hosts if not host.why_silent}
+        draft.nodes = [node if node.name in answering else self._with_own_paths(draft, node) for node in draft.nodes]
+        note_replaced_paths(draft, self.plan)
+
+    def _with_own_paths(self, draft: Draft, node: Node) -> Node:
+        """For a silent node, what the plan says of it alone is better than a guess from the other hosts."""
+        planned = find_planned_node(self.plan, node.host, node.ssh.port)
+        entries = (entry for entry in self.values["spec"]["nodes"] if planned and entry["name"] == planned.name)
+        own_paths: Values = next((entry.get("paths", {}) for entry in entries), {})
+        if own_paths:
+            draft.note(f"node {node.name}", f"except for its own paths, which are those of {self.plan.file.name}")
+        return replace(node, paths=replace(node.paths, **values_by_field(Paths, own_paths)))
+
+    def _keep_token(self, draft: Draft) -> None:
+        """A fixed token may be that of the old cluster, and a dead etcd cannot tell."""
+        token = self.plan.cluster.token
+        if "$RUN" not in token:
+            draft.note("token", f"{self.plan.file.name} has {token}, but each restore needs a new token")
+            token += "-$RUN"
+        if not check_token(token):
+            draft.token = token
 
     def _keep_workspaces(self, draft: Draft) -> None:
         workspaces = {node.host: node.paths.workspace for node in self.plan.nodes}
@@ -109,27 +134,6 @@ class Origin:
             nodes[:] = [
                 replace(node, paths=replace(node.paths, workspace=workspaces.get(node.host, common))) for node in nodes
             ]
-
-    def _place_commands(self, draft: Draft, noun: str, entries: Sequence[Values]) -> Iterator[Values]:
-        """Yield the steps or checks under the draft's names for their nodes. One without its node is work by hand."""
-        nodes = draft.to_plan().nodes
-        new_names: dict[str, str] = {}
-        for old in self.plan.nodes:
-            same_hosts = [node.name for node in nodes if (node.host, node.ssh.port) == (old.host, old.ssh.port)]
-            namesakes = [node.name for node in nodes if node.name == old.name]
-            new_names[old.name] = next(iter(same_hosts or namesakes), "")
-        for entry in entries:
-            place = entry.get("on", "")
-            if place not in new_names and (place != WORKERS or draft.workers):
-                yield entry
-            elif new_name := new_names.get(place):
-                yield entry | {"on": new_name}
-            else:
-                moment = f"at {entry['at']}" if "at" in entry else "afterwards"
-                left_out = f'the plan leaves out {place}, and so your {noun} "{entry["name"]}"'
-                undo = f"; after a rollback: `{entry['undo']}`" if entry.get("undo") else ""
-                work = f"do it by hand {moment}: `{entry['run']}`{undo}"
-                draft.warn(BY_HAND, f"{left_out}; if it is still needed, {work}")
 
     def _keep_snapshot_settings(self, draft: Draft) -> Values:
         """Return the keys of ``spec.snapshot`` that apply to the draft's source."""

@@ -77,7 +77,7 @@ def render(draft: Draft, surveyed: Sequence[HostFacts], version: str, written_at
 
 def _render_cluster(draft: Draft) -> dict[str, Any]:
     """The default bump is left out, because a number in a plan never grows."""
-    token = Commented("$RUN", behind="the run's id, so that old and new members never mix")
+    token = Commented(draft.token, draft.notes("token"), "the run's id, so that old and new members never mix")
     if draft.bump == Cluster.bump_revision:
         grows = "without bumpRevision, the bump is a billion, or as many billions as the cluster needs"
         return {"token": token, "markCompacted": Commented(True, [grows, *draft.notes("bump")])}
@@ -212,7 +212,7 @@ def _header_comments(
         "",
     )
     if draft.origin_file:
-        yield f"Its name, logins, steps, checks and webhooks are those of {draft.origin_file}."
+        yield f"Its name, steps, checks and webhooks are those of {draft.origin_file}."
     yield from (f"WARNING: {text}" for text in draft.warnings)
 
 

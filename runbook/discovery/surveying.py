@@ -201,6 +201,20 @@ def _choose_client_pair(visit: Visit) -> Collecting[HostSetup]:
         api_pair = (host_setup.api.file("etcd-certfile"), host_setup.api.file("etcd-keyfile"))
         if all(api_pair):
             tried = list(dict.fromkeys([*tried, api_pair]))
+    accepted, rejection = yield from try_pairs(visit, tried)
+    if accepted == tried[0]:
+        return host_setup
+    if accepted:
+        certificate, key = accepted
+        host_setup = replace(
+            host_setup, paths=replace(host_setup.paths, etcd_cert=certificate, etcd_key=key), has_other_pair=True
+        )
+    return replace(host_setup, rejection=rejection)
+
+
+def try_pairs(visit: Visit, tried: Sequence[KeyPair]) -> Collecting[tuple[KeyPair | None, str]]:
+    """Return the first pair that etcd accepts, or would once it runs, and the objection to the first one tried."""
+    host_setup = visit.host_facts.setup
     files = [
         Credential(role=ETCD_CLIENT, path=path, key=key, ca=host_setup.paths.etcd_ca, needed=True)
         for path, key in tried
@@ -223,14 +237,7 @@ def _choose_client_pair(visit: Visit) -> Collecting[HostSetup]:
     refused = next((attempt.why for attempt in attempts if attempt.verdict in ("refused", "denied")), "")
     if not (accepted or refused):
         accepted = next((pair for pair, why in objections.items() if not why), None)
-    if accepted == tried[0]:
-        return host_setup
-    if accepted:
-        certificate, key = accepted
-        host_setup = replace(
-            host_setup, paths=replace(host_setup.paths, etcd_cert=certificate, etcd_key=key), has_other_pair=True
-        )
-    return replace(host_setup, rejection=objections.get(tried[0]) or refused)
+    return accepted, objections.get(tried[0]) or refused
 
 
 def _has_tls(visit: Visit) -> bool:

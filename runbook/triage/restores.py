@@ -15,8 +15,9 @@ from runbook.base.text import list_first_few, listed
 from runbook.cluster.repair_files import RESET_ADVICE
 from runbook.discovery.draft import preview_command, run_command
 from runbook.discovery.init import GeneratedPlan, InitRequest, make_plan_from
-from runbook.discovery.origin import BY_HAND
+from runbook.discovery.kept_commands import BY_HAND
 from runbook.discovery.output_file import find_free_name, write
+from runbook.discovery.planned_paths import with_planned_credentials
 from runbook.hosts.commands import ssh_command
 from runbook.members.recovery import early_copy
 from runbook.model.network_address import host_and_port, is_self_address, parse_ip_address
@@ -272,6 +273,8 @@ def _draft_plan(
         may_follow_restore=way.id is Cure.POINT and not cluster.serves_its_data,
     )
     plan_hosts = request.plan_facts.add_to(list(hosts.kept.values()))
+    if request.origin and not request.moved_hosts:  # a move issues certificates beside the one that the plan names
+        plan_hosts = with_planned_credentials(request.origin.plan, plan_hosts)
     source = restoring.find_source(cluster, way)
     generated = make_plan_from(init, plan_hosts, replace(source, hints=(CHOSEN_BY_TRIAGE, *source.hints)))
     return _DraftedPlan(file, init, plan_hosts, generated, source.size)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import shlex
 from pathlib import Path
 
 import pytest
@@ -83,6 +84,24 @@ def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(desk: Keeper) -> 
     desk.runbook("rollback", "--discard-writes")
     desk.runbook("finish", "--yes")
     assert (on(desk, FILES), on(desk, f"cat {POLICY}"), on(desk, LEFT)) == (empty, ["other\n"] * 3, [""] * 3)
+
+
+def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(desk: Keeper, monkeypatch) -> None:
+    monkeypatch.delenv("RUNBOOK_AGE_IDENTITY")
+    team = yaml.safe_load(desk.backup.read_text()) | {"kind": "EtcdRestore"}
+    team["spec"] = {
+        **{key: team["spec"][key] for key in ("nodes", "ssh")},
+        "snapshot": {"from": f"file://{desk.store}?latest", "identityFile": str(desk.identity)},
+        "steps": [{"name": "tell", "at": "after-verify", "run": "touch told"}],
+    }
+    file = desk.home / "git/team.yaml"
+    file.parent.mkdir()
+    file.write_text(yaml.safe_dump(team))
+    on(desk, "kubeadm reset --force")
+    report = json.loads(desk.runbook("triage", file, "--output=json").stdout)
+    desk.runbook(*shlex.split(report["ways"][0]["steps"][0]["command"])[1:], cwd=desk.home)
+    desk.runbook("run", desk.home / "new-machines.yaml", "--yes")
+    assert file.with_name("told").exists()
 
 
 def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(desk: Keeper) -> None:

@@ -12,17 +12,20 @@ import yaml
 from click.testing import CliRunner
 
 from runbook.base import age_keys
-from runbook.base.errors import HostLocked, format_closing
+from runbook.base.errors import HostLocked, Refused, format_closing
 from runbook.base.layout import Screen
 from runbook.cli import triage as command
 from runbook.cli.main import cli
-from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts
+from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts, make_plan_from
 from runbook.model.command_lines import triage_command
 from runbook.model.host_lock import LockHolder
+from runbook.model.plan import Paths
 from runbook.model.repairs import Undelete, repair_from_values
 from runbook.planfile.load import load, load_with_warnings, validate
 from runbook.stores.known_location import find_location
 from runbook.survey.cause import Cure
+from runbook.survey.facts import HostFacts
+from runbook.survey.facts.setup import HostSetup
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage.examine import require_unlocked
 from runbook.triage.repair_plans import PlanWriter
@@ -42,6 +45,11 @@ STEPS = [
     {"name": "flush", "at": "after-verify", "on": "m3", "run": "flush-cache", "timeout": "5s"},
     {"name": "agree", "at": "before-controllers", "pause": "Ask."},
 ]
+OWN = Paths(
+    etcd_cert="/etc/kubernetes/pki/etcd/healthcheck-client.crt",
+    etcd_key="/etc/kubernetes/pki/etcd/healthcheck-client.key",
+    kubeconfig="/etc/kubernetes/super-admin.conf",
+)
 
 
 class Asked(BaseException):
@@ -124,11 +132,118 @@ def test_each_host_keeps_its_login(team, common):
     assert logins(load(Path(team.restore().plan))) == logins(load(team.file))
 
 
+@pytest.mark.parametrize(
+    ("token", "written"), [("shop-$RUN", "shop-$RUN"), ("shop", "shop-$RUN"), (128 * "x", "$RUN"), ("$RUN", "$RUN")]
+)
+def test_the_teams_token_is_kept_but_always_new(team, token, written):
+    team.write(cluster={"token": token})
+    assert load(Path(team.restore().plan)).as_restore.cluster.token == written
+
+
+def test_the_hosts_win_over_stale_paths(team):
+    stale = {"dataDir": "/old", "walDir": "/old-wal", "manifests": "/old-pods", "etcdCA": "/old-ca.crt"}
+    team.write(paths=stale | {"kubeconfig": "/gone.conf", "etcdCert": "/gone.crt", "etcdKey": "/gone.key"})
+    written = Path(team.restore().plan)
+    assert {node.paths for node in load(written).nodes} == {Paths()}
+    assert "/gone.conf" in written.read_text()
+
+
+@pytest.mark.parametrize("does_etcd_run", [True, False])
+def test_the_teams_credentials_are_kept_on_the_hosts_where_they_work(team, does_etcd_run):
+    team.write(paths={"kubeconfig": OWN.kubeconfig, "etcdCert": OWN.etcd_cert, "etcdKey": OWN.etcd_key})
+    for machine in team.desk.machines:
+        machine.etcd = does_etcd_run
+        machine.accepts = ".crt"
+    team.desk.machines[2].accepts = "server.crt"
+    team.desk.machines[2].pki = {"super-admin.conf": "missing\n", "healthcheck-client.crt": "missing\n"}
+    assert [node.paths for node in load(Path(team.restore().plan)).nodes] == [OWN, OWN, Paths()]
+
+
+def test_a_silent_node_keeps_its_own_paths(team):
+    team.write(nodes=[*NODES[:2], NODES[2] | {"paths": {"dataDir": "/mnt/etcd"}}], paths={"walDir": "/stale"})
+    team.desk.machines = team.desk.machines[:2]
+    request = replace(team.ask(), verb="init", snapshot="")
+    draft = make_plan_from(request, *ask_hosts(request)).draft
+    assert [node.paths for node in draft.nodes] == [Paths(), Paths(), Paths(data_dir="/mnt/etcd")]
+
+
 def test_a_step_on_a_node_that_is_left_out_is_work_by_hand(team):
     team.desk.machines = team.desk.machines[:1]
     way = team.restore("wiped silent silent")
-    assert [step.name for step in load(Path(way.plan)).steps] == ["pause Argo CD", "agree"]
+    kept, flush, pause = load(Path(way.plan)).steps
+    assert (kept, pause) == load(team.file).steps[::2]
+    assert (flush.name, flush.at, flush.run) == ("flush", "after-verify", "")
+    assert "flush-cache" in flush.pause
     assert any("by hand at after-verify: `flush-cache`" in step for step in way.steps)
+
+
+@pytest.mark.parametrize(("on_failure", "point"), [("halt", "before-controllers"), ("warn", "after-verify")])
+def test_work_by_hand_holds_the_restore_up_only_if_its_step_could(team, on_failure, point):
+    team.write(steps=[STEPS[1] | {"at": "before-controllers", "onFailure": on_failure}])
+    team.desk.machines = team.desk.machines[:1]
+    (pause,) = load(Path(team.restore("wiped silent silent").plan)).steps
+    assert pause.at == point
+
+
+def test_checks_on_a_node_that_is_left_out_share_a_pause(team):
+    checks = [{"name": name, "on": "m3", "run": f"test-{name}"} for name in ("disk", "shop")]
+    team.write(steps=[], verify={"checks": checks})
+    team.desk.machines = team.desk.machines[:1]
+    written = load(Path(team.restore("wiped silent silent").plan))
+    (pause,) = written.steps
+    assert (pause.at, written.verify.checks) == ("after-verify", ())
+    assert all(check["run"] in pause.pause for check in checks)
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        [STEPS[1] | {"run": 8192 * "x"}],
+        [STEPS[2] | {"name": "checks by hand"}],
+        [STEPS[2] | {"name": f"pause {number}"} for number in range(50)],
+    ],
+)
+def test_work_by_hand_never_makes_the_plan_invalid(team, steps):
+    team.write(steps=steps, verify={"checks": [{"name": "disk", "on": "m3", "run": "true"}]})
+    team.desk.machines = team.desk.machines[:1]
+    written = load(Path(team.restore("wiped silent silent").plan))
+    assert written.steps[0].name == steps[0]["name"]
+
+
+def advise_new_machines(team: Team, *options: str) -> Refused:
+    request = team.ask(*options)
+    seen, _ = ask_hosts(replace(request, snapshot=""))
+    empty = [HostFacts(host.place, host.machine, setup=HostSetup(is_standalone=True)) for host in seen]
+    with pytest.raises(Refused) as refusal:
+        draft_hosts(request, empty, SnapshotCandidate())
+    return refusal.value
+
+
+def test_new_machines_are_planned_from_the_teams_plan(team):
+    (step,) = advise_new_machines(team).next
+    assert "--snapshot git/team.yaml " in step.command
+
+
+def test_new_machines_from_another_source_come_with_a_word_on_the_teams_plan(team):
+    (step,) = advise_new_machines(team, "--snapshot", "etcd.db").next
+    assert "--snapshot etcd.db " in step.command
+    assert "git/team.yaml" in step.note
+
+
+def test_new_machines_refuse_a_plan_whose_source_was_on_the_old_ones(team):
+    team.write(snapshot={"from": "host://m2/opt/etcd.db"})
+    result = team.desk.init("--fresh-hosts", "--host", "10.0.1.10", "--snapshot", "git/team.yaml", code=2)
+    assert "host://m2/opt/etcd.db" in result.output
+    assert not team.desk.asked
+
+
+def test_silent_hosts_lead_to_new_machines_with_the_teams_plan(team):
+    team.desk.machines = []
+    request = team.ask()
+    with pytest.raises(Refused) as refusal:
+        draft_hosts(request, ask_hosts(replace(request, snapshot=""))[0], SnapshotCandidate())
+    assert refusal.value.reference == "no-host-answers"
+    assert "git/team.yaml" in refusal.value.meaning
 
 
 def test_work_by_hand_has_the_teams_commands_unchanged(team):
@@ -138,6 +253,16 @@ def test_work_by_hand_has_the_teams_commands_unchanged(team):
     screen = "\n".join(format_closing("", "", team.restore("wiped silent silent").steps, Screen(80)))
     assert run in screen
     assert undo in screen
+
+
+@pytest.mark.parametrize("run", ["flush\nwarm", "flush 'a  b'", "flush `date`", "flush --password=hunter2hunter2"])
+def test_a_command_that_a_screen_would_change_or_expose_stays_in_its_file(team, run):
+    team.write(steps=[STEPS[1] | {"name": "cache", "run": run}])
+    team.desk.machines = team.desk.machines[:1]
+    way = team.restore("wiped silent silent")
+    (pause,) = load(Path(way.plan)).steps
+    assert "git/team.yaml" in pause.pause
+    assert "flush" not in " ".join([pause.pause, *way.steps])
 
 
 @pytest.mark.parametrize(("bump", "is_kept"), [(10**16, True), (1000, False)])
