@@ -1,4 +1,4 @@
-"""The team's steps and checks in a plan with other nodes. One without its node is work by hand, with a pause."""
+"""The team's steps and checks in a plan with other nodes. One without its node is work by hand."""
 
 from __future__ import annotations
 
@@ -7,45 +7,29 @@ from typing import Any
 
 from runbook.base.redaction import redact
 from runbook.discovery.draft import Draft
-from runbook.model.own_step import AFTER_VERIFY, WORKERS
+from runbook.model.own_step import WORKERS
 from runbook.model.plan import Plan
-from runbook.planfile.formats import check_line, check_shell
+from runbook.planfile.formats import check_line
 
 BY_HAND = "by hand"
 """The key of a draft's warnings about what it cannot keep."""
-_MAX_STEPS = 50
-"""As in the schema."""
 
 Values = dict[str, Any]
 
 
-def place_commands(
-    draft: Draft, plan: Plan, checks: Sequence[Values], steps: Sequence[Values]
-) -> tuple[list[Values], list[Values]]:
-    """Return the plan's checks and steps for the draft, and warn of those that it cannot run."""
+def place_commands(draft: Draft, plan: Plan, noun: str, entries: Sequence[Values]) -> list[Values]:
+    """Return the steps or checks under the draft's names for their nodes, and warn of those that it cannot run."""
     new_names = _find_new_names(draft, plan)
-    placed_checks, left_out_checks, placed_steps = [], [], []
-    for check in checks:
-        if placed := _place(check, new_names):
-            placed_checks.append(placed)
+    placed = []
+    for entry in entries:
+        place = entry.get("on", "")
+        if place not in new_names:
+            placed.append(entry)
+        elif new_names[place]:
+            placed.append(entry | {"on": new_names[place]})
         else:
-            left_out_checks.append(_describe_work("check", check, plan))
-            draft.warn(BY_HAND, left_out_checks[-1])
-    for step in steps:
-        if placed := _place(step, new_names):
-            placed_steps.append(placed)
-        else:
-            work = _describe_work("step", step, plan)
-            draft.warn(BY_HAND, work)
-            point = AFTER_VERIFY if step.get("onFailure") == "warn" else step["at"]  # it may not prolong the outage
-            placed_steps.append({"name": step["name"], "at": point, "pause": work})
-    if left_out_checks and len(placed_steps) < _MAX_STEPS:
-        name = _find_free_name("checks by hand", placed_steps)
-        message = "\n".join(left_out_checks)
-        if check_shell(message):
-            message = "the plan leaves out the nodes of some checks; the warnings at its top name them"
-        placed_steps.append({"name": name, "at": AFTER_VERIFY, "pause": message})
-    return placed_checks, placed_steps
+            draft.warn(BY_HAND, _describe_work(noun, entry, plan))
+    return placed
 
 
 def _find_new_names(draft: Draft, plan: Plan) -> dict[str, str]:
@@ -59,13 +43,6 @@ def _find_new_names(draft: Draft, plan: Plan) -> dict[str, str]:
     return new_names
 
 
-def _place(entry: Values, new_names: dict[str, str]) -> Values | None:
-    place = entry.get("on", "")
-    if place not in new_names:
-        return entry
-    return entry | {"on": new_names[place]} if new_names[place] else None
-
-
 def _describe_work(noun: str, entry: Values, plan: Plan) -> str:
     moment = f"at {entry['at']}" if "at" in entry else "afterwards"
     left_out = f'the plan leaves out {entry["on"]}, and so your {noun} "{entry["name"]}"'
@@ -74,13 +51,7 @@ def _describe_work(noun: str, entry: Values, plan: Plan) -> str:
 
 
 def _quote_command(entry: Values, key: str, plan: Plan) -> str:
-    """A screen joins lines and spaces, and the report has a pause's message. So some commands stay in their file."""
+    """A screen joins lines and spaces, and must show no secret. So some commands stay in their file."""
     text = entry[key].strip()
     is_plain_line = not check_line(text) and "  " not in text and "`" not in text
     return f"`{text}`" if is_plain_line and redact(text) == text else f"see its {key} in {plan.file}"
-
-
-def _find_free_name(name: str, steps: Sequence[Values]) -> str:
-    taken = {step["name"] for step in steps}
-    candidates = [name, *(f"{name} {number}" for number in range(2, len(steps) + 2))]
-    return next(candidate for candidate in candidates if candidate not in taken)

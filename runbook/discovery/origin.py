@@ -84,10 +84,9 @@ class Origin:
         verify = dict(spec.get("verify", {}))
         if is_salvage(draft.source.url):  # it may lack any object
             verify = {key: value for key, value in verify.items() if key not in ("secrets", "rbac")}
-        verify["checks"], draft.kept["steps"] = place_commands(
-            draft, self.plan, verify.get("checks", ()), spec.get("steps", ())
-        )
+        verify["checks"] = place_commands(draft, self.plan, "check", verify.get("checks", ()))
         draft.kept["verify"] = {key: value for key, value in verify.items() if value != []}
+        draft.kept["steps"] = place_commands(draft, self.plan, "step", spec.get("steps", ()))
         draft.kept["snapshot"] = self._keep_snapshot_settings(draft)
         self._keep_token(draft)
         if spec.get("cluster", {}).get("bumpRevision", 0) > draft.bump:  # the team may know of higher revisions

@@ -170,44 +170,18 @@ def test_a_silent_node_keeps_its_own_paths(team):
 def test_a_step_on_a_node_that_is_left_out_is_work_by_hand(team):
     team.desk.machines = team.desk.machines[:1]
     way = team.restore("wiped silent silent")
-    kept, flush, pause = load(Path(way.plan)).steps
-    assert (kept, pause) == load(team.file).steps[::2]
-    assert (flush.name, flush.at, flush.run) == ("flush", "after-verify", "")
-    assert "flush-cache" in flush.pause
+    assert load(Path(way.plan)).steps == load(team.file).steps[::2]
     assert any("by hand at after-verify: `flush-cache`" in step for step in way.steps)
 
 
-@pytest.mark.parametrize(("on_failure", "point"), [("halt", "before-controllers"), ("warn", "after-verify")])
-def test_work_by_hand_holds_the_restore_up_only_if_its_step_could(team, on_failure, point):
-    team.write(steps=[STEPS[1] | {"at": "before-controllers", "onFailure": on_failure}])
+def test_a_check_on_a_node_that_is_left_out_is_listed_and_halts_nothing(team):
+    team.write(steps=[], verify={"checks": [{"name": "disk", "on": "m3", "run": "test-disk"}]})
     team.desk.machines = team.desk.machines[:1]
-    (pause,) = load(Path(team.restore("wiped silent silent").plan)).steps
-    assert pause.at == point
-
-
-def test_checks_on_a_node_that_is_left_out_share_a_pause(team):
-    checks = [{"name": name, "on": "m3", "run": f"test-{name}"} for name in ("disk", "shop")]
-    team.write(steps=[], verify={"checks": checks})
-    team.desk.machines = team.desk.machines[:1]
-    written = load(Path(team.restore("wiped silent silent").plan))
-    (pause,) = written.steps
-    assert (pause.at, written.verify.checks) == ("after-verify", ())
-    assert all(check["run"] in pause.pause for check in checks)
-
-
-@pytest.mark.parametrize(
-    "steps",
-    [
-        [STEPS[1] | {"run": 8192 * "x"}],
-        [STEPS[2] | {"name": "checks by hand"}],
-        [STEPS[2] | {"name": f"pause {number}"} for number in range(50)],
-    ],
-)
-def test_work_by_hand_never_makes_the_plan_invalid(team, steps):
-    team.write(steps=steps, verify={"checks": [{"name": "disk", "on": "m3", "run": "true"}]})
-    team.desk.machines = team.desk.machines[:1]
-    written = load(Path(team.restore("wiped silent silent").plan))
-    assert written.steps[0].name == steps[0]["name"]
+    way = team.restore("wiped silent silent")
+    written = load(Path(way.plan))
+    assert (written.steps, written.verify.checks) == ((), ())
+    assert any("test-disk" in step for step in way.steps)
+    assert "test-disk" in Path(way.plan).read_text()
 
 
 def advise_new_machines(team: Team, *options: str) -> Refused:
@@ -260,9 +234,9 @@ def test_a_command_that_a_screen_would_change_or_expose_stays_in_its_file(team, 
     team.write(steps=[STEPS[1] | {"name": "cache", "run": run}])
     team.desk.machines = team.desk.machines[:1]
     way = team.restore("wiped silent silent")
-    (pause,) = load(Path(way.plan)).steps
-    assert "git/team.yaml" in pause.pause
-    assert "flush" not in " ".join([pause.pause, *way.steps])
+    (work,) = [step for step in way.steps if '"cache"' in step]
+    assert "git/team.yaml" in work
+    assert "flush" not in work
 
 
 @pytest.mark.parametrize(("bump", "is_kept"), [(10**16, True), (1000, False)])
