@@ -182,6 +182,8 @@ def find_bases(
     hint = _describe_next_log(all_bases, until)
     if not old_enough:
         oldest = all_bases[-1].sidecar
+        if oldest.taken_at == latest:  # `snapshot list` prints this as the earliest moment
+            return [replace(all_bases[-1], trusts_date=True)]
         message = hint or f"until={until} is before the oldest base in {store.url}, from {oldest.at}"
         raise Refused(f"{message}; the store has nothing from before that moment", reference="moment-outside-window")
     if not name:

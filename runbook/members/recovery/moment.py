@@ -23,6 +23,7 @@ from runbook.model.times import parse_time
 
 LEASES, NAMESPACES = b"/registry/leases/", encrypted_deletion.NAMESPACES
 _YEAR_3000 = 32_503_680_000
+_USE_AN_OLDER_SNAPSHOT = "if the accident was that close, use an older snapshot"
 
 
 def lease_time(key: bytes, value: bytes) -> int:
@@ -41,7 +42,7 @@ class ShippedTimes:
     """What the follower's clock says of a shipped log. It decides only where the Leases do not.
 
     ``clock`` has revision and time of the base and of each segment. ``trusts_base_date``: the base counts as older
-    than any time after its date, even if it has a later Lease renewal.
+    than any time from its date on, even if it has a later Lease renewal.
     """
 
     clock: tuple[tuple[int, int], ...] = ()
@@ -128,7 +129,12 @@ def _suggest_alternative(window: RevisionWindow, until: str) -> str:
 def _find_revision_before_time(window: RevisionWindow, until: str, report: RecoveryReport) -> tuple[int, str]:
     """A shipped log goes on after its last Lease renewal, and its base may have one from after its own date."""
     precision = f"the last Lease renewal before {until}"
-    if not window.shipped.covers(int(parse_time(until).timestamp())):
+    time = int(parse_time(until).timestamp())
+    if window.shipped.trusts_base_date and time == window.shipped.clock[0][1]:
+        saw = f"the snapshot was begun at {until}, so it may have writes from just after that moment"
+        report.add_note("skew", saw, _USE_AN_OLDER_SNAPSHOT, seconds=0)
+        return window.first, "the snapshot that was begun at that moment"
+    if not window.shipped.covers(time):
         return _find_revision_at_time(window, until), precision
     revision = _find_revision_at_time(window, until) if window.clock else window.last + 1
     if revision > window.last:
@@ -140,7 +146,7 @@ def _find_revision_before_time(window: RevisionWindow, until: str, report: Recov
         saw = f"the snapshot is dated before {until}, but has a Lease renewal from {rfc3339(window.clock[0][1])}, "
         saw += "so it may have writes from after that moment"
         seconds = window.clock[0][1] - window.shipped.clock[0][1]
-        report.add_note("skew", saw, "if the accident was that close, use an older snapshot", seconds=seconds)
+        report.add_note("skew", saw, _USE_AN_OLDER_SNAPSHOT, seconds=seconds)
         return window.first, "the snapshot with which the log begins"
     return revision, precision
 

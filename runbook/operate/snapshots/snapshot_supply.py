@@ -187,7 +187,7 @@ def _build_on_stored_base(
     def build_on(base: restoring.BaseSnapshot) -> RestorePlan:
         name = base.sidecar.name
         log = None
-        if base.segments or recovery.until in ("", str(base.sidecar.revision)):
+        if base.segments or base.trusts_date or recovery.until in ("", str(base.sidecar.revision)):
             keys = load_keys_if_encrypted(source, SelectedSnapshot(name, base.sidecar), f"{base.store.url}/{name}")
             log = restoring.StoredLog(base, keys.identities, source.signed_by)
         snapshot_with_base = replace(plan.snapshot, base=replace(source, name=name))

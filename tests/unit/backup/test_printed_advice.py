@@ -84,8 +84,23 @@ def test_a_moment_just_before_a_log_is_told_where_it_begins(history, has_older):
     if has_older:
         ship_writes(history, history.save(30, cluster_id="a"), [20])
     ship_writes(history, history.save(10, cluster_id="b"), [5])
+    moment = history.ago(10) if has_older else history.ago(10) - SECOND
     with pytest.raises(RunbookError, match=f"first moment .* {rfc3339(history.ago(10) + SECOND)}"):
-        restore_until(history, rfc3339(history.ago(10)))
+        restore_until(history, rfc3339(moment))
+
+
+@pytest.mark.parametrize("has_log", [False, True])
+def test_the_earliest_moment_is_the_oldest_snapshot_with_a_warning(history, has_log):
+    oldest = history.save(30)
+    if has_log:
+        ship_writes(history, oldest, [20])
+    history.save(10)
+    earliest = history.json(history.plan())["restorable"]["earliest"]
+    report = restore_until(history, earliest)
+    assert (report.base, report.revision) == (oldest.name, REVISION)
+    assert any(note["id"] == "skew" and note["do"] for note in report.notes)
+    with pytest.raises(RunbookError, match="nothing from before"):
+        restore_until(history, rfc3339(oldest.taken_at - SECOND))
 
 
 @pytest.mark.parametrize("spoil", [lambda file: file.unlink(), lambda file: file.write_text("rot")])
