@@ -32,6 +32,7 @@ pytestmark = pytest.mark.real
 KEYS = "/etc/runbook/keys"
 HOME = f"/home/{USER}"
 RHEL = "/etc/sudoers.d/secure-path"
+INSTALLED = "/etc/runbook/printed.env /etc/systemd/system/*-printed.*"
 CLUSTERS, DAMAGED, UNSIGNED = 20, 7, 13
 """The size of the fleet, and the indexes of its two bad backups."""
 WORKERS = "grep -l 'runbook.fleet.worke[r]' /proc/[0-9]*/cmdline | wc -l"
@@ -367,7 +368,7 @@ def rendered_units(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
 
 
 def printed_commands(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
-    """A user runs the script that `schedule -o` names, with RHEL's secure_path. Only the units write to the store."""
+    """A user runs the script of `schedule -o` thrice, with RHEL's secure_path. Only the units write to the store."""
     lab, store, metrics = desk.lab, s3.store("printed"), f"{HOME}/metrics"
     machine.put(RHEL, b'Defaults secure_path="/sbin:/bin:/usr/sbin:/usr/bin"\n', "440", "root")
     init = ["runbook", "init", "--kind=backup", "--name=printed", f"--metrics={metrics}", "-o", "backup.yaml"]
@@ -377,15 +378,26 @@ def printed_commands(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
         init += [option, machine.put(f"{HOME}/{file.name}", file.read_bytes(), "600", USER)]
     machine.type(shlex.join(init), s3.variables)
     screen = machine.type("runbook snapshot schedule backup.yaml --systemd -o units", s3.variables)
+    lines = screen.partition("Type next:\n")[2].splitlines()
+    lasting = ("runbook-snapshot-printed.timer", "etcd-drill-printed.timer", "runbook-follow-printed.service")
+
+    def install(variables: dict[str, str]) -> str:
+        """Return the owner, mode and checksum of each file that the script has installed."""
+        machine.run("sh", "-c", f"rm -f {metrics}/*.prom")
+        for line in lines:
+            machine.type(line, variables)
+        states = {(machine.shown(unit, "UnitFileState"), machine.shown(unit, "ActiveState")) for unit in lasting}
+        assert states == {("enabled", "active")}
+        assert [machine.metric(f"{job}_last_run_success", metrics) for job in ("snapshot", "drill")] == [1, 1]
+        return machine.run("sh", "-ec", f"stat -c '%U %a %n' {INSTALLED}; sha256sum {INSTALLED}")
+
     try:
-        for line in screen.partition("Type next:\n")[2].splitlines():
-            machine.type(line, s3.variables)
+        installed = install(s3.variables)
+        assert "root 600 /etc/runbook/printed.env" in installed
+        assert install({}) == installed, "a shell without credentials keeps the stored ones"
+        assert install(s3.variables) == installed
     finally:
         machine.units += [name for name in machine.run("ls", "/etc/systemd/system").split() if "-printed." in name]
-    lasting = ("runbook-snapshot-printed.timer", "etcd-drill-printed.timer", "runbook-follow-printed.service")
-    for unit in lasting:
-        assert (machine.shown(unit, "UnitFileState"), machine.shown(unit, "ActiveState")) == ("enabled", "active"), unit
-    assert [machine.metric(f"{job}_last_run_success", metrics) for job in ("snapshot", "drill")] == [1, 1]
 
     with Writer(lab) as writer:
         writer.wait_for(20)
