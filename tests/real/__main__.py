@@ -17,6 +17,7 @@ from tests.targets import REAL
 
 FILES = (
     *("wrong_data.py", "recoveries.py", "repairs.py", "undelete.py", "schedules.py", "stock_hosts.py", "scenarios.py"),
+    "team.py",
     "undelete_seeds.py",
     "helm.py",
     "gitops.py",

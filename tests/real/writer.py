@@ -8,6 +8,7 @@ import itertools
 import json
 import threading
 from dataclasses import dataclass
+from datetime import UTC, datetime
 
 from runbook.lab import Lab
 from runbook.lab.health import api_context
@@ -32,6 +33,14 @@ class Write:
         return cls(stored["metadata"]["uid"], int(stored["metadata"]["resourceVersion"]), stored["data"]["value"])
 
 
+@dataclass(frozen=True)
+class Times:
+    """The write happened between these two."""
+
+    sent: datetime
+    answered: datetime
+
+
 class Writer:
     """Creates ConfigMaps while the ``with`` block runs, through one API server or through the load balancer.
 
@@ -43,6 +52,7 @@ class Writer:
         self.name = unique("write")
         self.path = f"/api/v1/namespaces/{into}/configmaps"
         self.acknowledged: dict[str, Write] = {}
+        self.times: dict[str, Times] = {}
         self.unanswered: set[str] = set()
         self.over = threading.Event()
         self.thread = threading.Thread(target=self._write, daemon=True)
@@ -84,6 +94,13 @@ class Writer:
         """The writes that were acknowledged with these revisions, or with one between them."""
         return {name for name, write in self.acknowledged.copy().items() if first <= write.revision <= last}
 
+    def acknowledged_before(self, moment: datetime) -> set[str]:
+        return {name for name, times in self.times.copy().items() if times.answered < moment}
+
+    def sent_after(self, moment: datetime) -> set[str]:
+        """Only the acknowledged ones."""
+        return {name for name, times in self.times.copy().items() if times.sent > moment}
+
     def _write(self) -> None:
         self.lab.enter_operator()
         numbers = itertools.count()
@@ -94,9 +111,11 @@ class Writer:
             with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
                 connection.connect()
                 self.unanswered.add(name)
+                sent = datetime.now(UTC)
                 connection.request("POST", self.path, json.dumps(body), {"Content-Type": "application/json"})
                 answer = connection.getresponse()
                 if answer.status == http.client.CREATED:
                     self.acknowledged[name] = Write.of(json.load(answer))
+                    self.times[name] = Times(sent, datetime.now(UTC))
                 if answer.status < http.client.INTERNAL_SERVER_ERROR:
                     self.unanswered.remove(name)
