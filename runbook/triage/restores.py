@@ -372,14 +372,17 @@ def _step_to_fetch_key(snapshot: SnapshotCandidate, way: Way, then: str = "write
 
 
 def _shield_workers(situation: Situation) -> Iterator[NextStep]:
-    """Yield the work that keeps kubelets from an empty cluster which may start. One that runs has its own warning."""
-    may_start = (
+    """Yield the work that keeps kubelets from an empty cluster which may start.
+
+    One that runs has its own warning. Its host is named too, or the load balancer would send every kubelet there.
+    """
+    without_data = [
         member
         for member in restoring.find_hosts_to_restore(situation)
-        if member.data is MemberDataState.MISSING and not situation.process(member).is_fenced
-    )
-    if wiped := list_names(list(may_start)):
-        hosts = wiped if situation.cluster.stacked else "all API servers"
+        if member.data in (MemberDataState.MISSING, MemberDataState.EMPTY) and not situation.process(member).is_fenced
+    ]
+    if any(member.data is MemberDataState.MISSING for member in without_data):
+        hosts = list_names(without_data) if situation.cluster.stacked else "all API servers"
         yield by_hand(
             f"if the run must wait, take {hosts} out of the load balancer, or type `systemctl stop kubelet` on the "
             "workers, until it begins: an empty etcd may start, and kubelets would delete their pods"

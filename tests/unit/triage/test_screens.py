@@ -119,6 +119,12 @@ def test_without_workers_nobody_must_shield_them(live, monkeypatch):
     assert [step.verb for step in made.ways[0].steps] == ["preview", "run"]
 
 
+@pytest.mark.slow
+def test_workers_are_not_sent_to_the_empty_cluster_that_serves_already(live):
+    made = live(sketches.facts_of(sketches.cluster("empty wiped wiped", snapshot=BACKUP)))
+    assert "take m1, m2, m3 out of the load balancer" in " ".join(made.text().split())
+
+
 @pytest.mark.parametrize("states", ["up", "up up stopped"], ids=["no-fault", "fault"])
 def test_the_verdict_agrees_with_a_warning_to_restore(states):
     usual, warned = (
