@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 from runbook.base.shell import load
 from runbook.model.network_address import parse_ip_address
-from runbook.model.plan import Node, Paths
+from runbook.model.plan import Node, Paths, Plan
 
 KUBECONFIG = load(__file__, "kubeconfig")
 """Shell functions that read a kubeconfig."""
@@ -55,6 +55,11 @@ def as_shell_function() -> str:
 def kubeadm_pki_directory(node: Node) -> str:
     """Return kubeadm's PKI directory, the one above the etcd CA's directory."""
     return posixpath.dirname(posixpath.dirname(node.paths.etcd_ca))
+
+
+def kubernetes_pki_directory(plan: Plan, node: Node) -> str:
+    """Return the directory of Kubernetes' own certificates. Another installer keeps etcd's apart from them."""
+    return kubeadm_pki_directory(node) if plan.is_stacked else f"{posixpath.dirname(Paths().kubeconfig)}/pki"
 
 
 def kubeconfig_directory(node: Node, certificates: str) -> str:

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from runbook.cluster import kubeadm_certificates
 from runbook.cluster.host_config import HostConfig, ServiceConfig
-from runbook.cluster.kubeadm_certificates import etcd_certificate_directory, kubeadm_pki_directory
+from runbook.cluster.kubeadm_certificates import etcd_certificate_directory
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Paths, Plan, Worker
 from runbook.model.services import API_SERVER, CONTROLLERS, ETCD
@@ -28,7 +28,7 @@ def list_expected_files(plan: Plan, place: Node | Worker, config: HostConfig) ->
             role=roles.CA, path=f"{_KUBECONFIG_DIRECTORY}/pki/ca.crt", kind=CredentialKind.AUTHORITY, service=KUBELET
         )
         return [ca, *_list_kubelet_files(_KUBECONFIG_DIRECTORY, ca.path, needed=False)]
-    pki_directory = kubeadm_pki_directory(place) if plan.is_stacked else f"{_KUBECONFIG_DIRECTORY}/pki"
+    pki_directory = kubeadm_certificates.kubernetes_pki_directory(plan, place)
     kubeconfig_directory = kubeadm_certificates.kubeconfig_directory(place, pki_directory)
     files = list(_list_member_files(place, config.member)) if place.is_member else []
     if place.is_api_host:

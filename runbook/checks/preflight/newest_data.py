@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import posixpath
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 
@@ -16,6 +15,7 @@ from runbook.checks.preflight.running_keys import ask_identity
 from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed, on_members
+from runbook.cluster.kubeadm_certificates import kubeconfig_directory, kubernetes_pki_directory
 from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_member, is_node, read_only_command, read_only_script
@@ -182,5 +182,6 @@ class BackupsCluster(ContentCheck, id="BackupsCluster"):
 
 def ca_question(target: Target) -> Command:
     """Return the question for the certificates in Kubernetes' ca.crt. A host without that file prints none."""
-    path = f"{posixpath.dirname(target.node.paths.kubeconfig)}/pki/ca.crt"
+    directory = kubeconfig_directory(target.node, kubernetes_pki_directory(target.plan, target.node))
+    path = f"{directory}/pki/ca.crt"
     return read_only_command("sed", "-n", "/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p", path)

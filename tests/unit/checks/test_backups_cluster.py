@@ -6,11 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.preflight.newest_data import CLUSTER_AT_ANY_PREFIX, BackupsCluster
+from runbook.checks.preflight.newest_data import CLUSTER_AT_ANY_PREFIX, BackupsCluster, ca_question
 from runbook.cluster.identity import PUBLISHED_CAS_KEY
 from runbook.etcd_files.format import content
 from runbook.etcd_files.format.content import SnapshotMember
-from runbook.model.step import Result
+from runbook.model.plan import Paths, RunsAs
+from runbook.model.step import Result, RunInputs, Target
 from tests.support import cluster_data
 from tests.support.check_facts import OWN, surveyed
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID
@@ -48,3 +49,14 @@ def test_the_best_evidence_decides(published, member, etcd, severity, tmp_path):
     answers = surveyed(PLAN, {"m1": [Result(0, OURS), etcd, etcd]}, OWN, *[CLUSTER_AT_ANY_PREFIX] * 2)
     (finding,) = BackupsCluster().judge_content(PLAN, read, answers, 0)
     assert finding.severity.name.lower() == severity
+
+
+@pytest.mark.parametrize(
+    ("etcd_ca", "runs_as"),
+    [(Paths.etcd_ca, RunsAs()), ("/etc/ssl/etcd/ssl/ca.pem", RunsAs("systemd", etcd_unit="etcd.service"))],
+)
+@pytest.mark.parametrize("kubeconfig", [Paths.kubeconfig, "/root/.kube/config"])
+def test_the_ca_is_found_wherever_the_kubeconfig_is(kubeconfig, etcd_ca, runs_as):
+    node = replace(PLAN.nodes[0], paths=Paths(kubeconfig=kubeconfig, etcd_ca=etcd_ca))
+    target = Target(replace(PLAN, nodes=(node,), runs_as=runs_as), RunInputs(), node)
+    assert ca_question(target).argv[-1] == "/etc/kubernetes/pki/ca.crt"
