@@ -55,7 +55,7 @@ from runbook.view.progress import waiting
     help=(
         "The snapshot: a file, a directory, host://NODE/PATH, or a store's URL. "
         "A backup plan gives its hosts and its store's newest data, for a plan to keep in Git. "
-        "With --fresh-hosts, your restore plan gives its backups, steps, checks and webhooks."
+        "With --fresh-hosts, your restore plan gives its source, steps, checks and webhooks."
     ),
 )
 @click.option("--fresh-hosts", is_flag=True, help="The hosts are new machines, to be built from the snapshot's bundle.")
@@ -133,7 +133,7 @@ def init(
     request = InitRequest(
         hosts,
         ssh,
-        origin.backups if origin else snapshot or "",
+        origin.source if origin else snapshot or "",
         out,
         resolve_tools_directory(tools),
         kind,
@@ -182,11 +182,11 @@ def _require_no_snapshot_for_backup(request: InitRequest) -> None:
 
 
 def _load_origin(file: Path, login_options: LoginOptions) -> Origin:
-    """Load the restore plan that new machines take their backups and steps from."""
+    """Load the restore plan that new machines take their source and steps from."""
     if planfile.is_backup(file):
         raise click.UsageError("with --fresh-hosts, give --snapshot your restore plan or the store's URL")
     origin = Origin.from_plan(planfile.load(file).as_restore, login_options)
-    if not can_read(origin.backups):
+    if not can_read(origin.source):
         raise click.UsageError(
             f"new machines cannot restore {origin.plan.snapshot.source}; in a copy of {file}, set spec.snapshot.from "
             "to a backup on this machine or in a store, and give --snapshot that copy"

@@ -417,7 +417,8 @@ def _step_to_fresh_hosts(request: InitRequest, hosts: Sequence[HostFacts]) -> Ne
 
 def _takes_origins_backups(request: InitRequest, origin: Origin) -> bool:
     """Only then can ``--snapshot`` name the plan, in the place of the source."""
-    return request.snapshot == origin.backups and fresh_hosts.can_read(request.snapshot)
+    is_same_source = request.snapshot == origin.source and fresh_hosts.can_read(request.snapshot)
+    return is_same_source and shared_plan.names_a_plan(str(origin.plan.file))
 
 
 def _describe_origin_on_fresh_hosts(request: InitRequest, origin: Origin) -> str:

@@ -14,10 +14,11 @@ from runbook.discovery.kept_commands import BY_HAND, Values, place_commands
 from runbook.discovery.plan_hosts import list_plan_hosts, login_for_other_hosts
 from runbook.discovery.planned_paths import find_planned_node, note_replaced_paths
 from runbook.model.login_options import LoginOptions
+from runbook.model.network_address import normalize_host
 from runbook.model.plan import Node, Paths, RestorePlan, Ssh
 from runbook.model.plan_keys import values_by_field
 from runbook.model.recovery_url import is_salvage, snapshot_part
-from runbook.model.snapshot_url import is_store_reference
+from runbook.model.snapshot_url import is_store_reference, parse_reference
 from runbook.planfile import load as planfile
 from runbook.planfile.formats import check_token
 from runbook.planfile.sources import absolute_local_path
@@ -49,6 +50,15 @@ class Origin:
         """Where the plan has its backups; "" for a member's data, and if it leaves its source to ``--snapshot``."""
         return "" if self.plan.snapshot_option else self.plan.snapshot.place_of_backups
 
+    @property
+    def source(self) -> str:
+        """The snapshot or the moment that the plan has chosen; without a choice, its ``backups``."""
+        snapshot = self.plan.snapshot
+        if snapshot.recovery and snapshot.recovery.until:
+            return snapshot.source
+        backup = snapshot.base or snapshot
+        return backup.source if backup.store and not parse_reference(backup.source).latest else self.backups
+
     def list_hosts(self, typed_hosts: Sequence[str]) -> tuple[str, ...]:
         """Return the plan's control planes and members, and the typed hosts, which replace the plan's."""
         return list_plan_hosts(self.plan.nodes, typed_hosts, self.typed_login)
@@ -74,7 +84,9 @@ class Origin:
         draft.origin_backup = plan.snapshot.base or plan.snapshot
         self._keep_workspaces(draft)
         if plan.workers:  # a step must not reach a worker that the team has left out
-            draft.workers = [replace(worker, ssh=self.typed_login.override(worker.ssh)) for worker in plan.workers]
+            control_planes = {normalize_host(node.host) for node in (*draft.nodes, *draft.api_hosts)}
+            workers = [worker for worker in plan.workers if normalize_host(worker.host) not in control_planes]
+            draft.workers = [replace(worker, ssh=self.typed_login.override(worker.ssh)) for worker in workers]
             for key in ("workers", *(f"worker {worker.host}" for worker in plan.workers)):
                 draft.forget(key)
 
@@ -145,7 +157,7 @@ class Origin:
             draft.warn(BY_HAND, f"{unsigned}: make sure that you can trust it")
         snapshot = self.plan.snapshot
         is_same_local_file = not (snapshot.node or snapshot.needs_supply) and draft.source.url == snapshot.path.as_uri()
-        if is_same_local_file or draft.source.url == snapshot.source:
+        if is_same_local_file or draft.source.url == snapshot.source or draft.fresh_hosts:  # those get its source
             keys += ["sha256", "allowMissingTrailer"]
         return {key: written[key] for key in keys if written.get(key)}
 

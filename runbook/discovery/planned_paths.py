@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
+from runbook.cluster.kubeadm_certificates import kubeconfig_directory, kubernetes_pki_directory
 from runbook.discovery import surveying
 from runbook.discovery.draft import Draft
 from runbook.hosts.parallel import connect
@@ -22,7 +23,7 @@ from runbook.survey.certificate_flaws import find_flaws
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.collectors import certificates
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.certificates import ADMIN, Credential, CredentialKind
+from runbook.survey.facts.certificates import ADMIN, CA, Credential, CredentialKind
 from runbook.survey.facts.setup import HostSetup
 
 
@@ -69,7 +70,7 @@ def _pair_of(paths: Paths) -> surveying.KeyPair:
 def _try_credentials(plan: Plan, visit: Visit) -> Collecting[HostSetup]:
     host = visit.host_facts
     setup = host.setup
-    if (kubeconfig := _other_kubeconfig(plan, host)) and (yield from _is_sound_kubeconfig(kubeconfig)):
+    if (kubeconfig := _other_kubeconfig(plan, host)) and (yield from _is_sound_kubeconfig(visit, kubeconfig)):
         setup = replace(setup, paths=replace(setup.paths, kubeconfig=kubeconfig), kubeconfig=kubeconfig)
     if (pair := _other_pair(plan, host)) and visit.target.node.has_tls:
         accepted, _ = yield from surveying.try_pairs(visit, [pair])
@@ -80,11 +81,21 @@ def _try_credentials(plan: Plan, visit: Visit) -> Collecting[HostSetup]:
     return setup
 
 
-def _is_sound_kubeconfig(path: str) -> Collecting[bool]:
-    files = [Credential(role=ADMIN, path=path, kind=CredentialKind.KUBECONFIG, needed=True)]
+def _is_sound_kubeconfig(visit: Visit, path: str) -> Collecting[bool]:
+    """It must be of the cluster's CA, and the checks must still find kubeadm's kubeconfigs."""
+    node, api = visit.target.node, visit.host_facts.setup.api
+    pki = kubernetes_pki_directory(visit.target.plan, node)
+    planned_node = replace(node, paths=replace(node.paths, kubeconfig=path))
+    if kubeconfig_directory(planned_node, pki) != kubeconfig_directory(node, pki):
+        return False
+    ca = (api and api.file("client-ca-file")) or f"{pki}/ca.crt"
+    files = [
+        Credential(role=CA, path=ca, kind=CredentialKind.AUTHORITY),
+        Credential(role=ADMIN, path=path, kind=CredentialKind.KUBECONFIG, ca=ca, needed=True),
+    ]
     answers = yield {"kubeconfig": certificates.question(files)}
     flaws = find_flaws(certificates.parse_answer(files, answers["kubeconfig"]))
-    return all(flaw.cause is EXPIRES_SOON for flaw in flaws)
+    return all(flaw.cause is EXPIRES_SOON for flaw in flaws if flaw.file.role == ADMIN)
 
 
 def note_replaced_paths(draft: Draft, plan: Plan) -> None:

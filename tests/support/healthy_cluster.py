@@ -316,7 +316,8 @@ def certificates_text(node: Node, changes: Mapping[str, str] | None = None, at: 
         *credentials.list_personal_kubeconfigs(node, ""),
     )
     paths = [path for file in files for path in (file.path, file.key) if path]
-    for path in dict.fromkeys([*paths, "/etc/kubernetes/pki/etcd/healthcheck-client.key"]):
+    own_files = ("/etc/kubernetes/pki/etcd/healthcheck-client.key", "/root/team/admin.conf")
+    for path in dict.fromkeys([*paths, *own_files]):
         changed = [new for end, new in (changes or {}).items() if path.endswith(end)]
         text += f"== {path}\n{changed[-1] if changed else _credential(node, path, at)}"
     return text

@@ -16,10 +16,12 @@ from runbook.base.errors import HostLocked, Refused, format_closing
 from runbook.base.layout import Screen
 from runbook.cli import triage as command
 from runbook.cli.main import cli
+from runbook.discovery.draft import Draft
 from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts, make_plan_from
+from runbook.discovery.planned_paths import with_planned_credentials
 from runbook.model.command_lines import triage_command
 from runbook.model.host_lock import LockHolder
-from runbook.model.plan import Paths
+from runbook.model.plan import FreshHosts, Paths
 from runbook.model.repairs import Undelete, repair_from_values
 from runbook.planfile.load import load, load_with_warnings, validate
 from runbook.stores.known_location import find_location
@@ -31,6 +33,7 @@ from runbook.triage.examine import require_unlocked
 from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.restores import with_plan
 from runbook.triage.way import Way
+from tests.support.healthy_cluster import b64, certificate
 from tests.support.init_desk import Desk
 from tests.unit.triage.sketches import changed, cluster, decide, situation
 
@@ -159,6 +162,24 @@ def test_the_teams_credentials_are_kept_on_the_hosts_where_they_work(team, does_
     assert [node.paths for node in load(Path(team.restore().plan)).nodes] == [OWN, OWN, Paths()]
 
 
+def test_a_kubeconfig_of_another_ca_is_not_kept(team):
+    team.write(paths={"kubeconfig": OWN.kubeconfig})
+    client, ca = b64(certificate("DNS:admin", by="former")), b64(certificate("", by="former"))
+    team.desk.machines[2].pki = {"super-admin.conf": f"{client}\nserver https://api:6443\ntrusts {ca}\nnames \n"}
+    written = load(Path(team.restore().plan))
+    assert [node.paths.kubeconfig for node in written.nodes] == [OWN.kubeconfig, OWN.kubeconfig, Paths.kubeconfig]
+
+
+@pytest.mark.parametrize(("etcd_ca", "is_kept"), [(Paths.etcd_ca, True), ("/data/pki/etcd/ca.crt", False)])
+def test_a_kubeconfig_is_not_kept_if_the_checks_would_then_miss_kubeadms(team, etcd_ca, is_kept):
+    team.write(paths={"kubeconfig": "/root/team/admin.conf"})
+    request = team.ask()
+    (host, *_), _ = ask_hosts(replace(request, snapshot=""))
+    host = replace(host, setup=replace(host.setup, paths=Paths(etcd_ca=etcd_ca)))
+    (host,) = with_planned_credentials(request.origin.plan, [host])
+    assert (host.setup.paths.kubeconfig == "/root/team/admin.conf") == is_kept
+
+
 def test_a_silent_node_keeps_its_own_paths(team):
     team.write(nodes=[*NODES[:2], NODES[2] | {"paths": {"dataDir": "/mnt/etcd"}}], paths={"walDir": "/stale"})
     team.desk.machines = team.desk.machines[:2]
@@ -202,6 +223,46 @@ def test_new_machines_from_another_source_come_with_a_word_on_the_teams_plan(tea
     (step,) = advise_new_machines(team, "--snapshot", "etcd.db").next
     assert "--snapshot etcd.db " in step.command
     assert "git/team.yaml" in step.note
+
+
+@pytest.mark.parametrize("choice", ["?name=prod.db", "?at=2026-04-09T14:00:00Z", "?until=2026-04-09T14:00:00Z"])
+def test_new_machines_get_the_snapshot_that_the_plan_has_chosen(team, monkeypatch, choice):
+    def stop(url: str, *_: object) -> None:
+        raise Asked(url)
+
+    monkeypatch.setattr("runbook.discovery.fresh_hosts.read_backup", stop)
+    team.write(snapshot={"from": f"s3://backups/prod{choice}"})
+    with pytest.raises(Asked) as asked:
+        team.desk.init("--fresh-hosts", "--host", "10.0.1.10", "--snapshot", "git/team.yaml")
+    assert asked.value.args == (f"s3://backups/prod{choice}",)
+
+
+def test_triage_does_not_lead_new_machines_to_an_old_choice_of_the_plan(team):
+    team.write(snapshot={"from": "s3://backups/prod?name=prod.db"})
+    (step,) = advise_new_machines(team).next
+    assert "--snapshot s3://backups/prod " in step.command
+
+
+def test_triage_advises_no_plan_that_init_would_take_for_a_snapshot(team):
+    request = team.ask()
+    plan = replace(request.origin.plan, file=team.file.rename(team.file.with_suffix(".json")))
+    team.ask = lambda: replace(request, origin=replace(request.origin, plan=plan))
+    (step,) = advise_new_machines(team).next
+    assert "--snapshot file:///srv/backups " in step.command
+
+
+def test_new_machines_keep_the_checksum_of_the_plans_file(team):
+    team.write(snapshot={"from": "../etcd.db", "sha256": 64 * "a"})
+    source = SnapshotCandidate(f"{team.desk.home.as_uri()}?name=etcd.db")
+    draft = Draft(source=source, fresh_hosts=FreshHosts("api:6443", "api:6443", (), ()))
+    team.ask().origin.write_into_restore(draft)
+    assert draft.kept["snapshot"] == {"sha256": 64 * "a"}
+
+
+def test_a_worker_that_has_become_a_control_plane_is_no_worker_any_more(team):
+    team.write(nodes=NODES[:2], steps=[], workers=["w1", NODES[2]["host"]])
+    written = load(Path(team.restore("wiped wiped wiped", STORE, "--host", NODES[2]["host"]).plan))
+    assert [worker.host for worker in written.workers] == ["w1"]
 
 
 def test_new_machines_refuse_a_plan_whose_source_was_on_the_old_ones(team):
