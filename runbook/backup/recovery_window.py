@@ -277,6 +277,8 @@ def _date_last_write(
         arrival = _find_arrival_in_log(base, point.revision) or base.sidecar.taken_at
         return arrival, arrival
     changed_after, first_seen = _date_by_snapshots(base.sidecar, good)
+    if not base.segments and _are_copies_of_one_save([sidecar for sidecar in good if sidecar.taken_at >= first_seen]):
+        changed_after = first_seen
     earlier_bases = [
         sidecar
         for sidecar in good
@@ -300,6 +302,12 @@ def _date_by_snapshots(chosen: Sidecar, newest_first: Sequence[Sidecar]) -> tupl
             return sidecar.taken_at if sidecar.revision < chosen.revision else None, first_seen
         first_seen = sidecar.taken_at
     return None, first_seen
+
+
+def _are_copies_of_one_save(sidecars: Sequence[Sidecar]) -> bool:
+    """A pushed copy of a saved snapshot is no second look at the cluster, so it shows no freeze."""
+    saved = [sidecar for sidecar in sidecars if sidecar.cluster_id]
+    return len(saved) == 1 < len(sidecars) and all(sidecar.sha256 == saved[0].sha256 for sidecar in sidecars)
 
 
 def _find_arrival_in_log(log: BaseSnapshot, revision: int) -> datetime | None:

@@ -29,6 +29,7 @@ from tests.support.shipped_logs import History
 from tests.support.store import PUBLIC, REVISION, SAMPLE
 
 pytestmark = pytest.mark.slow
+OTHER_FILE = {"sha256": 64 * "b"}
 
 
 @pytest.fixture
@@ -256,6 +257,19 @@ def test_a_pushed_snapshot_with_leases_raises_no_doubt(history):
 def test_frozen_data_passes_only_if_the_store_shows_a_recent_write(history, cluster_id, revision_by_hours, reference):
     for hours, revision in revision_by_hours.items():
         history.save(hours, cluster_id=cluster_id, revision=revision)
+    assert judge(history, "7h") == reference
+
+
+@pytest.mark.parametrize(
+    ("saved", "pushed", "reference"),
+    [([3], {}, ""), ([8], {}, "backup-too-old"), ([3, 2], {}, "backup-too-old"), ([3], OTHER_FILE, "backup-too-old")],
+    ids=["recent", "old", "saved twice", "no copy"],
+)
+def test_a_pushed_copy_of_a_saved_snapshot_is_as_old_as_that(history, saved, pushed, reference):
+    history.save(9, cluster_id="a", revision=40)
+    for hours in saved:
+        history.save(hours, cluster_id="a", revision=50)
+    history.save(0, cluster_id="", revision=50, **pushed)
     assert judge(history, "7h") == reference
 
 
