@@ -76,6 +76,8 @@ class BaseSnapshot:
     """For an error: where the next log begins, if that is just after the time that was asked for."""
     trusts_date: bool = False
     """See :class:`ShippedTimes`."""
+    begun_at_moment: BaseSnapshot | None = None
+    """A snapshot without a log whose date is the time that was asked for. It is taken if no log has that time."""
 
     def read_segments(self) -> Iterator[segment.Segment]:
         """Read by number, not by the store's list, so that a gap shows. Raises StoreTrouble and Unsealable."""
@@ -194,8 +196,15 @@ def find_bases(
         return list(_skip_covered_bases(old_enough, continues_by_metadata))
     bases = _take_bases_to_try(_skip_covered_bases(old_enough, continues), until)
     if until or name:
-        return [replace(base, next_log_hint=hint) for base in bases]
+        begun_at_moment = None if name else _find_begun_at(all_bases, latest)
+        return [replace(base, next_log_hint=hint, begun_at_moment=begun_at_moment) for base in bases]
     return [replace(base, late=late_arrivals.find_late_snapshots(listed, base.sidecar)) for base in bases]
+
+
+def _find_begun_at(bases: Sequence[BaseSnapshot], time: datetime | None) -> BaseSnapshot | None:
+    """`snapshot list` prints the date of such a snapshot as the latest moment."""
+    found = (base for base in bases if base.sidecar.taken_at == time and not base.segments)
+    return next((replace(base, trusts_date=True) for base in found), None)
 
 
 def _describe_next_log(newest_first: Sequence[BaseSnapshot], until: str) -> str:

@@ -213,6 +213,8 @@ def _build_on_stored_base(
     is_too_new = failures[0].reference in restoring.BASE_TOO_NEW
     if is_too_new and (last_resort := restoring.as_last_resort(newest_base, recovery.until)):
         return build_on(last_resort)
+    if newest_base.begun_at_moment:
+        return build_on(newest_base.begun_at_moment)
     problems = [error.problem for error in failures]
     if newest_base.next_log_hint:
         problems[0] = f"{newest_base.next_log_hint}; with the older {newest_base.sidecar.name}: {problems[0]}"

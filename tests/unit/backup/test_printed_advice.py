@@ -10,11 +10,12 @@ import pytest
 from click.testing import CliRunner
 
 from runbook.backup.follow.chain import Chain
-from runbook.base.errors import RunbookError
+from runbook.base.errors import Refused, RunbookError
 from runbook.cli.main import cli
 from runbook.etcd_files.wal.records import encode_message
 from runbook.members.followed.segment import Header
 from runbook.members.recovery.rebuild import open_database
+from runbook.operate.snapshots import recovered_snapshot
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.operate.snapshots.store_selection import select_snapshot
 from runbook.planfile.load import load
@@ -101,6 +102,26 @@ def test_the_earliest_moment_is_the_oldest_snapshot_with_a_warning(history, has_
     assert any(note["id"] == "skew" and note["do"] for note in report.notes)
     with pytest.raises(RunbookError, match="nothing from before"):
         restore_until(history, rfc3339(oldest.taken_at - SECOND))
+
+
+@pytest.mark.parametrize("older_has_log", [False, True])
+def test_the_latest_moment_is_a_snapshot_that_no_log_reaches(history, monkeypatch, older_has_log):
+    def refuse(plan, recovery, base, stack, log):
+        if not log:
+            raise Refused("m1: its log does not continue this snapshot", reference="wal-of-other-cluster")
+        return build(plan, recovery, base, stack, log)
+
+    build = recovered_snapshot.build_snapshot
+    monkeypatch.setattr(recovered_snapshot, "build_snapshot", refuse)
+    older = history.save(30, cluster_id="a")
+    if older_has_log:
+        ship_writes(history, older, [20])
+    newest = history.save(1, cluster_id="b")
+    report = restore_until(history, history.json(history.plan())["restorable"]["latest"])
+    assert (report.base, report.revision) == (newest.name, REVISION)
+    assert any(note["id"] == "skew" and note["do"] for note in report.notes)
+    with pytest.raises(RunbookError):
+        restore_until(history, rfc3339(newest.taken_at - SECOND))
 
 
 @pytest.mark.parametrize("spoil", [lambda file: file.unlink(), lambda file: file.write_text("rot")])
