@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -18,7 +19,7 @@ from runbook.model.network_address import normalize_host
 from runbook.model.plan import Node, Paths, RestorePlan, Ssh
 from runbook.model.plan_keys import values_by_field
 from runbook.model.recovery_url import is_salvage, snapshot_part
-from runbook.model.snapshot_url import is_store_reference, parse_reference
+from runbook.model.snapshot_url import LATEST, is_store_reference, parse_reference
 from runbook.planfile import load as planfile
 from runbook.planfile.formats import check_token
 from runbook.planfile.sources import absolute_local_path
@@ -101,6 +102,7 @@ class Origin:
         draft.kept["steps"] = place_commands(draft, self.plan, "step", spec.get("steps", ()))
         draft.kept["snapshot"] = self._keep_snapshot_settings(draft)
         self._keep_token(draft)
+        self._warn_of_added_log(draft)
         if spec.get("cluster", {}).get("bumpRevision", 0) > draft.bump:  # the team may know of higher revisions
             draft.bump = self.plan.cluster.bump_revision
             draft.forget("bump")
@@ -127,6 +129,18 @@ class Origin:
         if own_paths:
             draft.note(f"node {node.name}", f"except for its own paths, which are those of {self.plan.file.name}")
         return replace(node, paths=replace(node.paths, **values_by_field(Paths, own_paths)))
+
+    def _warn_of_added_log(self, draft: Draft) -> None:
+        """The plan may leave the shipped log out because that has the accident. Triage explains its own choice."""
+        snapshot = self.plan.snapshot
+        leaves_log_out = snapshot.store and not snapshot.recovery and self.source == self.backups
+        if draft.fresh_hosts and leaves_log_out and draft.source.url == f"{self.backups}?latest":
+            without_log = shlex.quote(f"{self.backups}?{LATEST}")
+            draft.warn(
+                "snapshot",
+                f"{self.plan.file.name} restores only the newest snapshot, but this plan also replays the shipped log, "
+                f"with any accident in it; to leave the log out, give preview and run --snapshot {without_log}",
+            )
 
     def _keep_token(self, draft: Draft) -> None:
         """A fixed token may be that of the old cluster, and a dead etcd cannot tell."""

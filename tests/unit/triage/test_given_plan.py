@@ -259,6 +259,18 @@ def test_new_machines_keep_the_checksum_of_the_plans_file(team):
     assert draft.kept["snapshot"] == {"sha256": 64 * "a"}
 
 
+@pytest.mark.parametrize(
+    ("planned", "written", "is_told"),
+    [("?latest=verified", "?latest", True), ("?latest", "?latest", False), ("?latest=verified", "/a.db", False)],
+)
+def test_new_machines_are_told_of_a_log_that_the_plan_leaves_out(team, planned, written, is_told):
+    team.write(snapshot={"from": f"s3://backups/prod{planned}"})
+    source = SnapshotCandidate(f"s3://backups/prod{written}")
+    draft = Draft(source=source, fresh_hosts=FreshHosts("api:6443", "api:6443", (), ()))
+    team.ask().origin.write_into_restore(draft)
+    assert any("--snapshot 's3://backups/prod?latest=verified'" in text for text in draft.warnings) == is_told
+
+
 def test_a_worker_that_has_become_a_control_plane_is_no_worker_any_more(team):
     team.write(nodes=NODES[:2], steps=[], workers=["w1", NODES[2]["host"]])
     written = load(Path(team.restore("wiped wiped wiped", STORE, "--host", NODES[2]["host"]).plan))
