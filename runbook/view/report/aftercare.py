@@ -514,7 +514,7 @@ def _describe_lost_objects(lost: RunLoss, objects: Loss) -> list[str]:
 
 def _describe_no_change(lost: RunLoss) -> str:
     if lost.newer_copies:
-        return f"changes {_describe_since(lost)}, which only a newer copy has"
+        return "changes that only another copy has"  # of another history, they may be older than the source
     if lost.count.is_lower_bound:
         return f"possibly some changes, although runbook found no object created or changed {_describe_since(lost)}"
     return f"nothing: no object was created or changed {_describe_since(lost)}"
