@@ -311,11 +311,21 @@ class VerdictScreen:
         best, *others = remaining
         plan = f". Its plan is {best.way.plan}" if best.way and best.way.plan else ""
         unread = " could not be compared with the cluster without the age key; so far," if best.awaits_key else ":"
-        yield from self._format_labelled("Newer:", f"{best.copy}{unread} {best.copy.reason}{plan}")
+        finding = f"{best.copy}{unread} {best.copy.reason}"
+        if best.way and plan and self._omits_plan(best.way):
+            yield from self._format_labelled("Newer:", f"{finding}; --explain has its steps")
+            yield from self._format_labelled("Newer:", listed(map(_name_copy, others)))
+            return
+        yield from self._format_labelled("Newer:", f"{finding}{plan}")
         if best.way:
             steps = _steps_before_plan(best.way) if plan and not best.copy.unplanned_host else best.way.steps
             yield from self._format_commands(step for step in steps if step not in self.ways[0].steps)
         yield from self._format_labelled("Newer:", listed(map(_describe_with_plan, others)))
+
+    def _omits_plan(self, way: Way) -> bool:
+        """If only some options kept their plans, those would look like the way forward."""
+        own_work = [step for step in _steps_before_plan(way) if step not in self.ways[0].steps]
+        return bool(own_work) and self.brevity >= Brevity.OTHER_PLANS
 
     def _format_unread_files(self) -> Iterator[str]:
         """Yield the files that stayed unread, although they may have other writes."""
@@ -363,9 +373,13 @@ class VerdictScreen:
             yield from self._format_labelled("Lost:", restore.loses)
 
 
+def _name_copy(newer: NewerOption) -> str:
+    return newer_copies.name_copy(newer.copy.source, other_cluster=newer.other_cluster)
+
+
 def _describe_with_plan(newer: NewerOption) -> str:
     """A plan that needs a fetch first is not named without that command."""
-    place = newer_copies.name_copy(newer.copy.source, other_cluster=newer.other_cluster)
+    place = _name_copy(newer)
     if newer.way and newer.way.plan and not newer.copy.unplanned_host:
         return f"{place} (plan {newer.way.plan})"
     return place

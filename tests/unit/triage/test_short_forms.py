@@ -7,11 +7,13 @@ import pytest
 
 from runbook.base.errors import NextStep
 from runbook.base.layout import UNLIMITED
+from runbook.sources.copies.copy import CopyKind, CopyState
 from runbook.supervisors.observation import Exit
 from runbook.survey.cause import Cure
 from runbook.survey.causes.exits import UNKNOWN
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.survey.facts.snapshot import FoundCopy, SnapshotCandidate
 from runbook.triage.grouping import describe_evidence
+from runbook.triage.newer_copies import NewerOption
 from runbook.triage.run import replay
 from runbook.triage.verdict import Brevity, VerdictScreen
 from runbook.triage.way import advise_stopping_etcd, by_hand
@@ -73,6 +75,22 @@ def test_no_plan_is_named_without_the_work_before_it(saving):
     ways = [replace(way, plan="survivor.yaml", steps=steps) if way.id is Cure.SURVIVOR else way for way in made.ways]
     text = form(replace(made, ways=ways), saving)
     assert ("survivor.yaml" in text) == ("powered off" in text) == (saving < Brevity.OTHER_PLANS)
+
+
+@pytest.mark.parametrize("saving", Brevity)
+def test_plans_for_other_copies_do_not_outlast_the_survivors(saving):
+    made = report(cluster("waits silent silent"))
+    survivor = next(way for way in made.ways if way.id is Cure.SURVIVOR)
+
+    def planned(name):
+        return replace(survivor, plan=name, steps=(by_hand("keep m2 off"), NextStep(f"runbook run {name}")))
+
+    ways = [planned("survivor.yaml") if way is survivor else way for way in made.ways]
+    copies = [FoundCopy(f"host://m1/{name}.db", CopyKind.BACKUP, CopyState.VERIFIED, "") for name in "ab"]
+    newer = [NewerOption(copy, planned(f"newer-{number}.yaml")) for number, copy in enumerate(copies, 1)]
+    text = "\n".join(VerdictScreen(made.situation, ways, (), (), UNLIMITED, saving, newer).lines())
+    assert all(copy.source in text for copy in copies)
+    assert ("newer-1.yaml" in text) == ("newer-2.yaml" in text) == ("survivor.yaml" in text) == ("m2 off" in text)
 
 
 def test_only_quoted_text_is_cut():
