@@ -165,29 +165,15 @@ def find_bases(
     """
     now = datetime.now(UTC)
     listed = listed or _read_catalogue(store, now, until, name)
-    good = find_usable(store, listed, None, now, cluster)
-    names, latest, disk_warnings = (
-        sorted(all_names_of(listed.items, good[0].cluster)),
-        _parse_until_time(until),
-        warnings_about_missing_disks(store),
-    )
-    all_bases = []
-    for sidecar in good:
-        unread = [item for alias in names for item in listed.from_later_release(alias, sidecar.taken_at)]
-        faulty = [item for alias in names for item in listed.faulty(alias, sidecar.taken_at, latest)]
-        all_bases.append(BaseSnapshot(store, sidecar, listed.segments(sidecar.name), unread, faulty, disk_warnings))
+    latest = _parse_until_time(until)
+    all_bases = _list_bases(store, listed, find_usable(store, listed, None, now, cluster), latest)
     if followed and not (all_bases := [base for base in all_bases if base.segments]):
         raise Refused(f"no snapshot in {store.url} has a shipped log", reference="followed-log-missing")
     old_enough = [base for base in all_bases if _is_requested(base.sidecar, name, until)]
     if name and not old_enough:
         raise Refused(f"{store.url} no longer has an intact {name}", reference="snapshot-unavailable")
-    hint = _describe_next_log(all_bases, until)
     if not old_enough:
-        oldest = all_bases[-1].sidecar
-        if oldest.taken_at == latest:  # `snapshot list` prints this as the earliest moment
-            return [replace(all_bases[-1], trusts_date=True)]
-        message = hint or f"until={until} is before the oldest base in {store.url}, from {oldest.at}"
-        raise Refused(f"{message}; the store has nothing from before that moment", reference="moment-outside-window")
+        return [_take_oldest_at_its_date(all_bases, until)]
     if not name:
         require_no_gap(
             store, listed, old_enough[0].sidecar, _latest_base_time(until, all_bases[: all_bases.index(old_enough[0])])
@@ -196,9 +182,34 @@ def find_bases(
         return list(_skip_covered_bases(old_enough, continues_by_metadata))
     bases = _take_bases_to_try(_skip_covered_bases(old_enough, continues), until)
     if until or name:
+        hint = _describe_next_log(all_bases, until)
         begun_at_moment = None if name else _find_begun_at(all_bases, latest)
         return [replace(base, next_log_hint=hint, begun_at_moment=begun_at_moment) for base in bases]
     return [replace(base, late=late_arrivals.find_late_snapshots(listed, base.sidecar)) for base in bases]
+
+
+def _list_bases(
+    store: Store, listed: catalogue.Catalogue, usable: Sequence[Sidecar], latest: datetime | None
+) -> list[BaseSnapshot]:
+    """Return each snapshot with its log, and with the later files that cannot be used."""
+    names = sorted(all_names_of(listed.items, usable[0].cluster))
+    disk_warnings = warnings_about_missing_disks(store)
+    bases = []
+    for sidecar in usable:
+        unread = [item for alias in names for item in listed.from_later_release(alias, sidecar.taken_at)]
+        faulty = [item for alias in names for item in listed.faulty(alias, sidecar.taken_at, latest)]
+        bases.append(BaseSnapshot(store, sidecar, listed.segments(sidecar.name), unread, faulty, disk_warnings))
+    return bases
+
+
+def _take_oldest_at_its_date(newest_first: Sequence[BaseSnapshot], until: str) -> BaseSnapshot:
+    """`snapshot list` prints that date as the earliest moment. Raises Refused for an earlier one."""
+    oldest = newest_first[-1]
+    if oldest.sidecar.taken_at == _parse_until_time(until):
+        return replace(oldest, trusts_date=True)
+    too_early = f"until={until} is before the oldest base in {oldest.store.url}, from {oldest.sidecar.at}"
+    message = _describe_next_log(newest_first, until) or too_early
+    raise Refused(f"{message}; the store has nothing from before that moment", reference="moment-outside-window")
 
 
 def _find_begun_at(bases: Sequence[BaseSnapshot], time: datetime | None) -> BaseSnapshot | None:
