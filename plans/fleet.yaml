@@ -44,7 +44,7 @@ spec:
     deadline: 6h                  # for the whole Job
     overdue: 48h                  # for the report
     namespace: runbook
-    image: registry.internal/runbook:0.8.0
+    image: registry.internal/runbook:0.9.0
     secret: store-credentials     # becomes environment variables
     keys: drill-keys              # mounted at /etc/runbook/keys
     parallelism: 2
