@@ -24,7 +24,7 @@ jobs:
         env:
           RUNBOOK_AGE_IDENTITY: /etc/runbook/backup.key
           SLACK_WEBHOOK: ${{ secrets.SLACK_WEBHOOK }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: always()
         continue-on-error: true  # this action refuses GitHub Enterprise Server and Gitea
         with:
