@@ -77,15 +77,20 @@ def place(store: Store, cluster: str, reason: str, at: datetime) -> None:
 
 
 def release(store: Store, cluster: str) -> None:
-    """End the hold, if there is one. Raises StoreTrouble."""
+    """End the hold, if there is one. Raises StoreTrouble.
+
+    The file is rewritten rather than removed, because the copy to a second site passes on no removals.
+    """
     with contextlib.suppress(OSError):
         _marker_path(store, cluster).unlink()
     if not _describe_stored(store, cluster):
         return
     try:
-        store.remove(cluster + _SUFFIX)
-    except StoreTrouble:  # these credentials may not delete, because another machine prunes
         _write(store, cluster, {"held": False})
+    except StoreTrouble:  # the store is full, or lets no file be overwritten
+        store.remove(cluster + _SUFFIX)
+        with contextlib.suppress(StoreTrouble):
+            _write(store, cluster, {"held": False})
 
 
 def _marker_path(store: Store, cluster: str) -> Path:

@@ -230,7 +230,8 @@ def test_a_hold_binds_all_commands_until_all_members_agree(site):
     site.save(DIFFER, dead="m2")
     assert (site.count(), site.metric("members_unusable")) == (5, 1)
     site.save()
-    assert (len(site.store.files), site.metric("prune_blocked")) == (2, 0)
+    assert (site.count(), site.metric("prune_blocked")) == (1, 0)
+    assert json.loads(site.store.files["prod.hold.json"])["held"] is False
 
 
 def test_a_save_removes_no_snapshot_that_an_unfinished_run_may_need(site):

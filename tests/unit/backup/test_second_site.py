@@ -1,15 +1,18 @@
 """A store that was copied, with new dates, in another order and to another address, restores the same data."""
 
 import os
+import re
 import shutil
 import subprocess
 import time
+from pathlib import Path
 
 import pytest
 
 from runbook.backup.pruning import Pruner
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile.load import load
+from runbook.stores import hold
 from runbook.stores.files import LocalStore
 from tests.support.backup_plan import backup
 from tests.support.following import Site
@@ -127,3 +130,49 @@ def test_the_leftover_of_an_interrupted_rclone_is_no_backup(history, monkeypatch
     file.rename(f"{file}.0a1b2c3d.partial")
     assert history.json(history.plan())["restorable"] == expected
     assert history.restore(history.plan())[1] == expected["latest"]
+
+
+def documented_commands(page, word):
+    """Return the page's block of shell commands that has this word, without its lines for runbook."""
+    text = (Path(__file__).parents[3] / "docs" / page).read_text()
+    (block,) = [block for block in re.findall(r"```sh\n(.*?)```", text, re.DOTALL) if word in block]
+    return re.sub(r"(?m)^runbook .*\n", "", block)
+
+
+def run_with_two_remotes(history, commands):
+    if not shutil.which("rclone"):
+        pytest.skip("rclone is not installed")
+    commands = commands.replace("main:backups/prod", str(history.shelf.path))
+    offsite = {"RCLONE_CONFIG_OFFSITE_TYPE": "alias", "RCLONE_CONFIG_OFFSITE_REMOTE": str(history.home / "offsite")}
+    variables = os.environ | offsite | {"RCLONE_CONFIG": os.devnull}
+    subprocess.run(["sh", "-c", commands], cwd=history.home, env=variables, check=True)
+
+
+def test_the_documented_commands_bring_back_a_store_that_was_overwritten_twice(history):
+    copy = documented_commands("backups.md", "--backup-dir")
+    assert copy == documented_commands("reference/stores.md", "--backup-dir")
+    expected = history.restore(history.plan(**history.signed))
+    run_with_two_remotes(history, copy)
+    files = sorted(history.shelf.path.iterdir())
+    for damaged in (files[::2], files[::3]):
+        for file in damaged:
+            file.write_bytes(os.urandom(file.stat().st_size))
+        run_with_two_remotes(history, copy)
+        time.sleep(1)  # the next run needs a directory of its own
+
+    run_with_two_remotes(history, documented_commands("reference/stores.md", "--ignore-existing"))
+    recovered = (history.home / "recovered").as_uri()
+    source, reaches = history.restore(history.plan(f"{recovered}?latest", **history.signed))
+    assert (source.replace(recovered, history.shelf.path.as_uri()), reaches) == expected
+
+
+def test_a_hold_begins_and_ends_at_the_second_site_too(history):
+    copy = documented_commands("backups.md", "--backup-dir")
+    first, second = LocalStore(history.shelf.path), LocalStore(history.home / "offsite/backups/prod")
+    for _ in range(2):
+        hold.place(first, "prod", "the members differ", history.ago(0))
+        run_with_two_remotes(history, copy)
+        assert hold.describe(second, "prod")
+        hold.release(first, "prod")
+        run_with_two_remotes(history, copy)
+        assert not hold.describe(second, "prod")
