@@ -37,7 +37,9 @@ from runbook.view.progress import waiting
 
 @click.command(epilog="Example: runbook init --host root@10.0.1.10 --snapshot etcd.db -o plan.yaml")
 @with_host_options(
-    "A control-plane host (repeatable). Name all, the dead ones too. A drill needs none.", required=False
+    "A control-plane host (repeatable). Name all, the dead ones too. A drill needs none.",
+    required=False,
+    command_timeout=True,
 )
 @click.option(
     "--kind",

@@ -17,6 +17,7 @@ from runbook.hosts.host_argument import local_host_argument
 from runbook.model.durations import parse_duration
 from runbook.model.login_options import LoginOptions
 from runbook.model.plan import Transport
+from runbook.model.time_limit import COMMAND_TIMEOUT_OPTION, TimeLimit
 
 Verb = TypeVar("Verb", bound=Callable[..., object])
 
@@ -26,6 +27,11 @@ def _parse_seconds(_ctx: click.Context, _param: click.Parameter, text: str | Non
         return None if text is None else parse_duration(text)
     except ValueError as error:
         raise click.BadParameter(f"{text!r} {error}; allowed: a duration such as 30s") from None
+
+
+def _parse_command_timeout(ctx: click.Context, param: click.Parameter, text: str | None) -> float | None:
+    seconds = _parse_seconds(ctx, param, text)
+    return None if seconds is None else TimeLimit(seconds, COMMAND_TIMEOUT_OPTION)
 
 
 _FILE = click.Path(path_type=Path)
@@ -51,18 +57,27 @@ _OPTIONS = (
         help="SSH client. Default: auto.",
     ),
 )
+_COMMAND_TIMEOUT = click.option(
+    COMMAND_TIMEOUT_OPTION,
+    callback=_parse_command_timeout,
+    metavar="DURATION",
+    help="Raise this for a slow host: runbook's commands there get proportionally longer. Default: 60s.",
+)
 
 
-def with_host_options(host_help: str, *, required: bool = True, etcd_first: bool = False) -> Callable[[Verb], Verb]:
+def with_host_options(
+    host_help: str, *, required: bool = True, etcd_first: bool = False, command_timeout: bool = False
+) -> Callable[[Verb], Verb]:
     """Add ``--host``, its alternatives, and the options for the login.
 
     The command gets ``hosts``, which are words for ``Request`` or ``parse_targets``, and ``login_options``.
+    ``command_timeout`` adds ``--command-timeout``.
     """
 
     def decorate(verb: Verb) -> Verb:
         @functools.wraps(verb)
         def with_hosts(*args: Any, **kwargs: Any) -> object:
-            login = LoginOptions(**{field.name: kwargs.pop(field.name) for field in fields(LoginOptions)})
+            login = LoginOptions(**{field.name: kwargs.pop(field.name, None) for field in fields(LoginOptions)})
             host_sources = HostOptions(**{field.name: kwargs.pop(field.name) for field in fields(HostOptions)})
             if host_sources.inventory_group is not None and not host_sources.inventory:
                 raise click.UsageError("--inventory-group names a group of an Ansible inventory: add --inventory FILE")
@@ -72,7 +87,8 @@ def with_host_options(host_help: str, *, required: bool = True, etcd_first: bool
             return verb(*args, hosts=hosts, login_options=login, **kwargs)
 
         host_option = click.option("--host", "hosts", multiple=True, metavar="[USER@]HOST[:PORT]", help=host_help)
-        for option in reversed((host_option, *_OPTIONS)):
+        extra_options = (_COMMAND_TIMEOUT,) if command_timeout else ()
+        for option in reversed((host_option, *_OPTIONS, *extra_options)):
             option(with_hosts)
         return cast("Verb", with_hosts)
 

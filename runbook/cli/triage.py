@@ -45,6 +45,7 @@ def _plan_digest(plan: Path) -> str:
 @with_host_options(
     "A control-plane host (repeatable). One is enough. Default: those of PLAN, or --local on a control plane.",
     required=False,
+    command_timeout=True,
 )
 @click.option("--discover", is_flag=True, help="Also log in to the hosts in etcd's member list and in the manifests.")
 @click.option(

@@ -31,7 +31,7 @@ _FILE = click.Path(path_type=Path)
 @click.command(epilog="Example: runbook undelete namespace/shop --host cp1")
 @click.argument("names", nargs=-1, metavar="OBJECT...")
 @namespace_option("The namespace of the named objects. Alone: this namespace and its objects.")
-@with_host_options("A control plane whose API server works. With external etcd, also a member.")
+@with_host_options("A control plane whose API server works. With external etcd, also a member.", command_timeout=True)
 @click.option(
     "--snapshot", default="", metavar="URL", help="Any source of `snapshot extract`. Default: etcd's history."
 )

@@ -40,6 +40,7 @@ def render(
         **({"etcd": plan_writer.render_etcd(draft)} if draft.runs_as.etcd_unit else {}),
         "tools": plan_writer.render_tools(draft),
         "paths": plan_writer.render_paths(draft),
+        **plan_writer.render_timeouts(draft),
     }
     return format_document(
         {

@@ -58,6 +58,7 @@ from runbook.model.network_address import normalize_host, parse_ip_address
 from runbook.model.plan import Cluster, Node, Plan, Ssh
 from runbook.model.recovery_url import is_salvage
 from runbook.model.step import RunInputs, Target
+from runbook.model.time_limit import COMMAND_TIMEOUT_OPTION, DEFAULT_COMMAND_TIMEOUT, TimeLimit
 from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.planfile import load as planfile
 from runbook.planfile.characters import check_login
@@ -116,7 +117,8 @@ def parse_login(options: LoginOptions) -> Ssh:
             meaning="--jump takes one jump host; configure a chain of jump hosts in ~/.ssh/config",
             next=(NextStep("runbook init --help", "then run init again with a valid jump host"),),
         )
-    return options.to_ssh()
+    default_limit = TimeLimit(DEFAULT_COMMAND_TIMEOUT, COMMAND_TIMEOUT_OPTION)
+    return options.override(Ssh(command_timeout=default_limit))
 
 
 def _require_private_key(path: Path) -> None:
@@ -203,10 +205,12 @@ class InitRequest:
         """Return the same command, to be typed again; it overwrites the output file."""
         if self.origin and self.is_for_triage:
             return self._command_line_with(self.origin)
+        login = LoginOptions.from_ssh(self.ssh)
         options = {
             "--kind": "" if self.restores else self.kind,
             "--name": self.name,
-            **as_options(LoginOptions.from_ssh(self.ssh).as_plan_values()),
+            **as_options(login.as_plan_values()),
+            **login.command_timeout_option(),
             "--snapshot": str(self.origin.plan.file) if self.origin and self.fresh_hosts else self.snapshot,
             "--tools": self.tools,
             "-o": str(self.out or self.plans or ""),
@@ -226,6 +230,7 @@ class InitRequest:
         plan = origin.plan
         options = {
             **as_options(origin.typed_login.as_plan_values()),
+            **origin.typed_login.command_timeout_option(),
             "--snapshot": "" if self.snapshot == origin.backups else self.snapshot,
             "--tools": "" if self.tools == str(plan.tools.upload) else self.tools,
             "-o": str(self.plans or ""),

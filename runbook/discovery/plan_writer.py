@@ -9,10 +9,11 @@ from typing import Any
 from runbook.base.text import size
 from runbook.discovery.draft import Draft, preview_command, run_command
 from runbook.discovery.settings import etcd_version
-from runbook.model.durations import format_duration
+from runbook.model.durations import format_duration, parse_duration
 from runbook.model.plan import ApiServer, Cluster, FreshHosts, NewerCopy, Node, Ssh, StoreLocation, Worker
 from runbook.model.plan_keys import values_by_key
 from runbook.model.snapshot_url import is_store_reference
+from runbook.model.time_limit import DEFAULT_COMMAND_TIMEOUT, setting_of
 from runbook.planfile.formats import check_line
 from runbook.planfile.schema import RESTORE, editor_comments
 from runbook.planfile.writer import Commented, format_document, one_line
@@ -65,6 +66,7 @@ def render(draft: Draft, surveyed: Sequence[HostFacts], version: str, written_at
     for key, kept in draft.kept.items():
         if kept:
             spec[key] = spec[key] | kept if key in spec else kept
+    spec["timeouts"] |= render_timeouts(draft).get("timeouts", {})
     return format_document(
         {
             "apiVersion": Commented("runbook/v1", [*_header_comments(draft, surveyed, version, written_at, file_name)]),
@@ -137,6 +139,16 @@ def render_control_plane(draft: Draft, surveyed: Sequence[HostFacts]) -> dict[st
     hosts = [_render_node(draft, node, surveyed) for node in draft.api_hosts]
     api_hosts = {"hosts": Commented(hosts, draft.notes("api hosts"))} if hosts else {}
     return {"runsAs": draft.runs_as.control_plane, **api_hosts}
+
+
+def render_timeouts(draft: Draft) -> dict[str, Any]:
+    """Return ``spec.timeouts`` under its key, or nothing. ``--command-timeout`` wins over the original plan."""
+    timeouts = dict(draft.kept.get("timeouts", {}))
+    limit = draft.ssh.command_timeout
+    kept_limit = parse_duration(timeouts["command"]) if "command" in timeouts else DEFAULT_COMMAND_TIMEOUT
+    if setting_of(limit) and limit != kept_limit:
+        timeouts["command"] = format_duration(limit)
+    return {"timeouts": timeouts} if timeouts else {}
 
 
 def render_ssh(draft: Draft) -> dict[str, Any]:

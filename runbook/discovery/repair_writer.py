@@ -46,7 +46,8 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
         **layout,
         "tools": plan_writer.render_tools(draft),
         "paths": plan_writer.render_paths(draft),
-        **{key: draft.kept[key] for key in ("timeouts", "notify", "directory") if key in draft.kept},
+        **plan_writer.render_timeouts(draft),
+        **{key: draft.kept[key] for key in ("notify", "directory") if key in draft.kept},
         **({"triage": next_triage} if next_triage else {}),
     }
     if nodes_down:

@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass, field, replace
 from runbook.base.ip_versions import with_port
 from runbook.model.plan import Node, RepairPlan, RestorePlan, Ssh
 from runbook.model.step import RunInputs, Target
+from runbook.model.time_limit import DEFAULT_COMMAND_TIMEOUT
 from runbook.model.transport import NODE_FILE
 
 HOST_OPTION = "--host"
@@ -37,6 +38,8 @@ class Address:
     """The place where a person wrote ``host``, for messages."""
     node_file: str = field(default="", compare=False, repr=False)
     """The file in which a run has recorded the host's node. It is no part of the login."""
+    command_timeout: float = DEFAULT_COMMAND_TIMEOUT
+    """Scales the built-in time limits of the commands on this host."""
 
     @classmethod
     def from_target(cls, target: Target) -> Address:
@@ -66,6 +69,7 @@ class Address:
             connect_timeout=ssh.connect_timeout,
             transport=ssh.transport,
             user_is_default=ssh.user_is_default,
+            command_timeout=ssh.command_timeout,
         )
 
     def jump_host(self, destination: str) -> Address:

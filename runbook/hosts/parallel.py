@@ -30,6 +30,7 @@ from runbook.hosts.default_user import is_user_certain
 from runbook.model.plan import Worker
 from runbook.model.sequels import fill_upload
 from runbook.model.step import Action, Command, Result, Target, Upload
+from runbook.model.timeouts import with_scaled_limit
 from runbook.model.transport import Claim, CommandRecorder, FileChunk
 from runbook.model.workers import MAX_PARALLEL_WORKERS
 
@@ -241,20 +242,21 @@ class SshHosts:
                 return filled_action
             result = self._upload(link, filled_action, key, call)
         elif action.skips_wrapper or not action.changes:
-            return remote_command.run_bare(link, action)
+            return remote_command.run_bare(link, with_scaled_limit(action, link.address.command_timeout))
         else:
             scripts = self._guarded_scripts(link)
             intent = self._format_intent(key, action)
             output_path = f"{self._targets[link.address.name].run_dir}/commands/{key}"
+            scaled = with_scaled_limit(action, link.address.command_timeout)
             with copy_progress.track_progress(link, action):
                 detached = remote_command.DetachedCommand(
                     link,
-                    action.timeout,
+                    scaled.timeout,
                     call.stop,
                     tail_bytes=remote_script.tail_bytes_of(action),
                     on_output=action.on_output,
                 )
-                result = detached.run(lambda nonce: scripts.run(nonce, key, intent, action), output_path)
+                result = detached.run(lambda nonce: scripts.run(nonce, key, intent, scaled), output_path)
             result = remote_command.redact_secrets(action, result)
         if result.unknown:
             # The script may still arrive there, so the next script on that host must bar it first.

@@ -18,6 +18,8 @@ from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.session import ExitedEarly, Frame, HostLost, HostSilent, Session, SessionFactory
 from runbook.model.step import Action, Command, LocatedProgram, Result, format_for_journal
 from runbook.model.step_output import decode_recent, make_safe
+from runbook.model.time_limit import describe_timeout
+from runbook.model.timeouts import TIMED_OUT, with_scaled_limit
 from runbook.model.trouble import HostFailure, HostFailureCause, sudo_remedy
 
 MAX_OUTPUT_BYTES = 4 * 1024 * 1024
@@ -38,6 +40,8 @@ UNKNOWN_OUTCOME_NOTE = "the command may have run, or may still be running on the
 _LAST_LOCATIONS: dict[tuple[str, Command], str] = {}
 """Where an earlier connection to a host has found a program. A new search looks there first."""
 
+_CLOCK_TOLERANCE = 1.0
+"""Seconds by which the measured time of a command may fall short, because its start is seen late."""
 DataSender = Callable[[Session, str], None]
 """Sends the data that a script has asked for, with these words."""
 
@@ -52,7 +56,8 @@ def ask(link: Link, commands: Sequence[Command]) -> tuple[Result, ...]:
     if failure := _locate_programs(link, commands):
         return (failure,) * len(commands)
     order = sorted(range(len(commands)), key=lambda index: commands[index].parallel)
-    answers = dict(zip(order, _ask_with_retry(link, [commands[index] for index in order]), strict=True))
+    scaled = [with_scaled_limit(commands[index], link.address.command_timeout) for index in order]
+    answers = dict(zip(order, _ask_with_retry(link, scaled), strict=True))
     results = tuple(answers[index] for index in range(len(commands)))
     for command, result in zip(commands, results, strict=True):
         log_result(link.address.name, command, result)
@@ -154,7 +159,9 @@ def _result_from_frame(frame: Frame, seconds: float, timeout: float) -> Result:
         code = 124
     out = _decode_output(frame.out, frame.out_dropped)
     err = _decode_output(frame.err, frame.err_dropped)
-    return Result(code, out, err, seconds)
+    was_ended = code == TIMED_OUT and seconds >= timeout - _CLOCK_TOLERANCE
+    timeout_text = describe_timeout("the command", timeout) if was_ended else ""
+    return Result(code, out, err, seconds, timeout_text=timeout_text)
 
 
 def _decode_output(body: bytes, dropped_bytes: int) -> str:

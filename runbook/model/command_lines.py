@@ -68,6 +68,7 @@ def _command_on_nodes(verb: str, plan: Plan, output_path: str, snapshot: str, ar
     host_arguments = [word for node in plan.nodes for word in _host_arguments(node)]
     options = {
         **_login_options(login_node),
+        **LoginOptions.from_ssh(login_node.ssh).command_timeout_option(),
         "--tools": str(plan.tools.upload or ""),
         "-o": output_path,
         "--snapshot": snapshot,

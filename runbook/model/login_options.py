@@ -10,6 +10,7 @@ from typing import Any
 from runbook.base.ip_versions import with_port
 from runbook.model.durations import format_duration
 from runbook.model.plan import Node, Ssh, Transport, Worker
+from runbook.model.time_limit import COMMAND_TIMEOUT_OPTION
 
 OPTION_BY_SSH_KEY = {
     "identityFile": "--identity-file",
@@ -32,13 +33,15 @@ def effective_login(host: Node | Worker) -> Ssh:
 
 @dataclass(frozen=True)
 class LoginOptions:
-    """The values as typed, in the order of :data:`OPTION_BY_SSH_KEY`; None for an option that was not given."""
+    """The values as typed; None for an option that was not given."""
 
     identity_file: Path | None = None
     known_hosts_file: Path | None = None
     jump: str | None = None
     connect_timeout: float | None = None
     transport: Transport | None = None
+    command_timeout: float | None = None
+    """Only `triage`, `init` and `undelete` have this option. A plan has it under ``spec.timeouts``."""
 
     @classmethod
     def from_ssh(cls, ssh: Ssh) -> LoginOptions:
@@ -50,10 +53,14 @@ class LoginOptions:
         """Return the settings, with absolute paths."""
         return self.override(Ssh())
 
+    def command_timeout_option(self) -> dict[str, str]:
+        """Return ``--command-timeout`` with its value; "" if the option is not needed."""
+        return {COMMAND_TIMEOUT_OPTION: format_duration(self.command_timeout) if self.command_timeout else ""}
+
     def override(self, ssh: Ssh) -> Ssh:
         """Return these settings with the options that were given. This machine needs no login."""
         if ssh.is_local:
-            return ssh
+            return replace(ssh, command_timeout=self.command_timeout or ssh.command_timeout)
         settings: dict[str, Any] = {name: value for name, value in vars(self).items() if value}
         settings |= {name: _absolute(value) for name, value in settings.items() if isinstance(value, Path)}
         return replace(ssh, **settings)

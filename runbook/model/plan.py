@@ -21,6 +21,7 @@ from runbook.model.plan_keys import derived_from, key
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.repair import Repair
 from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, COMPONENTS, ETCD, STATIC_POD, SYSTEMD
+from runbook.model.time_limit import COMMAND_TIMEOUT_KEY, DEFAULT_COMMAND_TIMEOUT
 from runbook.model.webhook import Webhook
 
 Sudo = Literal["auto", "always", "never"]
@@ -44,6 +45,10 @@ class Ssh:
     """With the transport ``local``: the /etc/machine-id of the only machine that may use the plan; "" for any."""
     user_is_default: bool = field(default=False, compare=False, metadata=derived_from("user"))
     """The plan names no user. The ``User`` of the SSH configuration logs in, or root."""
+    command_timeout: float = field(
+        default=DEFAULT_COMMAND_TIMEOUT, compare=False, metadata=derived_from(COMMAND_TIMEOUT_KEY)
+    )
+    """``spec.timeouts.command`` or ``--command-timeout``, by which the built-in limits on this host are scaled."""
 
     @property
     def is_local(self) -> bool:
@@ -90,7 +95,7 @@ class Timeouts:
     quorum: float = 120.0
     api_server: float = 180.0
     nodes_ready: float = 300.0
-    command: float = 60.0
+    command: float = DEFAULT_COMMAND_TIMEOUT
     restore: float = 1800.0
 
 

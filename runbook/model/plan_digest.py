@@ -37,7 +37,7 @@ FORMS: Forms = {
     model.Ssh: Form(
         "user port identity_file known_hosts_file jump sudo connect_timeout",
         when_set="transport machine_id",
-        left_out="user_is_default",
+        left_out="user_is_default command_timeout",
     ),
     model.Paths: Form("manifests data_dir wal_dir etcd_ca etcd_cert etcd_key kubeconfig workspace"),
     model.ApiServer: Form("bind_address secure_port"),

@@ -196,6 +196,8 @@ class Result:
     """Why the host could not be reached, or gave no answer, if that is known."""
     cause: str = ""
     """Why a changing command failed and what to do, if the host is at fault: a full disk, for example."""
+    timeout_text: str = ""
+    """If the command was ended at its time limit: what timed out, after how long, and what raises the limit."""
 
     @property
     def ok(self) -> bool:
@@ -213,6 +215,9 @@ class Result:
         Secrets are masked first: the cut may remove the name or the beginning by which a secret is known. ``raw``, for
         logs, keeps the stack traces and log entries of etcd's tools.
         """
+        if self.timeout_text and not raw:
+            last_errors = replace(self, out="", timeout_text="").tail(lines)
+            return f"{self.timeout_text}; its last error was: {last_errors}" if last_errors else self.timeout_text
         text = self.err.strip() or self.out.strip()
         if len(text) > REDACTED_TAIL_LENGTH:  # the line that is cut keeps its beginning, which may name a secret
             first_line_start = text[:-REDACTED_TAIL_LENGTH].rpartition("\n")[2]

@@ -1,16 +1,20 @@
-"""Recognize time-outs, and ask again with more time."""
+"""Recognize timeouts, and give commands more time."""
 
 from __future__ import annotations
 
+import math
 import re
 from dataclasses import replace
 
 from runbook.model.step import RETRY_TIMEOUT_FACTOR, Command, Result
+from runbook.model.time_limit import DEFAULT_COMMAND_TIMEOUT, TimeLimit, setting_of
 
 TIMED_OUT = 124
 """The exit code of a command that exceeded its time limit on the host."""
 NO_SERVER_ANSWER_EXIT_CODE = 69
 """The exit code of a question that was cut short, because its server has nothing to show."""
+TIME_SCALE_VARIABLE = "RUNBOOK_TIME_SCALE"
+"""Tells a script by which whole number to multiply its own limits for local work. It is unset if that is 1."""
 _TIMEOUT_TEXT = re.compile(r"deadline ?exceeded|timed out|timeout", re.IGNORECASE)
 _REFUSAL_TEXT = re.compile(
     r"connection refused|was refused|no route to host|unreachable|no such host|x509:|tls:|forbidden"
@@ -39,3 +43,27 @@ def with_longer_timeout(command: Command) -> Command:
         retry_variant=None,
         always_retry_timeout=False,
     )
+
+
+def time_scale(command_timeout: float) -> float:
+    """Return the factor by which this command timeout lengthens the built-in limits. A low one shortens none."""
+    return max(1.0, float(command_timeout) / DEFAULT_COMMAND_TIMEOUT)
+
+
+def scale_limit(limit: float, command_timeout: float) -> float:
+    """Return a built-in limit, lengthened in proportion to the command timeout. A limit from the plan is kept."""
+    if isinstance(limit, TimeLimit):
+        return limit
+    return TimeLimit(limit * time_scale(command_timeout), setting_of(command_timeout))
+
+
+def with_scaled_limit(command: Command, command_timeout: float) -> Command:
+    """Return the command as a host with this command timeout runs it.
+
+    Only the time to finish grows. A client's wait for a server is among its arguments, and stays the same.
+    """
+    argv = command.argv
+    scale = math.ceil(time_scale(command_timeout))
+    if scale > 1 and argv[0] == "sh":
+        argv = ("env", f"{TIME_SCALE_VARIABLE}={scale}", *argv)
+    return replace(command, argv=argv, timeout=scale_limit(command.timeout, command_timeout))

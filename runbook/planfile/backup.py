@@ -14,7 +14,8 @@ from runbook.model.durations import parse_age, parse_duration
 from runbook.model.plan import Plan, Timeouts
 from runbook.model.retention import RetentionCounts
 from runbook.model.services import SYSTEMD
-from runbook.planfile.builder import Values, build_node, build_runs_as, build_tools
+from runbook.model.time_limit import COMMAND_TIMEOUT_KEY, TimeLimit
+from runbook.planfile.builder import Values, build_node, build_runs_as, build_tools, with_command_timeout
 from runbook.planfile.layout import unit_without_systemd_errors
 from runbook.planfile.problems import quote_value
 from runbook.planfile.rules import (
@@ -169,12 +170,13 @@ def _build_hosts(data: Values, file: Path, text: bytes, base: Path) -> Plan:
     spec = data["spec"]
     timeout_values = spec.get("timeouts", {})
     timeouts = Timeouts(
-        command=parse_duration(timeout_values.get("command", "60s")),
-        restore=parse_duration(timeout_values.get("save", "30m")),
+        command=TimeLimit(parse_duration(timeout_values.get("command", "60s")), COMMAND_TIMEOUT_KEY),
+        restore=TimeLimit(parse_duration(timeout_values.get("save", "30m")), "spec.timeouts.save"),
     )
+    nodes = [build_node(node, spec.get("ssh", {}), spec.get("paths", {}), base) for node in spec["nodes"]]
     return Plan(
         name=data["metadata"]["name"],
-        nodes=tuple(build_node(node, spec.get("ssh", {}), spec.get("paths", {}), base) for node in spec["nodes"]),
+        nodes=with_command_timeout(nodes, timeouts),
         tools=build_tools(spec.get("tools", {}), base),
         timeouts=timeouts,
         runs_as=build_runs_as(spec),

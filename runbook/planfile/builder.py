@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 from urllib.parse import unquote
 
 from runbook.model import repairs
@@ -39,15 +40,17 @@ from runbook.model.plan import (
     default_client_urls,
     merge_members_and_api_hosts,
 )
-from runbook.model.plan_keys import values_by_field
+from runbook.model.plan_keys import keys_by_field, values_by_field
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.repair import Repair
 from runbook.model.services import ETCD, STATIC_POD, SYSTEMD
 from runbook.model.snapshot_url import is_store_reference, parse_reference
+from runbook.model.time_limit import TimeLimit
 from runbook.model.webhook import EVENTS, SECRET_KEYS, SecretFrom, Webhook
 from runbook.planfile.sources import absolute_local_path, route_through_store
 
 Values = dict[str, Any]
+Host = TypeVar("Host", Node, Worker)
 
 
 def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
@@ -55,13 +58,15 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
     spec = data["spec"]
     ssh = spec.get("ssh", {})
     paths = spec.get("paths", {})
+    timeouts = _build_timeouts(spec.get("timeouts", {}))
+    workers = [_build_worker(worker, ssh, paths, base) for worker in spec.get("workers", [])]
     cluster_plan = Plan(
         name=data["metadata"]["name"],
         ticket=data["metadata"].get("ticket", ""),
-        nodes=_build_nodes(spec, base),
-        workers=tuple(_build_worker(worker, ssh, paths, base) for worker in spec.get("workers", [])),
+        nodes=with_command_timeout(_build_nodes(spec, base), timeouts),
+        workers=with_command_timeout(workers, timeouts),
         tools=build_tools(spec.get("tools", {}), base),
-        timeouts=_build_timeouts(spec.get("timeouts", {})),
+        timeouts=timeouts,
         verify=_build_verify(spec.get("verify", {})),
         notify=tuple(build_webhook(entry, base) for entry in spec.get("notify", [])),
         runs_as=build_runs_as(spec),
@@ -110,8 +115,16 @@ def _build_restore_plan(cluster_plan: Plan, spec: Values, base: Path) -> Restore
 
 
 def _build_timeouts(values: Values) -> Timeouts:
-    durations = values_by_field(Timeouts, values)
-    return Timeouts(**{name: parse_duration(text) for name, text in durations.items()})
+    limits = {}
+    for name, key in keys_by_field(Timeouts).items():
+        seconds = parse_duration(values[key]) if key in values else getattr(Timeouts, name)
+        limits[name] = TimeLimit(seconds, f"spec.timeouts.{key}")
+    return Timeouts(**limits)
+
+
+def with_command_timeout(hosts: Iterable[Host], timeouts: Timeouts) -> tuple[Host, ...]:
+    """Return the hosts with the plan's command timeout, so that every connection to them applies it."""
+    return tuple(replace(host, ssh=replace(host.ssh, command_timeout=timeouts.command)) for host in hosts)
 
 
 def build_runs_as(spec: Values) -> RunsAs:
@@ -237,15 +250,15 @@ def _build_verify(values: Values) -> Verify:
 
 def _build_own_check(values: Values) -> OwnCheck:
     fields = {"on": "local", **values}
-    if "within" in fields:
-        fields["within"] = parse_duration(fields["within"])
+    seconds = parse_duration(fields["within"]) if "within" in fields else OwnCheck.within
+    fields["within"] = TimeLimit(seconds, "the check's `within`")
     return OwnCheck(**fields)
 
 
 def _build_own_step(values: Values) -> OwnStep:
     fields = values_by_field(OwnStep, values)
     if timeout := fields.pop("timeout", ""):
-        fields["timeout"] = parse_duration(timeout)
+        fields["timeout"] = TimeLimit(parse_duration(timeout), "the step's `timeout`")
     return OwnStep(**fields)
 
 

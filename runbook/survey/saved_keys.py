@@ -121,7 +121,7 @@ FORMS: Forms = {
     plan.Node: Form("name host peer_urls client_urls ssh paths api_server services"),
     plan.Ssh: Form(
         "user port identity_file known_hosts_file jump sudo connect_timeout transport machine_id",
-        left_out="user_is_default",
+        left_out="user_is_default command_timeout",
     ),
     plan.Paths: Form("manifests data_dir wal_dir etcd_ca etcd_cert etcd_key kubeconfig workspace"),
     plan.ApiServer: Form("bind_address secure_port"),

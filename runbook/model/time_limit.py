@@ -1,0 +1,55 @@
+"""A time limit that knows the setting it comes from, and the one wording for a limit that was exceeded."""
+
+from __future__ import annotations
+
+from runbook.base.text import duration
+
+DEFAULT_COMMAND_TIMEOUT = 60.0
+COMMAND_TIMEOUT_KEY = "spec.timeouts.command"
+COMMAND_TIMEOUT_OPTION = "--command-timeout"
+
+
+class TimeLimit(float):
+    """Seconds that follow from a plan key or an option. ``setting`` names it.
+
+    Arithmetic keeps the setting, so a limit that is worked out from a plan key still names that key. A plain float is
+    one of runbook's built-in limits; see :func:`runbook.model.timeouts.scale_limit`.
+    """
+
+    setting: str
+
+    def __new__(cls, seconds: float, setting: str) -> TimeLimit:
+        """Create a limit of this many seconds."""
+        limit = super().__new__(cls, seconds)
+        limit.setting = setting
+        return limit
+
+    def __getnewargs__(self) -> tuple[float, str]:  # type: ignore[override]  # float's own returns only the number
+        return float(self), self.setting
+
+    def __add__(self, other: float) -> TimeLimit:
+        return TimeLimit(float(self) + float(other), self.setting)
+
+    def __sub__(self, other: float) -> TimeLimit:
+        return TimeLimit(float(self) - float(other), self.setting)
+
+    def __mul__(self, other: float) -> TimeLimit:
+        return TimeLimit(float(self) * float(other), self.setting)
+
+    def __truediv__(self, other: float) -> TimeLimit:
+        return TimeLimit(float(self) / float(other), self.setting)
+
+    __radd__ = __add__
+    __rmul__ = __mul__
+
+
+def setting_of(limit: float) -> str:
+    """Return the plan key or option that raises a limit; "" if there is none."""
+    return limit.setting if isinstance(limit, TimeLimit) else ""
+
+
+def describe_timeout(what: str, limit: float) -> str:
+    """Say what ran out of time, after how long, and which setting raises the limit."""
+    setting = setting_of(limit)
+    remedy = f" (raise {setting} to allow more time)" if setting else ""
+    return f"{what} timed out after {duration(limit)}{remedy}"
