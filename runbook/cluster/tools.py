@@ -5,6 +5,7 @@ A question before the run uses them where they lie, and changes nothing. A run g
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -111,8 +112,17 @@ def gather(target: Target) -> list[Command]:
     return [Command(("sh", "-c", GATHER_SCRIPT, "runbook", *words), target.plan.timeouts.restore)] if names else []
 
 
+def crictl_timeout(plan: Plan) -> int:
+    """Return the seconds for one call of crictl: a sixth of ``timeouts.command``, as a script makes several calls."""
+    return max(2, math.ceil(plan.timeouts.command / 6))
+
+
 def with_crictl(target: Target, command: Command) -> Command:
-    """Return the command so that it finds an uploaded crictl, once the run has staged it."""
+    """Return the command with the plan's time limit for crictl. It also finds an uploaded crictl, once that is staged.
+
+    The limit applies to the calls in a script; see ``static_pods/crictl_timeout.sh``.
+    """
+    command = replace(command, environment=(f"CRICTL_SECONDS={crictl_timeout(target.plan)}",))
     if "crictl" not in uploaded_tools(target.plan, target.inputs):
         return command
     return replace(command, argv=("sh", "-c", WITH_CRICTL_SCRIPT, "runbook", tools_directory(target), *command.argv))

@@ -156,7 +156,13 @@ def bare_script(nonce: str, command: Command) -> bytes:
 
 
 def _with_timeout(command: Command, kill_after: int) -> bytes:
-    return quote(["timeout", "-k", str(kill_after), str(whole_seconds(command.timeout)), *command.unmasked_argv()])
+    return quote(["timeout", "-k", str(kill_after), str(whole_seconds(command.timeout)), *_program_words(command)])
+
+
+def _program_words(command: Command) -> tuple[str, ...]:
+    """Return the command's real arguments, after the words that set its variables."""
+    set_variables = ("env", *command.environment) if command.environment else ()
+    return (*set_variables, *command.unmasked_argv())
 
 
 def whole_seconds(timeout: float) -> int:
@@ -202,7 +208,7 @@ class GuardedScripts:
         if command.on_output:
             runner = [STEP_RUNNER, *limits, STEP_GROUP, str(KEPT_BYTES), GAP, command.stop_file or "", str(self._epoch)]
             texts += [f"recent={RECENT_BYTES}\n", STEP_HEARTBEAT]
-        arguments = [require_valid_key(key), intent, *runner, *command.unmasked_argv()]
+        arguments = [require_valid_key(key), intent, *runner, *_program_words(command)]
         return _subshell_script(nonce, [*self._guard_arguments, *arguments], *texts, RUN)
 
     def settle(self, nonce: str, wait: float) -> bytes:

@@ -135,6 +135,8 @@ class Command:
     """Returns the question that completes an answer, if it needs one; see ``runbook.model.sequels``."""
     shared_key: str = ""
     """Of questions with the same text here, one host's answer counts for all; see ``runbook.model.sequels``."""
+    environment: tuple[str, ...] = ()
+    """Variables for a command on a host, each as ``NAME=VALUE``. No journal shows them, so they hold only settings."""
     directory: str = "."
     """Where a command on the responder's machine starts. No digest covers it."""
     on_output: Callable[[str], object] | None = field(default=None, compare=False, repr=False)

@@ -6,6 +6,8 @@ import functools
 import re
 from dataclasses import dataclass
 
+from runbook.supervisors.static_pods.crictl_timeout import SET_CRICTL_TIMEOUT
+
 TOKEN = re.compile(
     r"""(?P<space>[ \t]+|\\\n)|(?P<newline>\n)|(?P<op>&&|\|\||\||;;|;|2>&1|>&2)|(?P<redirect>2>|>|\d<)"""
     r"""|(?P<word>(?:"(?:[^"\\]|\\.)*"|'[^']*'|\$\(\([^()]*\)\)|\$\([^()]*\)|[^\s;&|<>"'])+)"""
@@ -25,6 +27,7 @@ class Unsupported(Exception):
 @functools.cache
 def tokens(text: str) -> tuple[str, ...]:
     """Words, operators and newlines (as ``;``)."""
+    text = text.removeprefix(SET_CRICTL_TIMEOUT)  # the fake's crictl has no time limit
     found: list[str] = []
     at = 0
     while at < len(text):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from runbook.base.shell import Script, load
 from runbook.supervisors.static_pods.blank_host import FUNCTIONS, TAKE_BACK_SCRIPT
+from runbook.supervisors.static_pods.crictl_timeout import SET_CRICTL_TIMEOUT
 
 
 def _script(name: str, functions: str = "") -> Script:
@@ -14,7 +15,7 @@ _SHOW = load(__file__, "show")
 
 CAPTURE = _script("CAPTURE", _SHOW)
 CAPTURE_MORE = _script("CAPTURE_MORE", _SHOW)
-EMPTY_KUBELET = _script("EMPTY_KUBELET")
+EMPTY_KUBELET = _script("EMPTY_KUBELET", SET_CRICTL_TIMEOUT)
 FIND_RUNTIME = _script("FIND_RUNTIME")
 IN_THE_WAY = _script("IN_THE_WAY", FUNCTIONS)
 MAKE_WAY = _script("MAKE_WAY", FUNCTIONS + TAKE_BACK_SCRIPT)

@@ -12,7 +12,7 @@ from runbook.cluster import etcd_config, ports, repair_files
 from runbook.cluster.commands import guarded, judge_exit_code, judge_no_output, path_in_run_dir, script, script_probe
 from runbook.cluster.file_edits import edit_and_check, edit_file
 from runbook.cluster.host_config import HostConfig
-from runbook.cluster.tools import with_crictl
+from runbook.cluster.tools import crictl_timeout, with_crictl
 from runbook.hosts import container_runtime
 from runbook.model import data_directories
 from runbook.model.services import API_AND_CONTROLLERS, COMPONENTS, ETCD, KUBE_SYSTEM
@@ -120,7 +120,9 @@ class StaticPods(DataMovingSupervisor):
         parts = (scripts.KEEP_LOGS, scripts.PARK, scripts.AWAIT_STOPPED, scripts.END_PODS, scripts.REMOVE_EXITED)
         arguments = (*parts, *directories, str(int(limit)), *words)
         stopped = "etcd" if "etcd" in services else "the pods"  # the others are only kept from restarting
-        command = script(scripts.STOP, *arguments, timeout=2 * limit + 60 * len(services))
+        # A runtime that hangs must leave the script the time to say so: it gives up after about 15 calls of crictl.
+        timeout = 2 * limit + 60 * len(services) + 15 * crictl_timeout(self.target.plan)
+        command = script(scripts.STOP, *arguments, timeout=timeout)
         return [with_crictl(self.target, replace(command, waits_for=f"{stopped} to stop (can take 30 s)"))]
 
     def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
@@ -231,7 +233,8 @@ class StaticPods(DataMovingSupervisor):
 
     def running_log(self, name: str, lines: int) -> Command:
         """Ask the container runtime."""
-        return script(scripts.RUNNING_LOG, name, str(lines), timeout=self._timeout, changes=False)
+        command = script(scripts.RUNNING_LOG, name, str(lines), timeout=self._timeout, changes=False)
+        return with_crictl(self.target, command)
 
     def log_tail(self, name: str) -> Probe:
         """Report how the component's newest exited container ended, with the end of its log; nothing if none exited.

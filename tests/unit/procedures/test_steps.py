@@ -37,6 +37,7 @@ from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.etcd.steps.outage import CONTROLLERS, StopApiServers
 from runbook.supervisors import fence
 from runbook.supervisors.static_pods import scripts as pod_scripts
+from runbook.supervisors.static_pods.crictl_timeout import SET_CRICTL_TIMEOUT
 from tests.examples import examples
 from tests.fake.sessions import BOUND, RUN, plan
 from tests.support.step_scripts import HOMES, all_scripts
@@ -345,6 +346,7 @@ def test_a_script_stops_at_an_unset_word(name: str) -> None:
     text: str = all_scripts()[name]
     if name == "DIGEST":
         return  # read-only, one word
+    text = text.removeprefix(SET_CRICTL_TIMEOUT)
     for functions in ("must", *shell.FUNCTIONS):
         text = text.removeprefix(shell.load(shell.__file__, functions))
     assert text.lstrip().startswith(("set -eu", "set -u"))

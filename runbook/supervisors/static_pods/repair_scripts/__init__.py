@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from runbook.base.shell import Script, load, load_folder
+from runbook.supervisors.static_pods.crictl_timeout import SET_CRICTL_TIMEOUT
 
 SOURCE_OF = load(__file__, "repair_sources")
 
-DROP_REPLACED = load(__file__, "DROP_REPLACED")
+DROP_REPLACED = Script("DROP_REPLACED", SET_CRICTL_TIMEOUT + load(__file__, "DROP_REPLACED"))
 KEEP = Script("repair.KEEP", SOURCE_OF + load(__file__, "KEEP"))
 RETURN_MOVED = Script("repair.RETURN_MOVED", SOURCE_OF + load(__file__, "RETURN_MOVED"))
-LIST_RESTARTABLE = load(__file__, "list_restartable")
-RESTART_MOUNTING = load(__file__, "restart_mounting", "repair.RESTART_MOUNTING")
-__getattr__ = load_folder(__file__, "repair.")
+LIST_RESTARTABLE = Script("list_restartable", SET_CRICTL_TIMEOUT + load(__file__, "list_restartable"))
+__getattr__ = load_folder(__file__, "repair.", SET_CRICTL_TIMEOUT)

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from runbook.base.shell import Script, load, load_folder
 from runbook.cluster import host_yaml, tools
+from runbook.supervisors.static_pods import crictl_timeout
 
-KEEP_SERVER = Script("KEEP_SERVER", "set -u" + tools.FIND + load(__file__, "KEEP_SERVER"))
-UNCONTAINED = Script("UNCONTAINED", "set -u" + host_yaml.IN_YAML_SCRIPT + load(__file__, "UNCONTAINED"))
-__getattr__ = load_folder(__file__)
+_prelude = crictl_timeout.SET_CRICTL_TIMEOUT
+
+KEEP_SERVER = Script("KEEP_SERVER", _prelude + "set -u" + tools.FIND + load(__file__, "KEEP_SERVER"))
+UNCONTAINED = Script("UNCONTAINED", _prelude + "set -u" + host_yaml.IN_YAML_SCRIPT + load(__file__, "UNCONTAINED"))
+__getattr__ = load_folder(__file__, functions=_prelude)

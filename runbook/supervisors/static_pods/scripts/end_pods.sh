@@ -39,6 +39,10 @@ while :; do
     crictl pods -o json --state ready --label io.kubernetes.pod.namespace=kube-system) || listed=
   for name in "$@"; do
     case $listed in '' | *"\"$name\""*) ;; *) continue ;; esac
+    if [ -n "$silent" ]; then
+      left="$left $name"
+      continue
+    fi
     containers=$(crictl ps -a -q --label io.kubernetes.pod.namespace=kube-system \
       --label "io.kubernetes.container.name=$name") || silent=yes
     sandboxes=$(crictl pods -q --state ready --label io.kubernetes.pod.namespace=kube-system \

@@ -1,0 +1,8 @@
+"""The time limit of crictl in the scripts of a run. ``tools.with_crictl`` sets its value."""
+
+from __future__ import annotations
+
+from runbook.base.shell import load
+
+SET_CRICTL_TIMEOUT = load(__file__, "crictl_timeout")
+"""The beginning of a script that calls crictl."""
