@@ -10,6 +10,7 @@ from runbook.guidance import fresh_hosts, own_steps, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.outage import describe_last_seen, describe_service, has_stopped
 from runbook.guidance.run_commands import awaited_hosts, catch_up_command
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect
@@ -236,7 +237,7 @@ def _describe_ended_run(history: RunHistory) -> list[str]:
         snapshot_hint = (
             f", and as discarded.db in the run's directory on {history.discarded_data_host}, if etcd still answered"
         )
-        location = f".{history.run_id}.discarded in etcd's data directory{snapshot_hint}"
+        location = f"{HiddenDirectory.DISCARDED.name_for(history.run_id)} in etcd's data directory{snapshot_hint}"
         discarded = f"the discarded data is kept until `runbook finish`, as {location}"
         return [put_back, discarded] if history.discarded_data_host else [put_back]
     if history.status == RunStatus.ROLLED_BACK:
@@ -272,7 +273,8 @@ def describe_discarded_data(history: RunHistory) -> str:
     snapshot_hint = ""
     if history.discarded_data_host:
         snapshot_hint = f", and as discarded.db in the run's directory on {history.discarded_data_host}"
-    location = f".{history.run_id}.back-{history.generation.number}.old next to etcd's data{snapshot_hint}"
+    tag = f"{history.run_id}.back-{history.generation.number}"
+    location = f"{HiddenDirectory.OLD.name_for(tag)} next to etcd's data{snapshot_hint}"
     return f"the data of the restored cluster is kept until `runbook finish`, as {location}"
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from runbook.base.errors import NextStep
 from runbook.base.text import format_timestamp
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Scope
@@ -38,9 +39,8 @@ def _describe_rolled_back(history: RunHistory) -> list[str]:
     if history.absent:
         lines = [f"{lines[0]}, except from {', '.join(history.absent)}, which may still run the cluster"]
     if history.has_effect_begun(Effect.REPLACES_DATA) and not history.finishing:
-        lines.append(
-            f"the restored data is kept until `runbook finish`, as .{history.run_id}.discarded in its directory"
-        )
+        discarded = HiddenDirectory.DISCARDED.name_for(history.run_id)
+        lines.append(f"the restored data is kept until `runbook finish`, as {discarded} in its directory")
     worker_steps = (
         step
         for step in procedure_of_run(history.header).steps

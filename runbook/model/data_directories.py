@@ -9,6 +9,7 @@ from __future__ import annotations
 import posixpath
 
 from runbook.model.generation import RESTORED_DATA
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.step import Target
 
 
@@ -41,5 +42,5 @@ def hidden_dirs_parent(target: Target) -> str:
 def staging_data_dir(target: Target) -> str:
     """The directory in which this generation's data is restored and swapped."""
     if target.plan.uses_new_directory:
-        return f"{hidden_dirs_parent(target)}/.{target.data_tag}.new"
+        return HiddenDirectory.STAGING.path_in(hidden_dirs_parent(target), target.data_tag)
     return target.node.paths.data_dir

@@ -14,6 +14,7 @@ from runbook.cluster import etcd
 from runbook.etcd_files.wal.source import source_of
 from runbook.model import data_directories
 from runbook.model.generation import MAX_REVISION
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.step import Command, Result, Target
 
 if TYPE_CHECKING:
@@ -32,7 +33,7 @@ def set_aside_wal_dir(target: Target) -> str:
     """The directory with the log of the data that was set aside for the data in place."""
     tag = target.previous_data_tag
     if target.node.paths.wal_dir:
-        return f"{target.node.paths.wal_dir}/.{tag}.old"
+        return HiddenDirectory.OLD.path_in(target.node.paths.wal_dir, tag)
     return f"{set_aside_data_dir(target)}/member/wal"
 
 
@@ -44,7 +45,7 @@ def current_wal_dir(target: Target) -> str:
 def set_aside_data_dir(target: Target) -> str:
     """The directory with the data (``member``) that was set aside for the data in place."""
     tag = target.previous_data_tag
-    return f"{data_directories.hidden_dirs_parent(target)}/.{tag}.old"
+    return HiddenDirectory.OLD.path_in(data_directories.hidden_dirs_parent(target), tag)
 
 
 def build_log_cut(log: Log, database: Position, *, gently: bool) -> dict[str, Any]:

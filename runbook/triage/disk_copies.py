@@ -15,6 +15,7 @@ from runbook.members.recovery import disks as verdicts
 from runbook.members.recovery.candidate import LogRelation, relate_logs, started_empty
 from runbook.members.recovery.disks import Disk, in_parallel
 from runbook.members.recovery.election import Standing, elect_undisputed
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.plan import Node
 from runbook.model.recovery_url import FRESHEST
 from runbook.planfile import load as planfile
@@ -222,7 +223,7 @@ def _why_withheld(set_aside: SetAsideDirectory, survivor: Disk | None) -> str:
 
 def _make_other_source(set_aside: SetAsideDirectory, copy: Copy) -> OtherSource:
     what = f"the data in {set_aside.directory} on {set_aside.disk.name} (revision {copy.revision})"
-    if set_aside.directory.endswith(".old/member") and "/." in set_aside.directory:
+    if set_aside.directory.endswith(f"{HiddenDirectory.OLD.value}/member") and "/." in set_aside.directory:
         what += ", which an earlier run has replaced,"
     loses = (
         "every change since that data was set aside" if set_aside.disk.log else LOSS_WITHOUT_LOG.format(copy.revision)

@@ -10,12 +10,14 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from runbook.model import generation
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import CLOCK_TOLERANCE, Copy, CopyKind, Presence
 from runbook.sources.copies.search import Hit
 
 _GENERATION = re.compile(r".*?/(?P<run>[^/]+)(/back-(?P<number>\d{1,6}))?")
-_SET_ASIDE_BY_RESTORE = re.compile(r".*/\.(?P<tag>[^/.]+(?P<back>\.back-\d+)?)\.old/member")
+_OLD_ENDING = re.escape(HiddenDirectory.OLD.value)
+_SET_ASIDE_BY_RESTORE = re.compile(rf".*/\.(?P<tag>[^/.]+(?P<back>\.back-\d+)?){_OLD_ENDING}/member")
 
 
 class _Swap(NamedTuple):
@@ -87,8 +89,10 @@ class SwapRecord:
         return any(lineage.fit_one_log(copy, source) or copy.revision < source.revision for source in sources)
 
     def _has_restored(self, copy: Copy) -> bool:
-        if self.brought_back and copy.source.endswith(quote(f"/.{self.brought_back}.old/member")):
-            return True
+        if self.brought_back:
+            old_name = HiddenDirectory.OLD.name_for(self.brought_back)
+            if copy.source.endswith(quote(f"/{old_name}/member")):
+                return True
         return bool(self.snapshot) and copy.source.endswith(self.snapshot)
 
 

@@ -16,12 +16,15 @@ from runbook.hosts.commands import is_member, read_only_script, ssh_command
 from runbook.model import data_directories
 from runbook.model.check import Answers, Check, hosts_that_answered
 from runbook.model.finding import ADVICE_FOR_LATER, NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Rank
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 
 DIRECTORIES_SCRIPT = shell("data_directories", "mounts.LOOK")
 
-_LEFTOVER = re.compile(r"\.(?P<run>.+-\d{8}t\d{6}z-[0-9a-f]{4})\.(?:restoring|restored|old|discarded)")
+_LEFTOVER_KINDS = (HiddenDirectory.RESTORING, HiddenDirectory.RESTORED, HiddenDirectory.OLD, HiddenDirectory.DISCARDED)
+_LEFTOVER_ENDINGS = "|".join(re.escape(kind.value) for kind in _LEFTOVER_KINDS)
+_LEFTOVER = re.compile(rf"\.(?P<run>.+-\d{{8}}t\d{{6}}z-[0-9a-f]{{4}})(?:{_LEFTOVER_ENDINGS})")
 OWNER_SCRIPT = shell("data_owner", "ownership.LOOK")
 
 

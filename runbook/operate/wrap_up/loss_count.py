@@ -31,6 +31,7 @@ from runbook.members.salvage import notes
 from runbook.model import data_directories
 from runbook.model.counted_loss import SALVAGED, VERBS
 from runbook.model.events import Event
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import Target
 from runbook.runs.run_history import RunHistory
@@ -132,7 +133,7 @@ def _describe_changes(summary: Mapping[str, Any]) -> list[str]:
 
 
 def _open_set_aside_disk(target: Target) -> HostDisk:
-    old_dir_name = f".{target.data_tag}.old"
+    old_dir_name = HiddenDirectory.OLD.name_for(target.data_tag)
     wal_dir = f"{target.node.paths.wal_dir}/{old_dir_name}" if target.node.paths.wal_dir else ""
     return HostDisk(
         target, member_dir=f"{data_directories.hidden_dirs_parent(target)}/{old_dir_name}/member", wal_dir=wal_dir

@@ -18,6 +18,7 @@ from runbook.cluster.commands import (
     swap_words,
 )
 from runbook.model import data_directories
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.services import ETCD
 from runbook.model.step import EMPTY_PROBE, Command, Probe, Result, Target, probe
 from runbook.procedures.etcd import new_directory, scripts
@@ -78,7 +79,8 @@ def restore(target: Target) -> Command:
         etcdutl_argv += ["--skip-hash-check"]
     script_args = (*restore_words(target), target.inputs.sha256, target.plan.as_restore.owner)
     _, data_dir, _, tag = restore_words(target)
-    copies = path_in_generation_dir(target, "snapshot.db"), f"{data_dir}/.{tag}.restoring/data/member/snap/db"
+    restoring = HiddenDirectory.RESTORING.path_in(data_dir, tag)
+    copies = path_in_generation_dir(target, "snapshot.db"), f"{restoring}/data/member/snap/db"
     return replace(
         script(scripts.RESTORE, *script_args, *etcdutl_argv, timeout=target.plan.timeouts.restore), copied_files=copies
     )
@@ -108,10 +110,8 @@ def remove_restored(target: Target) -> Command:
 def probe_restored_removed(target: Target) -> Probe:
     """No restored data is left next to the data in place."""
     data_dir, wal_dir, tag = data_words(target)
-    suffixes = ("restored", "restoring")
-    hidden_dirs = [
-        f"{directory}/.{tag}.{suffix}" for directory in (data_dir, wal_dir) if directory for suffix in suffixes
-    ]
+    kinds = (HiddenDirectory.RESTORED, HiddenDirectory.RESTORING)
+    hidden_dirs = [kind.path_in(directory, tag) for directory in (data_dir, wal_dir) if directory for kind in kinds]
     description = "no restored data is left next to the current data"
     return script_probe(
         description,

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 
 from runbook.base.pasting import comment
 from runbook.model import data_directories
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Target
 from runbook.procedures.etcd import new_directory
@@ -72,16 +73,16 @@ def _swap_back_lines(target: Target) -> Sequence[str]:
     tag = target.data_tag
     data_dir = shlex.quote(paths.data_dir)
     run_dir = shlex.quote(target.generation_dir)
-    old_dir = f"{data_dir}/.{tag}.old"
-    discarded_dir = f"{data_dir}/.{tag}.discarded"
+    old_dir = HiddenDirectory.OLD.path_in(data_dir, tag)
+    discarded_dir = HiddenDirectory.DISCARDED.path_in(data_dir, tag)
     presence_tests = [f"[ -e {old_dir}/member ] || [ ! -e {run_dir}/had-member ]"]
     discard_lines = [f"[ ! -e {data_dir}/member ] || mv -T {data_dir}/member {discarded_dir}/member"]
     move_back_lines = []
     sync = shlex.join(["sync", "-f", *filter(None, (paths.data_dir, paths.wal_dir, target.generation_dir))])
     if paths.wal_dir:
         wal_dir = shlex.quote(paths.wal_dir)
-        old_wal = f"{wal_dir}/.{tag}.old"
-        discarded_wal = f"{wal_dir}/.{tag}.discarded"
+        old_wal = HiddenDirectory.OLD.path_in(wal_dir, tag)
+        discarded_wal = HiddenDirectory.DISCARDED.path_in(wal_dir, tag)
         find_args = "-mindepth 1 -maxdepth 1 ! -name '.*' ! -name lost+found -exec mv -t"
         presence_tests.append(f"ls {old_wal}/*.wal > /dev/null || [ ! -e {run_dir}/had-wal ]")
         discard_lines += [
@@ -105,7 +106,7 @@ def recover_old_data_lines(target: Target) -> Sequence[str]:
     """Lines that put old data back after somebody has moved it; the rollback does the rest."""
     data_dir = shlex.quote(data_directories.data_dir_after_swap(target))
     tag = target.data_tag
-    old_dir = f"{shlex.quote(data_directories.hidden_dirs_parent(target))}/.{tag}.old"
+    old_dir = HiddenDirectory.OLD.path_in(shlex.quote(data_directories.hidden_dirs_parent(target)), tag)
     caveat = f"{data_dir}/member is the {target.inputs.generation.incoming_data} data"
     return [
         comment(f"finds the old data, but {caveat}"),

@@ -10,6 +10,7 @@ from runbook.cluster.commands import path_in_generation_dir, script
 from runbook.cluster.ports import client_port
 from runbook.etcd_files.wal.source import ReplaySource
 from runbook.model import data_directories
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.step import EMPTY_PROBE, Action, Command, Probe, Target
 from runbook.procedures.etcd import scripts, source_snapshot
 from runbook.procedures.kept_data import SERIES_KEY, set_aside_data_dir
@@ -60,8 +61,8 @@ def build_source(target: Target) -> ReplaySource:
     cut = target.inputs.generation.wal_cut
     return ReplaySource(
         data=set_aside_data_dir(target),
-        wal=f"{paths.wal_dir}/.{tag}.old" if paths.wal_dir else "",
-        work=f"{data_directories.hidden_dirs_parent(target)}/.{target.data_tag}.source",
+        wal=HiddenDirectory.OLD.path_in(paths.wal_dir, tag) if paths.wal_dir else "",
+        work=HiddenDirectory.SOURCE.path_in(data_directories.hidden_dirs_parent(target), target.data_tag),
         out=path_in_generation_dir(target, "snapshot.db"),
         server=kept_server.server_path(target),
         index=int(cut["index"]),

@@ -33,6 +33,7 @@ from runbook.model.finding import (
     reference_of_check,
 )
 from runbook.model.generation import generation_tag
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.plan import Plan
 from runbook.model.repair_order import nodes_discarding_writes
 from runbook.model.repairs import advise_client_restart
@@ -389,7 +390,7 @@ def _describe_kept_data(history: RunHistory, plan: Plan | None) -> str:
     """Say where the changes that a rollback has discarded are until `runbook finish`; "" if there was none."""
     if history.is_on_fresh_hosts or not history.generation.is_rollback:
         return ""
-    hidden = f".{generation_tag(history.run_id, history.generation.number)}.old"
+    hidden = HiddenDirectory.OLD.name_for(generation_tag(history.run_id, history.generation.number))
     kept = f"until `runbook finish`, each host keeps the discarded data in the hidden directory {hidden}"
     if not (plan and history.discarded_data_host):
         return kept

@@ -16,6 +16,7 @@ from runbook.guidance.repair_outcome import leaves_cluster_down
 from runbook.model import data_directories
 from runbook.model.events import Event
 from runbook.model.generation import generation_tag
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.procedure import Procedure
 from runbook.model.reason import PAUSED
@@ -240,19 +241,19 @@ def _remains_of_restore(history: RunHistory, plan: Plan | None, data_dirs: str, 
     run = history.run_id
     uses_new_directory = plan and plan.uses_new_directory
     if _step_state(history, Effect.REPLACES_DATA) == StepState.UNDONE:
-        suffix = "new" if uses_new_directory else "discarded"
-        lines = [f".{run}.{suffix} in {data_dirs}: the restored data, with all later writes"]
+        kind = HiddenDirectory.STAGING if uses_new_directory else HiddenDirectory.DISCARDED
+        lines = [f"{kind.name_for(run)} in {data_dirs}: the restored data, with all later writes"]
         if host := history.discarded_data_host:
             lines.append(f"{run_dir}/discarded.db on {host}: a snapshot of the restored data, if etcd still answered")
         return lines
     if history.is_on_fresh_hosts:
         return [f"{run_dir}/in-the-way: the files that the bundle's have replaced, if any"]
     if history.has_effect_begun(Effect.REPLACES_DATA):
-        return [f".{run}.old in {data_dirs}: {_describe_old_data(history)}"]
+        return [f"{HiddenDirectory.OLD.name_for(run)} in {data_dirs}: {_describe_old_data(history)}"]
     has_restored = history.has_effect_begun(Effect.RESTORES_DATA)
     if has_restored and history.steps[history.step_with_effect(Effect.RESTORES_DATA)] != StepState.UNDONE:
-        suffix = "new" if uses_new_directory else "restored"
-        return [f".{run}.{suffix} in {data_dirs}: the restored data, not used by etcd yet"]
+        kind = HiddenDirectory.STAGING if uses_new_directory else HiddenDirectory.RESTORED
+        return [f"{kind.name_for(run)} in {data_dirs}: the restored data, not used by etcd yet"]
     return []
 
 
@@ -272,10 +273,11 @@ def _remains_on_absent_hosts(history: RunHistory) -> list[str]:
 
 def _remains_of_generations(history: RunHistory, data_dirs: str, run_dir: str) -> list[str]:
     """Return the data that was set aside by a run with a rollback that restores, oldest first."""
-    left = [f".{history.run_id}.old in {data_dirs}: the old data, complete, from before the run"]
+    first_name = HiddenDirectory.OLD.name_for(history.run_id)
+    left = [f"{first_name} in {data_dirs}: the old data, complete, from before the run"]
     for generation in [earlier.generation for earlier in history.earlier_generations[1:]] + [history.generation]:
         if generation is not history.generation or history.has_effect_begun(Effect.REPLACES_DATA):
-            name = f".{generation_tag(history.run_id, generation.number)}.old"
+            name = HiddenDirectory.OLD.name_for(generation_tag(history.run_id, generation.number))
             left.append(f"{name} in {data_dirs}: the {generation.outgoing_data} data, moved aside by the rollback")
     if host := history.discarded_data_host:
         left.append(f"{run_dir}/discarded.db on {host}: a snapshot of the restored data, if etcd answered")

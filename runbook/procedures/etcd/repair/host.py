@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from runbook.cluster import repair_files
 from runbook.cluster.commands import AnyAction, guarded, script
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.step import Command, Target
 from runbook.procedures.etcd.repair import scripts
 
@@ -26,7 +27,7 @@ def only_if_key_lost(target: Target, action: AnyAction) -> AnyAction:
 
 def set_aside_dir(target: Target, entry_index: int) -> str:
     """Return the hidden directory for the data that this repair sets aside. `finish` removes it."""
-    return f"{target.node.paths.data_dir}/.{target.inputs.run}.{entry_index + 1}.old"
+    return HiddenDirectory.OLD.path_in(target.node.paths.data_dir, f"{target.inputs.run}.{entry_index + 1}")
 
 
 def move_data(target: Target, script_text: str, entry_index: int, marker: str) -> Command:
