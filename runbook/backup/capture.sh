@@ -1,4 +1,6 @@
-# Take a snapshot with etcdctl and send it; at the end nothing is left on the host. Arguments: see Taking._words.
+# Takes a snapshot with etcdctl, sends it to runbook, and leaves nothing on the host.
+#
+# Arguments: see Taking._words.
 # shellcheck disable=SC2034 # `over` is only waited for
 # shellcheck disable=SC2086 # each of these is a process ID or empty, or the words of a command
 

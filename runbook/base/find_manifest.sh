@@ -1,5 +1,7 @@
-# Defines `find_manifest DIRECTORY FILE SAVED`. FILE is kubeadm's name for a manifest, such as etcd.yaml, and the function
-# sets ``manifest_name`` to the name that it has in DIRECTORY. Nothing else decides that. Read-only.
+# Defines `find_manifest DIRECTORY FILE SAVED`, which finds the name of a static pod's manifest even if it was renamed.
+#
+# FILE is kubeadm's name for a manifest, such as etcd.yaml, and the function sets ``manifest_name`` to the name that it
+# has in DIRECTORY. Nothing else decides that. Read-only.
 #
 # SAVED is a run's directory of copies, or "". A copy is always called FILE. If the manifest had another name,
 # ``.FILE.name`` has that; see note_manifest_name.sh. Without a copy, FILE counts if it exists. Otherwise it is the first

@@ -1,7 +1,9 @@
-# Defines `must PROGRAM…` and `no_answer PROGRAM`, which end the whole script with 70, even from inside a pipeline, a
-# substitution or a condition. There, a shell ignores a failure, and the missing output would read as "nothing there".
-# The rest of that one pipeline still runs, so it must change nothing. A reader that has had enough is no failure (141).
-# Between two substitutions of one command, bash 5.2 drops a trap that lacks the `)`. Other shells never get that far.
+# Defines `must PROGRAM...` and `no_answer PROGRAM`, which end the whole script with 70, even from inside a pipeline, a
+# substitution or a condition.
+#
+# There, a shell ignores a failure, and the missing output would read as "nothing there". The rest of that one pipeline
+# still runs, so it must change nothing. A reader that has had enough is no failure (141). Between two substitutions of
+# one command, bash 5.2 drops a trap that lacks the `)`. Other shells never get that far.
 # shellcheck disable=SC1089
 
 exec 7>&2

@@ -1,5 +1,7 @@
 # Defines `note_manifest_name SAVED FILE`, which durably records the name that find_manifest.sh has just found, unless
-# that is FILE. It is called before the copy is saved.
+# that name is FILE.
+#
+# It is called before the copy is saved.
 # shellcheck disable=SC2154 # find_manifest.sh sets the name
 
 note_manifest_name() {

@@ -1,6 +1,8 @@
-# Defines `setting KEY FILE…`, which sets `value` to the last path or URL that files of YAML, JSON or TOML give to a key
-# on the key's own line. Otherwise `value` stays. Read-only. It starts no program, and needs no parser on the host.
-# Of a file named *.toml, only the top level counts.
+# Defines `setting KEY FILE...`, which sets `value` to the last path or URL that files of YAML, JSON or TOML give to a
+# key on the key's own line.
+#
+# Otherwise `value` stays. Read-only. It starts no program, and needs no parser on the host. Of a file named *.toml,
+# only the top level counts.
 # shellcheck disable=SC2034
 
 setting() {

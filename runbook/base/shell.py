@@ -1,17 +1,23 @@
-"""Constant POSIX shell scripts, each with a name. Longer ones are ``.sh`` files next to the module that uses them."""
+"""Constant POSIX shell scripts, each with a name. Longer ones are ``.sh`` files next to the module that uses them.
+
+The header of a file is a comment whose first paragraph is one sentence, and then the lines that name what the file
+shares with other files. ``docs/dev/scripts.md`` has the conventions.
+"""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from itertools import dropwhile
+from itertools import takewhile
 from pathlib import Path
 
 NO_ANSWER = 70
 """The exit code of a script in which a program has failed; see ``must.sh``."""
-FUNCTIONS = ("commit_file", "find_manifest", "note_manifest_name")
+FUNCTIONS = ("commit_file", "find_manifest", "note_manifest_name", "name_hidden_directories")
 """Shell functions for every script, each in the file of its name."""
 _CALLS_MUST = re.compile(r"(?:^|[|(){;&!]|\b(?:if|then|else|do)) *(?:must|no_answer) ", re.MULTILINE)
+_HEADER_LINE = re.compile(r"#|: (from|for) ")
+_SENTENCE = re.compile(r"^# \w+\.sh: (.+)$", re.MULTILINE)
 
 
 class Script(str):
@@ -31,24 +37,44 @@ class Script(str):
     def __getnewargs__(self) -> tuple[str, str]:  # type: ignore[override]  # str's own version returns only the text
         return self.name, str(self)
 
+    @property
+    def summary(self) -> str:
+        """What the script does: the sentences of its files, except of those that only define things for others."""
+        return " ".join(sentence for sentence in _SENTENCE.findall(self) if not sentence.startswith("Defines "))
+
 
 def load(module: str, name: str, display_name: str = "") -> Script:
     """Load the script from the file ``name``, in lower case, next to the module with this ``__file__``.
 
-    The comment lines at the top of the file are for readers and are not sent to hosts. ``display_name`` is the name in
-    journals and previews, if different. Raises ValueError for a script without a command, which would always succeed.
+    Of the file's header, the sentence and the ``from`` lines stay as comments; the rest is not sent to hosts.
+    ``display_name`` is the name in journals and previews, if different. Raises ValueError for a script without a
+    command, which would always succeed.
     A script that calls the functions of ``must.sh`` or :data:`FUNCTIONS` begins with them.
     """
     path = Path(module).with_name(f"{name.lower()}.sh")
     lines = path.read_text(encoding="utf-8").splitlines(keepends=True)
-    body = "".join(dropwhile(lambda line: line.startswith("#"), lines)).lstrip("\n")
+    header = list(takewhile(_HEADER_LINE.match, lines))
+    body = "".join(lines[len(header) :]).lstrip("\n")
     if all(not line.strip() or line.lstrip().startswith("#") for line in body.splitlines()):
         raise ValueError(f"{path} has no command; write the script, or remove the file")
     functions = load(__file__, "must") if name != "must" and _CALLS_MUST.search(body) else ""
     for function in FUNCTIONS:
         if f"{function} " in body:
             functions += load(__file__, function)
-    return Script(display_name or name, f"{functions}\n{body}")
+    return Script(display_name or name, f"{functions}\n{_format_header(path.name, header)}{body}")
+
+
+def _format_header(file_name: str, header: list[str]) -> str:
+    """Return the comment lines that say what a file does, and what it gets from other files."""
+    first_paragraph = takewhile(lambda line: line.startswith("# ") and not line.startswith("# shellcheck "), header)
+    sentence = " ".join(line.removeprefix("# ").strip() for line in first_paragraph)
+    comments = [f"# {file_name}: {sentence}\n"] if sentence else []
+    for line in header:
+        if line.startswith(": from "):
+            source, *names = line.removeprefix(": from ").split()
+            plain_names = [re.sub(r'"\$\{(\w+)-\}"', r"$\1", name) for name in names]
+            comments.append(f"# From {source}: {', '.join(plain_names)}\n")
+    return "".join(comments)
 
 
 def load_folder(module: str, prefix: str = "", functions: str = "") -> Callable[[str], Script]:
@@ -70,3 +96,5 @@ def load_folder(module: str, prefix: str = "", functions: str = "") -> Callable[
 
 
 SETTING = load(__file__, "setting")
+HIDDEN_DIRECTORIES = load(__file__, "name_hidden_directories")
+"""For a script that needs only the endings of these names, and so does not call the function."""

@@ -1,5 +1,6 @@
-# Arguments: URLs separated by spaces, then the etcdctl command without endpoints. Prints URL and status of each etcd
-# that answers.
+# Prints the URL and the status of each etcd member that answers.
+#
+# Arguments: URLs separated by spaces, then the etcdctl command without endpoints.
 
 set -fu
 urls=$1

@@ -1,5 +1,7 @@
-# Arguments: a file, a place in the run's directory, and perhaps a condition for `test`. Copies the file's text there; no
-# text if the file is missing or the condition is false.
+# Copies a file's text into the run's directory, where runbook reads it in order to edit it.
+#
+# Arguments: a file, a place in the run's directory, and perhaps a condition for `test`. The copy is empty if the file
+# is missing or the condition is false.
 
 set -eu
 file=$1

@@ -1,5 +1,7 @@
-# Arguments: the API servers' --etcd-prefix, or `?` to find it; ends of keys, separated by spaces; options of `get`; then
-# etcdctl with its flags. Prints etcd's answer for each key. No quorum is needed. Read-only.
+# Prints etcd's answer for some keys below the API servers' prefix.
+#
+# Arguments: the API servers' --etcd-prefix, or `?` to find it; ends of keys, separated by spaces; options of `get`;
+# then etcdctl with its flags. No quorum is needed. Read-only.
 # shellcheck disable=SC2086 # the options are words
 
 set -uf

@@ -1,3 +1,5 @@
+# Prints the evidence of where etcd's data really is: disks that are not mounted, and the database that etcd has open.
+#
 # Arguments: data directory, WAL directory, etcd's peer port, and optionally another root for /etc and the mount table.
 # Read-only. Prints lines with tabs between the fields:
 #   unmounted ...                      see mounts.sh; that disk would hold the data or the log

@@ -1,3 +1,5 @@
+# Replaces a file with its edited text, unless somebody has changed the file since begin_edit.sh copied it.
+#
 # Arguments: a file, its copy from begin_edit.sh, the edited text, where to keep the first version or "", and the
 # condition of begin_edit.sh. The text `unchanged` means just that, but only if the copy has the file's text.
 # The new file is written under a hidden name, which the kubelet ignores.

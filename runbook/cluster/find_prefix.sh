@@ -1,4 +1,4 @@
-# Defines find_prefix, which prints the API servers' --etcd-prefix. Its arguments: etcdctl with its flags.
+# Defines `find_prefix ETCDCTL...`, which prints the API servers' --etcd-prefix.
 #
 # The prefix is what stands before the namespace kube-system. To list all keys, etcd would read all values. So only the
 # first key below each top directory is read, and its parents are tried.

@@ -1,4 +1,4 @@
-# Functions that find etcd's programs on a host, for the scripts that follow this text. Read-only.
+# Defines functions that find etcd's programs on the host or in etcd's container image, without changing anything.
 #
 # kubeadm installs neither etcdctl nor etcdutl, but etcd's image has them, and they are linked statically. A container's
 # layers stay unpacked on the disk after it has exited, and the kubelet keeps the last exited container. So the programs

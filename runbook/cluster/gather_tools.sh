@@ -1,3 +1,5 @@
+# Puts etcdctl and etcdutl into the run's directory, from the host or from etcd's container image.
+#
 # Arguments: the run's directory for tools, the kubelet's directory, then pairs of a tool and the plan's name or path
 # for it. Links each tool of the host there, and copies each one of etcd's image: a run removes etcd's containers, and
 # their layers are then out of reach. An image without a container is mounted for the copy, at a new target each

@@ -1,5 +1,6 @@
-# Arguments: `--cluster`, or "" if the members are listed by name; then etcdctl with its flags. Prints the hashes of
-# all members at the current revision.
+# Prints the hashes of all members at the current revision.
+#
+# Arguments: `--cluster`, or "" if the members are listed by name; then etcdctl with its flags.
 #
 # For a compacted revision, etcd answers from a cache that a restart empties (``HashByRev`` in mvcc/hash.go). Revision 0
 # is always computed, and is the same one if no member has moved on.

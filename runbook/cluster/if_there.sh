@@ -1,3 +1,3 @@
-# Argument: a file. Prints it, if it exists. Read-only.
+# Prints a file if it exists.
 
 [ ! -e "$1" ] || cat -- "$1"

@@ -1,4 +1,5 @@
-# A function that reads a file of Kubernetes with kubectl, which connects to nothing for that. Read-only.
+# Defines `in_yaml FILE TEMPLATE`, which prints values from a file of Kubernetes with kubectl, without connecting to
+# anything.
 
 # Arguments: a file, a Go template. Prints nothing if kubectl fails, because its error may quote a key.
 in_yaml() {

@@ -1,6 +1,7 @@
-# The beginning of other scripts. For k3s and RKE2, if this host is one of their servers, prints lines
-# "rancher PROGRAM WORD VALUE". Their settings hold tokens and passwords, so only paths are printed. If systemd
-# does not answer, nothing is: the unit may name other directories.
+# Defines `of_rke2`, and first prints the paths that k3s or RKE2 uses if this host is one of their servers.
+#
+# Each line is "rancher PROGRAM WORD VALUE". Their settings hold tokens and passwords, so only paths are printed. If
+# systemd does not answer, nothing is: the unit may name other directories.
 
 # Succeeds for the directory in which RKE2 has static pods, among them an etcd.yaml.
 of_rke2() { case ${1%/} in */agent/pod-manifests) [ -d /etc/rancher/rke2 ] ;; *) false ;; esac; }

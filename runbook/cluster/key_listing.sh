@@ -1,3 +1,5 @@
+# Lists the names and revisions of Kubernetes' keys in this host's etcd member, without their values.
+#
 # Arguments: this host's client URL, the URLs of the hosts before it, seconds, the revision (0: the current one),
 # the kinds to leave out, separated by spaces, then etcdctl with its flags. A host lists nothing if an earlier one has
 # the same leader and the same namespace kube-system, and is not behind.

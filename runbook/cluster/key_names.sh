@@ -1,4 +1,4 @@
-# A function that prints the names in an EncryptionConfiguration, and never a key. It follows in_yaml.sh.
+# Defines `key_names FILE`, which prints the names in an EncryptionConfiguration, and never a key.
 # shellcheck disable=SC2016 # the variables are the template's
 
 # A name that ends like base64 may be a key in the wrong place.

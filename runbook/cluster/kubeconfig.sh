@@ -1,4 +1,4 @@
-# Functions that read a kubeconfig on the host, because it may have a private key. Read-only.
+# Defines functions that read a kubeconfig on the host, so that its private key never leaves the host.
 # shellcheck disable=SC2034 # the scripts read the variables
 
 # Arguments: a kubeconfig, a JSONPath. Only the current context counts. An error might quote a key, so none is shown.

@@ -1,5 +1,7 @@
-# Functions that read the kubelet's settings. Read-only. `read_unit` and `read_process` set `flags`, with a flag and its
-# value on each line; the first also sets `program`.
+# Defines functions that read the kubelet's flags and its configuration file.
+#
+# Read-only. `read_unit` and `read_process` set `flags`, with a flag and its value on each line; the first also sets
+# `program`.
 # shellcheck disable=SC2016 # awk expands its own $
 
 # Turns the unit's properties and its files of variables into the command line. A unit that replaces kubeadm's command

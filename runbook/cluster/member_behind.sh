@@ -1,3 +1,5 @@
+# Prints the ID of the etcd member that answers at each of the given client URLs.
+#
 # Arguments: CA, certificate and key, each perhaps "", then client URLs of etcd. Read-only. Prints `member URL ID` for the
 # member that answers there, `refused URL -` for a closed port, and nothing if neither is known, as without curl.
 # The metrics need no quorum, no user of etcd, and no etcdctl, which the host of an API server lacks.

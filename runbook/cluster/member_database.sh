@@ -1,5 +1,7 @@
-# Arguments: a member's database, seconds. Prints its members as etcd stores them (JSON), possibly with former ones, and
-# ``late`` if the file could not be read to the end or has more than 200.
+# Prints the member list that is stored in an etcd database file.
+#
+# Arguments: a member's database, seconds. The members are JSON, as etcd stores them, and may include former ones.
+# ``late`` means that the file could not be read to the end, or has more than 200 members.
 #
 # For a cluster that can no longer list its members. The file is only read, and its free pages are searched too.
 # With -z, grep skips the empty pages. It would otherwise read them into memory as one line, which takes far longer.

@@ -1,3 +1,5 @@
+# Prints this host's addresses, and the member list of the etcd at each of the given URLs.
+#
 # Arguments: peer URLs separated by spaces, client URLs likewise, this host's peer CA, certificate and key, then the
 # etcdctl command without endpoints. Read-only. Prints these lines:
 #

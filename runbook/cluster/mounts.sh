@@ -1,5 +1,7 @@
-# Functions that find disks that are not mounted. They need `mounts=$(configured | must sort)`, and read /etc and the mount
-# table below $root. They print lines with tabs between the fields:
+# Defines functions that find disks that are configured but not mounted.
+#
+# They need `mounts=$(configured | must sort)`, and read /etc and the mount table below $root. They print lines with
+# tabs between the fields:
 #   unmounted POINT FILE auto|noauto   FILE puts a disk at POINT
 # shellcheck disable=SC2016 # awk expands its own $
 

@@ -1,3 +1,5 @@
+# Runs a read-only kubectl command, and retries it for some seconds while the API server answers Forbidden.
+#
 # Arguments: seconds, kubectl command; read-only. For up to two seconds after it becomes ready, an API server answers
 # 403 to everything, because its RBAC caches are still loading. The script retries a 403 for that many seconds, then
 # reports it. A script around this one may set other seconds in the environment.

@@ -1,3 +1,5 @@
+# Prints the certificates and public keys in the given files, and never a private key.
+#
 # Arguments: files; `~USER/` stands for a home directory. Prints certificates and public keys in full. Of a private key,
 # it prints the public half, or else the SHA-256. Of a kubeconfig, it prints the certificate, the server and the CA, and
 # later the certificate's file if it names one. Of a file that is printed twice, the second text counts.

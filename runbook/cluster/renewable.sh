@@ -1,6 +1,8 @@
-# Functions for the certificates that kubeadm issues, and for Kubespray's of etcd. They need those of kubeconfig.sh, and
-# `of_kubeadm`, which prints kubeadm's files. The script that follows sets `of_etcd`, `pki` and `configs`, the three
-# directories. Read-only, and the same with OpenSSL 1.1.1 to 3.6.
+# Defines functions that read, verify and sign again the certificates that kubeadm issues, and those that Kubespray
+# issues for etcd.
+#
+# They need those of kubeconfig.sh, and `of_kubeadm`, which prints kubeadm's files. The script that follows sets
+# `of_etcd`, `pki` and `configs`, the three directories. Read-only, and the same with OpenSSL 1.1.1 to 3.6.
 # shellcheck disable=SC2154
 
 # A kubelet that rotates its certificate has it in a file of its own. Before the first rotation, its kubeconfig has it.

@@ -1,5 +1,7 @@
+# Prints why this host's certificates cannot be renewed, with one reason on each line.
+#
 # Arguments: the three directories of renewable.sh, then files that must be among the renewed ones if they have expired.
-# Prints why certificates cannot be renewed, a reason on each line. Each one is signed once, in memory.
+# As a trial, each certificate is signed once, in memory.
 # shellcheck disable=SC2034 # renewable.sh reads the variables
 
 of_etcd=$1 pki=$2 configs=$3

@@ -1,4 +1,4 @@
-# Functions that replace a host's file atomically, and keep its first version in the run's directory.
+# Defines functions that replace a host's file atomically, and keep its first version in the run's directory.
 
 # Arguments: a directory, a file. Keeps a durable copy there, once, under the file's whole path.
 keep_in() {

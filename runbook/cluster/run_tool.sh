@@ -1,5 +1,7 @@
+# Finds etcdctl or etcdutl on the host or in etcd's container image, and runs it.
+#
 # Arguments: etcdctl or etcdutl, the kubelet's directory, the client port of the host's member or "", then the command,
-# which begins with the plan's name for the tool. Runs it with the tool that ``choose`` finds.
+# which begins with the plan's name for the tool.
 #
 # Without arguments for the tool, it prints where a fitting one is. That line may follow the plan's name in later calls,
 # and spares the search while the tool is still there. Below /proc, the process must also still be the same.

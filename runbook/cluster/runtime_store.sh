@@ -1,4 +1,4 @@
-# Defines `store_of RUNTIME`, which sets `value` to the directory of its images. It follows setting.sh. Read-only.
+# Defines `store_of RUNTIME`, which sets `value` to the directory of a container runtime's images.
 # shellcheck disable=SC2034
 
 store_of() {

@@ -1,3 +1,5 @@
+# Tries to open a TCP connection to each of the given hosts and ports, and prints the outcome.
+#
 # Arguments: timeout in seconds, then pairs of host and port. Prints for each pair: bash's exit code (124: no answer in
 # time), host, port, and bash's message in English.
 # shellcheck disable=SC2016  # bash expands $0 and $1

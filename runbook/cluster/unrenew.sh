@@ -1,3 +1,5 @@
+# Puts back the certificates that this run has renewed.
+#
 # Arguments: the directory with the old files, the step's marker. A certificate is never put back if it has expired, or
 # if somebody has changed its key since. DIRECTORY.back gets an empty file for each one that is, under the same path.
 

@@ -1,3 +1,5 @@
+# Prints where a run would find each of etcd's programs on this host, and its version.
+#
 # Arguments: the kubelet's directory, then pairs of a program and the plan's name or path for it. Read-only. Prints a line
 # for each one that a run would find: program, origin, version or -, path or -. The server etcd is always the image's.
 # shellcheck disable=SC2154,SC2034 # find_tool.sh sets `tool`, `origin`, `version` and `unfit`, and reads `manifests`

@@ -1,3 +1,5 @@
+# Runs a read-only kubectl command, with a short timeout if the API server has no connection to etcd.
+#
 # Arguments: a filter of ``ss`` for the sockets of etcd's clients, the API server's port, then a kubectl command.
 # Read-only. An API server without etcd accepts requests, and lets them wait until their time is over. If no member
 # listens on this host, and nothing here is connected to one, the request gets one second, which is enough for its cache.

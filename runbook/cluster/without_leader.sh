@@ -1,3 +1,6 @@
+# Runs a read-only request that needs a quorum, with a short timeout if this host's etcd member has no leader or no
+# data.
+#
 # Arguments: the client and peer ports of all members, `etcd` or `nodes`, a number, that many words of an etcdctl for this
 # host's member, then a question that needs a quorum: to etcd, or to the API server for its Nodes. Read-only.
 #

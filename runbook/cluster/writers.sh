@@ -1,4 +1,4 @@
-# Functions that tell who can have written a file. Read-only.
+# Defines functions that tell which accounts could have written a file.
 # shellcheck disable=SC2016 # awk expands its own $
 
 # Arguments: directories. Prints the user IDs of root, of the login, and of these directories' owners.

@@ -1,4 +1,4 @@
-# Read-only. Prints the process ID of the running API server.
+# Prints the process ID of the running API server.
 
 set -eu
 for id in $(must crictl ps -q --label io.kubernetes.pod.namespace=kube-system \

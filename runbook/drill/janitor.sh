@@ -1,5 +1,7 @@
+# Removes everything that a drill has started or written, once the drill has ended in any way.
+#
 # Arguments: process group, directory, command that removes the lab. Waits until the drill closes standard input, which
-# the kernel also does after a SIGKILL. Then removes everything that the drill has started or written.
+# the kernel also does after a SIGKILL.
 
 set -u
 trap '' HUP INT TERM

@@ -1,4 +1,6 @@
-# Defines as_text, which prints its input in base64. If the host can compress it first, `gzip:` stands before that.
+# Defines `as_text`, which prints its input in base64.
+#
+# If the host can compress it first, `gzip:` stands before that.
 
 as_text() {
   packer='cat'

@@ -1,4 +1,6 @@
-# Argument: WAL directory. Print size and name of each file of the log. Exit code 3: there is no directory.
+# Prints the size and the name of each file of etcd's write-ahead log.
+#
+# Argument: WAL directory. Exit code 3: there is no directory.
 
 set -u
 [ -d "$1" ] || { echo "the directory is missing" >&2; exit 3; }

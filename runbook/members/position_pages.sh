@@ -1,6 +1,8 @@
-# Argument: a database. Print its size, then offset and hex of the few pages that show how far it is. All are of one
-# commit; over a slow line, a running etcd would reuse them between two questions. format/bolt.py has the layout.
-# A commit overwrites the older of the two meta pages, so that one shows whether there was one meanwhile.
+# Prints the few pages of an etcd database that show its revision and its members.
+#
+# Argument: a database. It prints the file's size, and then each page's offset and hex. All pages are of one commit;
+# over a slow line, a running etcd would reuse them between two questions. format/bolt.py has the layout. A commit
+# overwrites the older of the two meta pages, so that one shows whether there was one meanwhile.
 
 set -u
 stat -L -c %s -- "$1" || exit 1

@@ -1,5 +1,6 @@
-# Arguments: database file, number of the first byte (from 1), number of bytes. Print the size of the file, then these
-# bytes as text.
+# Prints the size of an etcd database, and a range of its bytes as text.
+#
+# Arguments: database file, number of the first byte (from 1), number of bytes.
 
 set -u
 stat -L -c %s -- "$1" || exit 1

@@ -1,5 +1,6 @@
-# Arguments: WAL directory, file, number of the first byte (from 1), number of bytes. Print these bytes as text.
-# Exit code 2: the file is gone.
+# Prints a range of bytes from a file of etcd's write-ahead log, as text.
+#
+# Arguments: WAL directory, file, number of the first byte (from 1), number of bytes. Exit code 2: the file is gone.
 
 set -u
 cd -- "$1" || exit 1

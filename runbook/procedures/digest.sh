@@ -1,3 +1,5 @@
+# Prints the SHA-256 of a file.
+#
 # Argument: file. Read-only. Prefers openssl: if present, it is several times faster than sha256sum on many hosts.
 
 openssl dgst -sha256 -r -- "$1" 2>/dev/null || sha256sum -- "$1"

@@ -1,6 +1,8 @@
-# Writes a kubeconfig for this host's own API server: a virtual IP or a load balancer may take longer to come back.
-# Arguments: the host's kubeconfig, the new file, the server, the name in its certificate.
-# If kubectl cannot use the original, the step gets that one. It may need none, and otherwise shows kubectl's error.
+# Writes a kubeconfig for this host's own API server, for a custom step.
+#
+# A virtual IP or a load balancer may take longer to come back. Arguments: the host's kubeconfig, the new file, the
+# server, the name in its certificate. If kubectl cannot use the original, the step gets that one. It may need none, and
+# otherwise shows kubectl's error.
 
 rm -f -- "$2" "$2.lock"
 {

@@ -1,5 +1,7 @@
-# Runs a command of spec.steps. Arguments: the beginning of the names of the step's marker files, then the command.
-# The exit codes 93 to 98 are not passed on: they mean that the wrapper around this script has refused it.
+# Runs the command of a custom step, and durably records that it began and that it succeeded.
+#
+# Arguments: the beginning of the names of the step's marker files, then the command. The exit codes 93 to 98 are not
+# passed on: they mean that the wrapper around this script has refused it.
 
 set -eu
 step=$1

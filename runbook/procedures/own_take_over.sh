@@ -1,4 +1,6 @@
-# Makes this host owe the undo of a step with `on: any`, because the node on which it began is absent.
+# Makes this host responsible for the undo of a custom step with `on: any`, because the node on which the step began is
+# absent.
+#
 # Argument: the beginning of the names of the step's marker files.
 
 set -eu

@@ -1,6 +1,7 @@
-# Runs an undo of spec.steps if its step began here, and is not undone. Arguments: the beginning of the names of the
-# step's marker files, then the command.
-# The exit codes 93 to 98 are not passed on: they mean that the wrapper around this script has refused it.
+# Runs the undo of a custom step, if the step began on this host and is not undone yet.
+#
+# Arguments: the beginning of the names of the step's marker files, then the command. The exit codes 93 to 98 are not
+# passed on: they mean that the wrapper around this script has refused it.
 
 set -eu
 step=$1

@@ -1,5 +1,6 @@
-# Argument: a directory. Print the name of each folder in it, and of each link to a folder outside it. Exit code 3: no
-# such directory.
+# Prints the name of each folder in a directory, and of each link to a folder outside it.
+#
+# Argument: a directory. Exit code 3: no such directory.
 
 cd -P -- "$1" 2>/dev/null || { echo "there is no directory $1" >&2; exit 3; }
 find . -maxdepth 1 -type d ! -name . -printf '%f\n' || [ $? = 1 ] || no_answer find

@@ -1,4 +1,6 @@
-# Argument: directory of the store. Print size, date and name of each complete file. Exit code 3: no such directory.
+# Prints the size, date and name of each complete file in a store's directory.
+#
+# Argument: directory of the store. Exit code 3: no such directory.
 
 cd -- "$1" 2>/dev/null || { echo "there is no directory $1" >&2; exit 3; }
 find . -maxdepth 1 -type f ! -name '.*.part' -printf '%s %T@ %f\n'

@@ -1,6 +1,7 @@
-# Arguments: a directory and a depth. Print size, date and path of each file below it; a folder's path ends with a slash.
-# Exit code 3: no such directory. A broken link or a forbidden folder does not hide the rest. A failing disk is
-# an error, because it may have the newest backup.
+# Prints the size, date and path of each file below a directory.
+#
+# Arguments: a directory and a depth. A folder's path ends with a slash. Exit code 3: no such directory. A broken link
+# or a forbidden folder does not hide the rest. A failing disk is an error, because it may have the newest backup.
 
 cd -- "$1" 2>/dev/null || { echo "there is no directory $1" >&2; exit 3; }
 { errors=$(find -L . -mindepth 1 -maxdepth "$2" -type f -printf '%s %T@ %P\n' -o -name '.*' -prune \

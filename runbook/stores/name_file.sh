@@ -1,5 +1,7 @@
-# Arguments: directory, name, nonce of the receiving script, SHA-256, and "" unless a file may be overwritten.
-# Give the temporary file its name. Unlike a rename, a link never replaces an existing file. Exit code 4: name taken.
+# Verifies the SHA-256 of the file that receive_file.sh has written, and gives the file its final name.
+#
+# Arguments: directory, name, nonce of the receiving script, SHA-256, and "" unless a file may be overwritten. Unlike a
+# rename, a link never replaces an existing file. Exit code 4: name taken.
 
 cd -- "$1" || exit 3
 part=.$2.$3.part

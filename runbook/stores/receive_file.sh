@@ -1,4 +1,6 @@
-# Arguments: directory, file name. Write the data after the script into a temporary file, which name_file.sh completes.
+# Writes the data that follows the script into a temporary file in a store's directory.
+#
+# Arguments: directory, file name. name_file.sh completes the file.
 # shellcheck disable=SC2154 # prelude.sh comes first and sets `nonce`
 
 dir=$1 name=$2

@@ -1,5 +1,7 @@
-# Arguments: directory, random word. Do everything that a write does, with random bytes: a full disk with compression
-# still has room for zeros.
+# Tests whether a store's directory can be written to, with a temporary file that it removes again.
+#
+# Arguments: directory, random word. It writes random bytes, because a full disk with compression still has room for
+# zeros.
 
 cd -- "$1" 2>/dev/null || { echo "there is no directory $1" >&2; exit 3; }
 part=.trial.$2.part linked=.trial.$2.2.part

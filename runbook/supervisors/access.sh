@@ -1,3 +1,6 @@
+# Tests whether a service's user can reach the files and directories that the service needs, and prints what is in the
+# way.
+#
 # Arguments: a user, a group or "", further groups with spaces between them, `login` if the host's groups of that user
 # count too, `limited` if it cannot override permissions; then for each place its use, the directory from which the
 # service reaches it, and its path. Read-only. Prints lines with tabs between the fields:

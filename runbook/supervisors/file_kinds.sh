@@ -1,4 +1,4 @@
-# Arguments: paths. Read-only. Prints one word for each: directory, file, empty, other or none.
+# Prints one word for each of the given paths: directory, file, empty, other or none.
 
 for path; do
   if [ -d "$path" ]; then echo directory

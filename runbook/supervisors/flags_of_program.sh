@@ -1,3 +1,5 @@
-# Arguments: etcd's program on the host, then its flags. Read-only. See try_flags.sh.
+# Prints whether etcd's program on this host accepts the given flags, without starting a server.
+#
+# Arguments: etcd's program on the host, then its flags. Read-only.
 
 try_flags "$@" || :

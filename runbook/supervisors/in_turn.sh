@@ -1,5 +1,6 @@
-# Arguments: the number of words of the first command, then the words of two commands. Runs the second if the first
-# succeeds.
+# Runs one command, and then a second one if the first has succeeded.
+#
+# Arguments: the number of words of the first command, then the words of two commands.
 
 count=$1
 shift

@@ -1,4 +1,5 @@
 # Defines `telling`, which copies the end of a log without routine entries and without the frames of Go's stack traces.
+#
 # `joined` makes one line of a value that klog has spread over several, between `=<` and `>`.
 # shellcheck disable=SC2016 # awk expands its own $
 

@@ -1,5 +1,7 @@
-# Defines `try_flags PROGRAM FLAG…`, which lets etcd parse a command line. Read-only. It prints `accepted`, or `refused`
-# and etcd's error. It fails without a word if the program is not etcd itself, or gives no answer.
+# Defines `try_flags PROGRAM FLAG...`, which lets etcd parse a command line without starting a server.
+#
+# Read-only. It prints `accepted`, or `refused` and etcd's error. It fails without a word if the program is not etcd
+# itself, or gives no answer.
 #
 # With `--version`, etcd ends after it has parsed the flags, before it reads any variable or file. Only another
 # `--version` could undo that, so none is passed on. A script, or a link to another program, may ignore its arguments and

@@ -1,4 +1,4 @@
-# Arguments: host names. Prints each name with one address per line, as the host resolves it.
+# Prints the addresses that the given host names resolve to on this host, with one name and address on each line.
 
 for name in "$@"; do
   getent ahosts "$name" | while read -r address _; do echo "$name $address"; done | must sort -u

@@ -1,6 +1,8 @@
-# Patches or deletes objects. A line of the list is `delete`, a path and the options; or a verb, a merge patch and its
-# objects. For `manage`, UIDs and their field managers take the place of the patch. `sweep` deletes after the rest.
-# Arguments: the list, and kubectl with its flags.
+# Patches or deletes the Kubernetes objects in a list.
+#
+# A line of the list is `delete`, a path and the options; or a verb, a merge patch and its objects. For `manage`, UIDs
+# and their field managers take the place of the patch. `sweep` deletes after the rest. Arguments: the list, and kubectl
+# with its flags.
 
 list=$1
 shift

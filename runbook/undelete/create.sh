@@ -1,8 +1,9 @@
-# Creates objects wave by wave, and never overwrites one. Each new UID is appended to the file `created`.
-# Arguments: the run's directory, the list of work, the seconds for which a failure is tried again, and kubectl.
-# A line of the list has a wave, an object's word and its form. A wave that ends with ? may leave objects behind.
-# Further words in the line are objects without which this one is not created.
-# The waves `ready` and `bound` create nothing: they have pods or claims to wait for, each with further seconds.
+# Creates Kubernetes objects wave by wave, and never overwrites one.
+#
+# Each new UID is appended to the file `created`. Arguments: the run's directory, the list of work, the seconds for
+# which a failure is tried again, and kubectl. A line of the list has a wave, an object's word and its form. A wave that
+# ends with ? may leave objects behind. Further words in the line are objects without which this one is not created. The
+# waves `ready` and `bound` create nothing: they have pods or claims to wait for, each with further seconds.
 
 cd "$1" || exit
 list=$2 patience=$3

@@ -1,6 +1,8 @@
-# Prints the items of one purpose, the UIDs that this run has created, and the objects that the cluster has now.
-# Arguments: the run's directory, the purpose, other scopes than its own, and kubectl with its flags.
-# An object that is not listed counts as gone, so the script fails whenever one of its programs does.
+# Prints the objects that an undelete is about, the UIDs that this run has created, and the objects that the cluster has
+# now.
+#
+# Arguments: the run's directory, the purpose, other scopes than its own, and kubectl with its flags. An object that is
+# not listed counts as gone, so the script fails whenever one of its programs does.
 
 dir=$1 purpose=$2 scopes=$3
 shift 3

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from runbook.supervisors.static_pods.crictl_timeout import SET_CRICTL_TIMEOUT
 
 TOKEN = re.compile(
-    r"""(?P<space>[ \t]+|\\\n)|(?P<newline>\n)|(?P<op>&&|\|\||\||;;|;|2>&1|>&2)|(?P<redirect>2>|>|\d<)"""
+    r"""(?P<space>[ \t]+|\\\n|#[^\n]*)|(?P<newline>\n)|(?P<op>&&|\|\||\||;;|;|2>&1|>&2)|(?P<redirect>2>|>|\d<)"""
     r"""|(?P<word>(?:"(?:[^"\\]|\\.)*"|'[^']*'|\$\(\([^()]*\)\)|\$\([^()]*\)|[^\s;&|<>"'])+)"""
 )
 PIECE = re.compile(r'\$\(\([^()]*\)\)|\$\([^()]*\)|"(?:[^"\\]|\\.)*"|\'[^\']*\'|(?:(?!\$\()[^"\'])+', re.S)
@@ -44,7 +44,7 @@ def tokens(text: str) -> tuple[str, ...]:
 
 @dataclass(frozen=True, slots=True)
 class Parameter:
-    """``$name``, with what is cut off it (``%/*``, ``##*/``) or stands in for it (``:-``)."""
+    """``$name``, with what is cut off it (``%/*``, ``##*/``) or stands in for it (``:-``, a lone ``-``)."""
 
     name: str
     cut: str = ""
@@ -108,6 +108,8 @@ def _braced(text: str) -> Parameter:
     rest = text[name.end() :]
     if rest.startswith(":-"):
         return Parameter(name[0], fallback=tuple(_parts(rest[2:])) or ("",))
+    if rest == "-":
+        return Parameter(name[0], fallback=("",))
     if rest not in ("", "%/*", "##*/", "##*/.") and not re.fullmatch(r"%\.\w+", rest):
         raise Unsupported(text)
     return Parameter(name[0], cut=rest)

@@ -1,5 +1,6 @@
-# Arguments: etcd's HOST:PORT, CA, certificate, key. Prints the member's status as an HTTP response of etcd's JSON
-# gateway. This needs no etcdctl, which kubeadm does not install.
+# Prints an etcd member's status, as an HTTP response of etcd's JSON gateway.
+#
+# Arguments: etcd's HOST:PORT, CA, certificate, key. This needs no etcdctl, which kubeadm does not install.
 
 set -u
 printf 'POST /v3/maintenance/status HTTP/1.0\r\nHost: %s\r\nContent-Length: 2\r\n\r\n{}' "$1" |

@@ -1,5 +1,6 @@
-# Arguments: addresses on separate lines, then files and directories. Prints the files that have one, also of
-# the users' kubeconfigs. Read-only.
+# Prints the files that contain one of the given addresses, including the users' kubeconfigs.
+#
+# Arguments: addresses on separate lines, then files and directories. Read-only.
 
 addresses=$1
 shift

@@ -1,4 +1,4 @@
-# Arguments: paths. Prints those that do not exist.
+# Prints those of the given paths that do not exist.
 
 for path in "$@"; do
   [ -e "$path" ] || printf '%s\n' "$path"

@@ -1,4 +1,4 @@
-# Arguments: seconds, then a read-only command, which runs after that time.
+# Waits for some seconds, and then runs a read-only command.
 
 sleep "$1"
 shift

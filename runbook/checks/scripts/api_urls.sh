@@ -1,4 +1,4 @@
-# Arguments: kubeconfig files. Prints the URL of the API server in each.
+# Prints the URL of the API server in each of the given kubeconfig files.
 
 for f in "$@"; do
   read_kubeconfig "$f"

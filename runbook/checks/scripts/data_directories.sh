@@ -1,5 +1,6 @@
-# Arguments: data directory, WAL directory or "". Prints for each: its type, device, links, mount points and hidden
-# files.
+# Prints the type, device, links, mount points and hidden files of etcd's data directory and WAL directory.
+#
+# Arguments: data directory, WAL directory or "".
 
 set -u
 n=0

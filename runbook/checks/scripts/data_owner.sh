@@ -1,3 +1,5 @@
+# Prints who owns etcd's data directory, and the ID of the user that the plan names as its owner.
+#
 # Arguments: data directory, the plan's user or "". Prints that user's ID; the user ID, group ID and mode of the
 # directory and of its member directory; with SELinux also the label, and whether chcon is missing.
 

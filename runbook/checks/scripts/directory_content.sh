@@ -1,3 +1,5 @@
+# Prints whether etcd's data directory can be renamed, and what else it contains.
+#
 # Arguments: data directory. Prints ``fixed`` if it cannot be renamed. Otherwise prints the mount points below it, and
 # its entries.
 

@@ -1,6 +1,9 @@
-# Arguments: the configuration's path on the host, then pairs of paths for each mount, in the container and on the
-# host. Prints the names in the configuration, and for each of its sockets `listens PATH`, `dead PATH`, or nothing if
-# that is unknown. A plugin that has crashed leaves its file, so only a connection tells. Follows key_names.sh.
+# Prints the names of the providers and keys in the API server's encryption configuration, and whether its KMS plugins
+# listen.
+#
+# Arguments: the configuration's path on the host, then pairs of paths for each mount, in the container and on the host.
+# Prints the names in the configuration, and for each of its sockets `listens PATH`, `dead PATH`, or nothing if that is
+# unknown. A plugin that has crashed leaves its file, so only a connection tells.
 
 set -u
 config=$1

@@ -1,4 +1,4 @@
-# Argument: the directory of etcd's write-ahead log. Prints when it was last written to, in seconds since 1970.
+# Prints when etcd's write-ahead log was last written to, in seconds since 1970.
 
 set -u
 set -- "$1"/*.wal

@@ -1,4 +1,4 @@
-# Prints the missing options: BusyBox tools lack some of GNU's.
+# Prints the options of GNU's tools that runbook needs and that this host's tools lack, as BusyBox's do.
 
 export LC_ALL=C
 has() { case $("$1" --help 2>&1) in *[[:space:]]"$2"*) ;; *) false ;; esac; }

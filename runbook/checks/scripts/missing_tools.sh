@@ -1,4 +1,6 @@
-# Prints the missing tools; `a|b` needs only one of the two.
+# Prints those of the given programs that the host lacks.
+#
+# For an argument `a|b`, one of the two programs is enough.
 
 set -f
 IFS='|'

@@ -1,4 +1,6 @@
-# Argument: a directory, which need not exist yet. Prints the mount point of its file system if that has noexec.
+# Prints the mount point of a directory's file system if that is mounted with noexec.
+#
+# Argument: a directory, which need not exist yet.
 
 p=$1
 while [ ! -e "$p" ]; do p=${p%/*}; [ -n "$p" ] || p=/; done

@@ -1,5 +1,7 @@
-# Arguments: data directory, WAL directory or "", then the etcdutl command. Read-only. Prints why a rollback could not
-# read this member's data, or nothing. etcdutl checks the database's pages, unless a running etcd has locked the file.
+# Prints why a rollback could not read this member's data, or nothing if it could.
+#
+# Arguments: data directory, WAL directory or "", then the etcdutl command. Read-only. etcdutl checks the database's
+# pages, unless a running etcd has locked the file.
 
 set -u
 db=$1/member/snap/db wal=${2:-$1/member/wal}

@@ -1,3 +1,5 @@
+# Prints a fingerprint of this member's data, which changes if somebody exchanges the data.
+#
 # Arguments: data directory, WAL directory or "". Read-only. Prints what changes if a member's data is exchanged: the inode
 # and birth of its directory, and a checksum of those of the database and the newest log, with the IDs in that log's head.
 # Sizes and dates have a checksum of their own, because each start of a crashing etcd may change them. The files of a

@@ -1,6 +1,7 @@
-# Prints user ID, group ID, mode and name of the directory and all its parents. For each link on the way, it does the
-# same for the link's target: the owner of any of these directories can redirect the path. Directories that do not exist
-# yet will be created by root. Like Linux, it gives up after too many links.
+# Prints the user ID, group ID, mode and name of a directory and of all its parents.
+#
+# For each link on the way, it does the same for the link's target: the owner of any of these directories can redirect
+# the path. Directories that do not exist yet will be created by root. Like Linux, it gives up after too many links.
 
 links=0
 while [ $# -gt 0 ]; do

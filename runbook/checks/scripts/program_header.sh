@@ -1,4 +1,6 @@
-# Argument: a program's name or path. Read-only. Prints its first bytes in hex; nothing if the host lacks it.
+# Prints the first bytes of a program in hex, or nothing if the host lacks the program.
+#
+# Argument: a program's name or path. Read-only.
 
 path=$(command -v -- "$1") || exit 0
 od -An -v -t x1 -N 20 -- "$path"

@@ -1,3 +1,5 @@
+# Prints what a repair needs and this host lacks, and what is in the repair's way.
+#
 # Arguments: manifest directory, where etcd.yaml was moved or "", WAL directory, the same if it is outside the data
 # directory or else "", the manifests in one word, then certificates. Prints a line for each thing that may be in a
 # repair's way: `program NAME`, `manifest FILE`, `retired FILE`, `log`, `hidden PATH`, `certificate PATH`; and `parked PATH`

@@ -1,5 +1,7 @@
-# Arguments: data directory, WAL directory or "", the plan's etcd or "", the kubelet's directory. It follows find_tool.sh.
-# Read-only. Prints possible sources of an etcd server, and the sizes of the data's files. old_data_identity.sh follows it.
+# Prints where a rollback could get an etcd server on this host, and the sizes of the data's files.
+#
+# Arguments: data directory, WAL directory or "", the plan's etcd or "", the kubelet's directory. Read-only.
+# old_data_identity.sh follows it.
 # shellcheck disable=SC2086,SC2034  # $pods holds several words; find_tool.sh reads `manifests`
 
 set -u

@@ -1,5 +1,7 @@
-# Prints running upgrades, and etcd tools that work on the data: the type of job and the process ID, never the arguments,
-# which may be secret. This includes tools in containers, which the host's /proc shows too.
+# Prints the kubeadm upgrades that are running, and the etcd tools that are working on the data.
+#
+# It prints the type of job and the process ID, never the arguments, which may be secret. This includes tools in
+# containers, which the host's /proc shows too.
 # shellcheck disable=SC2045,SC2086  # names in /proc have no spaces; set -f prevents globbing
 
 set -f

@@ -1,4 +1,4 @@
-# Argument: HOST:PORT. Prints the certificate that a server there shows, if one answers in time.
+# Prints the certificate of the server at HOST:PORT, if a server answers in time.
 
 command -v openssl > /dev/null || exit 127
 timeout 3 openssl s_client -connect "$1" -servername kubernetes < /dev/null 2> /dev/null |

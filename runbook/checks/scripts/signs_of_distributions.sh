@@ -1,5 +1,6 @@
-# Arguments: manifests directory, then files and directories of other distributions. Prints which of them exist, and
-# whether etcd runs as a service.
+# Prints the signs of other Kubernetes distributions on this host, and whether etcd runs as a pod or as a service.
+#
+# Arguments: manifests directory, then files and directories of other distributions.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 dir=$1

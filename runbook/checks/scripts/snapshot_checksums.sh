@@ -1,3 +1,5 @@
+# Prints the size, the kind and the checksums of a snapshot on this host.
+#
 # Argument: a snapshot on this host. Prints its size, its kind, its SHA-256, and the SHA-256 at its end with that of the
 # content before it. Needed because etcdutl ignores the SHA-256 at the end: it exits with 0 even if bytes are flipped.
 

@@ -1,3 +1,5 @@
+# Lets etcdutl print the status of a database file, unless a running etcd uses that file.
+#
 # Arguments: a database file on this host, then etcdutl's command that reads it. If a running etcd has the file open,
 # etcdutl would wait until that etcd stops. bbolt locks its file with flock(2), so this asks for the same lock first.
 

@@ -1,3 +1,5 @@
+# Tries client certificates on etcd, and prints for each whether etcd accepts it.
+#
 # Arguments: HOST:PORT of etcd's client URL, CA, seconds, pairs of certificate and key, `--`, then an etcdctl command that
 # needs the role root. Prints for each pair: `accepted`, `refused` by TLS, `denied` by etcd's authentication, `silent`, or
 # `unusable` if the files do not match; the certificate; OpenSSL's reason.

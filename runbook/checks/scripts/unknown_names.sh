@@ -1,4 +1,4 @@
-# Arguments: host names. Prints those that this host cannot resolve.
+# Prints those of the given host names that this host cannot resolve.
 
 for name in "$@"; do
   getent hosts "$name" > /dev/null || echo "$name"

@@ -1,3 +1,5 @@
+# Prints the first pods that do not start or keep crashing, and counts them.
+#
 # Arguments: kubectl with its flags. Prints "unwell POD (STATUS)" for the first five pods that do not start or keep
 # crashing, then "counted UNWELL ALL". The API server sends a table in pages, and only these lines leave the host.
 

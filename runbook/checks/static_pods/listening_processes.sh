@@ -1,3 +1,5 @@
+# Prints which processes listen on the given ports, and the containers or units that they may belong to.
+#
 # Arguments: ports joined by |, then names of containers or units. Prints the sockets that listen on these ports, with
 # their processes; the running containers and the units, with their processes; and for each listening process its ID,
 # its ancestors and its control groups.

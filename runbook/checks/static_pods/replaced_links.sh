@@ -1,5 +1,6 @@
-# Arguments: manifest directory, saved copies, files. Prints NAME/TARGET of each manifest that was a symbolic link
-# when it was saved, and is a plain file now.
+# Prints each manifest that was a symbolic link when the run saved it, and is a plain file now.
+#
+# Arguments: manifest directory, saved copies, files. Each line is NAME/TARGET.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 from=$1

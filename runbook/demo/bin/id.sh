@@ -1,4 +1,4 @@
-# The demo's user is the root of its hosts.
+# Stands in for id, and reports the demo's user as the root of its hosts.
 
 [ "$*" != -u ] || exec echo 0
 exec "$REAL" "$@"

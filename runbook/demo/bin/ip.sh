@@ -1,4 +1,4 @@
-# Lists the host's one address, and changes nothing.
+# Stands in for ip, lists the host's one address, and changes nothing.
 
 case $* in
   '-o addr'*) echo "2: eth0    inet $ADDRESS/24 scope global eth0" ;;

@@ -1,3 +1,5 @@
+# Runs kubectl with the demo's kubeconfig.
+#
 # Without a server in its configuration, some builds of kubectl ask localhost:8080 for its version.
 
 export KUBECONFIG="$RUNBOOK_HOST_ROOT/etc/kubernetes/admin.conf"

@@ -1,3 +1,5 @@
+# Stands in for ls, and lists only the demo host's own processes in /proc.
+#
 # The host's processes are those that name its directory. An etcdutl elsewhere on the machine must not block the run.
 
 [ "$*" = /proc ] || exec "$REAL" "$@"

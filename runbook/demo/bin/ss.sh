@@ -1,5 +1,7 @@
-# The TCP sockets of the host's address, from the kernel's table. The real ss would show those of the whole machine, and
-# containers often lack it. This one knows -l, -p, `state NAME`, and filters that join ports by `or`.
+# Stands in for ss, and lists the TCP sockets of the host's address from the kernel's table.
+#
+# The real ss would show those of the whole machine, and containers often lack it. This one knows -l, -p, `state NAME`,
+# and filters that join ports by `or`.
 
 {
   case ${1-} in -*p*)

@@ -1,4 +1,6 @@
-# The demo's user is the root of its hosts, so the directories above the workspace count as root's.
+# Stands in for stat, and reports root as the owner of the directories above the workspace.
+#
+# The demo's user is the root of its hosts.
 
 if [ "${1-} ${2-} ${3-}" = '-L -c %u %g %a %n' ]; then
   shift 3

@@ -1,3 +1,5 @@
+# Stands in for timeout, and moves the system paths among its arguments below the demo host's directory.
+#
 # Every command of the engine starts through timeout. Paths that no plan can set, such as the lock's, are its arguments.
 
 for word; do

@@ -1,4 +1,6 @@
-# Arguments: etcd's directories, or "". Free space, inodes, and the files in these directories.
+# Prints the host's free space and inodes, and the files in etcd's directories.
+#
+# Arguments: etcd's directories, or "".
 
 for dir in "$@"; do
   [ -n "$dir" ] || continue

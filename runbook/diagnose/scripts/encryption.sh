@@ -1,4 +1,6 @@
-# Arguments: directories of manifests, the run's copies of them or "". Follows key_names.sh.
+# Prints the API server's encryption providers and the names of their keys, and never a key.
+#
+# Arguments: directories of manifests, the run's copies of them or "".
 # shellcheck disable=SC2034,SC2154 # say.sh comes first and sets `cap`; the end of each script reads `worst`
 
 found=

@@ -1,4 +1,6 @@
-# Arguments: the run's own etcdctl, the plan's, the kubelet's directory, and the arguments for it. Follows find_tool.sh.
+# Finds an etcdctl, and prints the output of one of its commands.
+#
+# Arguments: the run's own etcdctl, the plan's, the kubelet's directory, and the arguments for it.
 # shellcheck disable=SC2034 # find_tool.sh reads `manifests`
 
 tool=$1 manifests=$3

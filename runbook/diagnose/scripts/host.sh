@@ -1,4 +1,4 @@
-# The system, its user, uptime and memory.
+# Prints the host's system, user, uptime and memory.
 # shellcheck disable=SC2034 # the end of each script reads `worst`
 
 say uname -a

@@ -1,4 +1,4 @@
-# State and settings of the kubelet.
+# Prints the state and the settings of the kubelet.
 # shellcheck disable=SC2034 # the end of each script reads `worst`
 
 say systemctl status kubelet --no-pager --full --lines=0

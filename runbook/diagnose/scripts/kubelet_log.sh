@@ -1,4 +1,4 @@
-# The log of the kubelet, from journald or a file.
+# Prints the kubelet's log, from journald or from a file.
 # shellcheck disable=SC2043 # one file so far
 # shellcheck disable=SC2154 # say.sh comes first and sets `cap`
 

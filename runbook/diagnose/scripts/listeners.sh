@@ -1,4 +1,4 @@
-# Listening ports, and connections.
+# Prints the listening ports, and etcd's connections.
 
 say ss -lntp
 say ss -tn state established '( sport = :2379 or sport = :2380 or dport = :2380 )'

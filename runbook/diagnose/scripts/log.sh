@@ -1,3 +1,5 @@
+# Prints the logs of one component's containers, and the logs that runs have saved of it.
+#
 # Arguments: container, seconds to list containers, bytes of each log but the newest, workspace, run or "" for all. The
 # newest container comes first, the logs that runs saved come last.
 # shellcheck disable=SC2034 # the end of each script reads `worst`

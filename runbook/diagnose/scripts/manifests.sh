@@ -1,3 +1,5 @@
+# Prints the static pod manifests, and a run's copies of them.
+#
 # Arguments: directory of the kubelet's manifests, and that of a run's copies.
 # shellcheck disable=SC2034 # the end of each script reads `worst`
 

@@ -1,3 +1,5 @@
+# Prints etcd's member list, from etcdctl or else from the member's peer port.
+#
 # Arguments: a peer URL, CA, certificate and key for it, then those of etcdctl.sh.
 # shellcheck disable=SC2154,SC2034 # say.sh comes first and sets `worst`; find_tool.sh reads `manifests`
 

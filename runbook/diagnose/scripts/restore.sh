@@ -1,4 +1,6 @@
-# Arguments: workspace, lock, run or "" for the two newest. Output of the run's commands, in their order.
+# Prints the host's lock, and the commands of a run with their output, in order.
+#
+# Arguments: workspace, lock, run or "" for the two newest.
 # shellcheck disable=SC2034 # the end of each script reads `worst`
 
 workspace=$1 lock=$2 run=$3

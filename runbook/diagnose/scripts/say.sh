@@ -1,3 +1,5 @@
+# Defines `say COMMAND...`, which prints a command and the end of its output, within a time limit.
+#
 # Arguments: seconds for each command, bytes of each; the rest is for the script that follows.
 # shellcheck disable=SC2034 # the end of each script reads `worst`
 

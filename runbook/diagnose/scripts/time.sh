@@ -1,4 +1,4 @@
-# The clock, and its synchronization.
+# Prints the host's clock, and the state of its synchronization.
 
 say date -u '+%Y-%m-%d %H:%M:%S.%N UTC'
 for tool in timedatectl chronyc ntpq; do

@@ -1,4 +1,6 @@
-# Arguments: programs. Print the version of each; a missing program is not an error.
+# Prints the version of each of the given programs.
+#
+# A missing program is not an error.
 
 for tool in "$@"; do
   have "$tool" || { printf '\n%s is not installed on this host\n' "$tool"; continue; }

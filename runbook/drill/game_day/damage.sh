@@ -1,4 +1,4 @@
-# Argument: what to do on this host of a game day's lab.
+# Causes one fault on a host of a game day's lab, or starts its kubelet again.
 
 set -eu
 manifests=/etc/kubernetes/manifests

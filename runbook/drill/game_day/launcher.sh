@@ -1,4 +1,6 @@
-# The command `runbook` on the desk. It runs this machine's Python and libraries, which the lab shares read-only.
+# Starts runbook on the desk of a game day.
+#
+# It runs this machine's Python and libraries, which the lab shares read-only.
 
 shared=/opt/runbook-lab/shared
 PYTHONPATH=$shared/own$(printf ':%s' "$shared"/libraries/*)

@@ -1,4 +1,6 @@
-# The bash profile on every host of a game day. It reports to the referee through a file: records that end with a NUL.
+# Defines the bash profile of every host of a game day.
+#
+# It reports to the referee through a file: records that end with a NUL.
 
 # shellcheck shell=bash
 _report() { printf '%s %s\0' "$1" "$2" >> /var/log/game-day; }

@@ -1,4 +1,6 @@
-# Print the bytes of the file $f that identify its kind, and whether its beginning is binary. The caller sets $f.
+# Prints the bytes that identify the kind of a file, and whether its beginning is binary.
+#
+# The caller sets `f` to the file's path.
 # shellcheck disable=SC2154 # the caller sets `f`
 
 bytes() { od -A n -v -t x1 "$@" 2> /dev/null | tr -d ' \n'; }

@@ -1,4 +1,4 @@
-# Arguments: directory, file. Print the size of the file, or nothing if it does not exist.
+# Prints the size of a file, or nothing if it does not exist.
 
 set -u
 cd -- "$1" 2>/dev/null || exit 0

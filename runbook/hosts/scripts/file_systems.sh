@@ -1,5 +1,7 @@
-# For each directory that exists, one line: its number, free blocks, block size, all and free inodes, whether it is
-# writable, and its mount point.
+# Prints the free space and the mount point of each of the given directories that exists.
+#
+# Each line has the directory's number, free blocks, block size, all and free inodes, whether it is writable, and its
+# mount point.
 
 number=0
 for directory; do

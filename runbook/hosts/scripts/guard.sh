@@ -1,4 +1,4 @@
-# Functions that guard a run: its flock, its epoch, the host's lock, and the files of each command.
+# Defines functions that guard a run: its flock, its epoch, the host's lock, and the files of each command.
 # shellcheck disable=SC2154 # remote_script sets `beat`, `tail` and `format`, the script after this one sets `f`
 
 dir=$1 run=$2 epoch=$3 owner=$4 known=$5 public=$6 lock=$7 void=$8

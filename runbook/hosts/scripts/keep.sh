@@ -1,4 +1,6 @@
-# Writes copies of the journal, also while a command runs: they have a separate flock. Refuses a superseded process.
+# Writes the host's copies of the journal and the plan, unless a newer runbook process controls the run.
+#
+# This works also while a command runs, because the copies have a separate flock.
 # shellcheck disable=SC2154 # remote_script sets `wait`, guard.sh sets `dir`
 
 enter 95

@@ -1,6 +1,8 @@
-# Defines `parallel NUMBER COMMAND…`, one stage of a pipeline of read-only commands that all run at once. Descriptor 5 is
-# the script's output. A stage keeps its output in memory, because a question may write no file, and prints it when the
-# stage before has sent a line. A stage that dies sends none, so no answer takes the place of another.
+# Defines `parallel NUMBER COMMAND...`, one stage of a pipeline of read-only commands that all run at once.
+#
+# Descriptor 5 is the script's output. A stage keeps its output in memory, because a question may write no file, and
+# prints it when the stage before has sent a line. A stage that dies sends none, so no answer takes the place of
+# another.
 
 exec 5>&1
 parallel() {

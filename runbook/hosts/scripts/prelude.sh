@@ -1,4 +1,6 @@
-# Runs first in every script: sets PATH, locale and umask, and defines `frame`. Only runtime.sh comes before it.
+# Defines `frame`, and sets PATH, the locale and the umask for every script that runbook sends.
+#
+# Only runtime.sh comes before it.
 
 # Only absolute directories of the login's PATH count.
 absolute=

@@ -1,4 +1,4 @@
-# Sends a file of this host.
+# Sends a file of this host to runbook.
 # shellcheck disable=SC2034 # `go` is only waited for
 
 size=$(stat -L -c %s "$1") || { frame size none; exit 0; }

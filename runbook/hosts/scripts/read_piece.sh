@@ -1,4 +1,6 @@
-# Arguments: directory, file, number of the first byte (from 1), number of bytes. Print these bytes in base64.
+# Prints a range of bytes from a file, in base64.
+#
+# Arguments: directory, file, number of the first byte (from 1), number of bytes.
 
 set -u
 cd -- "$1" || exit 1

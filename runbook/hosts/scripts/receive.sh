@@ -1,4 +1,5 @@
 # Receives a file, or copies one on this host, and puts it in place once its SHA-256 is verified.
+#
 # With `continues`, an upload that is cut off leaves its part in the run's directory, and the next one sends the rest.
 # shellcheck disable=SC2015 # without a complete record, there must be none
 # shellcheck disable=SC2016 # `feed` is a script for another shell

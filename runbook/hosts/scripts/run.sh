@@ -1,4 +1,4 @@
-# Starts a command detached, or finds it again, and waits for its end.
+# Starts a command detached from the connection, or finds it again, and waits for its end.
 # shellcheck disable=SC2154 # remote_script sets `wait`
 
 key=$1 intent=$2 runner=$3 limit=$4 kill=$5

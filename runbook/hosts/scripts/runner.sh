@@ -1,5 +1,7 @@
-# Started under the flock, which it inherits as descriptor 9. `timeout` holds it too, in case this shell is killed. The
-# command itself does not: otherwise a daemon that it leaves behind would hold the flock forever.
+# Runs a command within its time limit, and durably records its exit code.
+#
+# It is started under the flock, which it inherits as descriptor 9. `timeout` holds it too, in case this shell is
+# killed. The command itself does not: otherwise a daemon that it leaves behind would hold the flock forever.
 
 f=$1 limit=$2 kill=$3
 shift 3

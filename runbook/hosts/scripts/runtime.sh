@@ -1,3 +1,5 @@
+# Finds the kubelet's container runtime, and exports its endpoint for crictl and ctr.
+#
 # Exports the endpoint that the kubelet has at its next start, for crictl and ctr, and the runtime's unit as
 # KUBELET_RUNTIME. If the kubelet names none, crictl's own settings count. Sets `news` to the endpoint unless crictl tries
 # that one first. Read-only. It follows setting.sh, runs in each new shell, and so starts no program.

@@ -1,5 +1,7 @@
-# Arguments: nonce, the file in which locking has recorded the host's node, and the node that is meant. On another node,
-# it ends the shell, so that the script after it is never read. A host without that file passes. It starts no program.
+# Ends the shell if this host is another node than the one that runbook means to reach.
+#
+# Arguments: nonce, the file in which locking has recorded the host's node, and the node that is meant. The script after
+# it is then never read. A host without that file passes. It starts no program.
 
 recorded_node=
 [ ! -f "$2" ] || IFS= read -r recorded_node <"$2"

@@ -1,4 +1,6 @@
-# Lists the commands that were started here, once no other runbook process can start one. Prevented starts are left out.
+# Lists the commands that were started here, once no other runbook process can start one.
+#
+# Prevented starts are left out.
 # shellcheck disable=SC2154 # remote_script sets `wait`
 
 enter 95

@@ -1,6 +1,8 @@
-# Leads the process group of a command of spec.steps. A watcher in that group ends it at the time limit, or once the
-# file $stop names a later epoch. It signals its own group, so no process ID is stored, and none can be mistaken.
-# The watcher holds the flock too: nothing else starts until the group is gone.
+# Runs the command of a custom step in a process group of its own, which ends at the time limit or on request.
+#
+# A watcher in that group ends it at the time limit, or once the file $stop names a later epoch. It signals its own
+# group, so no process ID is stored, and none can be mistaken. The watcher holds the flock too: nothing else starts
+# until the group is gone.
 
 pipe=$1 limit=$2 kill=$3 stop=$4 epoch=$5
 shift 5

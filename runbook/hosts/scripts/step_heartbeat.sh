@@ -1,5 +1,6 @@
-# Replaces the heartbeat of guard.sh while a command of spec.steps runs: each one brings the end of its output, if that
-# has changed.
+# Defines a `heartbeat` that also sends the end of a custom step's output, if that has changed.
+#
+# It replaces the function of guard.sh while a command of spec.steps runs.
 # shellcheck disable=SC2154,SC2034 # remote_script sets `recent`, run.sh sets `f`, and guard.sh reads `beat`
 
 beat=1 sent=

@@ -1,5 +1,7 @@
-# Like runner.sh, for a command of spec.steps. Its output is bounded, and it can be ended: see step_group.sh.
-# While it runs, the output is in $f.first, $f.previous and $f.latest. Afterwards $f.err has its beginning and its end.
+# Runs the command of a custom step, keeps the beginning and the end of its output, and durably records its exit code.
+#
+# Its output is bounded, and it can be ended: see step_group.sh. While it runs, the output is in $f.first, $f.previous
+# and $f.latest. Afterwards $f.err has its beginning and its end.
 
 f=$1 limit=$2 kill=$3 group=$4 keep=$5 gap=$6
 shift 6

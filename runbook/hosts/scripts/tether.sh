@@ -1,4 +1,6 @@
-# Runs a program on this machine, and ends it with its children when standard input closes: when runbook ends in any way.
+# Runs a program on this machine, and ends it with its children when standard input closes.
+#
+# That happens whenever runbook ends, in any way.
 
 exec 3<&0
 {

@@ -1,3 +1,5 @@
+# Searches files for a sequence of bytes.
+#
 # Arguments: `any` or `offset`, bytes as escapes for printf, and files. With `any`, exit with 0 if a file has these
 # bytes. With `offset`, print where they first are.
 

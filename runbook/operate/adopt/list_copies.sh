@@ -1,3 +1,5 @@
+# Prints what a run's directory on this host has recorded, so that another machine can adopt the run.
+#
 # Argument: run directory. Read-only. Prints the format, the epoch, the engines that claimed the host, the copies with
 # their sizes, and the intents of commands. Void intents are left out: their commands never started.
 

@@ -1,4 +1,6 @@
-# Arguments: lock, workspaces. Read-only. Lists a host's runs, in base64, so that no name breaks the format.
+# Prints the host's lock and the directories of its runs.
+#
+# Arguments: lock, workspaces. Read-only. Both are in base64, so that no name breaks the format.
 
 set -u
 if [ -e "$1" ]; then printf 'lock '; must head -c 4096 -- "$1" | must base64 | must tr -d '\n'; echo; fi

@@ -1,6 +1,8 @@
-# Lists the copies of etcd's data on this host. Read-only. Arguments: the function to call, etcd's data directory and
-# user ID, the workspaces of runs, the patterns of the places for backups and of the places where people work (each list
-# with one in a line), how deep to search, and how many files to list. Each line that it prints ends with a path:
+# Lists the copies of etcd's data on this host.
+#
+# Read-only. Arguments: the function to call, etcd's data directory and user ID, the workspaces of runs, the patterns of
+# the places for backups and of the places where people work (each list with one in a line), how deep to search, and how
+# many files to list. Each line that it prints ends with a path:
 #   file|kept|history|old SECONDS BYTES PATH   a file; a run's snapshot; a repair's database; what a restore replaced
 #   swap SECONDS 0 PATH                        the marker of a run that has put data in place
 #   data PATH                                  a directory with snap/db, other than etcd's own

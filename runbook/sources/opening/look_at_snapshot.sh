@@ -1,5 +1,6 @@
-# Argument: a snapshot. Print its mode, the attributes that change when it is written to or replaced, and bbolt's magic
-# number. Exit code 3: the file does not exist.
+# Prints a snapshot's mode, the attributes that change when it is written to or replaced, and bbolt's magic number.
+#
+# Exit code 3: the file does not exist.
 
 set -u
 [ -f "$1" ] || { echo "there is no such file" >&2; exit 3; }

@@ -1,6 +1,7 @@
-# Arguments: "local" or "remote", and etcd's private key. Print the boot ID, and a secret that only root here can
-# work out. A remote host is only read. If runbook runs on this host, the disk also has the copy that the secret
-# protects, so the secret is a random one in memory.
+# Prints the host's boot ID, and a secret that only root on this host can work out.
+#
+# Arguments: "local" or "remote", and etcd's private key. A remote host is only read. If runbook runs on this host, the
+# disk also has the copy that the secret protects, so the secret is a random one in memory.
 
 set -u
 file=$2

@@ -1,3 +1,5 @@
+# Prints the size of each of the given files, how much of it is used, and how well it compresses.
+#
 # Arguments: a limit in bytes, and words GUESS:FILE. For each file, print its size, the bytes before the zeros at its end
 # (rounded up to 64 KiB), and their compressed size as far as the limit. etcd preallocates its files. GUESS is the second
 # figure of an earlier answer, or 0; the search begins there.

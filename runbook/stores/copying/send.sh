@@ -1,5 +1,7 @@
-# Sends data in the form that wire.py reads. Writes nothing on the host.
-# Arguments: on_host.py or "", its order, the checksums of blocks that need not be sent, and one of:
+# Sends a file, a part of one or a snapshot to runbook, and writes nothing on the host.
+#
+# wire.py reads the form in which it is sent. Arguments: on_host.py or "", its order, the checksums of blocks that need
+# not be sent, and one of:
 #   file PATH FIRST END     these bytes of a file; FIRST is a multiple of 1 MiB
 #   range PATH FIRST END    any bytes of a file, in one piece
 #   snapshot HOST:PORT CA CERTIFICATE KEY

@@ -1,5 +1,7 @@
-# Functions for a fenced host's virtual IP. Each script begins with the arguments: the list of kube-vip's addresses, which
-# may be missing, and the host's own names and addresses, with spaces. Read-only.
+# Defines functions that find the virtual IPs on a fenced host.
+#
+# Each script begins with the arguments: the list of kube-vip's addresses, which may be missing, and the host's own
+# names and addresses, with spaces. Read-only.
 # shellcheck disable=SC2086,SC2046 # names and addresses are single words
 
 set -f

@@ -1,4 +1,4 @@
-# Removes the address that a stopped kube-vip has left behind; see addresses.sh.
+# Removes the virtual IP that a stopped kube-vip has left on this host.
 
 other_addresses | while read -r address device; do
   if is_of_kube_vip "$address"; then

@@ -1,4 +1,6 @@
-# Further arguments: the hosts that clients call; see addresses.sh. Prints each virtual IP, and its interface. Read-only.
+# Prints each virtual IP that this host still holds, and its interface.
+#
+# Further arguments: the hosts that clients call; see addresses.sh. Read-only.
 
 called=$(resolved "$@")
 other_addresses | while read -r address device; do

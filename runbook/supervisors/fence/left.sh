@@ -1,4 +1,6 @@
-# Arguments: the first three of lift.sh. Prints what that would lift. Read-only.
+# Prints the manifests and units that are still fenced on this host.
+#
+# Arguments: the first three of lift.sh. Read-only.
 
 for hidden in "$1"/.*.fenced; do
   [ -n "$1" ] && [ -e "$hidden" ] || continue

@@ -1,3 +1,5 @@
+# Lifts a fence: puts the fenced manifests back in place, and lets the fenced units start again.
+#
 # Arguments: manifest directory or "", that of the units, the run's directory for what it has fenced or "" for all, the
 # run's saved copies. A manifest that somebody has put in place meanwhile wins. A unit's drop-in keeps a name that systemd
 # ignores until the unit is started, so that a repetition finds it. A unit that this run has found stopped stays so.

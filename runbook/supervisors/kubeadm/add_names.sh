@@ -1,6 +1,8 @@
+# Signs each of the given certificates again if it lacks one of the given names, and keeps the old file.
+#
 # Arguments: the three directories of renewable.sh, the directory for the old files or "" for a trial, then pairs of a
-# certificate and names. Signs each one again that lacks a name. It keeps its key and its other names, so that it is
-# valid at the old and at the new address.
+# certificate and names. A certificate keeps its key and its other names, so that it is valid at the old and at the new
+# address.
 # shellcheck disable=SC2034 # renewable.sh reads the variables
 
 set -euf

@@ -1,5 +1,7 @@
-# Follows show.sh. Arguments: the manifest directory, then kubectl with its flags or nothing. Prints the manifests and
-# the kubelet's settings; with kubectl also kubeadm's two ConfigMaps, or why they cannot be read.
+# Prints the manifests, the kubelet's settings and kubeadm's ConfigMaps, for a bundle.
+#
+# Arguments: the manifest directory, then kubectl with its flags or nothing. The ConfigMaps need kubectl. If they cannot
+# be read, it prints why.
 
 manifests=$1
 shift

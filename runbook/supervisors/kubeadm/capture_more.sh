@@ -1,5 +1,7 @@
-# Follows show.sh. Arguments: `true` if private keys may leave the host, then triples of `file`, the most bytes and a
-# path, or of `list`, the most entries and a directory.
+# Prints further files and directory listings, for a bundle.
+#
+# Arguments: `true` if private keys may leave the host, then triples of `file`, the most bytes and a path, or of `list`,
+# the most entries and a directory.
 # shellcheck disable=SC2154 # show.sh sets NEWLINE
 
 with_keys=$1

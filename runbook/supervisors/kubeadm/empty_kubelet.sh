@@ -1,5 +1,6 @@
-# Argument: the file of note_kubelet.sh. Stops the kubelet, and removes its pods and all that it has created in its
-# directory. Nothing is removed while a volume is mounted there: its data is not this run's.
+# Stops the kubelet of a new machine, and removes its pods and all that it has created in its directory.
+#
+# Argument: the file of note_kubelet.sh. Nothing is removed while a volume is mounted there: its data is not this run's.
 # shellcheck disable=SC2086 # the IDs are single words
 
 set -eu

@@ -1,5 +1,7 @@
-# Prints a line with the endpoint that crictl finds by itself, then crictl's configuration, which may name one. Without
-# crictl, containerd comes last: Docker brings one along that does not serve Kubernetes. Read-only.
+# Prints the endpoint of the container runtime that crictl finds by itself, and then crictl's configuration, which may
+# name one.
+#
+# Without crictl, containerd comes last: Docker brings one along that does not serve Kubernetes. Read-only.
 
 found=
 for path in /run/containerd/containerd.sock /run/crio/crio.sock /run/cri-dockerd.sock; do

@@ -1,5 +1,6 @@
-# Runs on a new machine; see blank_host.sh. Further arguments: etcd's data directory, its WAL directory or "". Prints
-# each file that shows that the machine is, or was, part of a cluster. Read-only.
+# Prints each file that shows that a new machine is, or was, part of a cluster.
+#
+# Further arguments: etcd's data directory, its WAL directory or "". Read-only.
 # shellcheck disable=SC2154 # blank_host.sh sets the variables
 
 {

@@ -1,5 +1,6 @@
-# Read-only. Prints `swap` if the host has swap turned on, `cgroup-v1` if it lacks the unified hierarchy, and each of
-# the kubelet's own flags that accepts one of these.
+# Prints whether the host has swap turned on or lacks cgroup v2, and the kubelet's flags that accept either.
+#
+# The words are `swap` and `cgroup-v1`. Read-only.
 
 if { read -r _ && read -r _; } 2> /dev/null < /proc/swaps; then echo swap; fi
 [ ! -d /sys/fs/cgroup/memory ] || [ -e /sys/fs/cgroup/cgroup.controllers ] || echo cgroup-v1

@@ -1,6 +1,9 @@
-# Arguments: the directory of issue_files.sh, the API server's certificate for the
-# kubelets, seconds to keep trying, the binding's name, the binding as JSON, then kubectl with its flags. Creates the
-# binding if the certificate has no group. An API server refuses much in its first seconds, and other hosts do the same.
+# Creates the ClusterRoleBinding with which the API server reaches the kubelets, if the server's certificate has no
+# group.
+#
+# Arguments: the directory of issue_files.sh, the API server's certificate for the kubelets, seconds to keep trying, the
+# binding's name, the binding as JSON, then kubectl with its flags. An API server refuses much in its first seconds, and
+# other hosts do the same.
 
 set -u
 issued=$1 certificate=$2 end=$(( $(cut -d. -f1 /proc/uptime) + $3 )) name=$4 binding=$5

@@ -1,5 +1,7 @@
-# Runs on a new machine; see blank_host.sh. Further arguments: the input of issue_files.sh, that script's directory, one
-# for files that are in the way, then the paths that the plan lists. Fails if any other path would be written.
+# Moves the files on a new machine that are in the way of the bundle's files into the run's directory.
+#
+# Further arguments: the input of issue_files.sh, that script's directory, one for files that are in the way, then the
+# paths that the plan lists. It fails if the bundle would write a path that the plan does not list.
 # shellcheck disable=SC2154 # blank_host.sh sets the variables
 
 set -eu

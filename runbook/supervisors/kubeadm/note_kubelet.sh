@@ -1,4 +1,4 @@
-# Argument: a file for the names in the kubelet's directory, as they were before its first start.
+# Records the names in the kubelet's directory before the kubelet's first start, so that a rollback can leave them.
 
 set -eu
 [ ! -e "$1" ] || exit 0

@@ -1,5 +1,7 @@
-# Runs on a new machine. Argument: a configuration for `kubeadm init`. Prints a line for each manifest that kubeadm would
-# write, with its name and its content in base64. It is a dry run in a directory of its own, which is removed.
+# Prints the manifests that kubeadm would write on a new machine.
+#
+# Argument: a configuration for `kubeadm init`. Each line has a manifest's name and its content in base64. It is a dry
+# run in a directory of its own, which is removed.
 
 set -eu
 umask 077

@@ -1,5 +1,6 @@
-# Arguments: the bundle and the directory for files that were in the way, as for make_way.sh. Removes the first,
-# and puts those files back.
+# Removes the uploaded bundle from a new machine, and puts back the files that were in its way.
+#
+# Arguments: the bundle and the directory for files that were in the way, as for make_way.sh.
 
 set -eu
 rm -rf -- "$1" "$1.d"

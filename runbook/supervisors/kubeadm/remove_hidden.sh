@@ -1,5 +1,6 @@
-# Arguments: the directory of issue_files.sh, the kubelet's directory. Removes the hidden manifests that this run has
-# put there, so that no repair takes them for those of a removed member.
+# Removes the hidden manifests that this run has put there, so that no repair takes them for those of a removed member.
+#
+# Arguments: the directory of issue_files.sh, the kubelet's directory.
 
 set -eu
 [ -e "$1/created" ] || exit 0

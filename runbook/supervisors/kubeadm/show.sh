@@ -1,5 +1,7 @@
-# Functions that print a host's files for capture.py. Each line has a kind, a detail, a content in base64, and a path.
-# A script collects its lines before it prints any, because the output of a failed command may be logged. Read-only.
+# Defines functions that print a host's files for a bundle.
+#
+# capture.py reads the output. Each line has a kind, a detail, a content in base64, and a path. A script collects its
+# lines before it prints any, because the output of a failed command may be logged. Read-only.
 
 set -u
 NEWLINE='

@@ -1,3 +1,5 @@
+# Prints the settings that are not in the manifests: etcd's configuration file, and variables that the kubelet fills in.
+#
 # Arguments: etcd's configuration file or "", then pairs of a container and a variable that only the kubelet can fill in.
 # Continues the output of read_manifests.sh with what can be read: `config` with the file's name and content, and
 # `variable` with the container and NAME=VALUE as its newest instance got them; all in base64.

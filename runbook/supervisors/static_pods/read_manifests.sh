@@ -1,3 +1,5 @@
+# Prints the files in the kubelet's manifest directory.
+#
 # Prints every name without a leading dot, as the kubelet selects them: kind, then name and content in base64.
 # A simple name stays as it is, after a colon.
 # A manifest that a fence hides is printed under its own name, after a line of the kind `fenced`.

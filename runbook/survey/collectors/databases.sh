@@ -1,3 +1,5 @@
+# Prints the identity, the size and the age of the database in each of the given data directories.
+#
 # Arguments: data directories. Read-only. Prints a line for each: device and inode of its database, its size, and the
 # seconds since it was written; or `-`.
 

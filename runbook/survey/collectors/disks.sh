@@ -1,3 +1,5 @@
+# Prints the free space and the state of the disk that holds each of the given directories.
+#
 # Arguments: pairs of a use and a directory, of which the nearest existing parent counts. Read-only. Prints a line for
 # each pair, with tabs between: device number, block size, blocks, free blocks, inodes, free inodes, `ro` or `rw`, the
 # error of a listing, the mount point, the device, and the store of the kubelet's runtime if that counts in place of containerd's.

@@ -1,3 +1,5 @@
+# Prints how many keys and bytes each kind of object takes up in etcd.
+#
 # Arguments: seconds, then etcdctl with its flags. Walks through all keys, and prints for each page `page`, the number of
 # keys from there on, and a line for each kind: keys, bytes, bytes times versions, prefix. The values stay on the host.
 #

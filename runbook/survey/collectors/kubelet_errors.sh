@@ -1,6 +1,8 @@
-# Read-only. Prints the host's local time as klog writes it, and the running kubelet's last error of each kind: for each
-# line of its source, and each part of the control plane. What it says about other pods is left out. That it does not
-# admit a pod, it says only once.
+# Prints the running kubelet's last error of each kind.
+#
+# Read-only. It first prints the host's local time as klog writes it. A kind is a line of the kubelet's source, together
+# with a part of the control plane. What it says about other pods is left out. That it does not admit a pod, it says
+# only once.
 # shellcheck disable=SC2016 # awk expands its own $
 
 pid=$(must systemctl show -p MainPID kubelet.service)

@@ -1,5 +1,7 @@
-# Read-only. Prints the kubelet's version, some flags of its next start, its configuration file in base64, and the
-# units of the container runtimes that are installed, and the one that it names.
+# Prints the kubelet's version, flags and configuration file, and the container runtimes that are installed.
+#
+# The flags are those of its next start, and the file is in base64. It also prints the runtime that the kubelet names.
+# Read-only.
 # shellcheck disable=SC2154,SC2016 # cluster/kubelet_settings.sh sets the variables; awk expands its own $
 
 read_unit

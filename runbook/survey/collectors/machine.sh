@@ -1,5 +1,4 @@
-# Read-only. Prints the host's time, name, addresses, memory and swap, and the kernel's warnings of the last ten minutes.
-# It follows virtual_ips.sh.
+# Prints the host's time, name, addresses, memory and swap, and the kernel's warnings of the last ten minutes.
 
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
 echo "now $(date +%s.%N)"

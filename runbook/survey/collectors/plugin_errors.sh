@@ -1,5 +1,6 @@
-# Argument: the unit of a container runtime. Read-only. Prints why its running process has not loaded the plugins for
-# the kubelet. containerd says that once, as a warning, and runs on.
+# Prints why a running container runtime has not loaded its plugins for the kubelet.
+#
+# Argument: the unit of a container runtime. Read-only. containerd says that once, as a warning, and runs on.
 
 pid=$(systemctl show -p MainPID -- "$1")
 journalctl -q --no-pager -b -o cat "_SYSTEMD_UNIT=$1" "_PID=${pid#*=}" 2> /dev/null | head -n 500 |

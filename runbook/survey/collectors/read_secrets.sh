@@ -1,5 +1,7 @@
-# Arguments: a regular expression, then a kubectl command that lists Secrets. Prints only the parts of its error that
-# match: the Secrets stay on the host, and so does an error that may quote one.
+# Tests whether the API server can read the Secrets, and prints only the known parts of its error.
+#
+# Arguments: a regular expression, then a kubectl command that lists Secrets. The Secrets stay on the host, and so does
+# an error that may quote one.
 
 pattern=$1
 shift

@@ -1,4 +1,6 @@
-# Arguments: seconds to wait, then a command that prints a log. Read-only. Prints klog's last warnings and errors.
+# Prints the last warnings and errors in the log of a Kubernetes component.
+#
+# Arguments: seconds to wait, then a command that prints a log. Read-only.
 
 [ "$1" = 0 ] || sleep "$1"
 shift

@@ -1,5 +1,7 @@
-# Arguments: `login` and a user, or `process` and a name; then a kubectl command. If that login or process has a proxy,
-# prints where it is set and its address, and runs the command with it. The proxy's password stays on the host.
+# Prints the HTTPS proxy of a login or a process, if it has one, and runs a kubectl command through that proxy.
+#
+# Arguments: `login` and a user, or `process` and a name; then a kubectl command. The proxy's password stays on the
+# host.
 #
 # A login's files are searched, never run. So only plain assignments count, and none if one of them needs a shell.
 

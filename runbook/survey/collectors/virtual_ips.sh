@@ -1,4 +1,6 @@
-# Defines the looks at keepalived and kube-vip. Their settings have passwords, so only addresses are printed.
+# Defines functions that print the virtual IPs of keepalived and kube-vip.
+#
+# Their settings have passwords, so only addresses are printed.
 # shellcheck disable=SC2016 # awk has its own $1
 
 # Arguments: a pattern, and a mark for each level of inclusion. A relative pattern starts at the including file.

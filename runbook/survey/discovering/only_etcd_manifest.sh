@@ -1,6 +1,7 @@
-# Defines `only_etcd_manifest DIRECTORY`, which prints the path of etcd's manifest there, whatever its name. It prints
-# nothing for a name like etcd.yaml.bak, or if there are several: an old copy may have outdated settings. Read-only.
-# It follows find_manifest.sh.
+# Defines `only_etcd_manifest DIRECTORY`, which prints the path of etcd's manifest there, whatever its name.
+#
+# It prints nothing for a name like etcd.yaml.bak, or if there are several: an old copy may have outdated settings.
+# Read-only. It follows find_manifest.sh.
 
 only_etcd_manifest() (
   manifest=

@@ -1,4 +1,4 @@
-# Prints the lock, the host's time, and when the directory of the run that locked it last changed.
+# Prints the host's lock, the host's time, and when the directory of the run that holds the lock last changed.
 
 set -u
 [ -e "$1" ] || exit 0

@@ -1,3 +1,5 @@
+# Prints how this host is set up: its identity, the kubelet's manifest directory, its kubeconfig, and etcd's tools.
+#
 # Arguments: signs, joined by |; the default manifests directory; the kubelet's staticPodPath, if known; then FILE=PATH
 # for each known volume of a stray manifest. Read-only.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`

@@ -10,6 +10,7 @@ from runbook import __version__
 from runbook.base.ip_versions import with_port
 from runbook.base.layout import Screen
 from runbook.base.pasting import without_backticks
+from runbook.base.shell import Script
 from runbook.base.text import columns, duration, plural, printable, visible
 from runbook.model.finding import Finding
 from runbook.model.ignoring import list_ignored_checks
@@ -413,7 +414,10 @@ def _format_by_title(questions: Sequence[tuple[str, str, Command]], scripts: Scr
 def _format_scripts(scripts: ScriptNames) -> list[str]:
     lines = ["", "SCRIPTS: part of runbook; values from the plan are only passed as arguments"]
     for name in sorted(scripts.used, key=lambda name: (name in scripts.from_plan, "." in name, name)):
-        what = " (from the plan's spec.verify.checks)" if name in scripts.from_plan else ""
-        body = scripts.used[name].strip("\n").split("\n")
-        lines += ["", f"  <{name}>{what}", *(f"{PAD}  {line}" if line else "" for line in body)]
+        text = scripts.used[name]
+        what = text.summary if isinstance(text, Script) else "(from the plan's spec.verify.checks)"
+        body = text.strip("\n").split("\n")
+        is_said_in_first_line = body[0].endswith(what)
+        heading = f"  <{name}>" if is_said_in_first_line else f"  <{name}> {what}"
+        lines += ["", heading, *(f"{PAD}  {line}" if line else "" for line in body)]
     return lines

@@ -20,15 +20,25 @@ def loaded(directory: Path, text: str) -> Script:
 @pytest.mark.parametrize(
     ("text", "sent"),
     [
-        ("# For readers.\n# More.\n\nset -eu\n\necho a\n", "\nset -eu\n\necho a\n"),
+        ("# Prints\n# a.\n#\n# More.\n\nset -eu\n\necho a\n", "\n# toy.sh: Prints a.\nset -eu\n\necho a\n"),
         ("set -eu\necho a\n", "\nset -eu\necho a\n"),
         ("set -eu\n\necho a\n", "\nset -eu\n\necho a\n"),
-        ("# For readers.\necho a\n", "\necho a\n"),
-        ("# For readers.\n\n# For hosts.\necho a\n", "\n# For hosts.\necho a\n"),
+        ("# Prints a.\n# shellcheck disable=SC2086\necho a\n", "\n# toy.sh: Prints a.\necho a\n"),
+        ("# Prints a.\n\n# For hosts.\necho a\n", "\n# toy.sh: Prints a.\n# For hosts.\necho a\n"),
+        (
+            '# Greets.\n: from words.sh "${name-}" greet\n: for next.sh "${greeted-}"\n\ngreet\n',
+            "\n# toy.sh: Greets.\n# From words.sh: $name, greet\ngreet\n",
+        ),
     ],
 )
-def test_only_the_comment_at_the_top_is_removed(tmp_path: Path, text: str, sent: str) -> None:
+def test_of_the_header_only_the_sentence_and_the_imports_are_sent(tmp_path: Path, text: str, sent: str) -> None:
     assert loaded(tmp_path, text) == sent
+
+
+def test_the_summary_leaves_out_the_files_that_only_define_functions(tmp_path: Path) -> None:
+    script = loaded(tmp_path, "# Saves a file.\n\ncommit_file ./part ./file\n")
+    assert "# commit_file.sh: Defines " in script
+    assert script.summary == "Saves a file."
 
 
 @pytest.mark.parametrize("text", ["", "\n\n", "# For readers.\n", "# For readers.\n\n  # More.\n"])

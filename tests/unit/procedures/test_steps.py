@@ -349,4 +349,5 @@ def test_a_script_stops_at_an_unset_word(name: str) -> None:
     text = text.removeprefix(SET_CRICTL_TIMEOUT)
     for functions in ("must", *shell.FUNCTIONS):
         text = text.removeprefix(shell.load(shell.__file__, functions))
-    assert text.lstrip().startswith(("set -eu", "set -u"))
+    first_command = next(line for line in text.splitlines() if line and not line.startswith("#"))
+    assert first_command.startswith(("set -eu", "set -u"))

@@ -76,6 +76,14 @@ def scripts_of(text: str) -> dict[str, str]:
     }
 
 
+def test_each_script_says_what_it_does_beside_its_name_or_in_its_first_line() -> None:
+    appendix = render(PLANS[0], BOUND, PROCEDURE).partition("\nSCRIPTS")[2]
+    names = re.findall(r"\n  <([\w.-]+)>", appendix)
+    explained = re.findall(r"\n  <([\w.-]+)>(?: |\n +# \w+\.sh: )(?!Defines)[A-Z].*\.\n", appendix)
+    assert "SWAP" in names
+    assert [name for name in names if name not in explained] == []
+
+
 def shown(text: str) -> dict[tuple[int, str, str], list[str]]:
     """Every command line, by (step number, section, host)."""
     found: dict[tuple[int, str, str], list[str]] = {}

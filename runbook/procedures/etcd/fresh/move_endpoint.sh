@@ -1,3 +1,5 @@
+# Sends the ConfigMaps with the new API endpoint to the cluster, and restarts kube-proxy.
+#
 # Further arguments: how the paths of the edited ConfigMaps begin, then kubectl with its flags. An empty file means that
 # its ConfigMap stays as it is.
 

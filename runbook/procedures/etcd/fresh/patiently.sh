@@ -1,5 +1,7 @@
-# Functions for the scripts that follow this text. Their first argument is the number of seconds to keep trying: an API
-# server refuses much in its first seconds, and an object may change between reading and writing it.
+# Defines `patiently COMMAND...`, which retries a kubectl command until a deadline.
+#
+# The first argument of each script that follows is the number of seconds to keep trying: an API server refuses much in
+# its first seconds, and an object may change between reading and writing it.
 
 set -u
 end=$(( $(cut -d. -f1 /proc/uptime) + $1 ))

@@ -1,4 +1,6 @@
-# Further arguments: a namespace, a name, then kubectl with its flags. Prints that ConfigMap, if it exists. Read-only.
+# Prints a ConfigMap if it exists.
+#
+# Further arguments: a namespace, a name, then kubectl with its flags. Read-only.
 
 namespace=$1 name=$2
 shift 2

@@ -1,3 +1,5 @@
+# Deletes the given Node objects from the cluster.
+#
 # Further arguments: the names of Nodes in one word, then kubectl with its flags.
 # shellcheck disable=SC2086 # the names are single words
 

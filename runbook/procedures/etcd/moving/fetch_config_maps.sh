@@ -1,5 +1,7 @@
-# Further arguments: a directory, NAMESPACE/NAME of ConfigMaps in one word, then kubectl with its flags. Writes each one
-# into a file, which has `{}` if it does not exist.
+# Writes each of the given ConfigMaps into a file.
+#
+# Further arguments: a directory, NAMESPACE/NAME of ConfigMaps in one word, then kubectl with its flags. The file has
+# `{}` if the ConfigMap does not exist.
 
 into=$1 maps=$2
 shift 2

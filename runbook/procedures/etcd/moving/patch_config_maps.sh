@@ -1,6 +1,8 @@
+# Sends the edited ConfigMaps to the cluster, and restarts kube-proxy if its settings have changed.
+#
 # Further arguments: those of fetch_config_maps.sh, and before kubectl the directory of the first versions, and a file
-# that exists if /etc/hosts has changed. Sends the files that were edited. kube-proxy reads its ConfigMap only at its
-# start, and its pod has a copy of /etc/hosts.
+# that exists if /etc/hosts has changed. kube-proxy reads its ConfigMap only at its start, and its pod has a copy of
+# /etc/hosts.
 
 from=$(readlink -f -- "$1") maps=$2 kept=$3 hosts=$4
 shift 4

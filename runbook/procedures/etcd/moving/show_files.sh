@@ -1,3 +1,5 @@
+# Prints the addresses that this run has noted, and the files in which it may have to replace an address.
+#
 # Arguments: the directory with the noted addresses, that of the first versions, then files. Prints each note. Of each
 # file that exists, it prints the text, the first version, the real path and the path, in base64. Read-only.
 

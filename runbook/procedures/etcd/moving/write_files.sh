@@ -1,3 +1,5 @@
+# Replaces the files in a list with their edited texts, and keeps the first version of each.
+#
 # Arguments: a list, the directory for the first versions. Each line has the SHA-256 that a file must still have, its
 # new text in base64, and its path. The last line is `end`. The list may have keys, so it is removed.
 

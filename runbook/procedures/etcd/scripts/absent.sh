@@ -1,4 +1,6 @@
-# Arguments: files. Read-only. An upload or a command that was cut off leaves FILE.part or FILE.WORD.part.
+# Checks that none of the given files exists, not even as a partial copy.
+#
+# Read-only. An upload or a command that was cut off leaves FILE.part or FILE.WORD.part.
 
 set -u
 for f in "$@"; do

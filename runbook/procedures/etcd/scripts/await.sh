@@ -1,5 +1,7 @@
-# Arguments: marker file, seconds, command that asks. Waits only if the component served before it was stopped. After
-# one timeout it never waits again; if etcd does not serve, it does not wait for the API server either.
+# Waits until a server answers again, if it answered before this run stopped it.
+#
+# Arguments: marker file, seconds, command that asks. After one timeout it never waits again; if etcd does not serve, it
+# does not wait for the API server either.
 
 set -u
 mark=$1

@@ -1,3 +1,5 @@
+# Clears the alarms that came with the restored data, and first compacts and defragments if the database is full.
+#
 # Arguments: the texts of compact.sh and defragment.sh, the snapshot's figures, the bump, the members' client
 # URLs with commas, the host's own, then etcdctl with its flags, but without an endpoint.
 #

@@ -1,3 +1,5 @@
+# Compacts etcd's history up to a revision.
+#
 # Arguments: revision or 0 for the current one, then etcdctl with its flags. A repeated compaction fails, so the outcome
 # decides: the revision before is gone, while the current one can be read.
 

@@ -1,3 +1,5 @@
+# Checks that the data in etcd's data directory is the old data, from before this run.
+#
 # Arguments: data directory, WAL directory or "", tag, generation directory. Read-only. The data in place must be older
 # than the run's directory. On a file system without birth times, stat prints 0 or -, and this is not compared.
 

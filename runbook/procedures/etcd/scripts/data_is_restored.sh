@@ -1,3 +1,5 @@
+# Checks that the data in etcd's data directory is the restored data that this run has put there.
+#
 # Arguments: data directory, WAL directory or "", tag, generation directory. Read-only. The data in place must be the
 # directory that this run's swap noted.
 

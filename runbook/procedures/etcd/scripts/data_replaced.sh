@@ -1,5 +1,6 @@
-# Arguments: data directory, tag, generation directory, the marker there that says that the data is in place.
-# Read-only. Prints a message if the data in place is not this run's, and which directories may have it.
+# Prints a message if somebody has replaced the data that this run put in place, and where that data may be now.
+#
+# Arguments: data directory, tag, generation directory, the marker there that says that the data is in place. Read-only.
 
 set -u
 [ -e "$3/old-aside" ] || exit 0

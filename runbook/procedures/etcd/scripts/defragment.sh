@@ -1,5 +1,7 @@
-# Arguments: the members' client URLs with commas, then etcdctl with its flags, but without an endpoint. A member serves
-# nothing while it defragments, so they take turns, and the leader is last. One that does not answer is left out.
+# Defragments etcd's members one after the other, with the leader last.
+#
+# Arguments: the members' client URLs with commas, then etcdctl with its flags, but without an endpoint. They take turns
+# because a member serves nothing while it defragments. One that does not answer is left out.
 
 set -u
 urls=$(printf '%s\n' "$1" | tr , ' ')

@@ -1,5 +1,7 @@
-# Arguments: marker file, snapshot, command that asks this host's member. The data is in use again, so its snapshot is
-# not needed. If etcd does not serve that data, the snapshot may be its only good copy: it stays until `finish`.
+# Removes the snapshot that keep_discarded.sh has saved, once etcd serves that data again.
+#
+# Arguments: marker file, snapshot, command that asks this host's member. If etcd does not serve that data, the snapshot
+# may be its only good copy: it stays until `finish`.
 
 set -u
 mark=$1

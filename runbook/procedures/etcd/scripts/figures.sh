@@ -1,6 +1,8 @@
-# Arguments: etcdutl, generation directory, etcdctl command. Saves the snapshot's figures and, if etcd runs, its status,
-# which is a lower bound of its last revision. The outage needs both, so their directory is synced too. The figures are
-# written last: they mark the step as done, and after that the status would not be saved any more.
+# Saves the snapshot's revision and size and, if etcd runs, etcd's status, in the run's directory.
+#
+# Arguments: etcdutl, generation directory, etcdctl command. The status is a lower bound of etcd's last revision. The
+# outage needs both, so their directory is synced too. The figures are written last: they mark the step as done, and
+# after that the status would not be saved any more.
 
 set -eu
 etcdutl=$1

@@ -1,3 +1,5 @@
+# Gives one of etcd's directories to the owner of the restored data, or back to its former owner.
+#
 # Arguments: one of etcd's directories, the restored data's owner, the file that records the former owner and mode.
 # Without an owner, it puts those back. etcd writes a test file into its data directory at each start, and new segments
 # into its WAL directory, so it is not enough that it owns their content.

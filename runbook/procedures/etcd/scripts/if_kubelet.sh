@@ -1,5 +1,7 @@
-# Arguments: marker file to create instead, or ""; then a command. Runs it only if the host has a running kubelet.
-# With a marker, a stopped kubelet counts too if the next boot would start it.
+# Runs a command only if the host has a running kubelet.
+#
+# Arguments: marker file to create instead, or ""; then a command. With a marker, a stopped kubelet counts too if the
+# next boot would start it.
 
 set -eu
 marker=$1

@@ -1,4 +1,6 @@
-# Arguments: port, command. Read-only. Skips the command if the port is closed: it would run into its timeout.
+# Runs a read-only command, or fails at once if nothing listens on the port that it needs.
+#
+# Arguments: port, command. Read-only. Otherwise the command would run into its timeout.
 
 set -u
 port=$1

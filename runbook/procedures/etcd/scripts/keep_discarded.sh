@@ -1,3 +1,5 @@
+# Saves a snapshot of the data that a rollback is about to discard, if etcd still answers.
+#
 # Arguments: marker file, snapshot, etcdctl command that saves it. etcdctl writes FILE.part and renames it once it is
 # complete. An existing snapshot is replaced: it may be from an undone rollback, and lack later writes.
 

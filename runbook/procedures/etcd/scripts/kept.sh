@@ -1,5 +1,6 @@
-# Arguments: data directory, WAL directory or "", tag, generation directory. Read-only. Prints a message if the old data
-# is gone.
+# Prints a message if the old data that this run has set aside is gone.
+#
+# Arguments: data directory, WAL directory or "", tag, generation directory. Read-only.
 
 set -u
 [ -e "$4/old-aside" ] || exit 0

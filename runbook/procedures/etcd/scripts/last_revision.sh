@@ -1,5 +1,7 @@
-# Arguments: generation directory, port, etcdctl command. Read-only. Prints the snapshot's figures, then etcd's status.
-# Exit code 4: etcd does not answer, and the status, if any, is from the preparation.
+# Prints the snapshot's figures, and then etcd's status with its last revision.
+#
+# Arguments: generation directory, port, etcdctl command. Read-only. Exit code 4: etcd does not answer, and the status,
+# if any, is from the preparation.
 
 set -u
 dir=$1

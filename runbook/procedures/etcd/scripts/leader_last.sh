@@ -1,3 +1,5 @@
+# Waits, if this member is the leader, until its followers have stopped.
+#
 # Arguments: generation directory or "", client port, peer port, seconds, etcdctl command. A leader that stops together
 # with its followers waits seven seconds for one of them to take over. A marker in the directory notes that this member
 # served, for the command that starts it again.

@@ -1,3 +1,5 @@
+# Locks this host for a run, and fails if another run has locked it.
+#
 # Arguments: lock, run, holder, run directory, format. ``ln`` decides between two runs that come at the same time. The
 # lock is synced: if a power failure removed it, another run could start. It names the run's directory, which otherwise
 # only the plan knows. Two further arguments are a file and the node's name, which is recorded there once.

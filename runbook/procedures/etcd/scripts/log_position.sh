@@ -1,5 +1,7 @@
-# Arguments: WAL directory. Read-only. Prints NAME:INODE:BYTES for each file of the log. etcd fills a file with zeros in
-# advance, and only appends to the newest, so its BYTES are those that are not zero. For the other files, they are `all`.
+# Prints how far etcd has written each file of its write-ahead log.
+#
+# Arguments: WAL directory. Read-only. Each line is NAME:INODE:BYTES. etcd fills a file with zeros in advance, and only
+# appends to the newest, so its BYTES are those that are not zero. For the other files, they are `all`.
 
 set -u
 export LC_ALL=C

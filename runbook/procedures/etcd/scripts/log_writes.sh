@@ -1,6 +1,7 @@
-# Arguments: WAL directory, then the words of ``log_position.sh``. Read-only. Prints `written` if the log has a write to
-# Kubernetes' keys after that position. An expired lease, an election and a compaction name no key. Under a prefix other
-# than /registry, the leases show it, which every API server writes.
+# Prints `written` if etcd's write-ahead log has a write to Kubernetes' keys after the given position.
+#
+# Arguments: WAL directory, then the words of ``log_position.sh``. Read-only. An expired lease, an election and a
+# compaction name no key. Under a prefix other than /registry, the leases show it, which every API server writes.
 
 set -u
 export LC_ALL=C

@@ -1,4 +1,4 @@
-# Argument: a file in the run's directory that says that a step is done.
+# Durably creates the marker file that says that a step is done.
 
 set -eu
 touch -- "$1"

@@ -1,5 +1,8 @@
+# Carries out or undoes one move of the strategy new-directory, which gives the restored data a directory of its own and
+# deletes no data.
+#
 # Arguments: action, the plan's data directory, the new directory, the one of them that etcd is to use, tag, generation
-# directory. For ``strategy: new-directory``. The actions, each with its undo:
+# directory. The actions, each with its undo:
 #
 # - ``stage`` / ``unstage``: create ``.TAG.new``, in which ``RESTORE`` and ``SWAP`` work.
 # - ``retire`` / ``unretire``: rename the directory in use to ``.TAG.old``, and block the plan's path with a file. The

@@ -1,5 +1,6 @@
-# Arguments: question, parent of the data directory, tag, generation directory. Read-only. The probes for
-# ``MOVE_DIRECTORY``.
+# Checks the outcome of one of the moves of move_directory.sh.
+#
+# Arguments: question, parent of the data directory, tag, generation directory. Read-only.
 
 set -u
 case $1 in

@@ -1,3 +1,5 @@
+# Records whether this host's API server is ready and whether it has an etcd, before the run stops it.
+#
 # Arguments: marker file for an API server that is ready, run's directory, its port, a filter of ``ss`` for the sockets of
 # etcd's clients, command that asks the server. Leaves these notes in the run's directory, for the script that stops it:
 #

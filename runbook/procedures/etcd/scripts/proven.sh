@@ -1,3 +1,5 @@
+# Prints the SHA-256 of an uploaded file, without reading the file again if it is unchanged since the upload.
+#
 # Arguments: file, SHA-256. Read-only. The upload hashed the file, and noted its inode, size, and times of the last
 # change of content and inode. If these are the same and the host has not rebooted, the file is not read again.
 # Otherwise it is hashed anew.

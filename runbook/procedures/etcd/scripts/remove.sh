@@ -1,5 +1,6 @@
-# Arguments: files. Removes them, and what an upload or a command that was cut off left beside them: a part of a
-# snapshot has Secrets too.
+# Removes the given files, and the partial copies that an interrupted upload or command has left beside them.
+#
+# A part of a snapshot has Secrets too.
 
 set -eu
 for f in "$@"; do

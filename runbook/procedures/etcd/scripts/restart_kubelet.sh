@@ -1,4 +1,6 @@
-# Argument: marker file. It is created afterwards, because restarting a kubelet twice does no harm.
+# Restarts the kubelet, and then creates a marker file.
+#
+# The marker comes last, because restarting a kubelet twice does no harm.
 
 set -eu
 systemctl restart kubelet

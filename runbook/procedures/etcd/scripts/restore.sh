@@ -1,3 +1,5 @@
+# Restores the snapshot into a hidden directory inside etcd's data directory, and leaves the data in use untouched.
+#
 # Arguments: generation directory, data directory, WAL directory or "", tag, SHA-256, owner or ``keep``, etcdutl
 # command.
 #

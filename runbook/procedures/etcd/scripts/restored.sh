@@ -1,3 +1,5 @@
+# Checks that the snapshot was restored completely into its hidden directory.
+#
 # Arguments: generation directory, data directory, WAL directory or "", tag, SHA-256. Read-only.
 
 set -u

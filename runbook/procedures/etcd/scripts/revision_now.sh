@@ -1,5 +1,8 @@
-# Arguments: snapshot's figures, bump, etcdctl without a subcommand. Prints the revision that the restored data had, and
-# the hashes at the lowest revision that any member has now: running members have compacted the restored one.
+# Prints the revision that the restored data had, and the members' hashes at the lowest revision that any member has
+# now.
+#
+# Arguments: snapshot's figures, bump, etcdctl without a subcommand. Running members have compacted the restored
+# revision.
 
 set -u
 rev=$(tr ',{}' '\n\n\n' < "$1" | sed -n 's/^ *"revision": *\([0-9][0-9]*\) *$/\1/p')

@@ -1,5 +1,6 @@
-# Arguments: snapshot's figures, bump, etcdctl command. Prints the revision of the restored data, then runs the command
-# at it.
+# Prints the revision of the restored data, and then runs an etcdctl command at that revision.
+#
+# Arguments: snapshot's figures, bump, etcdctl command.
 
 set -u
 rev=$(tr ',{}' '\n\n\n' < "$1" | sed -n 's/^ *"revision": *\([0-9][0-9]*\) *$/\1/p')

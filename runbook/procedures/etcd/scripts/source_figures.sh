@@ -1,3 +1,5 @@
+# Prints the SHA-256, the size and etcdutl's status of a snapshot.
+#
 # Arguments: etcdutl, snapshot. Read-only. Prints three lines: SHA-256 and name, size, etcdutl's JSON.
 
 set -u

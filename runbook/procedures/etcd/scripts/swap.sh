@@ -1,3 +1,5 @@
+# Moves etcd's old data into a hidden directory, and moves the restored data into its place, without deleting either.
+#
 # Arguments: data directory, WAL directory or "", tag, generation directory. The three states are: old data in place, in
 # between (``old-aside``), new data in place (``swapped``). ``swapped`` has the inode and the birth time of the new
 # data, so that a later run's data is recognised even if it got an inode that `finish` had freed. On a file system

@@ -1,5 +1,8 @@
-# Arguments: data directory, WAL directory or "", tag, generation directory. The data in place is renamed to
-# ``discarded``, never removed. ``find -H``: a WAL directory may be a symbolic link, which find alone would not follow.
+# Undoes the swap: moves the restored data into a hidden directory, and moves the old data back into its place, without
+# deleting either.
+#
+# Arguments: data directory, WAL directory or "", tag, generation directory. ``find -H``: a WAL directory may be a
+# symbolic link, which find alone would not follow.
 
 set -eu
 if [ -e "$4/old-aside" ]; then

@@ -1,3 +1,5 @@
+# Checks that the restored data has been moved into its place completely.
+#
 # Arguments: data directory, WAL directory or "", tag, generation directory. Read-only.
 
 set -u

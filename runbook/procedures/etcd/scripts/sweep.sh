@@ -1,3 +1,5 @@
+# Deletes this run's hidden directories with the data in them, and the run's own directory.
+#
 # Arguments: data directory or "" on a worker, WAL directory or "", run, run directory, the data directory's parent or
 # "". Removes only files with this run's ID, of all generations, and an empty workspace. Data is renamed first, so that
 # partly removed data is never taken for complete.

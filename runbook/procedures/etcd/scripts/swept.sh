@@ -1,3 +1,5 @@
+# Checks that this run's hidden directories are gone, and also the run's own directory if one is given.
+#
 # Arguments: run directory or "", data directory, WAL directory or "", run, the data directory's parent or "".
 # Read-only.
 

@@ -1,3 +1,5 @@
+# Makes a snapshot of data that was set aside, by letting a temporary etcd read a copy of that data.
+#
 # Arguments: data directory, WAL directory or "", work directory, snapshot, etcd server, etcdctl, index, quota, log
 # file, offset, record, ``yes`` for low priority, seconds, ``no`` to go on without room, then the log files to leave
 # out. Exit code 28: no room; 3: no old data.

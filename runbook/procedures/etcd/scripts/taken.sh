@@ -1,3 +1,5 @@
+# Checks that take_source.sh has made its snapshot and removed its working copy.
+#
 # Arguments: work directory, snapshot. Read-only.
 
 set -u

@@ -1,4 +1,7 @@
-# Arguments: lock, run. Synced: after a power failure, the lock of an ended run would block every later run.
+# Removes the host's lock if it belongs to this run.
+#
+# Arguments: lock, run. The removal is synced: after a power failure, the lock of an ended run would block every later
+# run.
 
 set -eu
 rm -f -- "$1.$2"

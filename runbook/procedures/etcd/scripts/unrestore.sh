@@ -1,3 +1,5 @@
+# Deletes the data that restore.sh has restored into its hidden directory, and that etcd has never used.
+#
 # Arguments: generation directory, data directory, WAL directory or "", tag. Data that etcd has run on is not here any
 # more: undoing the swap has moved it. A power cut at the very end of that undo leaves its markers, which mean nothing
 # without ``old-aside``.

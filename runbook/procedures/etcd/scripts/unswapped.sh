@@ -1,3 +1,5 @@
+# Checks that the old data has been moved back into its place.
+#
 # Arguments: data directory, WAL directory or "", tag, generation directory. Read-only.
 
 set -u

@@ -1,3 +1,5 @@
+# Stops the temporary etcd of take_source.sh, and deletes its working copy and its snapshot.
+#
 # Arguments: work directory, snapshot. An etcd that an earlier attempt left running is found by its data directory.
 # shellcheck disable=SC2062 # the pattern is quoted; the paths after it are meant to expand
 

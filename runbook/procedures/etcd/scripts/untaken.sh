@@ -1,3 +1,5 @@
+# Checks that nothing of take_source.sh is left: no working copy, no snapshot and no temporary etcd.
+#
 # Arguments: work directory, snapshot. Read-only.
 # shellcheck disable=SC2062 # the pattern is quoted; the paths after it are meant to expand
 

@@ -1,5 +1,7 @@
+# Runs an etcd client, and ends it once nothing has listened on etcd's port for three seconds.
+#
 # Arguments: port, command. An etcd client that loses its server retries until its own timeout, which may be half an
-# hour. So it is ended once nothing has listened on the port for 3 s.
+# hour.
 
 set -u
 port=$1

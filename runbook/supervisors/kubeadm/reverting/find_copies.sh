@@ -1,3 +1,5 @@
+# Searches the host for files that may be former versions of the control plane's manifests.
+#
 # Arguments: the manifests directory, then the workspaces of runs. Read-only. Prints the host's time, and then for each
 # file that may be a former manifest: a time at which its content was current, when it was put there, and its path.
 # A static pod runs as root, so only files count that nobody else can have written.

@@ -1,4 +1,4 @@
-# Read-only. Prints the host's name and addresses, the kubelet's version, and what the container runtime says.
+# Prints the host's name and addresses, the kubelet's version, and the running etcd containers.
 
 echo "name $(uname -n)"
 ! command -v ip > /dev/null || must ip -o addr show | must sed -n 's/.* inet6* \([^ /]*\).*/address \1/p'

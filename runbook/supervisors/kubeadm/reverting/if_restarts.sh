@@ -1,5 +1,7 @@
+# Saves a pod's manifest as it is now and runs a command, but only if stage.sh has marked that pod for a restart.
+#
 # Arguments: the text of the script that saves manifests, the manifests directory, where to save, a component, then a
-# command. If ``stage.sh`` has marked that pod, saves its manifest as it is now, and runs the command.
+# command.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu

@@ -1,4 +1,6 @@
-# Arguments: etcd's database. Read-only. Fails with 1 if neither a running API server nor that file shows encryption at rest.
+# Succeeds if a running API server or etcd's database shows encryption at rest, and otherwise fails with 1.
+#
+# Arguments: etcd's database. Read-only.
 
 grep -qsz -e '^--encryption-provider-config' /proc/[0-9]*/cmdline && exit 0
 [ $? -le 2 ] || exit 2

@@ -1,5 +1,6 @@
-# Arguments: a data directory, then other directories. Read-only. Prints those of the others, and of its neighbours, with
-# a database that was written later than its own.
+# Prints the other data directories on this host whose database was written later than that of the given one.
+#
+# Arguments: a data directory, then other directories. Read-only. Its neighbours are searched too.
 
 own=$1
 shift

@@ -1,5 +1,7 @@
-# Arguments: the text of the script that starts pods, the manifests directory, the run's directory, then directories in it.
-# Gives each pod without a manifest the one from the first of them that has it.
+# Gives each control plane pod that has no manifest the one from the first of the given directories that has it.
+#
+# Arguments: the text of the script that starts pods, the manifests directory, the run's directory, then directories in
+# it.
 #
 # etcd gets a head start. An API server without etcd lets the kubelet's requests hang, which delays etcd by minutes.
 

@@ -1,3 +1,5 @@
+# Prints the given manifests, and whether anybody but root can write to them.
+#
 # Arguments: pairs of a path and a component. Of a directory, that component's manifest is meant. Read-only. Prints a line
 # for each pair: `missing`, or `own` or `shared` (others than root can write to it) with the content in base64.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`

@@ -1,6 +1,8 @@
-# Arguments: the manifests directory, the run's directory, `stacked` or "", then pairs of a path and a component.
-# Copies the manifests that differ from those in place into ``former``. ``NAME.restarts`` marks the pods to restart: those
-# that change, and those that depend on them. They have cached the old state, or wait in the kubelet's back-off.
+# Copies the former manifests that differ from those in place into the run's directory, and marks the pods to restart.
+#
+# Arguments: the manifests directory, the run's directory, `stacked` or "", then pairs of a path and a component. The
+# copies are in ``former``. ``NAME.restarts`` marks the pods to restart: those that change, and those that depend on
+# them. They have cached the old state, or wait in the kubelet's back-off.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu

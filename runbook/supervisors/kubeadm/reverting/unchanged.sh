@@ -1,5 +1,7 @@
-# Arguments: the manifests directory, the run's directory. Read-only. Names each restarted pod's manifest that is neither
-# the former one nor the replaced one.
+# Prints each restarted pod's manifest that somebody has changed after this run.
+#
+# Arguments: the manifests directory, the run's directory. Read-only. Such a manifest is neither the former one nor the
+# replaced one.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 for mark in "$2"/former/*.restarts; do

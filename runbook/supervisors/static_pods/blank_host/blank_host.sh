@@ -1,5 +1,6 @@
-# Functions for a host that has lost kubeadm's files. Each script begins with the arguments: manifest directory,
-# and the three directories of renewable.sh. Read-only.
+# Defines functions for a host that has lost kubeadm's files.
+#
+# Each script begins with the arguments: manifest directory, and the three directories of renewable.sh. Read-only.
 # shellcheck disable=SC2034 # the script that follows reads the variables
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 

@@ -1,5 +1,6 @@
-# Arguments: the directory of issue_files.sh, the file that says that the kubelet was found stopped. If the host was
-# blank, kubeadm writes the kubelet's settings, and starts it.
+# Lets kubeadm write the kubelet's settings and start the kubelet, if the host was blank.
+#
+# Arguments: the directory of issue_files.sh, the file that says that the kubelet was found stopped.
 
 set -eu
 [ -e "$1/done" ] && [ ! -e "$1/kubelet" ] && grep -qx /var/lib/kubelet/config.yaml "$1/created" || exit 0

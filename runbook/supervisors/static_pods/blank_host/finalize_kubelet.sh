@@ -1,4 +1,6 @@
-# Follows mark_node.sh. Makes the kubelet's kubeconfig name the certificate that the kubelet rotates.
+# Makes the kubelet's kubeconfig name the certificate that the kubelet rotates.
+#
+# Follows mark_node.sh.
 # shellcheck disable=SC2154 # mark_node.sh sets `work`
 
 [ "$(cat -- "${work%/*}/rotateCertificates")" = true ] || exit 0

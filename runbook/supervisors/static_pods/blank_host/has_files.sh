@@ -1,4 +1,6 @@
-# See blank_host.sh. Further argument: the directory of issue_files.sh. Read-only.
+# Checks that the host has kubeadm's files.
+#
+# Further argument: the directory of issue_files.sh. Read-only.
 
 [ ! -e "$1/done" ] || exit 0
 if [ -d "$1" ] || is_blank; then

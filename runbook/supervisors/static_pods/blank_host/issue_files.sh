@@ -1,6 +1,7 @@
-# Runs on a blank host; see blank_host.sh. Further arguments: the file of `Newcomer.pack`, a directory for this step.
-# Puts the donor's files in place, and lets kubeadm issue the certificates and kubeconfigs. The manifests stay hidden, as
-# after a removal, so nothing starts. kubeadm cannot continue what it has half written, so each try begins afresh.
+# Puts the donor's files in place on a blank host, and lets kubeadm issue the certificates and kubeconfigs.
+#
+# Further arguments: the file of `Newcomer.pack`, a directory for this step. The manifests stay hidden, as after a
+# removal, so nothing starts. kubeadm cannot continue what it has half written, so each try begins afresh.
 # shellcheck disable=SC2154 # blank_host.sh sets the variables
 
 set -eu

@@ -1,6 +1,7 @@
-# Arguments: the directory of issue_files.sh, seconds to wait, the node's name, then kubectl with its flags. If the host
-# was blank, its Node gets the role of a control plane, as in `kubeadm init`. registration.py writes the settings
-# that this script and finalize_kubelet.sh read.
+# Gives the host's Node the role of a control plane, as `kubeadm init` does, if the host was blank.
+#
+# Arguments: the directory of issue_files.sh, seconds to wait, the node's name, then kubectl with its flags.
+# registration.py writes the settings that this script and finalize_kubelet.sh read.
 
 set -u
 work=$1 end=$(( $(cut -d. -f1 /proc/uptime) + $2 )) name=$3

@@ -1,5 +1,6 @@
-# See blank_host.sh. Puts the other static pods in place that issue_files.sh has hidden, such as kube-vip. A manifest
-# that the host has under the same name stays.
+# Puts the other static pods in place that issue_files.sh has hidden, such as kube-vip.
+#
+# A manifest that the host has under the same name stays.
 # shellcheck disable=SC2154 # blank_host.sh sets the variables
 
 set -eu

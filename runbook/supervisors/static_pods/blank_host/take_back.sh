@@ -1,6 +1,7 @@
-# Defines `take_back MANIFESTS DIRECTORY`, which removes the files that issue_files.sh has listed in that directory. None
-# of them was on the host before. The hidden etcd.yaml comes first and goes last. If it is gone, or a manifest is in
-# place, somebody has set the host up by hand meanwhile, and those files are theirs.
+# Defines `take_back MANIFESTS DIRECTORY`, which removes the files that issue_files.sh has listed in that directory.
+#
+# None of them was on the host before. The hidden etcd.yaml comes first and goes last. If it is gone, or a manifest is
+# in place, somebody has set the host up by hand meanwhile, and those files are theirs.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 take_back() {

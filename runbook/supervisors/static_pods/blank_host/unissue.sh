@@ -1,5 +1,7 @@
-# Arguments: the input and the directory of issue_files.sh, the saved manifests, the kubelet's
-# directory. Makes the host blank again. `finish` would hide the saved manifests there, so they go too.
+# Makes the host blank again, by removing the files that issue_files.sh has created.
+#
+# Arguments: the input and the directory of issue_files.sh, the saved manifests, the kubelet's directory. `finish` would
+# hide the saved manifests there, so they go too.
 
 set -eu
 rm -f -- "$1"

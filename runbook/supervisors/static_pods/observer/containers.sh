@@ -1,5 +1,7 @@
-# Read-only. Prints the host's time, and the containers in kube-system. Exits with 127
-# without crictl. A busy runtime may need more than crictl's two seconds, so a time-out is tried again.
+# Prints the host's time, and the containers in kube-system.
+#
+# Read-only. Exits with 127 without crictl. A busy runtime may need more than crictl's two seconds, so a time-out is
+# tried again.
 
 date +%s
 IFS=. read -r began _ < /proc/uptime

@@ -1,4 +1,6 @@
-# Arguments: an image, etcd's program as the manifest names it, then its flags. Read-only. See try_flags.sh.
+# Prints whether the etcd in a container image accepts the given flags, without starting a server.
+#
+# Arguments: an image, etcd's program as the manifest names it, then its flags. Read-only.
 #
 # Only this very image counts: a container from before an upgrade has another etcd. containerd shows an image's layers
 # only through a container or a mount, so without a container of the image there is no answer.

@@ -1,4 +1,4 @@
-# Argument: a container that has ended. Read-only. Prints its status, a line `----`, and the errors in its log.
+# Prints the status of a container that has ended, a line `----`, and the errors in its log.
 
 crictl --timeout 8s inspect -o json "$1" || exit
 echo ----

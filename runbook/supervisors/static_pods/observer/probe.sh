@@ -1,6 +1,8 @@
-# Arguments: pairs of an address and a URL at it. Read-only. Prints the HTTP status of each, as the kubelet would get
-# it; 0 without an answer, without curl, and for an address that is not the host's own, which is not asked.
-# One curl sends all requests, because its start costs more than a request. Its time limit holds for each.
+# Prints the HTTP status of pods' probes, as the kubelet would get it.
+#
+# Arguments: pairs of an address and a URL at it. Read-only. The status is 0 without an answer, without curl, and for an
+# address that is not the host's own, which is not asked. One curl sends all requests, because its start costs more than
+# a request. Its time limit holds for each.
 # shellcheck disable=SC2046 # the statuses are split into words
 
 addresses=" 127.0.0.1/ ::1/ $(ip -o addr show 2> /dev/null)"

@@ -1,3 +1,5 @@
+# Prints what may explain a missing or failing static pod: changes to its manifest, stray copies, and its processes.
+#
 # Arguments: the manifests directory, then components. Read-only. Prints:
 #   changed NAME TIME            when its manifest was last written or moved
 #   lookalike NAME PATH          a file elsewhere with a name like its manifest's

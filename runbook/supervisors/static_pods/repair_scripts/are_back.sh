@@ -1,3 +1,5 @@
+# Checks that each manifest that was in place before this run is in place again.
+#
 # Arguments: manifest directory, saved copies, components. Read-only.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 

@@ -1,4 +1,6 @@
-# Arguments: manifest directory, components. Stops the pods that an edit of their manifests has replaced.
+# Stops the pods that an edit of their manifests has replaced.
+#
+# Arguments: manifest directory, components.
 #
 # A kubelet that starts after the edit creates the new pod, but removes the old one only once it has reached an API
 # server (``sourcesReady``). The old etcd keeps the ports and the database's lock, so that may be never. The proof of an

@@ -1,4 +1,6 @@
-# Arguments: manifest directory, files. Removes the hidden manifests that ``retire.sh`` or ``issue_files.sh`` has left.
+# Removes the hidden manifests that retire.sh or issue_files.sh has left.
+#
+# Arguments: manifest directory, files.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu

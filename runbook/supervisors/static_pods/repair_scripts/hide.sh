@@ -1,6 +1,8 @@
-# Arguments: manifest directory, the run's directory for what it fences, the list of the holders of a virtual IP,
-# files. Copies these manifests to ``.FILE.fenced``, which the kubelet ignores; ``stop.sh`` then removes them. A holder's
-# manifest is removed at once. ``stop.sh`` looks for a copy under kubeadm's name, and ``lift.sh`` under the file's own.
+# Fences static pods, by copying their manifests to hidden names that the kubelet ignores.
+#
+# Arguments: manifest directory, the run's directory for what it fences, the list of the holders of a virtual IP, files.
+# The hidden name is ``.FILE.fenced``, and ``stop.sh`` then removes the manifests. A holder's manifest is removed at
+# once. ``stop.sh`` looks for a copy under kubeadm's name, and ``lift.sh`` under the file's own.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu

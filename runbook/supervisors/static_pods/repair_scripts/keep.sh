@@ -1,6 +1,8 @@
-# Arguments: manifest directory, saved copies, where etcd.yaml was moved or "", files. Saves each manifest as it is now.
-# One that this run has parked keeps its copy. ``.FILE.was`` marks those that a rollback puts back, and
-# ``.FILE.fenced`` those whose place is behind a fence. A manifest directory that was renamed is created again.
+# Saves a copy of each manifest as it is now, wherever the host has it.
+#
+# Arguments: manifest directory, saved copies, where etcd.yaml was moved or "", files. A manifest that this run has
+# parked keeps its copy. ``.FILE.was`` marks those that a rollback puts back, and ``.FILE.fenced`` those whose place is
+# behind a fence. A manifest directory that was renamed is created again.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu

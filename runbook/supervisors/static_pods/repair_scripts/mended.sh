@@ -1,3 +1,5 @@
+# Prints etcd's settings and the members that it must join, so that runbook can check that etcd may start.
+#
 # Arguments: etcd.yaml, etcd's configuration file or "", WAL directory, the members that an etcd without a log must join
 # or "". Prints a line with these members if there is no log, then the file with etcd's settings. Without a log and
 # without members, nothing may start, so it prints nothing. Read-only.

@@ -1,5 +1,6 @@
-# Arguments: the text of the script that starts pods, manifest directory, saved copies, run, components. Starts those
-# that were in place before this run stopped them.
+# Starts the static pods that were in place before this run stopped them.
+#
+# Arguments: the text of the script that starts pods, manifest directory, saved copies, run, components.
 
 set -eu
 start=$1 from=$2 saved=$3 run=$4

@@ -1,6 +1,8 @@
-# Defines `source_of DIRECTORY FILE ELSEWHERE`, which prints where a host has a manifest, and fails if nowhere: in the
-# kubelet's directory, behind a fence, where the plan says that somebody has moved etcd.yaml, or hidden since a removal.
-# Another manifest beside the moved etcd.yaml counts if only root can have written it: that may be in /tmp.
+# Defines `source_of DIRECTORY FILE ELSEWHERE`, which prints where a host has a manifest, and fails if it has none.
+#
+# It looks in the kubelet's directory, behind a fence, where the plan says that somebody has moved etcd.yaml, and for a
+# file hidden since a removal. Another manifest beside the moved etcd.yaml counts if only root can have written it: that
+# may be in /tmp.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 source_of() {

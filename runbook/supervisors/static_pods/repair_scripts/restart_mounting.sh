@@ -1,5 +1,6 @@
+# Restarts the pods that mount a changed file or a directory with one, and waits for those that were running.
+#
 # Arguments: the list of mounting_pods.py, a directory that has each changed file under its whole path, seconds.
-# Restarts the pods that mount such a file, or a directory with one, and waits for those that were running.
 #
 # The containers are removed too, because after an exit the kubelet may wait five minutes. The ends of their logs stay.
 

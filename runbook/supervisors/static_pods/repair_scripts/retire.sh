@@ -1,5 +1,7 @@
-# Arguments: manifest directory, saved copies. Hides each parked manifest in the kubelet's directory, where it outlasts
-# the run, so that a later repair can add the node again. The kubelet ignores dot-files.
+# Hides each parked manifest in the kubelet's directory, where it outlasts the run, so that a later repair can add the
+# node again.
+#
+# Arguments: manifest directory, saved copies. The kubelet ignores dot-files.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu

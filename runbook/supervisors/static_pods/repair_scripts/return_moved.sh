@@ -1,5 +1,7 @@
-# Arguments: manifest directory, where etcd.yaml was moved, files. Copies back those that were moved together with it.
-# The kubelet ignores dot-files, so it never reads a partial manifest.
+# Copies back the manifests that somebody has moved away together with etcd.yaml.
+#
+# Arguments: manifest directory, where etcd.yaml was moved, files. The kubelet ignores dot-files, so it never reads a
+# partial manifest.
 
 set -eu
 from=$1 elsewhere=$2

@@ -1,5 +1,6 @@
-# Starts the kubelet's runtime if it does not answer, also when asked again. The kubelet is stopped first: it would start
-# an etcd at once, with settings or data that this run is about to change.
+# Starts the kubelet's container runtime if it does not answer after three tries.
+#
+# The kubelet is stopped first: it would start an etcd at once, with settings or data that this run is about to change.
 
 answers() {
   for _ in "$@"; do

@@ -1,7 +1,8 @@
+# Starts or restarts the kubelet, so that the control plane's pods start without delay.
+#
 # Arguments: a file that exists if the kubelet has a new certificate, one to create if it was stopped, the text of
-# ``drop_replaced.sh``, manifest directory, then components.
-# Starts the kubelet. It is restarted if one of the components does not run: after a crash loop, it would wait up to five
-# minutes.
+# ``drop_replaced.sh``, manifest directory, then components. The kubelet is restarted if one of the components does not
+# run: after a crash loop, it would wait up to five minutes.
 #
 # An API server that runs without its only etcd is ended first. It lets the kubelet's requests about mirror pods hang,
 # and the kubelet then takes minutes to start etcd.

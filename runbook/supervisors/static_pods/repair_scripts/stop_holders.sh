@@ -1,5 +1,7 @@
-# Argument: the list of the containers that hold a virtual IP. Stops those of static pods, whose UID has no dashes: a
-# kubelet that has started without an API server deletes no pod. They get time to give the address up.
+# Stops the containers of the static pods that hold a virtual IP.
+#
+# Argument: the list of the containers that hold a virtual IP. The UID of a static pod has no dashes. A kubelet that has
+# started without an API server deletes no pod. They get time to give the address up.
 
 while read -r name; do
   for id in $(crictl ps -q --label "io.kubernetes.container.name=$name"); do

@@ -1,3 +1,5 @@
+# Stops the kubelet again if this run has found it stopped.
+#
 # Argument: the file that services.sh creates if it has found the kubelet stopped.
 
 set -eu

@@ -1,3 +1,5 @@
+# Replaces the saved copy of a unit's files with their changed text, and keeps the former copy.
+#
 # Arguments: saved copies, SHA-256 of the checked text, unit. The former copy is kept next to it, with a number.
 # shellcheck disable=SC2154 # units.sh sets `unit`
 

@@ -1,3 +1,5 @@
+# Checks that a unit that this run has stopped was started again.
+#
 # Arguments: saved copies, unit. Read-only.
 
 if [ -e "$1/.$2.held" ] && [ ! -e "$1/.$2.retired" ]; then

@@ -1,3 +1,3 @@
-# Defines how ``read.sh``, which follows, shows a file.
+# Defines `shown`, with which read.sh prints each file as it is.
 
 shown() { cat; }

@@ -1,5 +1,7 @@
-# Arguments: the members to join or "", then those of ``read.sh``, which follows. It then shows each file as edited,
-# except etcd's configuration file.
+# Defines `shown`, with which read.sh prints each of a unit's files as a repair would edit it.
+#
+# Arguments: the members to join or "", then those of ``read.sh``, which follows. etcd's configuration file is printed
+# as it is.
 
 members=$1
 shift

@@ -1,5 +1,7 @@
-# Arguments: saved copies; `enabled`, `present` or `unchanged`; units. Read-only. Fails if a unit's files differ from
-# their copy. Except with `unchanged`, the unit must not be held; with `enabled`, the copy must exist.
+# Checks that the units' files are the same as their saved copies.
+#
+# Arguments: saved copies; `enabled`, `present` or `unchanged`; units. Read-only. Except with `unchanged`, the unit must
+# not be held; with `enabled`, the copy must exist.
 # shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
 
 saved=$1

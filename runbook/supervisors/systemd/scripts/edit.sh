@@ -1,6 +1,7 @@
-# Arguments: saved copies, unit, the members to join or "". Edits the files of a unit that this run holds; see
-# edited.sh. Their first versions stay in the run's directory, below ``UNIT.before``. etcd's configuration file
-# has been edited by then.
+# Edits the files of etcd's unit, while this run holds it stopped, so that etcd does not start a new cluster.
+#
+# Arguments: saved copies, unit, the members to join or "". Their first versions stay in the run's directory, below
+# ``UNIT.before``. etcd's configuration file has been edited by then.
 # shellcheck disable=SC2154 # units.sh sets `unit`
 
 saved=$1

@@ -1,6 +1,8 @@
-# Defines `edited MEMBERS`, which copies one of a unit's files with force-new-cluster turned off. If MEMBERS is not
-# empty, an etcd without data then joins these members. Only values change, wherever the installer has put the setting:
-# as a flag or as a variable. A missing initial-cluster-state is added beside initial-cluster. Read-only.
+# Defines `edited MEMBERS`, which copies one of a unit's files with force-new-cluster turned off.
+#
+# If MEMBERS is not empty, an etcd without data then joins these members. Only values change, wherever the installer has
+# put the setting: as a flag or as a variable. A missing initial-cluster-state is added beside initial-cluster.
+# Read-only.
 
 # Prints MEMBERS in the order that the text has them in, if it has the same: the installer would put its order back,
 # and restart the member for that.

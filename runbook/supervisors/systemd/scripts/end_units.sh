@@ -1,4 +1,6 @@
-# Stops the units in the arguments, and waits. The script before sets `grace`, the seconds until SIGKILL, and `limit`.
+# Stops the units, waits for their end, and kills those that take too long.
+#
+# The units are the arguments. The script before sets `grace`, the seconds until SIGKILL, and `limit`.
 # shellcheck disable=SC2154,SC2086 # the names of units are single words
 
 now() { cut -d . -f 1 /proc/uptime; }

@@ -1,4 +1,6 @@
-# Defines `fact NAME`, which prints a property in `facts`. Old versions of systemd print EnvironmentFiles without its s.
+# Defines `fact NAME`, which prints one of the unit's properties in `facts`.
+#
+# Old versions of systemd print EnvironmentFiles without its s.
 # shellcheck disable=SC2154
 
 fact() (

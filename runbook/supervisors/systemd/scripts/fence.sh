@@ -1,5 +1,6 @@
-# Arguments: the run's directory for what it fences, seconds until SIGKILL, time limit, units. Gives those that the host
-# has the drop-in of a fence, and notes in which state it has found them. ``end_units.sh`` follows.
+# Gives each unit a drop-in that keeps it from starting on a fenced host, and records the state that the unit had.
+#
+# Arguments: the run's directory for what it fences, seconds until SIGKILL, time limit, units. ``end_units.sh`` follows.
 # shellcheck disable=SC2154,SC2034,SC2016 # units.sh sets `unit` and `fence`; end_units.sh reads the times
 
 ours=$1 grace=$2 limit=$3

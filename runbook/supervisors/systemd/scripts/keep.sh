@@ -1,5 +1,6 @@
-# Arguments: saved copies, unit. Notes if the unit is held since an earlier run has removed its member: then no rollback
-# of this run starts it. ``save.sh`` follows.
+# Records whether a unit is held stopped because an earlier run has removed its member.
+#
+# Arguments: saved copies, unit. No rollback of this run starts such a unit. ``save.sh`` follows.
 # shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
 
 look_at "$2"

@@ -1,3 +1,5 @@
+# Keeps a copy of the etcd server in the run's directory, because a rollback needs one to read the old data.
+#
 # Arguments: unit, destination, the plan's etcd or "", series ("3.5") or "" for any. Copies the first suitable server:
 # the plan's, the running one, the unit's, or one on PATH. The version is saved last, so it marks a complete copy.
 

@@ -1,5 +1,7 @@
-# Arguments: saved copies, unit, a path in the run's directory. If this run holds the unit, and etcd has a configuration
-# file, makes the path a link to that file. No plan names the file, so it is edited through the link.
+# Links etcd's configuration file into the run's directory, if this run holds etcd's unit stopped.
+#
+# Arguments: saved copies, unit, a path in the run's directory. No plan names the file, so it is edited through the
+# link.
 # shellcheck disable=SC2154 # units.sh sets `unit`
 
 look_at "$2"

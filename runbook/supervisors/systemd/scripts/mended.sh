@@ -1,5 +1,6 @@
+# Checks that etcd's unit may start and has no force-new-cluster, and prints etcd's configuration file.
+#
 # Arguments: unit, WAL directory. Read-only. Without a log, nothing may start, so nothing is to be mended.
-# If the unit's own files are right, prints etcd's configuration file for the parser.
 # shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
 
 for log in "$2"/*.wal; do [ -e "$log" ] || exit 0; done

@@ -1,3 +1,5 @@
+# Prints the properties, the files and the process of each of the given units.
+#
 # Arguments: units; or `+` and a program, for all units that may start it. Read-only. Prints lines of `unit-KIND`, a
 # name and a content, both in base64. Of a process's variables, it prints only etcd's.
 # shellcheck disable=SC2154,SC2094 # units.sh sets `facts` and `unit`; `say` writes no file

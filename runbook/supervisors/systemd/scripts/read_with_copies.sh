@@ -1,3 +1,5 @@
+# Prints the text of each unit's files, together with its saved copy.
+#
 # Arguments: saved copies, units. Read-only. Prints each unit's name, then the text of its files and the saved copy:
 # ``=`` and the content in base64, or ``-`` if it is missing.
 # shellcheck disable=SC2154 # units.sh sets `unit`

@@ -1,4 +1,6 @@
-# Arguments: saved copies, unit. If this run holds the unit, the drop-in stays beyond the run, and says why.
+# Leaves a unit that this run holds stopped beyond the run, with a drop-in that says why.
+#
+# Arguments: saved copies, unit.
 # shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
 
 [ -e "$1/.$2.held" ] || exit 0

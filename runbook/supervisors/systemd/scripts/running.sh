@@ -1,4 +1,6 @@
-# Arguments: units. Read-only. A unit has its process before it is active.
+# Checks that each of the given units has a process.
+#
+# Read-only. A unit has its process before it is active.
 # shellcheck disable=SC2154 # units.sh sets `unit`
 
 for name in "$@"; do

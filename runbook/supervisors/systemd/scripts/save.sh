@@ -1,3 +1,5 @@
+# Saves a durable copy of each unit's files in the run's directory.
+#
 # Arguments: saved copies, units.
 # shellcheck disable=SC2154 # units.sh sets `unit`
 

@@ -1,3 +1,5 @@
+# Checks that this host's etcd answers on its peer port.
+#
 # Arguments: the member's peer port, and its address with that port. Read-only. etcd opens the port early, but answers
 # a handshake only once it serves its peers.
 

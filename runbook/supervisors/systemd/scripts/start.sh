@@ -1,3 +1,5 @@
+# Removes the drop-ins that hold the given units stopped, and starts the units.
+#
 # Arguments: saved copies, generation directory or "", a unit that must still be held or "", `lift` or "", units.
 # With the directory, this undoes ``stop.sh``: a unit that was down before stays down. No start waits, because etcd
 # reports to systemd only once it has a quorum. Without `lift`, a fence stays, and one that this run has lifted returns.

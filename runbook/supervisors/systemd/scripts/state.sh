@@ -1,5 +1,7 @@
-# Arguments: a unit, and `log` to read the log of a running process too. Read-only. Prints the unit's properties, a line
-# `----`, and the errors of its last process.
+# Prints a unit's state, and the errors of its last process.
+#
+# Arguments: a unit, and `log` to read the log of a running process too. Read-only. A line `----` stands between the
+# two.
 #
 # A unit in a crash loop is active between each start and its exit. So a young process is watched until it has ended or
 # grown up, and one that systemd has restarted by itself gets longer.

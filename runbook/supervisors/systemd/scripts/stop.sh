@@ -1,3 +1,5 @@
+# Gives each unit a drop-in that keeps it from starting, even after a reboot.
+#
 # Arguments: saved copies, generation directory, run, seconds until SIGKILL, time limit, units. ``UNIT.was`` in the
 # generation's directory has the state in which this generation first found the unit. ``end_units.sh`` follows.
 # shellcheck disable=SC2154,SC2034 # units.sh sets `unit` and `hold`; end_units.sh reads the times

@@ -1,3 +1,5 @@
+# Checks that each of the given units is stopped, and that a drop-in keeps it from starting.
+#
 # Arguments: saved copies, units. Read-only.
 # shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
 

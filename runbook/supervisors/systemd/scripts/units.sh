@@ -1,4 +1,6 @@
-# Functions for the scripts that follow this text. Their first argument is the directory of the administrator's units.
+# Defines functions that read systemd's units and save their files.
+#
+# The first argument of each script that follows is the directory of the administrator's units.
 #
 # A run holds a unit down with a drop-in whose condition is false while the drop-in exists. That lasts through a reboot
 # and a `systemctl start`. A mask would not do: it fails, or has no effect, for a unit in that directory.

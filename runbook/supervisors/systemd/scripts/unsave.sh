@@ -1,4 +1,6 @@
-# Arguments: saved copies, units. The copy of a unit that is held stays.
+# Removes the saved copy of each unit that is not held stopped.
+#
+# Arguments: saved copies, units.
 
 saved=$1
 shift

@@ -1,4 +1,4 @@
-# Arguments: units. Starts those without a process, also if systemd has given up on them, or waits for its next try.
+# Starts those of the given units that have no process, also if systemd has given up on them or waits for its next try.
 
 for name in "$@"; do
   look_at "$name"

@@ -1,4 +1,4 @@
-# Adds the member as a learner, which has no vote and so cannot cost the quorum; see members.sh.
+# Adds the member to etcd as a learner, which has no vote and so cannot cost the quorum.
 # shellcheck disable=SC2154 # members.sh sets the variables
 
 while :; do

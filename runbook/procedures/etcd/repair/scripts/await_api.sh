@@ -1,3 +1,5 @@
+# Waits until this host's API server is ready, if etcd has a quorum or if the server was ready before.
+#
 # Arguments: the file of note_ready.sh, seconds for etcd, seconds for the API server, the number of words that ask etcd
 # for its health, those words, then those that ask the API server. Without a quorum, no API server gets ready. So none is
 # waited for then, unless it was ready before its restart.

@@ -1,4 +1,6 @@
-# Arguments as for set_aside.sh. While the marker exists, the data in place is a learner's. That is kept too.
+# Moves the data that set_aside.sh has hidden back into etcd's data directory, and keeps the data that it replaces.
+#
+# Arguments as for set_aside.sh. While the marker exists, the data in place is a learner's.
 
 set -eu
 if [ -e "$4" ]; then

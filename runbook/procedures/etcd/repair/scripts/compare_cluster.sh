@@ -1,5 +1,7 @@
-# Arguments: the file of note_cluster.sh, the repair's snapshot, then etcdctl with its flags. Prints the member's identity
-# now, and as noted. Without a note, as in a run of 0.3.0, the snapshot must have the UID, or this ends with 4. Read-only.
+# Prints which cluster this member has now, and which one it had when note_cluster.sh ran.
+#
+# Arguments: the file of note_cluster.sh, the repair's snapshot, then etcdctl with its flags. Without a note, as in a
+# run of 0.3.0, the snapshot must have the UID, or this ends with 4. Read-only.
 # shellcheck disable=SC2154 # identity.sh sets `identity` and `key`
 
 note=$1 snapshot=$2

@@ -1,5 +1,6 @@
-# Compares the learner with this member; see members.sh. Read-only. Prints how it differs, or nothing. Fails if that
-# cannot be told yet.
+# Prints how the learner's data differs from this member's, or nothing if it is the same.
+#
+# Read-only. Fails if that cannot be told yet.
 #
 # A learner gives no hash, only its status and serializable reads (``isRPCSupportedForLearner`` in etcd's v3rpc). A write
 # that it has missed leaves it at a lower revision, and gives each later write another one.

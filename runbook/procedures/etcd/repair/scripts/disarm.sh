@@ -1,3 +1,5 @@
+# Clears etcd's NOSPACE alarm, and fails if etcd still refuses writes.
+#
 # Arguments: the texts of compact.sh and defragment.sh, a file that exists after a failure, the members' client URLs with
 # commas, the host's own, then etcdctl with its flags, but without an endpoint.
 #

@@ -1,4 +1,4 @@
-# Removes the member if it is still a learner; see members.sh.
+# Removes the member from etcd if it is still a learner.
 # shellcheck disable=SC2154 # members.sh sets the variables
 
 while :; do

@@ -1,5 +1,7 @@
-# Defines `identify ETCDCTL…`, which sets `key` to that of the namespace kube-system, and `identity` to etcd's answer for
-# it. No quorum is needed. Only with another --etcd-prefix are all keys listed. Read-only.
+# Defines `identify ETCDCTL...`, which reads the namespace kube-system from etcd, because that tells clusters apart.
+#
+# It sets `key` to the namespace's key, and `identity` to etcd's answer for it. No quorum is needed. Only with another
+# --etcd-prefix are all keys listed. Read-only.
 
 set -u
 identify() {

@@ -1,4 +1,6 @@
-# Arguments: `exists` or `missing`, a file, then a command. Runs the command only if the file is so.
+# Runs a command only if a file exists, or only if it is missing.
+#
+# Arguments: `exists` or `missing`, a file, then a command.
 
 if [ -e "$2" ]; then found=exists; else found=missing; fi
 [ "$found" = "$1" ] || exit 0

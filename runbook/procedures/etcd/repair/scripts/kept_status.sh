@@ -1,4 +1,6 @@
-# Arguments: the repair's snapshot, then etcdutl. Prints the snapshot's status, if this host has it. Read-only.
+# Prints the status of the snapshot that this repair has taken, if this host has it.
+#
+# Arguments: the repair's snapshot, then etcdutl. Read-only.
 
 file=$1
 shift

@@ -1,6 +1,8 @@
-# Functions for the scripts that change etcd's member list. Each has the arguments: seconds to keep trying, a member's
-# name or ID, its peer URLs or "", a serving member's client URL, then etcdctl with its flags, but without an endpoint.
-# The member list decides what is left to do, because etcd refuses a repeated add, remove or promote.
+# Defines functions for the scripts that change etcd's member list.
+#
+# Each script has the arguments: seconds to keep trying, a member's name or ID, its peer URLs or "", a serving member's
+# client URL, then etcdctl with its flags, but without an endpoint. The member list decides what is left to do, because
+# etcd refuses a repeated add, remove or promote.
 # shellcheck disable=SC2034 # the script that follows reads the variables
 
 set -u

@@ -1,5 +1,6 @@
-# Defines `move_log FROM TO`, which moves the files of a separate WAL directory. It may be on another file system, so
-# each file is durable in its new place before it leaves the old one.
+# Defines `move_log FROM TO`, which moves the files of a separate WAL directory.
+#
+# It may be on another file system, so each file is durable in its new place before it leaves the old one.
 
 move_log() {
   [ -d "$1" ] || return 0

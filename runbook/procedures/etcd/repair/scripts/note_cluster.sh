@@ -1,5 +1,6 @@
-# Arguments: a file, then etcdctl with its flags. Notes there, once, which cluster the member has, if it answers; see
-# identity.sh.
+# Records in a file, once, which cluster this member has, if the member answers.
+#
+# Arguments: a file, then etcdctl with its flags.
 # shellcheck disable=SC2154 # identity.sh sets `identity`
 
 note=$1

@@ -1,4 +1,6 @@
-# Arguments: a file, then the words that ask a server. Creates the file if the server is ready.
+# Creates a marker file if a server is ready.
+#
+# Arguments: a file, then the words that ask a server.
 
 set -eu
 file=$1

@@ -1,3 +1,5 @@
+# Prints whether this host still has its old address.
+#
 # Arguments: the old address or "", the note that has it otherwise, a file that exists if the run has seen the host with
 # that address, and `note` to create that file. Prints `has`, `lacks`, or `lost` if the host has given it up since, and
 # then the address.

@@ -1,5 +1,6 @@
-# Promotes the learner once it has applied all that this member had at the start; see members.sh. etcd alone would
-# promote it at 90 % of the leader's log.
+# Promotes the learner to a voting member, once it has applied all that this member had at the start.
+#
+# etcd alone would promote it at 90 % of the leader's log.
 # shellcheck disable=SC2154 # members.sh sets the variables
 
 applied() { "$@" endpoint status -w fields | sed -n 's/^"RaftAppliedIndex" : \([0-9]*\)$/\1/p'; }

@@ -1,4 +1,6 @@
-# Argument: the directory for the old files of reissue.sh. Puts them back, and removes those that the host did not have.
+# Puts back the certificates and keys that reissue.sh has replaced, and removes those that the host did not have.
+#
+# Argument: the directory for the old files of reissue.sh.
 
 set -eu
 umask 077

@@ -1,3 +1,5 @@
+# Issues new certificates and keys for this host with the cluster's CAs, and keeps the old files.
+#
 # Arguments: a directory with the donor's CAs and the list `orders` of pairs.py, the directory for the old files, etcd's
 # CA. Makes all files, and only then puts them in place. OLD.trust exists if etcd's CA is among them.
 # OLD.absent gets an empty file for each one that the host did not have.

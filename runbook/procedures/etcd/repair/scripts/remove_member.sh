@@ -1,4 +1,6 @@
-# Removes the member; see members.sh. A leader first hands over, which saves an election; any other member refuses.
+# Removes the member from etcd.
+#
+# A leader first hands over, which saves an election; any other member refuses.
 # shellcheck disable=SC2154 # members.sh sets the variables
 
 while :; do

@@ -1,6 +1,7 @@
+# Signs each of this host's certificates again, with the same issuer, names and key, and keeps the old files.
+#
 # Arguments: the three directories of renewable.sh, the directory for the old files, a file to create if the kubelet's
-# certificate is new, a file that lists the keys in etcd's settings if one may be made. Signs each certificate again,
-# with its issuer, its names and its key.
+# certificate is new, a file that lists the keys in etcd's settings if one may be made.
 #
 # The key stays, so one rename renews a certificate. etcd reads both files for each new connection: with a new key, a
 # crash between the two would cut the member off. Only a key of etcd that is lost is made anew: the settings name it,

@@ -1,3 +1,5 @@
+# Moves this member's data into a hidden directory, so that etcd starts without data.
+#
 # Arguments: data directory, WAL directory or "", hidden directory for the old data, marker. A separate WAL goes there
 # too: an etcd that creates its log first deletes that whole directory (``renameWAL`` in etcd's wal.go).
 

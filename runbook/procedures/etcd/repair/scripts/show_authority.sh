@@ -1,4 +1,4 @@
-# Arguments: a CA's certificate and its key. Prints both, the key only if the host has it. Read-only.
+# Prints a CA's certificate, and also its private key if the host has it.
 
 cat -- "$1" || exit 1
 [ ! -e "$2" ] || { echo; cat -- "$2"; }

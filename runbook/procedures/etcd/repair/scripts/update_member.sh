@@ -1,5 +1,7 @@
-# Gives the member the plan's peer URLs; see members.sh. Before etcdctl, it takes a file for the URLs that the member
-# had, and `back` or "". With `back`, the member gets those again, and the file is removed.
+# Gives the etcd member the plan's peer URLs, or gives it back the ones that it had.
+#
+# Before etcdctl, it takes a file for the URLs that the member had, and `back` or "". With `back`, the member gets those
+# again, and the file is removed.
 # shellcheck disable=SC2154 # members.sh sets the variables
 
 kept=$1 back=$2 wanted=$urls

@@ -1,3 +1,5 @@
+# Verifies a new snapshot, and only then gives it its final name.
+#
 # Arguments: the snapshot's final path, then etcdutl. The snapshot is there with ``.new`` appended. It gets its name if
 # it has the SHA-256 at its end, and bbolt finds no fault in it.
 

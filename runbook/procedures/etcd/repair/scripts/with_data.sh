@@ -1,3 +1,5 @@
+# Runs a command only if the member has a write-ahead log, and otherwise skips it or fails.
+#
 # Arguments: WAL directory, what to do without a log (`skip` or `fail`), command. An etcd without a log may start a new,
 # empty cluster, so nothing that lets it start runs on such a host.
 
