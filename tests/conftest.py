@@ -18,12 +18,13 @@ from hypothesis import settings
 from runbook.base import invocation, terminal
 from runbook.hosts import this_machine
 from runbook.sources.opening import held_copy
-from tests.examples import PROFILE, examples
-from tests.waits import set_waits
 
-pytest_plugins = ["tests.targets", "tests.long.plugin", "tests.support.kubeconfigs"]
+pytest_plugins = ["tests.support.targets", "tests.long.plugin", "tests.support.kubeconfigs"]
 pytest.register_assert_rewrite("tests.support")
-from tests.support.golden import golden  # noqa: E402 - after the line above, so that differences are shown
+# These imports come after the line above, so that a failed assertion in a helper shows its values.
+from tests.support.examples import PROFILE, examples  # noqa: E402
+from tests.support.golden import golden  # noqa: E402
+from tests.support.waits import set_waits  # noqa: E402
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
 # A shell that starts a job in the background has it ignore Ctrl-C, which its children inherit; tests send it.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# sh tests/run.sh TARGET: the tests of a Make target (tests/targets.py).
+# sh tests/run.sh TARGET: the tests of a Make target (tests/support/targets.py).
 # The result files go to $RESULTS if it is set. The exit code is not 0 if any part failed.
 set -u
 target=$1
@@ -55,4 +55,4 @@ for name in $parts; do
   [ -e "$dir/$name.passed" ] || failed="$failed $name"
 done
 [ -z "$failed" ] || echo "make $target: failed:$failed"
-python -m tests.total "$RESULTS" && [ -z "$failed" ]
+python -m tests.support.total "$RESULTS" && [ -z "$failed" ]

@@ -1,6 +1,7 @@
 """The fixed waits that tests shorten, in seconds. They are no public interface: a plan has ``spec.timeouts``.
 
-Read a wait where it is used, never into a constant or a default argument. Only tests change one (``tests/waits.py``).
+Read a wait where it is used, never into a constant or a default argument.
+Only tests change one (``tests/support/waits.py``).
 """
 
 from __future__ import annotations

@@ -16,7 +16,7 @@ from runbook.base.text import columns
 from runbook.cli.main import cli
 from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.trouble import HostFailureCause
-from tests.fake.desk import Desk
+from tests.fake.responder import FakeResponder
 
 ROOT = Path(__file__).resolve().parents[2]
 USUAL = [
@@ -45,36 +45,37 @@ def dead(*names: str) -> list[Finding]:
     ]
 
 
-def lines(desk: Desk, findings: list[Finding], verb: str, *options: str, code: int = 0) -> int:
+def lines(responder: FakeResponder, findings: list[Finding], verb: str, *options: str, code: int = 0) -> int:
     """The number of lines that a command prints."""
-    desk.findings["preflight"] = findings
-    typed = desk.type(verb, str(desk.plan_path), *options, code=code)
+    responder.findings["preflight"] = findings
+    typed = responder.type(verb, str(responder.plan_path), *options, code=code)
     return len((typed.out + typed.err).splitlines())
 
 
-def ways_out(desk: Desk, way: str, *names: str) -> str:
+def ways_out(responder: FakeResponder, way: str, *names: str) -> str:
     """How many of `preview --check`, `run` and `run --yes` name this way out."""
-    desk.findings["preflight"] = dead(*names)
-    desk.patch.setattr("runbook.cli.run.build_confirmer", lambda *_, **__: print)
+    responder.findings["preflight"] = dead(*names)
+    responder.patch.setattr("runbook.cli.run.build_confirmer", lambda *_, **__: print)
     typed = [
-        desk.type(*words, str(desk.plan_path), code=3) for words in (["preview", "--check"], ["run"], ["run", "--yes"])
+        responder.type(*words, str(responder.plan_path), code=3)
+        for words in (["preview", "--check"], ["run"], ["run", "--yes"])
     ]
     return f"{sum(any(way in step for step in one.next) for one in typed)} of {len(typed)}"
 
 
-def figures(desk: Desk) -> Iterator[tuple[str, str, str, object]]:
+def figures(responder: FakeResponder) -> Iterator[tuple[str, str, str, object]]:
     """Each figure: its name, before, the goal, now."""
-    yield "lines of the preview", "1502", "60", lines(desk, [], "preview")
-    yield "  with --check and two warnings", "-", "50", lines(desk, USUAL, "preview", "--check")
+    yield "lines of the preview", "1502", "60", lines(responder, [], "preview")
+    yield "  with --check and two warnings", "-", "50", lines(responder, USUAL, "preview", "--check")
     before = (ROOT / "README.md").read_text().partition("runbook validate plan.yaml")[0]
     yield "words in the README before `validate`", "2467", "300", len(before.split())
-    yield "lines of a run that one check refuses", "-", "8", lines(desk, [FULL], "run", "--yes", code=3)
-    yield "  with two warnings", "21", "8", lines(desk, [*USUAL, FULL], "run", "--yes", code=3)
-    yield "commands with the way out, 1 of 3 dead", "1 of 3", "all", ways_out(desk, "--without m3", "m3")
-    yield "commands with the way out, 2 of 3 dead", "0 of 3", "all", ways_out(desk, "runbook triage", "m2", "m3")
+    yield "lines of a run that one check refuses", "-", "8", lines(responder, [FULL], "run", "--yes", code=3)
+    yield "  with two warnings", "21", "8", lines(responder, [*USUAL, FULL], "run", "--yes", code=3)
+    yield "commands with the way out, 1 of 3 dead", "1 of 3", "all", ways_out(responder, "--without m3", "m3")
+    yield "commands with the way out, 2 of 3 dead", "0 of 3", "all", ways_out(responder, "runbook triage", "m2", "m3")
     yield "seconds until a dead host is told", "65", "3", "needs a lab: tests/lab/test_hosts_silence.py"
-    promised = {"drill": ("drill", "--help"), "HTML": ("report", desk.restore(code=3).id, "--output", "html")}
-    missing = [name for name, words in promised.items() if desk.type(*words, code=None).code]
+    promised = {"drill": ("drill", "--help"), "HTML": ("report", responder.restore(code=3).id, "--output", "html")}
+    missing = [name for name, words in promised.items() if responder.type(*words, code=None).code]
     yield "missing, of `drill` and the HTML report", "both", "none", ", ".join(missing) or "none"
     examples = [bool(command.epilog) for command in commands()]
     yield "help texts with an example", "0 of 30", "all", f"{sum(examples)} of {len(examples)}"
@@ -84,7 +85,7 @@ def figures(desk: Desk) -> Iterator[tuple[str, str, str, object]]:
 def main() -> None:
     """Measure and print."""
     with tempfile.TemporaryDirectory() as home, pytest.MonkeyPatch.context() as patch:
-        rows = [tuple(map(str, row)) for row in figures(Desk(Path(home), patch))]
+        rows = [tuple(map(str, row)) for row in figures(FakeResponder(Path(home), patch))]
     print("\n".join(columns([("figure", "before", "goal", "now"), *rows])))
 
 

@@ -35,24 +35,24 @@ def ssh_seconds(root: Path) -> float:
     return sum(int(ticks) for pid in filter(counts, rows) for ticks in rows[pid][1][11:15]) / os.sysconf("SC_CLK_TCK")
 
 
-def measure(desk: Keeper) -> None:
-    root = Path(f"/proc/{desk.lab.host_pid('m1')}/root")
+def measure(responder: Keeper) -> None:
+    root = Path(f"/proc/{responder.lab.host_pid('m1')}/root")
     ca, cert, key = (f"{root}/etc/kubernetes/pki/etcd/{name}" for name in ("ca.crt", "server.crt", "server.key"))
 
     def write(writer: int) -> None:
-        desk.lab.enter_operator()
-        client = Client(f"https://{desk.lab.nodes[0].ip}:2379", client_context(ca, cert, key), 30)
+        responder.lab.enter_operator()
+        client = Client(f"https://{responder.lab.nodes[0].ip}:2379", client_context(ca, cert, key), 30)
         for number in range(writer, RATE * SECONDS, WRITERS):
             time.sleep(max(0, began + number / RATE - time.monotonic()))
             put = {"key": b64(f"/bench/{number % 500}"), "value": b64(os.urandom(VALUE // 2).hex())}
             assert client.request("POST", "/v3/kv/put", put)[0] == 200
 
-    shipped(desk, "m1")
+    shipped(responder, "m1")
     began, before = time.monotonic(), ssh_seconds(root)
     with ThreadPoolExecutor(WRITERS) as pool:
         list(pool.map(write, range(WRITERS)))
-    took, lag = time.monotonic() - began, metric(desk, "lag_seconds")
-    shipped(desk, "m1")
+    took, lag = time.monotonic() - began, metric(responder, "lag_seconds")
+    shipped(responder, "m1")
     share = (ssh_seconds(root) - before) / took
     print(f"{RATE * SECONDS / took:.0f} writes a second of {VALUE} bytes: {share:.2%} of a core; last round {lag} s")
 
@@ -61,11 +61,11 @@ def main() -> None:
     lab = Lab.up(f"follow-{os.getpid()}", nodes=1)
     try:
         with tempfile.TemporaryDirectory() as home:
-            desk = Keeper(lab, Path(home))
-            desk.store.mkdir()
-            desk.write_backup(metrics=home)
-            with following(desk):
-                measure(desk)
+            responder = Keeper(lab, Path(home))
+            responder.store.mkdir()
+            responder.write_backup(metrics=home)
+            with following(responder):
+                measure(responder)
     finally:
         lab.down()
 

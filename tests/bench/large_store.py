@@ -70,15 +70,15 @@ def choose(home: Path, count: int) -> float:
 def save(lab: Lab, home: Path, count: int) -> float:
     """Return the seconds of a save that prunes one snapshot. The first one on a machine fills the cache."""
     home.mkdir()
-    desk = Keeper(lab, home)
+    responder = Keeper(lab, home)
     seconds = []
     with bucket(home, count, with_log=False) as mock:
         keep = {"last": count, "daily": 0, "weekly": 0, "monthly": 0}
-        desk.write_backup(store={"url": mock.place().url, "endpoint": mock.endpoint}, keep=keep)
+        responder.write_backup(store={"url": mock.place().url, "endpoint": mock.endpoint}, keep=keep)
         for _ in range(4):
             mock.requests.clear()
             began = time.monotonic()
-            desk.runbook("snapshot", "save", desk.backup, "--new-cluster")
+            responder.runbook("snapshot", "save", responder.backup, "--new-cluster")
             seconds.append(time.monotonic() - began)
             print(f"save with {count}: {len(mock.requests)} requests, {seconds[-1]:.1f} s")
     return statistics.median(seconds[1:])

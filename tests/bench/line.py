@@ -26,7 +26,7 @@ from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
 from runbook.lab.health import api_client
 from tests.bench.steps import seconds_by_step
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.real.members import RUIN_DATABASE
 from tests.real.power_cut import RUIN_LOG
 from tests.support import production_data
@@ -55,7 +55,7 @@ class Spent:
     memory: float
 
 
-class Bench(Desk):
+class Bench(LabResponder):
     def fill(self, mb: float) -> None:
         began = time.monotonic()
         size = production_data.fill(self.lab, mb, seed=int(mb))

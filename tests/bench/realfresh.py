@@ -17,25 +17,25 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from tests.real.cluster import TOOK, not_ready, up
-from tests.real.desk import RealDesk
 from tests.real.fresh_hosts import write_plan
 from tests.real.judge import eventually
 from tests.real.lab import Part, down
+from tests.real.responder import RealResponder
 from tests.real.schedules import LabS3
 
 GOAL = 2.0
 
 
-def rebuilt(desk: RealDesk, s3: LabS3) -> float:
+def rebuilt(responder: RealResponder, s3: LabS3) -> float:
     """Return the seconds from `init --fresh-hosts` until the run has ended, and all nodes are Ready."""
-    whole = Lab(desk.lab.name)
-    os.environ.update(s3.variables, AWS_ENDPOINT_URL=s3.endpoint, RUNBOOK_AGE_IDENTITY=str(desk.identity))
-    desk.furnish()
-    desk.write_backup(store=s3.store("etcd"), bundle=True)
-    desk.save()
-    for host in desk.lab.nodes:
+    whole = Lab(responder.lab.name)
+    os.environ.update(s3.variables, AWS_ENDPOINT_URL=s3.endpoint, RUNBOOK_AGE_IDENTITY=str(responder.identity))
+    responder.furnish()
+    responder.write_backup(store=s3.store("etcd"), bundle=True)
+    responder.save()
+    for host in responder.lab.nodes:
         whole.crash(host.name)
-    new, begun = replace(desk, lab=Part(whole, whole.nodes[3:])), time.monotonic()
+    new, begun = replace(responder, lab=Part(whole, whole.nodes[3:])), time.monotonic()
     write_plan(new, f"{s3.store('etcd')['url']}?latest")
     new.runbook("run", new.plan, "--yes")
     eventually("all nodes are Ready", lambda: not_ready(new.lab))
@@ -54,7 +54,7 @@ def main() -> int:
         held.callback(s3.kill)
         lab.in_operator(s3.make_bucket)
         with contextlib.redirect_stdout(io.StringIO()):
-            ours = rebuilt(RealDesk(lab, Path(home)), s3)
+            ours = rebuilt(RealResponder(lab, Path(home)), s3)
         theirs = float((lab.dir / TOOK).read_text())
         print(f"runbook takes {ours:.1f} s: {ours / theirs:.2f} of kubeadm's {theirs:.1f} s (goal {GOAL})", flush=True)
     return int(ours > GOAL * theirs)

@@ -21,8 +21,8 @@ from pathlib import Path
 from runbook.lab import Lab
 from tests.bench.realoutage import prepared_desk, summed_up, timed
 from tests.compat.releases import LAST
-from tests.real.desk import RealDesk
 from tests.real.judge import eventually
+from tests.real.responder import RealResponder
 
 QUESTIONS = """set -e; pki=/etc/kubernetes/pki/etcd
 crictl ps -a
@@ -41,7 +41,7 @@ MOST_PROGRAMS = 400
 TRACE = "/opt/backup/programs"
 
 
-class Released(RealDesk):
+class Released(RealResponder):
     def argv(self, *args: str | Path) -> list[str]:
         return [str(LAST.python()), "-I", "-m", "runbook", *map(str, args)]
 
@@ -90,16 +90,16 @@ def main(argv: list[str]) -> int:
     parser.add_argument("--only", choices=("triage", "checks"), help="compare only this with the four questions")
     chosen = parser.parse_args(argv)
     seen: dict[str, list[float]] = defaultdict(list)
-    with prepared_desk() as desk:
+    with prepared_desk() as responder:
         ways: dict[str, Callable[[], object]] = {
-            "by hand": lambda: by_hand(desk.lab),
-            "triage": lambda: desk.runbook("triage", *desk.hosts()),
-            "checks": lambda: desk.runbook("preview", "--check", desk.plan),
+            "by hand": lambda: by_hand(responder.lab),
+            "triage": lambda: responder.runbook("triage", *responder.hosts()),
+            "checks": lambda: responder.runbook("preview", "--check", responder.plan),
         }
         if chosen.with_release:
-            released = Released(desk.lab, desk.home)
-            ways["released triage"] = lambda: released.runbook("triage", *desk.hosts())
-            ways["released checks"] = lambda: released.runbook("preview", "--check", desk.plan)
+            released = Released(responder.lab, responder.home)
+            ways["released triage"] = lambda: released.runbook("triage", *responder.hosts())
+            ways["released checks"] = lambda: released.runbook("preview", "--check", responder.plan)
         if chosen.only:
             ways = {name: way for name, way in ways.items() if name == "by hand" or name.endswith(chosen.only)}
         order = [*ways, "idle second"]
@@ -114,7 +114,7 @@ def main(argv: list[str]) -> int:
                 order.append(order.pop(0))
         missed = summed_up(seen, GOALS)
         with contextlib.redirect_stdout(io.StringIO()):
-            counts = {name: programs(desk.lab, way) for name, way in ways.items()}
+            counts = {name: programs(responder.lab, way) for name, way in ways.items()}
     for name, found in counts.items():
         goal = f" (goal {MOST_PROGRAMS})" if name == "triage" else ""
         most = ", ".join(f"{program} {count}" for program, count in found.most_common(12))

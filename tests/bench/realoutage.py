@@ -30,10 +30,10 @@ from tests.bench.steps import began_at, seconds_by_command, seconds_by_step
 from tests.compat.releases import LAST
 from tests.real.client import Client
 from tests.real.cluster import is_serving
-from tests.real.desk import RealDesk, config
 from tests.real.judge import eventually, new_pods
 from tests.real.lab import NAME
 from tests.real.power_cut import cut_power
+from tests.real.responder import RealResponder, config
 
 SCRIPT = Path(__file__).with_name("parallel_baseline.sh")
 DEAD_FOR = 45.0
@@ -59,7 +59,7 @@ GOALS = (
 """What is compared, the two figures, and the highest ratio of their medians."""
 
 Figures = dict[str, float]
-Way = Callable[[RealDesk, str], Figures]
+Way = Callable[[RealResponder, str], Figures]
 
 
 def main(argv: list[str]) -> int:
@@ -72,11 +72,11 @@ def main(argv: list[str]) -> int:
     rival = with_script if chosen.against == "script" else with_last_release
     seen: dict[str, list[float]] = defaultdict(list)
     try:
-        with prepared_desk() as desk:
+        with prepared_desk() as responder:
             for number in range(chosen.rounds):
                 for state in chosen.only or STATES:
                     for way in (with_runbook, rival)[:: -1 if number % 2 else 1]:
-                        for what, seconds in measured(desk, way, state).items():
+                        for what, seconds in measured(responder, way, state).items():
                             seen[what].append(seconds)
                             load = os.getloadavg()[0]
                             print(f"round {number + 1}: {seconds:6.1f} s  {what} (load {load:.1f})", flush=True)
@@ -86,16 +86,16 @@ def main(argv: list[str]) -> int:
 
 
 @contextlib.contextmanager
-def prepared_desk() -> Iterator[RealDesk]:
+def prepared_desk() -> Iterator[RealResponder]:
     lab = Lab(NAME)
     if not lab.is_up:
         raise SystemExit("the real cluster is not up: `make real-up` boots it")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(dir="/var/tmp") as home:
-        desk = RealDesk(lab, Path(home))
+        responder = RealResponder(lab, Path(home))
         with contextlib.redirect_stdout(io.StringIO()):
-            prepare(desk)
-        yield desk
+            prepare(responder)
+        yield responder
         on_nodes(lab, "rm", "-rf", "/opt/backup")
 
 
@@ -117,38 +117,38 @@ def on_nodes(lab: Lab, *argv: str) -> None:
         lab.exec(host.name, argv, check=True)
 
 
-def write_plan(desk: RealDesk) -> None:
-    desk.furnish()
-    desk.lab.snapshot(desk.snapshot)
-    desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan)
-    plan = yaml.safe_load(desk.plan.read_text())
+def write_plan(responder: RealResponder) -> None:
+    responder.furnish()
+    responder.lab.snapshot(responder.snapshot)
+    responder.runbook("init", *responder.hosts(), "--snapshot", responder.snapshot, "-o", responder.plan)
+    plan = yaml.safe_load(responder.plan.read_text())
     del plan["spec"]["snapshot"]["sha256"]  # each restore has a snapshot of its own
-    desk.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
+    responder.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
 
 
-def prepare(desk: RealDesk) -> None:
+def prepare(responder: RealResponder) -> None:
     """What is done in quiet times: runbook's plan, and the script's tools. runbook does not find those."""
-    lab = desk.lab
-    write_plan(desk)
+    lab = responder.lab
+    write_plan(responder)
     on_nodes(lab, "mkdir", "-p", "/opt/backup")
-    files = [str(desk.tools() / name) for name in ("etcdctl", "etcdutl")]
+    files = [str(responder.tools() / name) for name in ("etcdctl", "etcdutl")]
     for host in lab.nodes:
         copy = ["scp", "-O", "-F", str(lab.ssh_config), *files, f"root@{host.name}:/opt/backup"]
         lab.exec("operator", copy, timeout=300, check=True)
 
 
-def measured(desk: RealDesk, way: Way, state: str) -> Figures:
+def measured(responder: RealResponder, way: Way, state: str) -> Figures:
     """One restore. It counts only if every API server has the snapshot's data, and every node starts a new pod."""
-    lab = desk.lab
+    lab = responder.lab
     with contextlib.redirect_stdout(io.StringIO()):
-        desk.api.apply(config("era", "kept"))
-        desk.snapshot.unlink()
-        lab.snapshot(desk.snapshot)
-        desk.api.apply(config("era", "lost"))
-        figures = way(desk, state)
+        responder.api.apply(config("era", "kept"))
+        responder.snapshot.unlink()
+        lab.snapshot(responder.snapshot)
+        responder.api.apply(config("era", "lost"))
+        figures = way(responder, state)
         eventually("the API servers are ready", lambda: " ".join(h.name for h in lab.nodes if not is_serving(lab, h)))
-        assert desk.era() == "kept"
-        new_pods(lab, desk.api)
+        assert responder.era() == "kept"
+        new_pods(lab, responder.api)
     return figures
 
 
@@ -159,17 +159,17 @@ def timed(action: Callable[[], object]) -> float:
     return time.monotonic() - begun
 
 
-def restored(desk: RealDesk, name: str, command: Callable[[], object]) -> Figures:
+def restored(responder: RealResponder, name: str, command: Callable[[], object]) -> Figures:
     """The command's time, and the longest time without an answer. For a dead cluster, that begins with the command."""
-    with Client(desk.lab) as client:
+    with Client(responder.lab) as client:
         took = timed(command)
         client.wait_for_answer()
     return {f"{name} command": took, f"{name} outage": client.outage}
 
 
-def kill(desk: RealDesk, meanwhile: Callable[[], Figures] = dict) -> Figures:
+def kill(responder: RealResponder, meanwhile: Callable[[], Figures] = dict) -> Figures:
     """Destroy all data, and let the cluster settle in that state."""
-    desk.destroy()
+    responder.destroy()
     over = time.monotonic() + DEAD_FOR
     time.sleep(ASKED_AFTER)
     figures = meanwhile()
@@ -179,53 +179,53 @@ def kill(desk: RealDesk, meanwhile: Callable[[], Figures] = dict) -> Figures:
     return figures
 
 
-def bring_into(desk: RealDesk, state: str, meanwhile: Callable[[], Figures] = dict) -> Figures:
+def bring_into(responder: RealResponder, state: str, meanwhile: Callable[[], Figures] = dict) -> Figures:
     """Break the cluster, unless it shall be healthy. ``meanwhile`` is called while a dead one settles."""
     if state == "dead":
-        return kill(desk, meanwhile)
+        return kill(responder, meanwhile)
     if state == "power-cut":
-        cut_power(desk.lab, DEAD_FOR)
+        cut_power(responder.lab, DEAD_FOR)
     return {}
 
 
-def with_runbook(desk: RealDesk, state: str) -> Figures:
+def with_runbook(responder: RealResponder, state: str) -> Figures:
     def asked() -> Figures:
-        triage = ("triage", *desk.hosts(), "--snapshot", desk.snapshot)
-        return {"dead checks": timed(desk.warnings), "dead triage": timed(lambda: desk.runbook(*triage))}
+        triage = ("triage", *responder.hosts(), "--snapshot", responder.snapshot)
+        return {"dead checks": timed(responder.warnings), "dead triage": timed(lambda: responder.runbook(*triage))}
 
-    figures = bring_into(desk, state, asked)
+    figures = bring_into(responder, state, asked)
     if state == "healthy":
-        figures["healthy checks"] = timed(desk.warnings)
-    return figures | run_on_a_terminal(desk, f"{state} runbook", sys.executable)
+        figures["healthy checks"] = timed(responder.warnings)
+    return figures | run_on_a_terminal(responder, f"{state} runbook", sys.executable)
 
 
-def with_last_release(desk: RealDesk, state: str) -> Figures:
+def with_last_release(responder: RealResponder, state: str) -> Figures:
     python = LAST.python()
-    bring_into(desk, state)
-    return run_on_a_terminal(desk, f"{state} release", python)
+    bring_into(responder, state)
+    return run_on_a_terminal(responder, f"{state} release", python)
 
 
-def run_on_a_terminal(desk: RealDesk, name: str, python: str | Path) -> Figures:
-    figures = restored(desk, name, lambda: desk.on_a_terminal(desk.plan, python=python))
-    journal = desk.lines()
-    figures[f"{name} prompt"] = desk.asked_after
-    figures[f"{name} own time"] = began_at(journal, "StartEtcd") - desk.typed_at
+def run_on_a_terminal(responder: RealResponder, name: str, python: str | Path) -> Figures:
+    figures = restored(responder, name, lambda: responder.on_a_terminal(responder.plan, python=python))
+    journal = responder.lines()
+    figures[f"{name} prompt"] = responder.asked_after
+    figures[f"{name} own time"] = began_at(journal, "StartEtcd") - responder.typed_at
     print(seconds_by_step(journal), file=sys.stderr)
     print(seconds_by_command(journal, "StopApiServers", "StopEtcd"), file=sys.stderr)
-    desk.runbook("finish", "--yes")
+    responder.runbook("finish", "--yes")
     return figures
 
 
-def with_script(desk: RealDesk, state: str) -> Figures:
-    lab = desk.lab
-    bring_into(desk, state)
-    argv = [str(SCRIPT), str(lab.ssh_config), str(desk.snapshot), secrets.token_hex(8)]
+def with_script(responder: RealResponder, state: str) -> Figures:
+    lab = responder.lab
+    bring_into(responder, state)
+    argv = [str(SCRIPT), str(lab.ssh_config), str(responder.snapshot), secrets.token_hex(8)]
     argv += [f"{host.name}={host.ip}" for host in lab.nodes]
 
     def run() -> None:
         print(lab.exec("operator", argv, timeout=900, check=True).stdout, end="", file=sys.stderr)
 
-    figures = restored(desk, f"{state} script", run)
+    figures = restored(responder, f"{state} script", run)
     on_nodes(lab, "rm", "-rf", "/opt/backup/etcd.db", "/var/lib/etcd.bak")
     return figures
 

@@ -21,21 +21,21 @@ from tests.lab.repairkit import plan
 from tests.real import members
 from tests.real.api import Api
 from tests.real.cluster import is_serving, join_config, kubeadm, not_ready
-from tests.real.desk import RealDesk
 from tests.real.judge import eventually
 from tests.real.lab import NAME
+from tests.real.responder import RealResponder
 
 
-def with_runbook(desk: RealDesk) -> float:
-    file, begun = plan(desk, {"replace": desk.lab.nodes[2].name}), time.monotonic()
-    desk.runbook("run", file, "--yes")
-    took = until_serving(desk.lab, begun)
-    desk.runbook("finish", "--yes")
+def with_runbook(responder: RealResponder) -> float:
+    file, begun = plan(responder, {"replace": responder.lab.nodes[2].name}), time.monotonic()
+    responder.runbook("run", file, "--yes")
+    took = until_serving(responder.lab, begun)
+    responder.runbook("finish", "--yes")
     return took
 
 
-def with_kubeadm(desk: RealDesk) -> float:
-    lab, first, host = desk.lab, desk.lab.nodes[0], desk.lab.nodes[2]
+def with_kubeadm(responder: RealResponder) -> float:
+    lab, first, host = responder.lab, responder.lab.nodes[0], responder.lab.nodes[2]
     key, token, begun = secrets.token_hex(32), f"{secrets.token_hex(3)}.{secrets.token_hex(8)}", time.monotonic()
     members.reset(lab, host)
     Api(lab, first).delete("node", host.name)  # kubeadm refuses the name of a Node that is still Ready
@@ -66,7 +66,7 @@ def main(argv: list[str]) -> int:
             for way in (with_runbook, with_kubeadm)[:: -1 if number % 2 else 1]:
                 eventually("all nodes are Ready", lambda: not_ready(lab))
                 with contextlib.redirect_stdout(io.StringIO()):
-                    seen[way].append(way(RealDesk(lab, Path(home))))
+                    seen[way].append(way(RealResponder(lab, Path(home))))
                 print(f"{way.__name__}: {seen[way][-1]:.1f} s", flush=True)
     ratio = median(seen[with_runbook]) / median(seen[with_kubeadm])
     print(f"runbook takes {ratio:.2f} of kubeadm's time")

@@ -18,23 +18,23 @@ from runbook.lab import Lab
 from tests.bench.realoutage import measured, restored, write_plan
 from tests.real import kubespray
 from tests.real.cluster import up
-from tests.real.desk import RealDesk
 from tests.real.lab import NAME, down
+from tests.real.responder import RealResponder
 
 
-def restore(desk: RealDesk, name: str) -> dict[str, float]:
-    figures = restored(desk, name, lambda: desk.runbook("run", desk.plan, "--yes"))
-    desk.runbook("finish", "--yes")
+def restore(responder: RealResponder, name: str) -> dict[str, float]:
+    figures = restored(responder, name, lambda: responder.runbook("run", responder.plan, "--yes"))
+    responder.runbook("finish", "--yes")
     return figures
 
 
 def outage(lab: Lab, name: str, rounds: int) -> float:
     """Restore the healthy cluster so many times. Return the median of the seconds in which a client got no answer."""
     with tempfile.TemporaryDirectory(dir="/var/tmp") as home:
-        desk = RealDesk(lab, Path(home))
+        responder = RealResponder(lab, Path(home))
         with contextlib.redirect_stdout(io.StringIO()):
-            write_plan(desk)
-        seen = [measured(desk, restore, name)[f"{name} outage"] for _ in range(rounds)]
+            write_plan(responder)
+        seen = [measured(responder, restore, name)[f"{name} outage"] for _ in range(rounds)]
     print(f"{name}: {median(seen):.1f} s ({min(seen):.1f} to {max(seen):.1f}, median of {rounds})", flush=True)
     return median(seen)
 

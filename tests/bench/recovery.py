@@ -13,7 +13,7 @@ from pathlib import Path
 from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
 from runbook.lab.guest.etcdkv import b64
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.support.wal import begun, put
 
 OBJECT = 4000
@@ -61,21 +61,21 @@ def fill(lab: Lab, count: int, batch: int) -> None:
             etcd.call("/v3/kv/txn", {"success": [{"request_put": {"key": key, "value": value}} for key in keys]})
 
 
-def restores(desk: Desk) -> None:
-    desk.lab.in_operator(lambda: fill(desk.lab, 122_000, 100))
-    desk.take_snapshot()
-    desk.lab.in_operator(lambda: fill(desk.lab, 5000, 1))
-    print(f"history: {measured('-m', 'runbook', 'history', desk.write_plan())}")
+def restores(responder: LabResponder) -> None:
+    responder.lab.in_operator(lambda: fill(responder.lab, 122_000, 100))
+    responder.take_snapshot()
+    responder.lab.in_operator(lambda: fill(responder.lab, 5000, 1))
+    print(f"history: {measured('-m', 'runbook', 'history', responder.write_plan())}")
     seconds: list[float] = []
-    for option in (f"?until={desk.revision('m1') - 100}", ""):
-        plan = desk.write_plan(
+    for option in (f"?until={responder.revision('m1') - 100}", ""):
+        plan = responder.write_plan(
             snapshot={"from": f"snapshot.db{option}"}, cluster={"bumpRevision": 10 ** (9 + len(seconds))}
         )
         began = time.monotonic()
-        desk.runbook("run", plan, "--yes")
+        responder.runbook("run", plan, "--yes")
         seconds.append(time.monotonic() - began)
-        desk.runbook("finish", "--yes")
-    size = desk.snapshot.stat().st_size / 1e6
+        responder.runbook("finish", "--yes")
+    size = responder.snapshot.stat().st_size / 1e6
     print(f"{size:.0f} MB: {seconds[0]:.1f} s with until=, {seconds[1]:.1f} s without: {seconds[0] / seconds[1]:.2f}")
 
 
@@ -85,7 +85,7 @@ def main() -> None:
         print(f"320 MB of log, verified and copied: {measured('-c', READ, home)}")
         lab = Lab.up(f"bench-{os.getpid()}", nodes=3)
         try:
-            restores(Desk(lab, Path(home)))
+            restores(LabResponder(lab, Path(home)))
         finally:
             lab.down()
 

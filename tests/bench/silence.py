@@ -10,7 +10,7 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.view.progress import waiting
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.support.terminal_run import QUESTION, typed_run
 
 
@@ -19,11 +19,11 @@ def main(mib: int) -> None:
     lab = Lab.up(f"bench-{os.getpid()}", nodes=1, disk="12g")
     try:
         with tempfile.TemporaryDirectory() as home:
-            desk = Desk(lab, Path(home))
+            responder = LabResponder(lab, Path(home))
             lab.fill(mb=mib)
-            desk.write_plan()
-            desk.take_snapshot()
-            with typed_run(desk, code=2) as terminal:
+            responder.write_plan()
+            responder.take_snapshot()
+            with typed_run(responder, code=2) as terminal:
                 terminal.until(re.escape(waiting.CLEAR))
                 first, terminal.silence = terminal.silence, 0
                 terminal.until(QUESTION)

@@ -21,7 +21,7 @@ from pathlib import Path
 from runbook.lab import Lab
 from tests.bench.steps import seconds_by_step
 from tests.faults.triage.kit import Responder
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.lab.real_api import kubectl, real_api
 from tests.real.lab import NAME
 
@@ -64,13 +64,13 @@ def main(count: int = 5000, *, real: bool = False) -> int:
         with subprocess.Popen(argv, env={**os.environ, "RUNBOOK_STATE_DIR": f"{home}/state"}) as process:
             _, status, usage = os.wait4(process.pid, 0)
         ours, memory = time.monotonic() - began, usage.ru_maxrss * 1024
-        desk = Desk(lab, Path(home))
+        responder = LabResponder(lab, Path(home))
         if status:  # its lock would outlast the state directory
-            desk.runbook("rollback", "--give-up", "--yes", code=None)
+            responder.runbook("rollback", "--give-up", "--yes", code=None)
         assert status == 0
         assert kubectl(lab, *content) == before
-        print(seconds_by_step(desk.lines()))
-        desk.runbook("finish", "--yes")
+        print(seconds_by_step(responder.lines()))
+        responder.runbook("finish", "--yes")
     print(f"{count} objects: undelete {ours:.1f} s and {memory / 1e6:.0f} MB; kubectl apply {theirs:.1f} s")
     return 0 if ours <= 2 * theirs and memory < MOST else 1
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from tests.bench.recovery import fill
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.support.lab_recovery import kill_etcd
 
 RELEASED = "9968abf"
@@ -59,16 +59,18 @@ def main():
         programs = {RELEASED: released(Path(home, "released")), "this checkout": ROOT}
         lab = Lab.up(f"bench-{os.getpid()}", nodes=3)
         try:
-            desk = Desk(lab, Path(home))
+            responder = LabResponder(lab, Path(home))
             lab.in_operator(lambda: fill(lab, 122_000, 100))
             lab.in_operator(lambda: fill(lab, 5000, 1))
             if options.running:
                 print("running members")
-                compare(desk.write_plan(snapshot={"from": "member://freshest?force=true"}), programs, options.rounds)
+                compare(
+                    responder.write_plan(snapshot={"from": "member://freshest?force=true"}), programs, options.rounds
+                )
             for host in lab.nodes:
                 kill_etcd(lab, host.name)
             print("dead members")
-            compare(desk.write_plan(snapshot={"from": "member://freshest"}), programs, options.rounds)
+            compare(responder.write_plan(snapshot={"from": "member://freshest"}), programs, options.rounds)
         finally:
             lab.down()
 

@@ -38,7 +38,7 @@ SECOND_LOOK = 12.0
 class Loop:
     """``physical`` and ``mistakes`` are the faults that are still to be ended by hand. A mistake has one host."""
 
-    desk: Responder
+    responder: Responder
     physical: list[Fault]
     mistakes: list[Fault]
     backup: str
@@ -71,7 +71,7 @@ class Loop:
                 failures += not self._run(way)
             elif self._prepare(found, ways) or self._replace_hardware():
                 continue
-            elif answer == "nothing" and self.undo and not self.desk.get(found["members"][0]["name"], NAMESPACE):
+            elif answer == "nothing" and self.undo and not self.responder.get(found["members"][0]["name"], NAMESPACE):
                 self.story.append("chooses point-in-time")
                 way, self.undo = self.undo, None
                 failures += not self._run(way)
@@ -85,8 +85,10 @@ class Loop:
 
     def _triage(self) -> Json:
         backup = [f"--snapshot={self.backup}"] * bool(self.backup)
-        api_hosts = [f"--host=root@{host.ip}" for host in self.desk.lab.api_hosts if not host.etcd]
-        report = json.loads(self._type("triage", *self.desk.logins(), *api_hosts, *backup, "-o", "plans")[1] or "{}")
+        api_hosts = [f"--host=root@{host.ip}" for host in self.responder.lab.api_hosts if not host.etcd]
+        report = json.loads(
+            self._type("triage", *self.responder.logins(), *api_hosts, *backup, "-o", "plans")[1] or "{}"
+        )
         for way in (*report.get("ways", ()), *report.get("histories", ())):
             if way.get("blocked_by"):  # this responder follows the remedy, and ignores no check
                 way["plan"] = ""
@@ -100,7 +102,7 @@ class Loop:
         members = {member["host"]: member for member in found.get("members", ())}
 
         def shown(fault: Fault) -> bool:
-            theirs = [members.get(self.desk.lab.host(name).ip, {"data": "unknown"}) for name in fault.hosts]
+            theirs = [members.get(self.responder.lab.host(name).ip, {"data": "unknown"}) for name in fault.hosts]
             return not fault.kind.late and any((waits and m["data"] == "unknown") or m.get("full") for m in theirs)
 
         return self._end([fault for fault in self.physical if shown(fault)])
@@ -109,7 +111,9 @@ class Loop:
         """Correct the mistakes that triage names. A recommended plan is run first, so it must work in spite of them."""
         if ways and ways[0]["plan"]:
             return False
-        names = {host.ip: host.name for host in self.desk.lab.hosts}  # triage uses addresses if two hosts claim a name
+        names = {
+            host.ip: host.name for host in self.responder.lab.hosts
+        }  # triage uses addresses if two hosts claim a name
         problems = [one | {"host": names.get(one["host"], one["host"])} for one in found.get("problems", ())]
         named = [one for one in self.mistakes if is_named(one, problems)]
         if not self._end(named):
@@ -125,7 +129,7 @@ class Loop:
             return False
         self.story.append(f"types the remedy of {RENAMED.id}")
         for step in named[0]["steps"]:
-            self.desk.lab.exec("operator", shlex.split(step["command"]), check=True)
+            self.responder.lab.exec("operator", shlex.split(step["command"]), check=True)
         time.sleep(SECOND_LOOK)
         return True
 
@@ -134,20 +138,20 @@ class Loop:
         histories = [one for one in found.get("histories", ()) if self.restored.isdisjoint(one["hosts"])]
         chosen = histories if len(histories) == 1 else self._in_order(found, ways)[:1]
         asked = {step["note"] for way in chosen if way["id"] in RESTORES for step in way["steps"]}
-        hosts = [host.name for host in self.desk.lab.hosts]
+        hosts = [host.name for host in self.responder.lab.hosts]
         lines = [f"{action} {host}" for host in hosts for work, action in PREPARES if work.format(host) in asked]
         notes = " ".join(step["note"] for way in chosen for step in way["steps"])
         lines += [f"stop {host}" for host in hosts if STOP_FIRST.format(host) in notes]
         lines += [f"delete_node {host}" for host in hosts if f"was reset: kubectl delete node {host}" in notes]
         self._do(lines)
         finishes = "type `runbook finish`" in notes
-        for run in sorted((self.desk.home / "state/runs").iterdir()) if finishes else ():
+        for run in sorted((self.responder.home / "state/runs").iterdir()) if finishes else ():
             self._engine("finish", run.name, "--yes")
         return bool(lines) or finishes
 
     def _do(self, lines: list[str]) -> None:
         self.story += lines
-        do(self.desk, *lines)
+        do(self.responder, *lines)
 
     def _replace_hardware(self) -> bool:
         """A new machine is delivered only when nothing else is left to do."""
@@ -157,10 +161,10 @@ class Loop:
         for fault in faults:
             (self.mistakes if fault.kind.named_as else self.physical).remove(fault)
             self.story.append(line := " ".join((fault.kind.hands, *fault.hosts)))
-            do(self.desk, line)
+            do(self.responder, line)
             for host in fault.hosts:
                 eventually(
-                    "a login", lambda host=host: self.desk.lab.exec(host, ["sh", "-c", SSHD_LISTENS], check=True)
+                    "a login", lambda host=host: self.responder.lab.exec(host, ["sh", "-c", SSHD_LISTENS], check=True)
                 )
         time.sleep(5 * bool(faults))  # as long as a person needs to return to the keyboard
         return bool(faults)
@@ -174,7 +178,7 @@ class Loop:
     def _in_order(self, found: Json, ways: list[Json]) -> list[Json]:
         """Take the recommended way. If that is to bring back a host that is gone for good, take the next one."""
         unread = {one["host"] for one in found.get("members", ()) if one["data"] == "unknown"}
-        never_existed = unread - {host.ip for host in self.desk.lab.hosts}
+        never_existed = unread - {host.ip for host in self.responder.lab.hosts}
         gone = never_existed or any(fault.kind.late for fault in self.physical)
         if gone and ways and ways[0]["id"] == "restart" and not ways[0]["plan"]:
             ways = [way for way in ways if (way["plan"] or way["blocked_by"]) and way["id"] != "salvage"]
@@ -219,8 +223,8 @@ class Loop:
         return code, events
 
     def _type(self, *words: str) -> tuple[int, str]:
-        """The output stays in the desk's directory, to be read after a failure."""
-        began, process = time.time(), self.desk.popen(*words, "--output=json", cwd=self.desk.home)
+        """The output stays in the responder's directory, to be read after a failure."""
+        began, process = time.time(), self.responder.popen(*words, "--output=json", cwd=self.responder.home)
         try:
             said, errors = process.communicate(timeout=self.limit)
         except subprocess.TimeoutExpired:
@@ -228,7 +232,7 @@ class Loop:
             said, errors = process.communicate()
         short = " ".join(Path(word).name for word in words[:2] if not word.startswith("-"))
         self.commands.append(Command(short, began, time.time(), process.returncode))
-        (self.desk.home / f"{len(self.commands):02}-{words[0]}.txt").write_text(said + errors)
+        (self.responder.home / f"{len(self.commands):02}-{words[0]}.txt").write_text(said + errors)
         return process.returncode, said
 
 

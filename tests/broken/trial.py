@@ -19,8 +19,8 @@ from tests.faults.triage.damage import do
 from tests.faults.triage.kit import Responder
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import furnished
-from tests.patience import patient
-from tests.waits import set_waits
+from tests.support.patience import patient
+from tests.support.waits import set_waits
 
 DISK = "800m"
 SETTLES = 3.0
@@ -47,29 +47,29 @@ def trial(seed: int, home: Path, limit: float = 600) -> tuple[Verdict, dict[str,
     }
 
 
-def _play(case: Incident, desk: Responder, limit: float) -> tuple[Outcome, list[str]]:
-    lab = enlarged(desk.lab)
+def _play(case: Incident, responder: Responder, limit: float) -> tuple[Outcome, list[str]]:
+    lab = enlarged(responder.lab)
     lab.fill(objects=40)
-    furnished(desk)
+    furnished(responder)
     with eyes.writing(lab) as log:
         time.sleep(1)
         if case.compacted:
-            do(desk, "compact m1")
-        backup, logs = _backup(case, desk), []
+            do(responder, "compact m1")
+        backup, logs = _backup(case, responder), []
         for fault in case.faults:
             time.sleep(1)  # so that the disks and the backup differ in age
             logs.append(eyes.logs(lab))
-            do(desk, *fault.lines())
+            do(responder, *fault.lines())
             if "diverge" in fault.kind.do:
                 log.writes.append(Write("GOODVALUE", "m1", max(one.revision for one in log.writes), time.time()))
         time.sleep(SETTLES)
-        before, broken, file = eyes.state(lab, 2), time.time(), desk.snapshot if backup else None
+        before, broken, file = eyes.state(lab, 2), time.time(), responder.snapshot if backup else None
         files = eyes.data_files(lab)
         had, undamaged = eyes.values_in(files, file), eyes.undamaged(logs, eyes.logs(lab))
         physical = [fault for fault in case.faults if fault.kind.stage == "physical"]
         mistakes = [replace(one, hosts=(host,)) for one in case.faults if one.kind.named_as for host in one.hosts]
         restored = frozenset(host for one in case.faults if "restore-alone" in one.kind.do for host in one.hosts)
-        loop = Loop(desk, physical, mistakes, backup, limit, restored)
+        loop = Loop(responder, physical, mistakes, backup, limit, restored)
         recommended = loop.follow()
     after, has = eyes.state(lab, patient(10)), eyes.values_in(eyes.in_place(eyes.data_files(lab), files), file)
     hosts, api_hosts = [host.name for host in lab.nodes], [host.name for host in lab.api_hosts]
@@ -77,13 +77,13 @@ def _play(case: Incident, desk: Responder, limit: float) -> tuple[Outcome, list[
     return Outcome(hosts, before, after, recommended, *seen, api_hosts=api_hosts, refused=loop.refused), loop.story
 
 
-def _backup(case: Incident, desk: Responder) -> str:
+def _backup(case: Incident, responder: Responder) -> str:
     """Return what the responder names with ``--snapshot``."""
     if not case.backup:
         return ""
-    desk.lab.snapshot(desk.snapshot)
+    responder.lab.snapshot(responder.snapshot)
     if case.backup == "file":
-        return str(desk.snapshot)
-    (store := desk.home / "store").mkdir(mode=0o700)
-    desk.runbook("snapshot", "push", desk.snapshot, f"file://{store}/", "--name=lab")
+        return str(responder.snapshot)
+    (store := responder.home / "store").mkdir(mode=0o700)
+    responder.runbook("snapshot", "push", responder.snapshot, f"file://{store}/", "--name=lab")
     return f"file://{store}/?latest=verified"

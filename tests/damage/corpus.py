@@ -95,7 +95,7 @@ def until(holds: Callable[[], object]) -> None:
     raise AssertionError("etcd did not get there in two minutes")
 
 
-class Life:
+class ClusterDriver:
     """Runs the cluster. Each method that returns a corpus leaves all members stopped."""
 
     def __init__(self, box: Sandbox, series: str, home: Path, seed: int) -> None:
@@ -301,12 +301,12 @@ class Life:
 def corpora(series: str, home: Path, seed: int = 0) -> list[Corpus]:
     """Run a cluster, and keep its disks in ``home``."""
     with sandbox() as box:
-        life = Life(box, series, home, seed)
-        killed, stopped = life.killed(), life.stopped()
-        two_files, life.logged_after = life.two_files()
-        old = [killed, stopped, two_files, life.purged(), life.lagging(), life.caught_up(), life.deposed()]
-        new = [life.restored(stopped, "restored", 1_000_000), life.restored(stopped, "restored, no bump", 0)]
-        empty = life.started_empty([3, killed.truth.revision + 20])
+        driver = ClusterDriver(box, series, home, seed)
+        killed, stopped = driver.killed(), driver.stopped()
+        two_files, driver.logged_after = driver.two_files()
+        old = [killed, stopped, two_files, driver.purged(), driver.lagging(), driver.caught_up(), driver.deposed()]
+        new = [driver.restored(stopped, "restored", 1_000_000), driver.restored(stopped, "restored, no bump", 0)]
+        empty = driver.started_empty([3, killed.truth.revision + 20])
     for corpus in new:
         corpus.strangers += [("before a restore", disk) for before in (stopped, old[-1]) for disk in before.disks]
     for corpus in (*old, *new):
@@ -317,8 +317,8 @@ def corpora(series: str, home: Path, seed: int = 0) -> list[Corpus]:
 def only_member(series: str, home: Path, seed: int = 0) -> Corpus:
     """Run a cluster of one, whose disk has no second copy."""
     with sandbox() as box:
-        life = Life(box, series, home, seed)
-        life.members = life.members[:1]
-        life.start(life.members)
-        life.work(8)
-        return life.end("only member")
+        driver = ClusterDriver(box, series, home, seed)
+        driver.members = driver.members[:1]
+        driver.start(driver.members)
+        driver.work(8)
+        return driver.end("only member")

@@ -17,7 +17,7 @@ from runbook.lab.guest import kernel
 from runbook.lab.programs import cache_dir
 from runbook.model.transport import HOST_LOCK_PATH
 from tests.demo import decoys
-from tests.targets import can_boot_labs
+from tests.support.targets import can_boot_labs
 
 pytestmark = [
     pytest.mark.slow,

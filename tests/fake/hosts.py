@@ -19,7 +19,7 @@ class EngineKilled(BaseException):
     """SIGKILL: no handler of the engine may catch it."""
 
 
-class Fuse:
+class FaultInjector:
     """Counts the moments at which something may go wrong, and makes it go wrong at one of them.
 
     ``kind``: ``engine`` kills the engine (its detached commands go on), ``laptop`` takes its machine with it,
@@ -36,7 +36,7 @@ class Fuse:
         self.at, self.kind, self.count, self.meanwhile = at, kind, 0, meanwhile
         self.chance = random.Random(seed) if seed >= 0 else None  # noqa: S311 - a schedule, nothing secret
 
-    def burn(self, host: FakeHost | None = None) -> bool:
+    def pass_moment(self, host: FakeHost | None = None) -> bool:
         """One moment; true where the host is lost now."""
         self.count += 1
         if self.count - 1 != self.at:
@@ -141,8 +141,8 @@ LOST = Result(None, err="no answer: the connection was lost")
 class FakeHosts:
     """One engine's connections. The jobs live in ``world.jobs``: they outlive it."""
 
-    def __init__(self, world: World, targets: Sequence[Target], epoch: int, fuse: Fuse) -> None:
-        self.world, self.epoch, self.fuse = world, epoch, fuse
+    def __init__(self, world: World, targets: Sequence[Target], epoch: int, injector: FaultInjector) -> None:
+        self.world, self.epoch, self.injector = world, epoch, injector
         self.targets = {target.name: target for target in targets}
         self.jobs: dict[str, Job] = world.jobs
 
@@ -152,7 +152,7 @@ class FakeHosts:
         for name, commands in asks.items():
             host = self.world.hosts[name]
             self._others_go_on(name)
-            if host.reachable and self.fuse.burn(host):
+            if host.reachable and self.injector.pass_moment(host):
                 self._lose(host)
                 answers[name] = (LOST,) * len(commands)
                 continue
@@ -181,7 +181,7 @@ class FakeHosts:
         results = {}
         for name in hosts:
             host = self.world.hosts[name]
-            if host.reachable and self.fuse.burn(host):
+            if host.reachable and self.injector.pass_moment(host):
                 self._lose(host)
                 results[name] = LOST
                 continue
@@ -201,7 +201,7 @@ class FakeHosts:
         results = {}
         for name, pieces in copies.items():
             host = self.world.hosts[name]
-            if host.reachable and self.fuse.burn(host):
+            if host.reachable and self.injector.pass_moment(host):
                 self._lose(host)
             results[name] = self._keep(host, pieces) if host.reachable else LOST
         return results
@@ -249,7 +249,7 @@ class FakeHosts:
         current: dict[str, Job] = {}
         while todo or current:
             for name in list(actions):
-                if self.fuse.lags():
+                if self.injector.lags():
                     continue
                 if name in current:
                     self._moment(name, current, todo, results, recorder)
@@ -303,7 +303,7 @@ class FakeHosts:
         recorder: CommandRecorder,
     ) -> None:
         job = current[name]
-        if self.fuse.burn(job.host):
+        if self.injector.pass_moment(job.host):
             del current[name]
             self._lose(job.host)
             self._ended(job, LOST, todo, results, recorder)
@@ -332,11 +332,11 @@ class FakeHosts:
             todo.pop(name, None)
 
     def _lose(self, host: FakeHost) -> None:
-        if self.fuse.kind == "silent":
+        if self.injector.kind == "silent":
             host.reachable = False
             return
         self.jobs.pop(host.name, None)
-        host.reboot(self.fuse.forgets)
+        host.reboot(self.injector.forgets)
         self.world.check(host)
 
     def close(self) -> None:

@@ -15,7 +15,7 @@ from runbook.model.plan import Plan, Worker
 from runbook.model.step import Command, Result
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
-from tests.fake.hosts import Fuse
+from tests.fake.hosts import FaultInjector
 from tests.fake.shell import Step
 from tests.fake.world import FakeHost, World
 
@@ -79,10 +79,10 @@ class Ledger:
         yield
         return 0
 
-    def run_here(self, command: Command, fuse: Fuse) -> Result:
+    def run_here(self, command: Command, injector: FaultInjector) -> Result:
         """Stands in for the shell on the responder's machine."""
         self.add("local", command.unmasked_argv()[-1].removeprefix("note "))
-        fuse.burn()
+        injector.pass_moment()
         return Result(0)
 
     def add(self, host: str, words: str) -> None:

@@ -14,14 +14,14 @@ from typing import NamedTuple
 
 from runbook.base.shell import Script
 from runbook.model.step import Action, Upload
-from tests import seeds
 from tests.fake import own_steps, sweep
-from tests.fake.hosts import Fuse, Job
+from tests.fake.hosts import FaultInjector, Job
 from tests.fake.moving_host import MOUNTED, PLAIN
-from tests.fake.sessions import Life
+from tests.fake.sessions import Simulation
 from tests.fake.shell import Simple
 from tests.fake.sweep import Case
 from tests.fake.world import FakeHost
+from tests.support import seeds
 
 USUAL = Case(0, "", "")
 OWN_WAL = replace(USUAL, wal=True)
@@ -85,21 +85,21 @@ def _script(action: Action) -> str:
     return next((word.name for word in action.argv if isinstance(word, Script)), action.unmasked_argv()[0])
 
 
-class _Census(Fuse):
+class _Census(FaultInjector):
     """Notes each moment of a session under its accidents, and lets nothing go wrong."""
 
-    def __init__(self, layout: Case, life: Life, steps: Sequence[str]) -> None:
+    def __init__(self, layout: Case, simulation: Simulation, steps: Sequence[str]) -> None:
         super().__init__(seed=layout.pace)
-        self.layout, self.life, self.steps = layout, life, steps
+        self.layout, self.simulation, self.steps = layout, simulation, steps
         self.moments: list[tuple[Accident, int]] = []
         self.passed: set[tuple[str, str, Place]] = set()
 
-    def burn(self, host: FakeHost | None = None) -> bool:
+    def pass_moment(self, host: FakeHost | None = None) -> bool:
         self.moments += ((accident, self.count) for accident in self._accidents(sys._getframe(1), host))
-        return super().burn(host)
+        return super().pass_moment(host)
 
     def _accidents(self, caller: FrameType, host: FakeHost | None) -> Iterator[Accident]:
-        last = next((line for line in reversed(self.life.lines) if line["event"] == "step"), {})
+        last = next((line for line in reversed(self.simulation.lines) if line["event"] == "step"), {})
         step = last.get("step", "")
         if self.steps and step not in self.steps:
             return
@@ -141,9 +141,9 @@ def census(layouts: Iterable[Case], steps: Sequence[str] = ()) -> Census:
     sweep.no_checks()
     found: Census = defaultdict(list)
     for layout in layouts:
-        life = layout.life()
-        life.session(layout.typed, fuse := _Census(layout, life, steps))
-        for accident, at in fuse.moments:
+        simulation = layout.simulation()
+        simulation.session(layout.typed, injector := _Census(layout, simulation, steps))
+        for accident, at in injector.moments:
             found[accident].append((layout, at))
     return found
 

@@ -27,7 +27,7 @@ from runbook.procedures.registry import procedure_for_plan
 from runbook.procedures.replay import replay
 from runbook.runs.journal import FIRST_PREV, Journal, Line, now
 from runbook.runs.replicas import HostCopies
-from tests.fake.hosts import EngineKilled, FakeHosts, Fuse
+from tests.fake.hosts import EngineKilled, FakeHosts, FaultInjector
 from tests.fake.leftovers import created, leftovers
 from tests.fake.moving_host import MovingHost
 from tests.fake.own_steps import Ledger
@@ -35,8 +35,8 @@ from tests.fake.world import OWNER, FakeHost, World
 
 RUN = "fake-20260409t140000z-0001"
 SHA256 = hashlib.sha256(b"s").hexdigest()
-BOUND = RunInputs(RUN, SHA256, "nobody@nowhere")
-LEARNED = {"snapshot_sha256": SHA256, "preview_digest": "d"}
+RUN_INPUTS = RunInputs(RUN, SHA256, "nobody@nowhere")
+LATE_INPUTS = {"snapshot_sha256": SHA256, "preview_digest": "d"}
 STAMP = now()
 
 
@@ -88,7 +88,7 @@ class FakeOperation(EtcdOperation):
     ledger: Ledger | None = None
 
     def late_inputs(self) -> Mapping[str, str]:
-        return LEARNED
+        return LATE_INPUTS
 
     def require_snapshot_survives_undo(self, failure: str) -> None:
         """The fake's source never changes."""
@@ -97,15 +97,15 @@ class FakeOperation(EtcdOperation):
         """Likewise."""
 
     def run_local_command(self, command: Command, directory: Path) -> Result:
-        return self.ledger.run_here(command, self.active_run.hosts.fuse)
+        return self.ledger.run_here(command, self.active_run.hosts.injector)
 
 
 class MemoryJournal(Journal):
     """A journal that survives its engine, in memory; each line is a moment at which the engine may be killed."""
 
-    def __init__(self, fuse: Fuse, lines: list[Line]) -> None:
+    def __init__(self, injector: FaultInjector, lines: list[Line]) -> None:
         self.lines = lines
-        self.fuse = fuse
+        self.injector = injector
         self.path = Path("/dev/null/memory")  # nothing can be written beside it
         self.epoch = max((int(line["epoch"]) for line in lines), default=0)
         self.joined, self.known = b"", 0
@@ -116,7 +116,7 @@ class MemoryJournal(Journal):
         line.update({"host": host} if host else {})
         line.update({**(fields or {}), "prev": FIRST_PREV})
         self.lines.append(line)
-        self.fuse.burn()
+        self.injector.pass_moment()
         return line
 
     @property
@@ -136,7 +136,7 @@ class MemoryJournal(Journal):
 
 
 @dataclass
-class Life:
+class Simulation:
     """One run in one world, over the lives of its engines."""
 
     plan: Plan
@@ -156,14 +156,16 @@ class Life:
         self.before = {host.name: frozenset(host.nodes) for host in self.world.hosts.values()}
         if self.plan.steps:
             self.ledger = Ledger(self.world)
-            MemoryJournal(Fuse(), self.lines).append("run", {"run": RUN, **NO_OPTIONS.header_fields(self.plan)})
+            MemoryJournal(FaultInjector(), self.lines).append(
+                "run", {"run": RUN, **NO_OPTIONS.header_fields(self.plan)}
+            )
         if self.broken:
             self.world.fall_apart()
 
     def session(
         self,
         what: str,
-        fuse: Fuse | None = None,
+        injector: FaultInjector | None = None,
         *,
         silent: Collection[str] = (),
         without: Sequence[str] = (),
@@ -176,12 +178,12 @@ class Life:
         ``silent`` hosts do not answer; all others do at first; ``without``: as the option. Returns the run's state,
         ``killed``, or the error.
         """
-        fuse = fuse or Fuse()
+        injector = injector or FaultInjector()
         for host in self.world.hosts.values():
             host.reachable = host.name not in silent
         self.error = None
         try:
-            engine = self.engine(fuse, without, tuple(accepting))
+            engine = self.engine(injector, without, tuple(accepting))
             if what == "finish":
                 self.world.finishing = True
                 engine.operation.remove_run(accept=accept)
@@ -195,22 +197,22 @@ class Life:
         except RunbookError as error:
             if error.reference == "paused":  # the responder resumes, and the accident may still come
                 still_silent = [host.name for host in self.world.hosts.values() if not host.reachable]
-                return self.session(what, fuse, silent=still_silent)
+                return self.session(what, injector, silent=still_silent)
             self.error = error
             return f"{type(error).__name__}: {error.message}"
         finally:
-            self.moments = fuse.count
+            self.moments = injector.count
 
     def until(self, step: str, to: str = "DONE") -> None:
         """A run whose engine is killed as soon as the journal has this step in this state."""
-        life = self
+        simulation = self
 
-        class Cut(Fuse):
-            def burn(self, host: FakeHost | None = None) -> bool:
-                last = life.lines[-1] if life.lines else {}
+        class Cut(FaultInjector):
+            def pass_moment(self, host: FakeHost | None = None) -> bool:
+                last = simulation.lines[-1] if simulation.lines else {}
                 if last.get("step") == step and last.get("to") == to:
                     self.at = self.count
-                return super().burn(host)
+                return super().pass_moment(host)
 
         ended = self.session("forward", Cut())
         if ended != "killed":
@@ -218,22 +220,22 @@ class Life:
 
     def engine(
         self,
-        fuse: Fuse | None = None,
+        injector: FaultInjector | None = None,
         without: Sequence[str] = (),
         accepting: Sequence[str] = (),
         options: GenerationOptions | None = None,
     ) -> Engine:
         """An engine of the next epoch."""
-        fuse = fuse or Fuse()
+        injector = injector or FaultInjector()
         known = replay(self.lines).header.get("snapshot_sha256")  # learned after the first checks, and journalled
-        inputs = BOUND if known else replace(BOUND, sha256=RunInputs.sha256)
+        inputs = RUN_INPUTS if known else replace(RUN_INPUTS, sha256=RunInputs.sha256)
         targets = [Target(self.plan, inputs, place) for place in (*self.plan.nodes, *self.plan.workers)]
-        journal = MemoryJournal(fuse, self.lines)
+        journal = MemoryJournal(injector, self.lines)
         journal.epoch += 1
         journal.append("engine")
         declare_absent(self.plan, journal, without)
         self.world.absent = set(replay(self.lines).absent)
-        hosts = FakeHosts(self.world, targets, journal.epoch, fuse)
+        hosts = FakeHosts(self.world, targets, journal.epoch, injector)
         procedure = procedure_for_plan(self.plan) if self.plan.steps else PROCEDURE
         present = [node.name for node in self.plan.nodes if node.name not in replay(self.lines).non_participants]
         copies = HostCopies(hosts, present, journal, dict)
@@ -323,4 +325,4 @@ class Life:
         return host.as_after_swap(new) if isinstance(host, MovingHost) else new
 
 
-__all__ = ["OWNER", "PROCEDURE", "Life", "plan"]
+__all__ = ["OWNER", "PROCEDURE", "Simulation", "plan"]

@@ -25,8 +25,8 @@ from pathlib import Path
 import runbook.operate.consent.checking
 from runbook.procedures.replay import replay
 from tests.fake import own_steps
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import Life, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import Simulation, plan
 from tests.fake.world import MANIFEST, FakeHost
 
 KINDS = ("engine", "laptop", "power", "blackout", "brownout", "silent")
@@ -39,7 +39,9 @@ WAYS_ON = {"forward": WAYS, "undo": ("backward",), "backward": BACK_WAYS, "resto
 
 @dataclass(frozen=True)
 class Case:
-    """``kind``: see ``Fuse``. ``then``: ``forward`` or ``backward``. ``second``: the moment of a second accident.
+    """``kind``: see ``FaultInjector``. ``then``: ``forward`` or ``backward``.
+
+    ``second``: the moment of a second accident.
 
     ``pace`` is the seed of an uneven schedule of the hosts; -1: all in step. ``meddle``: a manifest that somebody puts
     back on the second host by hand after the accident; then only what must never be is judged. ``broken``: etcd and the
@@ -73,7 +75,7 @@ class Case:
 
     @property
     def typed(self) -> str:
-        """The session that has the accident, as ``Life.session`` names it."""
+        """The session that has the accident, as ``Simulation.session`` names it."""
         return "backward" if self.what == "undo" else self.what
 
     @property
@@ -97,22 +99,22 @@ class Case:
             self.workers,
         )
 
-    def life(self) -> Life:
+    def simulation(self) -> Simulation:
         """A new life for it, up to the session that has the accident."""
         restore = plan(self.nodes, wal=self.wal, moves=self.moves, apis=self.apis)
         if self.workers:
             restore = replace(restore, steps=own_steps.WORKER_STEPS, workers=own_steps.WORKERS)
         elif self.own_steps:
             restore = replace(restore, steps=own_steps.STEPS)
-        life = Life(restore, broken=self.broken)
+        simulation = Simulation(restore, broken=self.broken)
         if self.what == "undo":
-            life.until(self.after)
-            return life
+            simulation.until(self.after)
+            return simulation
         for session in {"forward": (), "backward": ("forward",), "restored": ("forward", "backward")}[self.what]:
-            ended = life.session(session)
+            ended = simulation.session(session)
             if ended not in ("complete", "rolled-back"):
                 raise AssertionError(f"{session}: {ended}")
-        return life
+        return simulation
 
 
 def no_checks() -> None:
@@ -123,84 +125,89 @@ def no_checks() -> None:
 def moments(*, wal: bool = False, nodes: int = 3, pace: int = -1, broken: bool = False, what: str = "forward") -> int:
     """How many moments an undisturbed session has."""
     no_checks()
-    life = Case(0, "engine", "", wal, nodes, pace, broken=broken, what=what).life()
-    ended, restored = life.session(what, Fuse(seed=pace)), what != "backward"
-    if ended != ("complete" if restored else "rolled-back") or life.faults(restored=restored):
-        raise AssertionError(f"an undisturbed session ends with {ended}: {life.faults(restored=restored)}")
-    return life.moments
+    simulation = Case(0, "engine", "", wal, nodes, pace, broken=broken, what=what).simulation()
+    ended, restored = simulation.session(what, FaultInjector(seed=pace)), what != "backward"
+    if ended != ("complete" if restored else "rolled-back") or simulation.faults(restored=restored):
+        raise AssertionError(f"an undisturbed session ends with {ended}: {simulation.faults(restored=restored)}")
+    return simulation.moments
 
 
-def judge(life: Life, case: Case, ended: str) -> list[str]:
+def judge(simulation: Simulation, case: Case, ended: str) -> list[str]:
     """What comes after the accident; what is wrong at the end, or [] where all is as it must be."""
-    if life.ledger:
-        life.ledger.after_accident(life.lines, machine_lost=case.kind == "laptop")
+    if simulation.ledger:
+        simulation.ledger.after_accident(simulation.lines, machine_lost=case.kind == "laptop")
     if case.meddle:
-        return _meddled(life, case)
-    if case.kind == "laptop" and not life.adopt():
+        return _meddled(simulation, case)
+    if case.kind == "laptop" and not simulation.adopt():
         # nothing but locks: the journal goes to the hosts before anything else is done there
-        held = [host.lineage() for host in life.world.members if host.lineage() != f"old {host.name}"]
-        return [*life.world.violations, *(f"no journal, and {lineage}" for lineage in held)]
+        held = [host.lineage() for host in simulation.world.members if host.lineage() != f"old {host.name}"]
+        return [*simulation.world.violations, *(f"no journal, and {lineage}" for lineage in held)]
     if case.what in ("backward", "restored"):
-        return _returning(life, case)
-    if life.state == "rolled-back":
-        return [f"{ended}: {fault}" for fault in _ended(life, case, restored=False)]
-    return (_forward if case.then == "forward" else _backward)(life, case, ended)
+        return _returning(simulation, case)
+    if simulation.state == "rolled-back":
+        return [f"{ended}: {fault}" for fault in _ended(simulation, case, restored=False)]
+    return (_forward if case.then == "forward" else _backward)(simulation, case, ended)
 
 
-def _ended(life: Life, case: Case, *, restored: bool) -> list[str]:
-    found = life.faults(restored=restored, tidy=not case.forgetful)
-    return found or (life.after_finish() if case.forgetful or case.kind in POWER_CUTS else [])
+def _ended(simulation: Simulation, case: Case, *, restored: bool) -> list[str]:
+    found = simulation.faults(restored=restored, tidy=not case.forgetful)
+    return found or (simulation.after_finish() if case.forgetful or case.kind in POWER_CUTS else [])
 
 
-def _forward(life: Life, case: Case, ended: str) -> list[str]:
-    if life.state == "complete" and ended == "complete":
-        return _ended(life, case, restored=True)
-    if case.second >= 0 and life.state != "complete":
-        life.session("forward", Fuse(case.second, case.second_kind))
-    rolling = life.state in ("rolling-back", "stuck", "rolled-back")
-    again = life.session("forward") if life.state not in ("rolled-back", "complete") else life.state
+def _forward(simulation: Simulation, case: Case, ended: str) -> list[str]:
+    if simulation.state == "complete" and ended == "complete":
+        return _ended(simulation, case, restored=True)
+    if case.second >= 0 and simulation.state != "complete":
+        simulation.session("forward", FaultInjector(case.second, case.second_kind))
+    rolling = simulation.state in ("rolling-back", "stuck", "rolled-back")
+    again = simulation.session("forward") if simulation.state not in ("rolled-back", "complete") else simulation.state
     if again != ("rolled-back" if rolling else "complete"):
-        return [f"one resume did not suffice: {again}", *life.world.violations]
-    return _ended(life, case, restored=not rolling)
+        return [f"one resume did not suffice: {again}", *simulation.world.violations]
+    return _ended(simulation, case, restored=not rolling)
 
 
-def _backward(life: Life, case: Case, ended: str) -> list[str]:
+def _backward(simulation: Simulation, case: Case, ended: str) -> list[str]:
     if case.second >= 0:
-        life.session("backward", Fuse(case.second, case.second_kind))
-    again = life.session("backward") if life.state != "rolled-back" else "rolled-back"
+        simulation.session("backward", FaultInjector(case.second, case.second_kind))
+    again = simulation.session("backward") if simulation.state != "rolled-back" else "rolled-back"
     if again != "rolled-back":
-        return [f"rollback ended with {again} ({life.error and life.error.reference})", *life.world.violations]
-    return _ended(life, case, restored=False)
+        return [
+            f"rollback ended with {again} ({simulation.error and simulation.error.reference})",
+            *simulation.world.violations,
+        ]
+    return _ended(simulation, case, restored=False)
 
 
-def _returning(life: Life, case: Case) -> list[str]:
+def _returning(simulation: Simulation, case: Case) -> list[str]:
     """After an accident in a rollback that restores: a preparation that failed was undone, and may be tried again."""
     goals = {"forward": ("complete", "rolled-back"), "backward": ("rolled-back",), "restored": ("complete",)}
-    ended = life.state
+    ended = simulation.state
     for again in (case.second, -1, -1):
-        if case.then == "restored" and not replay(life.lines).generation.number:
+        if case.then == "restored" and not replay(simulation.lines).generation.number:
             break  # the run is as it was before its rollback
-        ended = life.session(case.then, Fuse(again, case.second_kind))
-        if life.state in goals[case.then] and not ended.startswith("Refused"):
+        ended = simulation.session(case.then, FaultInjector(again, case.second_kind))
+        if simulation.state in goals[case.then] and not ended.startswith("Refused"):
             break
         if ended != "killed" and not ended.startswith(("Refused", "Halted")):
-            return [f"{case.then}: {ended}", *life.world.violations]
+            return [f"{case.then}: {ended}", *simulation.world.violations]
         # A host's own record of a started API server asks for consent: then the same is typed again, with that.
-        learned = case.kind == "laptop" and life.error and any("--discard-writes" in c for c in life.error.next)
+        learned = (
+            case.kind == "laptop" and simulation.error and any("--discard-writes" in c for c in simulation.error.next)
+        )
         if ended.startswith("Halted") and again < 0 and not learned:
-            return [f"{case.then}: {ended}", *life.world.violations]
+            return [f"{case.then}: {ended}", *simulation.world.violations]
     else:
-        return [f"{case.then} did not suffice: {ended}", *life.world.violations]
-    return _ended(life, case, restored=life.state == "complete")
+        return [f"{case.then} did not suffice: {ended}", *simulation.world.violations]
+    return _ended(simulation, case, restored=simulation.state == "complete")
 
 
-def _meddled(life: Life, case: Case) -> list[str]:
-    host = life.world.hosts["m2"]
-    while "m2" in life.world.jobs:
-        job = life.world.jobs["m2"]
+def _meddled(simulation: Simulation, case: Case) -> list[str]:
+    host = simulation.world.hosts["m2"]
+    while "m2" in simulation.world.jobs:
+        job = simulation.world.jobs["m2"]
         job.step()
         if job.over:
-            del life.world.jobs["m2"]
+            del simulation.world.jobs["m2"]
     path = f"{host.node.paths.manifests}/{case.meddle}"
     if not host.exists(path):
         host.put(path, MANIFEST.format(name=case.meddle))
@@ -208,17 +215,19 @@ def _meddled(life: Life, case: Case) -> list[str]:
     ran = set(host.ran)
     host.reconcile()
     host.ran = ran
-    life.world.violations.clear()  # what that hand did is not the run's doing
-    begun = replay(life.lines).has_begun("SwapData")  # then each host takes care of itself alone; before it, of all
-    life.session(case.then)
-    return [v for v in life.world.violations if "of m2" in v and (v.startswith("m2: ") or not begun)]
+    simulation.world.violations.clear()  # what that hand did is not the run's doing
+    begun = replay(simulation.lines).has_begun(
+        "SwapData"
+    )  # then each host takes care of itself alone; before it, of all
+    simulation.session(case.then)
+    return [v for v in simulation.world.violations if "of m2" in v and (v.startswith("m2: ") or not begun)]
 
 
 def faults(case: Case) -> list[str]:
     """Play one case alone, from its beginning: for looking into a failure."""
     no_checks()
-    life = case.life()
-    return judge(life, case, life.session(case.typed, Fuse(case.at, case.kind, seed=case.pace)))
+    simulation = case.simulation()
+    return judge(simulation, case, simulation.session(case.typed, FaultInjector(case.at, case.kind, seed=case.pace)))
 
 
 # Which cases there are.
@@ -252,10 +261,10 @@ def returns(
 def every(like: Case) -> Iterator[Case]:
     """Every accident at every moment of this case's session, and each way on."""
     no_checks()
-    life = like.life()
-    assert life.session(like.what) in ("complete", "rolled-back")
-    assert not life.faults(restored=like.what != "backward")
-    for at, kind, then in itertools.product(range(life.moments), KINDS, WAYS_ON[like.what]):
+    simulation = like.simulation()
+    assert simulation.session(like.what) in ("complete", "rolled-back")
+    assert not simulation.faults(restored=like.what != "backward")
+    for at, kind, then in itertools.product(range(simulation.moments), KINDS, WAYS_ON[like.what]):
         yield replace(like, at=at, kind=kind, then=then)
 
 
@@ -293,11 +302,11 @@ def effect(case: Case, host: FakeHost | None) -> tuple[Case, frozenset[str]]:
         return replace(case, at=-1, kind="none"), frozenset()
     if case.kind not in POWER_CUTS:
         return case, frozenset()
-    fuse = Fuse(case.at, case.kind)
-    return replace(case, kind="power"), frozenset(c.mount for c in host.log if fuse.forgets(c.mount))
+    injector = FaultInjector(case.at, case.kind)
+    return replace(case, kind="power"), frozenset(c.mount for c in host.log if injector.forgets(c.mount))
 
 
-class _Branching(Fuse):
+class _Branching(FaultInjector):
     """Forks a child for each case whose moment has come; the child has the accident, the parent goes on without."""
 
     def __init__(self, cases: Sequence[Case], pipe: int) -> None:
@@ -310,7 +319,7 @@ class _Branching(Fuse):
         self.case: Case | None = None
         self.last = max(self.todo)
 
-    def burn(self, host: FakeHost | None = None) -> bool:
+    def pass_moment(self, host: FakeHost | None = None) -> bool:
         for case in () if self.case else self.todo.get(self.count, ()):
             if effect(case, host) in self.played:
                 os.write(self.pipe, json.dumps([str(case), None]).encode() + b"\n")
@@ -323,7 +332,7 @@ class _Branching(Fuse):
             os.waitpid(child, 0)
         if not self.case and self.count >= self.last:
             os._exit(0)
-        return super().burn(host)
+        return super().pass_moment(host)
 
 
 def _work(ranges: Sequence[Sequence[Case]], pipe: int) -> None:
@@ -333,15 +342,15 @@ def _work(ranges: Sequence[Sequence[Case]], pipe: int) -> None:
         if child:
             os.waitpid(child, 0)
             continue
-        fuse, found = _Branching(cases, pipe), []
+        injector, found = _Branching(cases, pipe), []
         try:
-            life = cases[0].life()
-            ended = life.session(cases[0].typed, fuse)
-            found = judge(life, fuse.case, ended) if fuse.case else ["the moment never came"]
+            simulation = cases[0].simulation()
+            ended = simulation.session(cases[0].typed, injector)
+            found = judge(simulation, injector.case, ended) if injector.case else ["the moment never came"]
         except BaseException:
             found = [f"the fake failed: {traceback.format_exc()[-1500:]}"]
         finally:
-            text = json.dumps([str(fuse.case), [fault[:1500] for fault in found[:2]]])
+            text = json.dumps([str(injector.case), [fault[:1500] for fault in found[:2]]])
             os.write(pipe, text.encode() + b"\n")
             os._exit(0)
     os._exit(0)
@@ -378,10 +387,10 @@ def play(cases: Iterable[Case], before: Callable[[], object] | None = None) -> t
 def _warm_up() -> None:
     """Parse all scripts and fill all caches once. Otherwise each child does that again."""
     no_checks()
-    life = Life(plan(wal=True))
-    life.until("StartEtcd")
-    life.session("backward")
-    Case(0, "engine", "", what="restored").life().session("finish")
+    simulation = Simulation(plan(wal=True))
+    simulation.until("StartEtcd")
+    simulation.session("backward")
+    Case(0, "engine", "", what="restored").simulation().session("finish")
 
 
 def play_here(todo: Sequence[Case], before: Callable[[], object]) -> tuple[int, list[str]]:

@@ -11,7 +11,7 @@ from pathlib import Path
 from runbook.lab.health import is_port_open
 from runbook.runs.journal import Line
 from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, LabResponder
 
 
 def begins(step: str, host: str = "") -> Callable[[Line], bool]:
@@ -30,7 +30,7 @@ def reaches(step: str, state: str) -> Callable[[Line], bool]:
 
 
 @dataclass
-class Row(Desk):
+class Row(LabResponder):
     """One row: a snapshot was taken, data written since, and a plan lies ready."""
 
     snapshot_revision: int = 0

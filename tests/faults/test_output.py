@@ -13,7 +13,7 @@ from runbook.base.waits import WAITS
 from runbook.procedures.replay import replay
 from tests.faults.kit import Row
 from tests.lab.unread import Unread
-from tests.patience import patient
+from tests.support.patience import patient
 
 pytestmark = pytest.mark.timeout(1200)
 

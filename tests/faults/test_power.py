@@ -9,7 +9,7 @@ import pytest
 
 from runbook.runs.journal import Line
 from tests.faults.kit import Row, begins, ends, reaches
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.timeout(1800)
 PATIENCE = {"command": "30s", "stop": "60s", "quorum": "60s", "restore": "60s"}

@@ -17,8 +17,8 @@ from runbook.lab.errors import LabError
 from runbook.lab.guest import wire
 from runbook.lab.guest.kubelet import MANIFESTS, static_uid, uid_of
 from runbook.lab.layout import Host
-from tests.lab.kit import Desk
-from tests.patience import patient
+from tests.lab.kit import LabResponder
+from tests.support.patience import patient
 
 NAME = f"test-{os.getpid()}"
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
@@ -125,9 +125,9 @@ def m1(lab: Lab) -> Host:
 
 
 @pytest.fixture
-def desk(lab: Lab, tmp_path: Path) -> Desk:
+def responder(lab: Lab, tmp_path: Path) -> LabResponder:
     """A responder at the shared lab, with a state directory of the test's own."""
-    return Desk(lab, tmp_path)
+    return LabResponder(lab, tmp_path)
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ from pathlib import Path
 from runbook.lab import Lab
 from runbook.lab.layout import GUEST
 from runbook.lab.stand_ins import STAND_INS
-from tests.patience import patient
+from tests.support.patience import patient
 
 USER, PASSWORD = "ann", "it's $only; a test"
 ACCOUNT = f"""

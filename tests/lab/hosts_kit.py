@@ -19,7 +19,7 @@ from runbook.lab.guest import kernel
 from runbook.model.plan import Node, RestorePlan, Snapshot, Ssh
 from runbook.model.step import Action, Command, Result, RunInputs, Target
 from runbook.model.transport import Claim
-from tests.patience import patient
+from tests.support.patience import patient
 
 RUN = "prod-1"
 RUN_DIR = f"/var/lib/etcd-runbook/{RUN}"

@@ -28,10 +28,10 @@ import zstandard
 from runbook.lab import Lab
 from runbook.runs.journal import Line, read
 from runbook.triage.depth import SMALL_DISKS_BYTES
-from tests import launcher
-from tests.patience import PATIENT
+from tests.support import launcher
 from tests.support.closing_terminal import window
 from tests.support.events import check_events
+from tests.support.patience import PATIENT
 
 BUMP = 1_000_000_000
 ETCD_ID = r"\b[0-9a-f]{12,16}\b"
@@ -70,7 +70,7 @@ def _watch(process: subprocess.Popen[str], gate: launcher.Gate, holds: Callable[
 
 
 @dataclass
-class Desk:
+class LabResponder:
     """A responder at a lab: a state directory, a plan, and a snapshot."""
 
     lab: Lab

@@ -7,8 +7,8 @@ import json
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tests import seeds
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
+from tests.support import seeds
 
 Moment = tuple[str, ...]
 """A step that is done, or a step and, last, the number of its command that has ended. () is no moment."""
@@ -32,11 +32,11 @@ class Moments:
     drawn: list[tuple[int, int]] = field(default_factory=list)
     """The numbers of a step and of its command."""
 
-    def draw(self, desk: Desk, plan: Path) -> None:
+    def draw(self, responder: LabResponder, plan: Path) -> None:
         """Draw commands from the plan's preview, once. Of a repair, only its own steps count: their IDs have a dash."""
         if self.part != SEEDED or self.drawn:
             return
-        preview = json.loads(desk.runbook("preview", "--output=json", plan).stdout)
+        preview = json.loads(responder.runbook("preview", "--output=json", plan).stdout)
         steps = [step for step in preview["steps"] if "-" in step["id"] or not preview["plan"]["repair"]]
         self.steps = [step["id"] for step in steps]
         commands = {

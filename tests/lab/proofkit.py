@@ -27,7 +27,7 @@ from runbook.model.states import HostAnswer, ProbeVerdict, judge_answer
 from runbook.model.step import Action, Command, Probe, Question, Result, RunInputs, Target
 from runbook.model.transport import Claim
 from tests.lab.conftest import eventually
-from tests.patience import PATIENT
+from tests.support.patience import PATIENT
 
 MANIFESTS = "/etc/kubernetes/manifests"
 DATA = "/var/lib/etcd"

@@ -14,7 +14,7 @@ from typing import Any
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
-from tests.patience import patient
+from tests.support.patience import patient
 
 HOST = "m1"
 MANIFESTS = "/etc/kubernetes/manifests"

@@ -23,9 +23,9 @@ SSH_CLIENT = os.environ.get("RUNBOOK_TEST_SSH") or "auto"
 """The release gate gives each sweep of kills another one."""
 
 
-def plan(desk: Responder, *repair: dict[str, Any], nodes: str = "", **spec: Any) -> Path:
+def plan(responder: Responder, *repair: dict[str, Any], nodes: str = "", **spec: Any) -> Path:
     """Write a plan as a person would. ``nodes`` has the names, if not all."""
-    lab = desk.lab
+    lab = responder.lab
     hosts = [lab.host(name) for name in nodes.split()] or lab.nodes
     spec |= {
         "repair": list(repair),
@@ -36,44 +36,44 @@ def plan(desk: Responder, *repair: dict[str, Any], nodes: str = "", **spec: Any)
         spec["ssh"]["transport"] = SSH_CLIENT
     if wal := lab.spec.get("wal_dir"):
         spec["paths"] = {"walDir": wal}
-    file = desk.home / f"repair-{len(list(desk.home.glob('repair-*.yaml')))}.yaml"
+    file = responder.home / f"repair-{len(list(responder.home.glob('repair-*.yaml')))}.yaml"
     whole = {"apiVersion": "runbook/v1", "kind": "EtcdRepair", "metadata": {"name": "lab"}, "spec": spec}
     file.write_text(yaml.safe_dump(whole))
     return file
 
 
-def members(desk: Responder, host: str = "m1") -> dict[str, dict[str, Any]]:
+def members(responder: Responder, host: str = "m1") -> dict[str, dict[str, Any]]:
     """Etcd's member list, by name; a member that has never started has the name ""."""
-    listed = json.loads(desk.etcdctl(host, "member", "list", "-w", "json"))["members"]
+    listed = json.loads(responder.etcdctl(host, "member", "list", "-w", "json"))["members"]
     return {member.get("name", ""): member for member in listed}
 
 
-def on(desk: Responder, host: str, script: str) -> str:
-    return desk.lab.exec(host, ["sh", "-c", script], check=True).stdout
+def on(responder: Responder, host: str, script: str) -> str:
+    return responder.lab.exec(host, ["sh", "-c", script], check=True).stdout
 
 
-def restore_alone(desk: Responder, host: str) -> None:
+def restore_alone(responder: Responder, host: str) -> None:
     """Restore a member by hand, as a cluster of its own."""
-    desk.etcdctl(host, "snapshot", "save", "/root/own.db")
-    do(desk, f"stop {host}", f"wipe {host}")
-    url = desk.lab.host(host).url(2380)
+    responder.etcdctl(host, "snapshot", "save", "/root/own.db")
+    do(responder, f"stop {host}", f"wipe {host}")
+    url = responder.lab.host(host).url(2380)
     alone = f"--name={host} --initial-cluster={host}={url} --initial-advertise-peer-urls={url}"
     restore = f"etcdutl snapshot restore /root/own.db {alone} --data-dir=/root/new"
-    on(desk, host, f"{restore} && mv /root/new/member /var/lib/etcd && rmdir /root/new")
-    do(desk, f"start {host}")
-    takes_writes(desk, host)
+    on(responder, host, f"{restore} && mv /root/new/member /var/lib/etcd && rmdir /root/new")
+    do(responder, f"start {host}")
+    takes_writes(responder, host)
 
 
-def finish(desk: Responder) -> None:
-    desk.runbook("finish", "--yes")
-    assert [on(desk, node.name, LEFT) for node in desk.lab.nodes] == ["", "", ""]
+def finish(responder: Responder) -> None:
+    responder.runbook("finish", "--yes")
+    assert [on(responder, node.name, LEFT) for node in responder.lab.nodes] == ["", "", ""]
 
 
-def furnished(desk: Responder) -> Responder:
+def furnished(responder: Responder) -> Responder:
     """Write what `Responder.assert_whole` looks for."""
-    desk.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
-    desk.put("era", "kept")
-    return desk
+    responder.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
+    responder.put("era", "kept")
+    return responder
 
 
 @dataclass
@@ -83,26 +83,28 @@ class Writes:
     acknowledged: list[str] = field(default_factory=list)
     failed: int = 0
 
-    def missing(self, desk: Responder, host: str) -> set[str]:
-        return set(self.acknowledged) - set(desk.etcdctl(host, "get", "--prefix", "--keys-only", "writer/").split())
+    def missing(self, responder: Responder, host: str) -> set[str]:
+        return set(self.acknowledged) - set(
+            responder.etcdctl(host, "get", "--prefix", "--keys-only", "writer/").split()
+        )
 
 
 @contextlib.contextmanager
-def writing(desk: Responder, host: str) -> Iterator[Writes]:
+def writing(responder: Responder, host: str) -> Iterator[Writes]:
     """Write five keys a second through one member."""
     log, stop = Writes(), threading.Event()
 
     def write() -> None:
         while not stop.wait(0.2):
-            key = f"writer/{desk.home.name}/{len(log.acknowledged) + log.failed}"
+            key = f"writer/{responder.home.name}/{len(log.acknowledged) + log.failed}"
             try:
-                with contextlib.closing(connect_etcd(desk.lab, desk.lab.host(host), 10)) as etcd:
+                with contextlib.closing(connect_etcd(responder.lab, responder.lab.host(host), 10)) as etcd:
                     etcd.put(key.encode(), b"x")
                 log.acknowledged.append(key)
             except OSError:
                 log.failed += 1
 
-    thread = threading.Thread(target=desk.lab.in_operator, args=(write,), daemon=True)
+    thread = threading.Thread(target=responder.lab.in_operator, args=(write,), daemon=True)
     thread.start()
     try:
         yield log

@@ -11,7 +11,7 @@ import pytest
 from runbook.lab import Lab
 from tests.faults.kit import Row, begins
 from tests.lab.kit import BUMP
-from tests.patience import patient
+from tests.support.patience import patient
 
 pytestmark = pytest.mark.lab
 

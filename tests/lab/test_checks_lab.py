@@ -21,11 +21,11 @@ from runbook.lab import Lab
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Plan, Snapshot, Tools, Verify
 from tests.lab.conftest import eventually
-from tests.lab.kit import Desk, mentions
-from tests.patience import patient
+from tests.lab.kit import LabResponder, mentions
 from tests.support import lab_checks
 from tests.support.check_lists import all_checks
 from tests.support.lab_checks import PKI, SECRET, M, configured, encrypted, etcdctl, survey, told
+from tests.support.patience import patient
 
 snapshot = lab_checks.snapshot
 plan = lab_checks.plan
@@ -465,7 +465,7 @@ def test_the_serving_cluster(lab: Lab, plan: Plan) -> None:
     found = survey(lab, good, "verify")
     # Nothing was restored here, and that is what the proof says.
     assert told(found) == {("EtcdHealthy", node.name, "blocks") for node in plan.nodes}
-    status = json.loads(Desk(lab, Path()).etcdctl("m1", "member", "list", "-w", "json"))
+    status = json.loads(LabResponder(lab, Path()).etcdctl("m1", "member", "list", "-w", "json"))
     assert all(f"{status['header']['cluster_id']:x}" in f.saw for f in found if f.severity is Severity.BLOCKS)
 
 

@@ -17,11 +17,11 @@ from runbook.lab import Lab
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan, Snapshot, Verify
 from tests.lab.conftest import eventually
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.support import lab_checks as kit
 from tests.support.check_lists import all_checks
 from tests.support.slow_line import slow_line
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.lab
 plan = kit.plan
@@ -104,12 +104,12 @@ def test_who_waits_for_it_is_told_how_far_it_is(
     lab: Lab, tmp_path: Path, there: Plan, snapshot: Path, output: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     set_waits(monkeypatch, first_notice=0.1, next_notice=0.1, redrawn_notice=0.1)
-    desk = Desk(lab, tmp_path)
-    desk.write_plan(snapshot={"from": there.snapshot.source})
+    responder = LabResponder(lab, tmp_path)
+    responder.write_plan(snapshot={"from": there.snapshot.source})
     bring(lab, snapshot)
     lengthen(lab)
     with slow_line(lab):
-        done = desk.runbook("preview", desk.plan, "--check", "--output", output, code=3)
+        done = responder.runbook("preview", responder.plan, "--check", "--output", output, code=3)
     told = [line for line in done.stderr.splitlines() if "of 16 MiB" in line]
     assert told, done.stderr
     assert all("m2: " in line for line in told), done.stderr
@@ -122,15 +122,15 @@ def test_who_waits_for_it_is_told_how_far_it_is(
 def test_nothing_is_left_of_it(
     lab: Lab, tmp_path: Path, there: Plan, snapshot: Path, number: signal.Signals, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    desk = Desk(lab, tmp_path)
-    desk.write_plan(snapshot={"from": there.snapshot.source})
+    responder = LabResponder(lab, tmp_path)
+    responder.write_plan(snapshot={"from": there.snapshot.source})
     bring(lab, snapshot)
     lengthen(lab)
     place = tmp_path / "tmp"
     place.mkdir()
     monkeypatch.setenv("TMPDIR", str(place))
     readers = ["sh", "-c", "grep -ls '/opt/backup/etcd[.]db' /proc/[0-9]*/cmdline"]
-    with slow_line(lab, mbit=5), desk.popen("preview", desk.plan, "--check") as process:
+    with slow_line(lab, mbit=5), responder.popen("preview", responder.plan, "--check") as process:
         try:
             eventually("it is being fetched", lambda: copies_in(place), 40, 0.5)
             assert lab.exec("m2", readers).stdout

@@ -9,7 +9,7 @@ import pytest
 
 from runbook.lab import Lab
 from tests.faults.kit import begins
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, LabResponder
 
 pytestmark = pytest.mark.lab
 
@@ -17,17 +17,17 @@ pytestmark = pytest.mark.lab
 @pytest.mark.parametrize("transport", ["fabric", "openssh"])
 def test_each_command_goes_on_to_its_end(fresh_lab: Callable[..., Lab], tmp_path: Path, transport: str) -> None:
     lab = fresh_lab(nodes=1)
-    desk = Desk(lab, tmp_path)
+    responder = LabResponder(lab, tmp_path)
     ssh = {"identityFile": str(lab.identity), "knownHostsFile": str(lab.known_hosts), "transport": transport}
-    desk.write_plan(ssh=ssh, verify={})
-    revision = desk.take_snapshot()
-    run = ("run", desk.plan, "--yes")
+    responder.write_plan(ssh=ssh, verify={})
+    revision = responder.take_snapshot()
+    run = ("run", responder.plan, "--yes")
     if transport == "fabric":
-        assert desk.hang_up(run, begins("StopEtcd")) == 0
+        assert responder.hang_up(run, begins("StopEtcd")) == 0
     else:
-        desk.kill_at(run, begins("StopApiServers"))
-        assert desk.hang_up(("resume", "--yes"), begins("StopEtcd")) == 0
-    desk.assert_restored(revision + BUMP)
+        responder.kill_at(run, begins("StopApiServers"))
+        assert responder.hang_up(("resume", "--yes"), begins("StopEtcd")) == 0
+    responder.assert_restored(revision + BUMP)
     rollback = ("rollback", "--discard-writes", "--yes")
-    assert desk.hang_up(rollback, begins("StopEtcd"), after=len(desk.lines())) == 0
-    desk.assert_old(revision)
+    assert responder.hang_up(rollback, begins("StopEtcd"), after=len(responder.lines())) == 0
+    responder.assert_old(revision)

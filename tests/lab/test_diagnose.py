@@ -19,7 +19,7 @@ from runbook.model.step import RunInputs, Target
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.planfile.load import load
 from tests.lab.conftest import eventually
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 
 pytestmark = pytest.mark.lab
 
@@ -59,10 +59,10 @@ def write(lab: Lab, host: str, path: str, text: str, how: str = ">") -> None:
     lab.exec(host, ["sh", "-c", f'mkdir -p "${{1%/*}}"; printf %s "$2" {how} "$1"', "sh", path, text], check=True)
 
 
-def plant(lab: Lab, desk: Desk) -> None:
+def plant(lab: Lab, responder: LabResponder) -> None:
     """A secret of each kind where a host may have one."""
     secret = {"kind": "Secret", "metadata": {"name": "planted"}, "data": {"x": b64(PLANTED["of a Secret in the API"])}}
-    desk.put("/registry/secrets/default/planted", json.dumps(secret))
+    responder.put("/registry/secrets/default/planted", json.dumps(secret))
     lab.exec("m1", ["sh", "-c", f"cp -a {MANIFESTS} /root/manifests"], check=True)
     write(lab, "m1", "/etc/kubernetes/enc.yaml", ENCRYPTION)
     read = lab.exec("m1", ["cat", f"{MANIFESTS}/kube-apiserver.yaml"], check=True).stdout
@@ -85,9 +85,9 @@ def plant(lab: Lab, desk: Desk) -> None:
 
 
 @pytest.fixture
-def desk(lab: Lab, tmp_path: Path) -> Iterator[Desk]:
+def responder(lab: Lab, tmp_path: Path) -> Iterator[LabResponder]:
     """A responder; what was planted is taken away again."""
-    made = Desk(lab, tmp_path)
+    made = LabResponder(lab, tmp_path)
     made.write_plan()
     yield made
     if lab.host_pid("m3") is None:
@@ -105,18 +105,21 @@ def changed(lab: Lab) -> str:
     return lab.exec("m1", ["sh", "-c", text], check=True).stdout
 
 
-def diagnosed(lab: Lab, desk: Desk, name: str, *hosts: str) -> tuple[dict[str, str], str]:
+def diagnosed(lab: Lab, responder: LabResponder, name: str, *hosts: str) -> tuple[dict[str, str], str]:
     """The archive's files, and all that was printed; without a change on the first host."""
     before = changed(lab)
-    done = desk.runbook("diagnose", *(hosts or [desk.plan]), "-o", desk.home / f"{name}.tar.zst")
+    done = responder.runbook("diagnose", *(hosts or [responder.plan]), "-o", responder.home / f"{name}.tar.zst")
     assert changed(lab) == before, "a question changed something"
-    with zstandard.open(desk.home / f"{name}.tar.zst", "rb") as stream, tarfile.open(fileobj=stream, mode="r|") as tar:
+    with (
+        zstandard.open(responder.home / f"{name}.tar.zst", "rb") as stream,
+        tarfile.open(fileobj=stream, mode="r|") as tar,
+    ):
         files = {m.name.removeprefix(f"{name}/"): tar.extractfile(m).read().decode() for m in tar}  # type: ignore[union-attr]
     return files, done.stdout + done.stderr
 
 
-def test_healthy(lab: Lab, desk: Desk) -> None:
-    files, said = diagnosed(lab, desk, "healthy")
+def test_healthy(lab: Lab, responder: LabResponder) -> None:
+    files, said = diagnosed(lab, responder, "healthy")
     assert "Missing:       nothing\n" in said
     assert "Masked:        nothing\n" in said
     for host in ("m1", "m2", "m3"):
@@ -130,7 +133,7 @@ def test_healthy(lab: Lab, desk: Desk) -> None:
 
 
 @pytest.mark.parametrize("locked", [False, True])
-def test_without_a_plan_its_facts_name_the_cause(lab: Lab, desk: Desk, locked: bool) -> None:
+def test_without_a_plan_its_facts_name_the_cause(lab: Lab, responder: LabResponder, locked: bool) -> None:
     hosts = [f"--host=root@{node.ip}" for node in lab.nodes]
     login = [f"--identity-file={lab.identity}", f"--known-hosts-file={lab.known_hosts}"]
     if locked:
@@ -138,24 +141,28 @@ def test_without_a_plan_its_facts_name_the_cause(lab: Lab, desk: Desk, locked: b
     lab.exec("m1", ["cp", "-aT", MANIFESTS, "/root/manifests"], check=True)
     write(lab, "m1", f"{MANIFESTS}/kube-scheduler.yaml", " - oops: [\n", ">>")
     try:
-        files, _ = diagnosed(lab, desk, "hosts", *hosts, *login)
+        files, _ = diagnosed(lab, responder, "hosts", *hosts, *login)
     finally:
         lab.exec("m2", ["rm", "-f", HOST_LOCK_PATH])
         lab.exec("m1", ["sh", "-c", f"mv /root/manifests/kube-scheduler.yaml {MANIFESTS}/; rm -r /root/manifests"])
     assert "raft" in files["hosts/m2/etcd-log.txt"]
-    (desk.home / "facts.json").write_text(files["facts.json"])
-    report = json.loads(desk.runbook("triage", "--facts", desk.home / "facts.json", "--output", "json").stdout)
+    (responder.home / "facts.json").write_text(files["facts.json"])
+    report = json.loads(
+        responder.runbook("triage", "--facts", responder.home / "facts.json", "--output", "json").stdout
+    )
     assert ("manifest-refused", "m1") in [(one["id"], one["host"]) for one in report["problems"]]
 
 
-def test_half_dead_and_full_of_secrets(lab: Lab, desk: Desk) -> None:
-    plant(lab, desk)
+def test_half_dead_and_full_of_secrets(lab: Lab, responder: LabResponder) -> None:
+    plant(lab, responder)
     lab.crash("m3")
     lab.exec("m2", ["sh", "-c", f"mv {MANIFESTS}/etcd.yaml /root/"], check=True)
     # m2's etcd votes until its grace is over. Until then, m1 may lack a leader only for one election.
     eventually("m2's etcd has ended", lambda: not lab.exec("m2", ["crictl", "ps", "-q", "--name", "^etcd$"]).stdout)
-    eventually("m1 has no leader", lambda: "no leader" in desk.etcdctl("m1", "endpoint", "status", "-w", "json"), 60)
-    files, said = diagnosed(lab, desk, "half dead")
+    eventually(
+        "m1 has no leader", lambda: "no leader" in responder.etcdctl("m1", "endpoint", "status", "-w", "json"), 60
+    )
+    files, said = diagnosed(lab, responder, "half dead")
     everything = "\n".join(files.values()) + said
     for kind, secret in PLANTED.items():
         assert secret not in everything, kind
@@ -166,7 +173,7 @@ def test_half_dead_and_full_of_secrets(lab: Lab, desk: Desk) -> None:
     assert key[1][:60] not in everything
     assert "PRIVATE KEY--" not in everything
 
-    plan = load(desk.plan)
+    plan = load(responder.plan)
     for node in plan.nodes[:2]:
         for topic in list_topics(Target(plan, RunInputs(), node)):
             assert files[f"hosts/{node.name}/{topic.name}.txt"].startswith("# command:    "), topic.name

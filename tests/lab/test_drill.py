@@ -13,7 +13,7 @@ import pytest
 from runbook.drill import level_api
 from runbook.lab import Lab, toolchain
 from tests.lab.conftest import eventually
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.support import drill_cluster
 from tests.support.drill_cluster import VALUE, Cluster, encryption
 from tests.support.drills import Drills
@@ -87,9 +87,9 @@ def test_a_killed_drill_leaves_no_lab(drills: Drills, cluster: Cluster) -> None:
     )
 
 
-def test_the_api_server_is_copied_from_its_container(desk: Desk) -> None:
+def test_the_api_server_is_copied_from_its_container(responder: LabResponder) -> None:
     """The program of the lab's stand-in is its interpreter."""
-    lab, out = desk.lab, desk.home / "kube-apiserver"
+    lab, out = responder.lab, responder.home / "kube-apiserver"
     login = (
         "--host",
         lab.nodes[0].ip,
@@ -98,7 +98,7 @@ def test_the_api_server_is_copied_from_its_container(desk: Desk) -> None:
         "--known-hosts-file",
         str(lab.known_hosts),
     )
-    desk.runbook("drill", "fetch-apiserver", *login, "-o", out)
+    responder.runbook("drill", "fetch-apiserver", *login, "-o", out)
     theirs = 'sha256sum "$(dirname "$(grep -lx kube-apiserver /proc/[0-9]*/comm)")/exe"'
     assert hashlib.sha256(out.read_bytes()).hexdigest() in lab.exec("m1", ["sh", "-c", theirs]).stdout
     assert os.access(out, os.X_OK)

@@ -14,7 +14,7 @@ import pytest
 
 from runbook.lab import Lab, toolchain
 from runbook.lab.programs import cache_dir
-from tests.lab.kit import BUMP, Desk, mentions
+from tests.lab.kit import BUMP, LabResponder, mentions
 from tests.support.journal_commands import begins
 from tests.support.series import BUILT
 
@@ -50,32 +50,32 @@ def old_etcd() -> Path:
 def test_a_cluster_that_runs_a_newer_etcd(fresh_lab: Callable[..., Lab], tmp_path: Path, series: str) -> None:
     """Tools of 3.5 are refused there; with its own it is restored, killed in the outage and resumed."""
     lab = fresh_lab(etcd=series)
-    desk = Desk(lab, tmp_path)
+    responder = LabResponder(lab, tmp_path)
     assert f"etcdutl version: {series}." in lab.exec("m1", ["etcdutl", "version"], check=True).stdout
-    revision = desk.take_snapshot()
+    revision = responder.take_snapshot()
     other = toolchain.ensure("").programs["etcdutl"].parent
     if "version: 3.5" in subprocess.run([str(other / "etcdutl"), "version"], capture_output=True, text=True).stdout:
-        desk.write_plan(tools={"upload": str(other)})
-        before = desk.tree()
-        refused = desk.runbook("run", desk.plan, "--yes", code=3)
+        responder.write_plan(tools={"upload": str(other)})
+        before = responder.tree()
+        refused = responder.runbook("run", responder.plan, "--yes", code=3)
         assert mentions(refused.stderr, " 3.5.", f" {series}.")
-        assert desk.tree() == before
-    desk.write_plan()
-    desk.kill_at(("run", desk.plan, "--yes"), begins("StartEtcd", "m1"))
-    desk.runbook("resume")
-    desk.assert_restored(revision + BUMP)
-    desk.runbook("rollback", "--discard-writes")
-    assert {desk.get(h.name, "era") for h in lab.nodes} == {"lost"}
-    desk.runbook("finish", "--yes")
+        assert responder.tree() == before
+    responder.write_plan()
+    responder.kill_at(("run", responder.plan, "--yes"), begins("StartEtcd", "m1"))
+    responder.runbook("resume")
+    responder.assert_restored(revision + BUMP)
+    responder.runbook("rollback", "--discard-writes")
+    assert {responder.get(h.name, "era") for h in lab.nodes} == {"lost"}
+    responder.runbook("finish", "--yes")
 
 
 def test_tools_that_cannot_bump_the_revision_are_refused(lab: Lab, old_etcd: Path, tmp_path: Path) -> None:
     """Brought along, and on the hosts."""
-    desk = Desk(lab, tmp_path)
-    desk.take_snapshot()
-    before = desk.tree()
-    desk.write_plan(tools={"upload": str(old_etcd)})
-    brought = desk.runbook("run", desk.plan, "--yes", code=3)
+    responder = LabResponder(lab, tmp_path)
+    responder.take_snapshot()
+    before = responder.tree()
+    responder.write_plan(tools={"upload": str(old_etcd)})
+    brought = responder.runbook("run", responder.plan, "--yes", code=3)
     for host in lab.nodes:
         lab.exec(host.name, ["mkdir", "-p", "/opt/old"], check=True)
         for tool in ("etcdctl", "etcdutl"):
@@ -84,11 +84,11 @@ def test_tools_that_cannot_bump_the_revision_are_refused(lab: Lab, old_etcd: Pat
                 ["sh", "-c", f"cat > /opt/old/{tool} && chmod 755 /opt/old/{tool}"],
                 input=(old_etcd / tool).read_bytes(),
             )
-    desk.write_plan(tools={"etcdctl": "/opt/old/etcdctl", "etcdutl": "/opt/old/etcdutl"})
-    there = desk.runbook("run", desk.plan, "--yes", code=3)
+    responder.write_plan(tools={"etcdctl": "/opt/old/etcdctl", "etcdutl": "/opt/old/etcdutl"})
+    there = responder.runbook("run", responder.plan, "--yes", code=3)
     for said in (brought.stderr, there.stderr):
         assert "--bump-revision" in said
         assert "checks-failed" in said
-    assert desk.tree() == before
+    assert responder.tree() == before
     for host in lab.nodes:
         lab.exec(host.name, ["rm", "-r", "/opt/old"], check=True)

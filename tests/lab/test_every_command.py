@@ -60,87 +60,89 @@ def kinds(manifests):
     return {document["kind"] for document in yaml.safe_load_all(manifests) if document}
 
 
-def the_lab(desk):
-    desk.at_lab("up", "--nodes", "1")
-    desk.lab = Lab(desk.lab.name)
-    desk.at_lab("unplug", "m1")
-    desk.at_lab("plug", "m1")
-    desk.at_lab("crash", "m1")
-    assert desk.lab.host_pid("m1") is None
-    desk.at_lab("boot", "m1")
-    desk.lab.wait_healthy(120)
-    desk.at_lab("fill", "--objects", "10")
-    assert "m1" in desk.at_lab("status")
-    desk.put("era", "kept")
-    desk.kubectl("create", "configmap", "prices", "--from-literal=tea=3")
-    desk.at_lab("snapshot", desk.snapshot)
+def the_lab(responder):
+    responder.at_lab("up", "--nodes", "1")
+    responder.lab = Lab(responder.lab.name)
+    responder.at_lab("unplug", "m1")
+    responder.at_lab("plug", "m1")
+    responder.at_lab("crash", "m1")
+    assert responder.lab.host_pid("m1") is None
+    responder.at_lab("boot", "m1")
+    responder.lab.wait_healthy(120)
+    responder.at_lab("fill", "--objects", "10")
+    assert "m1" in responder.at_lab("status")
+    responder.put("era", "kept")
+    responder.kubectl("create", "configmap", "prices", "--from-literal=tea=3")
+    responder.at_lab("snapshot", responder.snapshot)
 
 
-def the_backups(desk):
-    desk.store.mkdir()
-    plan = desk.write_backup(schedule={"image": "registry.example/runbook:1"})
-    desk.runbook("snapshot", "verify", desk.snapshot)
-    desk.runbook("snapshot", "push", desk.snapshot, plan)
-    desk.runbook("snapshot", "save", plan)
-    desk.runbook("snapshot", "prune", plan, "--yes")
-    assert len(desk.listed()["snapshots"]) == 2
-    desk.runbook("snapshot", "follow", plan, "--once")
-    desk.runbook("snapshot", "fetch", f"file://{desk.store}?latest=verified", "-o", "fetched.db")
-    assert "tea" in desk.says("snapshot", "extract", "fetched.db", "configmap/default/prices")
-    assert "CronJob" in kinds(desk.says("snapshot", "schedule", plan, "--etcd-image", "registry.example/etcd:3.5.16"))
+def the_backups(responder):
+    responder.store.mkdir()
+    plan = responder.write_backup(schedule={"image": "registry.example/runbook:1"})
+    responder.runbook("snapshot", "verify", responder.snapshot)
+    responder.runbook("snapshot", "push", responder.snapshot, plan)
+    responder.runbook("snapshot", "save", plan)
+    responder.runbook("snapshot", "prune", plan, "--yes")
+    assert len(responder.listed()["snapshots"]) == 2
+    responder.runbook("snapshot", "follow", plan, "--once")
+    responder.runbook("snapshot", "fetch", f"file://{responder.store}?latest=verified", "-o", "fetched.db")
+    assert "tea" in responder.says("snapshot", "extract", "fetched.db", "configmap/default/prices")
+    assert "CronJob" in kinds(
+        responder.says("snapshot", "schedule", plan, "--etcd-image", "registry.example/etcd:3.5.16")
+    )
 
 
-def the_drills(desk):
-    key, store, evidence = desk.home / "sign", {"url": f"file://{desk.store}"}, desk.home / "evidence"
+def the_drills(responder):
+    key, store, evidence = responder.home / "sign", {"url": f"file://{responder.store}"}, responder.home / "evidence"
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
     evidence.mkdir()
     kept, trust = {"url": f"file://{evidence}", "sign": str(key)}, ("--allowed-signers", f"{key}.pub")
-    drill = desk.write("drill.yaml", "EtcdDrill", store=store, level="data", evidence=kept)
-    desk.runbook("drill", "fetch-etcd", *desk.login, "-o", "etcd")
-    desk.runbook("drill", "run", drill, "--etcd", "etcd")
-    assert "OnCalendar" in desk.says("drill", "schedule", drill, "--systemd")
-    desk.runbook("drill", "fetch-apiserver", *desk.login, "-o", "kube-apiserver")
-    desk.runbook("evidence", "verify", next(evidence.rglob("*.drill.json")), *trust)
-    assert "test" in desk.says("evidence", "list", kept["url"], *trust)
-    fleet = desk.write("fleet.yaml", "Fleet", clusters=[{"name": "test", "store": store}], evidence=kept)
-    desk.runbook("fleet", "drill", fleet)
-    desk.runbook("fleet", "verify", fleet)
-    desk.runbook("fleet", "report", fleet, *trust, "--exit-code")
+    drill = responder.write("drill.yaml", "EtcdDrill", store=store, level="data", evidence=kept)
+    responder.runbook("drill", "fetch-etcd", *responder.login, "-o", "etcd")
+    responder.runbook("drill", "run", drill, "--etcd", "etcd")
+    assert "OnCalendar" in responder.says("drill", "schedule", drill, "--systemd")
+    responder.runbook("drill", "fetch-apiserver", *responder.login, "-o", "kube-apiserver")
+    responder.runbook("evidence", "verify", next(evidence.rglob("*.drill.json")), *trust)
+    assert "test" in responder.says("evidence", "list", kept["url"], *trust)
+    fleet = responder.write("fleet.yaml", "Fleet", clusters=[{"name": "test", "store": store}], evidence=kept)
+    responder.runbook("fleet", "drill", fleet)
+    responder.runbook("fleet", "verify", fleet)
+    responder.runbook("fleet", "report", fleet, *trust, "--exit-code")
     schedule = {"image": "registry.example/runbook:1", "keys": "keys", "networks": ["10.0.8.0/24"]}
     far = {"url": "s3://backups/evidence", "sign": "/etc/runbook/keys/sign"}
     clusters = [{"name": "test", "store": {"url": "s3://backups/test"}}]
-    fleet = desk.write("far.yaml", "Fleet", clusters=clusters, evidence=far, schedule=schedule)
-    assert "CronJob" in kinds(desk.says("fleet", "schedule", fleet))
+    fleet = responder.write("far.yaml", "Fleet", clusters=clusters, evidence=far, schedule=schedule)
+    assert "CronJob" in kinds(responder.says("fleet", "schedule", fleet))
 
 
-def the_undelete(desk):
-    desk.kubectl("delete", "configmap", "prices")
-    desk.runbook("undelete", "configmap/default/prices", *desk.login, "--yes")
-    assert "tea" in desk.kubectl("get", "configmap", "prices", "-o", "json")
-    desk.runbook("finish", "--yes")
-    desk.forget_runs()
+def the_undelete(responder):
+    responder.kubectl("delete", "configmap", "prices")
+    responder.runbook("undelete", "configmap/default/prices", *responder.login, "--yes")
+    assert "tea" in responder.kubectl("get", "configmap", "prices", "-o", "json")
+    responder.runbook("finish", "--yes")
+    responder.forget_runs()
 
 
-def the_restore(desk):
-    desk.kubectl("delete", "configmap", "prices")
-    desk.put("era", "lost")
-    desk.put("after", "the snapshot")
-    revision = desk.revision("m1")
-    assert "prices" in desk.says("history", *desk.login, "--deleted")
-    assert desk.data("triage", *desk.login, "-o", "ways")["members"][0]["data"] == "intact"
-    desk.runbook("init", *desk.login, "--snapshot", desk.snapshot, "-o", desk.plan)
-    desk.runbook("validate", desk.plan)
-    assert "prices" in desk.runbook("snapshot", "diff", desk.snapshot, desk.plan, code=None).stdout
-    digest = desk.data("preview", desk.plan)["digest"]
-    desk.kill_at(("run", desk.plan, "--approve", digest), lambda line: line.get("step") == "SwapData")
-    (desk.home / "state").rename(desk.home / "lost laptop")
-    desk.runbook("adopt", *desk.login)
-    desk.runbook("resume", "--yes")
-    desk.assert_restored(BUMP)
-    run = desk.status()["run"]
-    assert run in desk.says("runs")
-    assert run in desk.says("report")
-    with desk.popen("serve", "--output", "json") as server:
+def the_restore(responder):
+    responder.kubectl("delete", "configmap", "prices")
+    responder.put("era", "lost")
+    responder.put("after", "the snapshot")
+    revision = responder.revision("m1")
+    assert "prices" in responder.says("history", *responder.login, "--deleted")
+    assert responder.data("triage", *responder.login, "-o", "ways")["members"][0]["data"] == "intact"
+    responder.runbook("init", *responder.login, "--snapshot", responder.snapshot, "-o", responder.plan)
+    responder.runbook("validate", responder.plan)
+    assert "prices" in responder.runbook("snapshot", "diff", responder.snapshot, responder.plan, code=None).stdout
+    digest = responder.data("preview", responder.plan)["digest"]
+    responder.kill_at(("run", responder.plan, "--approve", digest), lambda line: line.get("step") == "SwapData")
+    (responder.home / "state").rename(responder.home / "lost laptop")
+    responder.runbook("adopt", *responder.login)
+    responder.runbook("resume", "--yes")
+    responder.assert_restored(BUMP)
+    run = responder.status()["run"]
+    assert run in responder.says("runs")
+    assert run in responder.says("report")
+    with responder.popen("serve", "--output", "json") as server:
         try:
             said = ""
             while not said.rstrip().endswith("}"):
@@ -150,25 +152,25 @@ def the_restore(desk):
                 assert page.status == 200
         finally:
             server.kill()
-    desk.runbook("diagnose", run, "-o", "diagnosis.tar.zst")
-    assert (desk.home / "diagnosis.tar.zst").stat().st_size
-    desk.runbook("rollback", "--discard-writes", "--yes")
-    desk.assert_old(revision)
-    desk.runbook("finish", "--yes")
-    assert not any(run in line for line in desk.tree())
+    responder.runbook("diagnose", run, "-o", "diagnosis.tar.zst")
+    assert (responder.home / "diagnosis.tar.zst").stat().st_size
+    responder.runbook("rollback", "--discard-writes", "--yes")
+    responder.assert_old(revision)
+    responder.runbook("finish", "--yes")
+    assert not any(run in line for line in responder.tree())
 
 
 def test_one_story_has_them_all(tmp_path, monkeypatch):
-    desk = Typist(Lab(f"{NAME}-all"), tmp_path)
-    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(desk.identity))
+    responder = Typist(Lab(f"{NAME}-all"), tmp_path)
+    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(responder.identity))
     try:
-        the_lab(desk)
-        the_backups(desk)
-        the_drills(desk)
-        the_undelete(desk)
-        the_restore(desk)
+        the_lab(responder)
+        the_backups(responder)
+        the_drills(responder)
+        the_undelete(responder)
+        the_restore(responder)
     finally:
-        desk.at_lab("down")
-    assert "properties" in json.loads(desk.says("schema", "restore"))
-    assert "runbook" in desk.says("completion", "bash")
-    assert set(commands(cli)) - desk.typed == {("demo",)}, "the demo has hosts of its own, and tests/demo types it"
+        responder.at_lab("down")
+    assert "properties" in json.loads(responder.says("schema", "restore"))
+    assert "runbook" in responder.says("completion", "bash")
+    assert set(commands(cli)) - responder.typed == {("demo",)}, "the demo has hosts of its own, and tests/demo types it"

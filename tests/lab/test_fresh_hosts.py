@@ -23,12 +23,12 @@ FIFTH = f"{MANIFESTS}/fifth.yaml"
 FILES = "find /etc/kubernetes /var/lib/etcd ! -type d | sort; crictl ps -q"
 
 
-def on(desk: Keeper, script: str) -> list[str]:
-    return [desk.lab.exec(host.name, ["sh", "-c", script], check=True).stdout for host in desk.lab.nodes]
+def on(responder: Keeper, script: str) -> list[str]:
+    return [responder.lab.exec(host.name, ["sh", "-c", script], check=True).stdout for host in responder.lab.nodes]
 
 
 @pytest.fixture
-def desk(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Keeper:
+def responder(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Keeper:
     """The hosts are empty, and the store has a snapshot with a bundle."""
     made = Keeper(fresh_lab(), tmp_path)
     made.store.mkdir(mode=0o700)
@@ -40,112 +40,120 @@ def desk(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Keeper:
     return made
 
 
-def init(desk: Keeper, code: int = 0, count: int = 3) -> dict:
-    lab = desk.lab
+def init(responder: Keeper, code: int = 0, count: int = 3) -> dict:
+    lab = responder.lab
     hosts = [word for host in lab.nodes[:count] for word in ("--host", f"root@{host.ip}")]
     login = ("--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
-    options = ("--snapshot", f"file://{desk.store}?latest", "-o", desk.plan, "--force", "--output=json")
-    return json.loads(desk.runbook("init", "--fresh-hosts", *hosts, *login, *options, code=code).stdout)
+    options = ("--snapshot", f"file://{responder.store}?latest", "-o", responder.plan, "--force", "--output=json")
+    return json.loads(responder.runbook("init", "--fresh-hosts", *hosts, *login, *options, code=code).stdout)
 
 
-def save_an_incomplete_bundle(desk: Keeper) -> None:
+def save_an_incomplete_bundle(responder: Keeper) -> None:
     """The restore then takes the missing key from the earlier bundle."""
-    on(desk, "rm /etc/kubernetes/pki/front-proxy-ca.key")
-    assert json.loads(desk.save(code=3).stdout)["reference"] == "bundle-not-stored"
-    assert metrics.read(metrics.file(desk.home, "test"))["last_run_success"] == 0
-    stored = sorted(desk.listed()["snapshots"], key=lambda one: one["at"])
+    on(responder, "rm /etc/kubernetes/pki/front-proxy-ca.key")
+    assert json.loads(responder.save(code=3).stdout)["reference"] == "bundle-not-stored"
+    assert metrics.read(metrics.file(responder.home, "test"))["last_run_success"] == 0
+    stored = sorted(responder.listed()["snapshots"], key=lambda one: one["at"])
     assert [(one["good"], one["bundle"]["complete"]) for one in stored] == [(True, True), (True, False)]
 
 
-def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(desk: Keeper) -> None:
-    key = on(desk, "cat /etc/kubernetes/pki/ca.key")[0]
-    assert init(desk, 3)["reference"] == "host-not-fresh"
+def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: Keeper) -> None:
+    key = on(responder, "cat /etc/kubernetes/pki/ca.key")[0]
+    assert init(responder, 3)["reference"] == "host-not-fresh"
     binding = "/registry/clusterrolebindings/kubeadm:apiserver-kubelet-client"  # which a later kubeadm relies on
-    assert not desk.get("m1", binding)
-    save_an_incomplete_bundle(desk)
-    on(desk, f"kubeadm reset --force; echo other > {POLICY}")
-    empty = on(desk, FILES)
-    assert init(desk)["plan"]["spec"]["restore"]["freshHosts"]["removeNodes"] == ["m1", "m2", "m3"]
-    assert "audit.yaml" in desk.runbook("preview", desk.plan).stdout
-    desk.kill_at(("run", desk.plan, "--yes", "--verbose", "--log-file", desk.home / "log"), begins("WriteFiles"))
-    desk.runbook("resume")
-    desk.lab.wait_healthy(60)
-    assert on(desk, f"cat /etc/kubernetes/pki/ca.key {POLICY}") == [f"{key}kind: Policy\n"] * 3
-    assert on(desk, f"ls {FIFTH}") == [f"{FIFTH}\n"] * 3
-    assert "system:kubelet-api-admin" in desk.get("m1", binding)
-    own = on(desk, f"grep -e --advertise-address {MANIFESTS}/kube-apiserver.yaml")
-    assert [line.strip().rpartition("=")[2] for line in own] == [host.ip for host in desk.lab.nodes]
+    assert not responder.get("m1", binding)
+    save_an_incomplete_bundle(responder)
+    on(responder, f"kubeadm reset --force; echo other > {POLICY}")
+    empty = on(responder, FILES)
+    assert init(responder)["plan"]["spec"]["restore"]["freshHosts"]["removeNodes"] == ["m1", "m2", "m3"]
+    assert "audit.yaml" in responder.runbook("preview", responder.plan).stdout
+    responder.kill_at(
+        ("run", responder.plan, "--yes", "--verbose", "--log-file", responder.home / "log"), begins("WriteFiles")
+    )
+    responder.runbook("resume")
+    responder.lab.wait_healthy(60)
+    assert on(responder, f"cat /etc/kubernetes/pki/ca.key {POLICY}") == [f"{key}kind: Policy\n"] * 3
+    assert on(responder, f"ls {FIFTH}") == [f"{FIFTH}\n"] * 3
+    assert "system:kubelet-api-admin" in responder.get("m1", binding)
+    own = on(responder, f"grep -e --advertise-address {MANIFESTS}/kube-apiserver.yaml")
+    assert [line.strip().rpartition("=")[2] for line in own] == [host.ip for host in responder.lab.nodes]
     parts = (key.splitlines()[1], base64.b64encode(key.encode()).decode()[48:100])
-    here = b"".join(file.read_bytes() for file in desk.home.rglob("*") if file.is_file()).decode(errors="replace")
-    there = "".join(on(desk, "find /var/lib/etcd-runbook -type f -size -200k -exec cat {} +"))
+    here = b"".join(file.read_bytes() for file in responder.home.rglob("*") if file.is_file()).decode(errors="replace")
+    there = "".join(on(responder, "find /var/lib/etcd-runbook -type f -size -200k -exec cat {} +"))
     assert not [part for part in parts if part in here or part in there]
 
-    desk.runbook("rollback", code=2)
-    desk.runbook("rollback", "--discard-writes")
-    desk.runbook("finish", "--yes")
-    assert (on(desk, FILES), on(desk, f"cat {POLICY}"), on(desk, LEFT)) == (empty, ["other\n"] * 3, [""] * 3)
+    responder.runbook("rollback", code=2)
+    responder.runbook("rollback", "--discard-writes")
+    responder.runbook("finish", "--yes")
+    assert (on(responder, FILES), on(responder, f"cat {POLICY}"), on(responder, LEFT)) == (
+        empty,
+        ["other\n"] * 3,
+        [""] * 3,
+    )
 
 
-def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(desk: Keeper, monkeypatch) -> None:
+def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(responder: Keeper, monkeypatch) -> None:
     monkeypatch.delenv("RUNBOOK_AGE_IDENTITY")
-    team = yaml.safe_load(desk.backup.read_text()) | {"kind": "EtcdRestore"}
+    team = yaml.safe_load(responder.backup.read_text()) | {"kind": "EtcdRestore"}
     team["spec"] = {
         **{key: team["spec"][key] for key in ("nodes", "ssh")},
-        "snapshot": {"from": f"file://{desk.store}?latest", "identityFile": str(desk.identity)},
+        "snapshot": {"from": f"file://{responder.store}?latest", "identityFile": str(responder.identity)},
         "steps": [{"name": "tell", "at": "after-verify", "run": "touch told"}],
     }
-    file = desk.home / "git/team.yaml"
+    file = responder.home / "git/team.yaml"
     file.parent.mkdir()
     file.write_text(yaml.safe_dump(team))
-    on(desk, "kubeadm reset --force")
-    report = json.loads(desk.runbook("triage", file, "--output=json").stdout)
-    desk.runbook(*shlex.split(report["ways"][0]["steps"][0]["command"])[1:], cwd=desk.home)
-    desk.runbook("run", desk.home / "new-machines.yaml", "--yes")
+    on(responder, "kubeadm reset --force")
+    report = json.loads(responder.runbook("triage", file, "--output=json").stdout)
+    responder.runbook(*shlex.split(report["ways"][0]["steps"][0]["command"])[1:], cwd=responder.home)
+    responder.runbook("run", responder.home / "new-machines.yaml", "--yes")
     assert file.with_name("told").exists()
 
 
-def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(desk: Keeper) -> None:
-    on(desk, "kubeadm reset --force")
-    plan = init(desk)["plan"]
+def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(responder: Keeper) -> None:
+    on(responder, "kubeadm reset --force")
+    plan = init(responder)["plan"]
     plan["spec"]["restore"]["freshHosts"]["files"].remove(POLICY)
     plan["spec"]["restore"]["freshHosts"]["removeNodes"][2] = "m33"
-    desk.plan.write_text(yaml.safe_dump(plan))
-    desk.lab.exec("m2", ["mkdir", "/var/lib/etcd/member"], check=True)
-    before = on(desk, FILES)
-    found = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json", code=3).stdout)["findings"]
+    responder.plan.write_text(yaml.safe_dump(plan))
+    responder.lab.exec("m2", ["mkdir", "/var/lib/etcd/member"], check=True)
+    before = on(responder, FILES)
+    found = json.loads(responder.runbook("preview", "--check", responder.plan, "--output=json", code=3).stdout)[
+        "findings"
+    ]
     (odd,) = (one["saw"] for one in found if (one["check"], one["severity"]) == ("BundleFits", "warns"))
     assert odd == "the snapshot has no Node m33; these Nodes of lost control planes stay: m3"
-    desk.runbook("run", desk.plan, "--yes", code=3)
-    desk.blocker("BundleFits", POLICY)
-    desk.blocker("NewMachines", "/var/lib/etcd/member")
-    assert on(desk, FILES) == before
+    responder.runbook("run", responder.plan, "--yes", code=3)
+    responder.blocker("BundleFits", POLICY)
+    responder.blocker("NewMachines", "/var/lib/etcd/member")
+    assert on(responder, FILES) == before
 
 
-def test_new_machines_do_not_take_the_addresses_of_a_cluster_whose_last_member_runs(desk: Keeper) -> None:
+def test_new_machines_do_not_take_the_addresses_of_a_cluster_whose_last_member_runs(responder: Keeper) -> None:
     for name in ("m1", "m2"):
-        desk.lab.exec(name, ["kubeadm", "reset", "--force"], check=True)
-    desk.lab.exec("m3", ["rm", f"{MANIFESTS}/kube-apiserver.yaml"], check=True)
-    plan = init(desk, count=2)["plan"]
+        responder.lab.exec(name, ["kubeadm", "reset", "--force"], check=True)
+    responder.lab.exec("m3", ["rm", f"{MANIFESTS}/kube-apiserver.yaml"], check=True)
+    plan = init(responder, count=2)["plan"]
     plan["spec"]["restore"]["freshHosts"]["endpoint"] = "10.0.1.10:8443"
-    desk.plan.write_text(yaml.safe_dump(plan))
-    desk.runbook("run", desk.plan, "--yes", code=3)
-    desk.blocker("Peers", "10.0.1.12")
-    desk.blocker("EndpointServed", "8443")
+    responder.plan.write_text(yaml.safe_dump(plan))
+    responder.runbook("run", responder.plan, "--yes", code=3)
+    responder.blocker("Peers", "10.0.1.12")
+    responder.blocker("EndpointServed", "8443")
 
 
-def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(desk: Keeper) -> None:
+def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(responder: Keeper) -> None:
     """The lab's API server calls no webhook, so kubectl gives the real one's answer."""
     for key, body in webhook("nodes").items():
-        desk.put(f"/registry/{key}", json.dumps(body))
-    desk.save()
-    on(desk, "kubeadm reset --force")
+        responder.put(f"/registry/{key}", json.dumps(body))
+    responder.save()
+    on(responder, "kubeadm reset --force")
     refusing = f"""#!/bin/sh\ncase $* in *'delete node'*) echo '{FAILURE}' >&2; exit 1 ;; esac\nexec "$0.real" "$@"\n"""
     wrap = 'k=$(command -v kubectl); mv "$k" "$k.real" && cat > "$k" && chmod 755 "$k"'
-    desk.lab.exec("m1", ["sh", "-c", wrap], refusing, check=True)
-    init(desk)
-    said = desk.runbook("run", desk.plan, "--yes", code=4).stderr
+    responder.lab.exec("m1", ["sh", "-c", wrap], refusing, check=True)
+    init(responder)
+    said = responder.runbook("run", responder.plan, "--yes", code=4).stderr
     print(said)
     assert said.index(SUSPEND) < said.index("failed calling webhook") < said.rindex(SUSPEND)
-    assert desk.status()["next"][0] == SUSPEND
-    desk.lab.exec("m1", ["sh", "-c", 'k=$(command -v kubectl); mv "$k.real" "$k"'], check=True)
-    desk.runbook("resume")
+    assert responder.status()["next"][0] == SUSPEND
+    responder.lab.exec("m1", ["sh", "-c", 'k=$(command -v kubectl); mv "$k.real" "$k"'], check=True)
+    responder.runbook("resume")

@@ -13,7 +13,7 @@ from runbook.hosts import remote_command
 from runbook.model.step import Action, Command
 from tests.lab import hosts_kit
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, ask, do, meanwhile
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.lab
 bench = hosts_kit.bench

@@ -25,9 +25,9 @@ from tests.lab import hosts_kit
 from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, ask, do, meanwhile
 from tests.lab.kit import mentions
-from tests.patience import patient
 from tests.support import known_hosts_file
-from tests.waits import set_waits
+from tests.support.patience import patient
+from tests.support.waits import set_waits
 
 hosts_file = known_hosts_file.hosts_file
 

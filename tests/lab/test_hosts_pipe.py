@@ -22,10 +22,10 @@ from runbook.model.trouble import HostFailureCause
 from tests.lab import hosts_kit
 from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, meanwhile
-from tests.patience import patient
 from tests.support import lab_uploads
 from tests.support.lab_uploads import DEST, large_sha, one, only_a_part, there, wait_for_half
-from tests.waits import set_waits
+from tests.support.patience import patient
+from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.lab
 bench = hosts_kit.bench

@@ -16,7 +16,7 @@ from runbook.hosts.connection import Link
 from runbook.hosts.fabric_login import open_tcp
 from runbook.hosts.route import find_route
 from runbook.hosts.traffic import SILENCE_THRESHOLD, silence_by_host, watch_host
-from tests.patience import patient
+from tests.support.patience import patient
 
 pytestmark = pytest.mark.lab
 SPACE = f"silent{os.getpid()}"

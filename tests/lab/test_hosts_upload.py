@@ -18,7 +18,7 @@ from tests.lab import hosts_kit
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, do, meanwhile
 from tests.support import lab_uploads
 from tests.support.lab_uploads import DEST, large_sha, one, only_a_part, there, wait_for_half
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 large = lab_uploads.large
 

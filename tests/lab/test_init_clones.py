@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.lab.kit import Desk, mentions
+from tests.lab.kit import LabResponder, mentions
 
 pytestmark = pytest.mark.lab
 
@@ -31,89 +31,91 @@ def clones() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def desk(clones: Lab, tmp_path: Path) -> Desk:
-    desk = Desk(clones, tmp_path)
-    clones.snapshot(desk.snapshot)
-    return desk
+def responder(clones: Lab, tmp_path: Path) -> LabResponder:
+    responder = LabResponder(clones, tmp_path)
+    clones.snapshot(responder.snapshot)
+    return responder
 
 
-def sh(desk: Desk, host: str, text: str) -> str:
-    return desk.lab.exec(host, ["sh", "-c", text], check=True).stdout
+def sh(responder: LabResponder, host: str, text: str) -> str:
+    return responder.lab.exec(host, ["sh", "-c", text], check=True).stdout
 
 
-def init(desk: Desk, *hosts: str, code: int = 0) -> str:
+def init(responder: LabResponder, *hosts: str, code: int = 0) -> str:
     """What the command says on standard error."""
     words = [w for h in hosts for w in ("--host", f"root@{h}")]
-    keys = ("--identity-file", desk.lab.identity, "--known-hosts-file", desk.lab.known_hosts)
-    return desk.runbook("init", *words, *keys, "--snapshot", desk.snapshot, "-o", desk.plan, code=code).stderr
+    keys = ("--identity-file", responder.lab.identity, "--known-hosts-file", responder.lab.known_hosts)
+    return responder.runbook(
+        "init", *words, *keys, "--snapshot", responder.snapshot, "-o", responder.plan, code=code
+    ).stderr
 
 
 @contextlib.contextmanager
-def known(desk: Desk, text: str) -> Iterator[None]:
+def known(responder: LabResponder, text: str) -> Iterator[None]:
     """The responder's known hosts are these for a while; the file's place is what leads into the lab's network."""
-    before = desk.lab.known_hosts.read_text()
-    desk.lab.known_hosts.write_text(text)
+    before = responder.lab.known_hosts.read_text()
+    responder.lab.known_hosts.write_text(text)
     try:
         yield
     finally:
-        desk.lab.known_hosts.write_text(before)
+        responder.lab.known_hosts.write_text(before)
 
 
-def nodes(desk: Desk) -> list[str]:
-    return [node["name"] for node in yaml.safe_load(desk.plan.read_text())["spec"]["nodes"]]
+def nodes(responder: LabResponder) -> list[str]:
+    return [node["name"] for node in yaml.safe_load(responder.plan.read_text())["spec"]["nodes"]]
 
 
-def test_three_hosts_of_one_machine_id(desk: Desk) -> None:
+def test_three_hosts_of_one_machine_id(responder: LabResponder) -> None:
     for host in ("m1", "m2", "m3"):
-        sh(desk, host, f"echo {ID} > /etc/machine-id")
-    warned = init(desk, "10.0.1.10", "10.0.1.11", "10.0.1.12")
-    assert nodes(desk) == ["m1", "m2", "m3"]
+        sh(responder, host, f"echo {ID} > /etc/machine-id")
+    warned = init(responder, "10.0.1.10", "10.0.1.11", "10.0.1.12")
+    assert nodes(responder) == ["m1", "m2", "m3"]
     assert "machine-id" in warned
-    desk.runbook("preview", "--check", desk.plan)
+    responder.runbook("preview", "--check", responder.plan)
 
 
-def test_one_host_by_two_addresses(desk: Desk) -> None:
+def test_one_host_by_two_addresses(responder: LabResponder) -> None:
     link = "dev $(ip -o -4 addr show scope global | awk '{print $2; exit}')"
     again = "kill -HUP $(cat /run/sshd.pid); sleep 1"
     listen = "ListenAddress 10.0.1.60"
-    sh(desk, "m1", f"ip addr add 10.0.1.60/24 {link}; echo '{listen}' >> /etc/ssh/sshd_config; {again}")
-    kind, key, *_ = sh(desk, "m1", f"cat {KEY}.pub").split()
+    sh(responder, "m1", f"ip addr add 10.0.1.60/24 {link}; echo '{listen}' >> /etc/ssh/sshd_config; {again}")
+    kind, key, *_ = sh(responder, "m1", f"cat {KEY}.pub").split()
     try:
-        with known(desk, f"{desk.lab.known_hosts.read_text()}\n10.0.1.60 {kind} {key}\n"):
-            said = init(desk, "10.0.1.10", "10.0.1.11", "10.0.1.60", "10.0.1.12", code=2)
+        with known(responder, f"{responder.lab.known_hosts.read_text()}\n10.0.1.60 {kind} {key}\n"):
+            said = init(responder, "10.0.1.10", "10.0.1.11", "10.0.1.60", "10.0.1.12", code=2)
     finally:
-        sh(desk, "m1", f"sed -i '/^{listen}$/d' /etc/ssh/sshd_config; {again}; ip addr del 10.0.1.60/24 {link}")
+        sh(responder, "m1", f"sed -i '/^{listen}$/d' /etc/ssh/sshd_config; {again}; ip addr del 10.0.1.60/24 {link}")
     assert "host-given-twice" in said
     assert mentions(said, "Error: ", "--host root@10.0.1.10", "--host root@10.0.1.60")
-    assert not desk.plan.exists()
+    assert not responder.plan.exists()
     retry = said.partition("Type next:")[2]
     assert "10.0.1.60" not in retry
     assert all(ip in retry for ip in ("10.0.1.10", "10.0.1.11", "10.0.1.12"))
 
 
-def test_one_host_typed_twice(desk: Desk) -> None:
-    said = init(desk, "10.0.1.10", "10.0.1.11", "10.0.1.11", "10.0.1.12", code=2)
+def test_one_host_typed_twice(responder: LabResponder) -> None:
+    said = init(responder, "10.0.1.10", "10.0.1.11", "10.0.1.11", "10.0.1.12", code=2)
     assert "host-given-twice" in said
-    assert not desk.plan.exists()
+    assert not responder.plan.exists()
 
 
-def test_two_hosts_with_the_same_ssh_host_key(desk: Desk) -> None:
-    own = {name: sh(desk, "m2", f"cat {KEY}{name}") for name in ("", ".pub")}
-    other = {name: sh(desk, "m1", f"cat {KEY}{name}") for name in ("", ".pub")}
+def test_two_hosts_with_the_same_ssh_host_key(responder: LabResponder) -> None:
+    own = {name: sh(responder, "m2", f"cat {KEY}{name}") for name in ("", ".pub")}
+    other = {name: sh(responder, "m1", f"cat {KEY}{name}") for name in ("", ".pub")}
 
     def put(keys: dict[str, str]) -> None:
         for name, text in keys.items():
-            desk.lab.exec("m2", ["sh", "-c", f"cat > {KEY}{name}"], text, check=True)
-        sh(desk, "m2", "kill -HUP $(cat /run/sshd.pid); sleep 1")
+            responder.lab.exec("m2", ["sh", "-c", f"cat > {KEY}{name}"], text, check=True)
+        sh(responder, "m2", "kill -HUP $(cat /run/sshd.pid); sleep 1")
 
     kind, key, *_ = other[".pub"].split()
-    third = sh(desk, "m3", f"cat {KEY}.pub").split()
+    third = sh(responder, "m3", f"cat {KEY}.pub").split()
     keys = [f"10.0.1.{n} {kind} {key}\n" for n in (10, 11)] + [f"10.0.1.12 {third[0]} {third[1]}\n"]
     put(other)
     try:
-        with known(desk, "".join(keys)):
-            warned = init(desk, "10.0.1.10", "10.0.1.11", "10.0.1.12")
+        with known(responder, "".join(keys)):
+            warned = init(responder, "10.0.1.10", "10.0.1.11", "10.0.1.12")
     finally:
         put(own)
-    assert nodes(desk) == ["m1", "m2", "m3"]
+    assert nodes(responder) == ["m1", "m2", "m3"]
     assert "ssh-keygen -A" in warned

@@ -62,91 +62,99 @@ def operator(home: Path, nodes: int, api_hosts: int = 0) -> Iterator[Operator]:
         Lab(f"{NAME}-installer").down()
 
 
-def back_up(desk: Operator) -> Path:
+def back_up(responder: Operator) -> Path:
     """Write a backup plan with `init`, save a snapshot, and return its metadata file."""
-    plan, store = desk.home / "backup.yaml", desk.home / "store"
-    desk.runbook("init", "--kind=backup", *desk.logins(), "--store", store, "--key", desk.home / "key", "-o", plan)
-    desk.runbook("snapshot", "save", plan)
+    plan, store = responder.home / "backup.yaml", responder.home / "store"
+    responder.runbook(
+        "init", "--kind=backup", *responder.logins(), "--store", store, "--key", responder.home / "key", "-o", plan
+    )
+    responder.runbook("snapshot", "save", plan)
     (sidecar,) = store.rglob("*.json")
     return sidecar
 
 
 def test_manifests_keep_their_names(tmp_path: Path) -> None:
-    with operator(tmp_path, nodes=2) as desk:
+    with operator(tmp_path, nodes=2) as responder:
         for host, names in NAMES.items():
             for program, name in zip(PROGRAMS, names, strict=True):
-                on(desk, host, f"cd {MANIFESTS}; [ -e '{name}' ] || mv {program}.yaml '{name}'")
-        as_json = json.dumps(yaml.safe_load(on(desk, "m1", f"cat {MANIFESTS}/api.json")))
-        desk.lab.exec("m1", ["sh", "-c", f"cd {MANIFESTS}; cat > .new; mv .new api.json"], as_json, check=True)
-        before = desk.files()
-        desk.take_snapshot()
-        desk.runbook("init", *desk.logins(), "--snapshot", desk.snapshot, "-o", desk.plan)
-        desk.serves("lost")
-        assert json.loads(back_up(desk).read_text())["bundle"]["complete"]
-        assert desk.triage()["recommended"] == "nothing"
+                on(responder, host, f"cd {MANIFESTS}; [ -e '{name}' ] || mv {program}.yaml '{name}'")
+        as_json = json.dumps(yaml.safe_load(on(responder, "m1", f"cat {MANIFESTS}/api.json")))
+        responder.lab.exec("m1", ["sh", "-c", f"cd {MANIFESTS}; cat > .new; mv .new api.json"], as_json, check=True)
+        before = responder.files()
+        responder.take_snapshot()
+        responder.runbook("init", *responder.logins(), "--snapshot", responder.snapshot, "-o", responder.plan)
+        responder.serves("lost")
+        assert json.loads(back_up(responder).read_text())["bundle"]["complete"]
+        assert responder.triage()["recommended"] == "nothing"
 
-        on(desk, "m1", f"cd {MANIFESTS}; cp scheduler scheduler.bak")
-        desk.runbook("run", desk.plan, "--yes", code=3)
-        assert desk.blocker("OtherManifests", "scheduler.bak")
-        on(desk, "m1", f"rm {MANIFESTS}/scheduler.bak")
+        on(responder, "m1", f"cd {MANIFESTS}; cp scheduler scheduler.bak")
+        responder.runbook("run", responder.plan, "--yes", code=3)
+        assert responder.blocker("OtherManifests", "scheduler.bak")
+        on(responder, "m1", f"rm {MANIFESTS}/scheduler.bak")
 
-        desk.forget_runs()
-        desk.kill_at(("run", desk.plan, "--yes"), begins("SwapData"))
-        assert not on(desk, "m2", f"ls {MANIFESTS}").strip()
-        desk.runbook("rollback")
-        desk.serves("lost")
-        if not desk.status()["closed"]:
-            desk.runbook("finish", "--yes")
-        assert desk.files() == before
+        responder.forget_runs()
+        responder.kill_at(("run", responder.plan, "--yes"), begins("SwapData"))
+        assert not on(responder, "m2", f"ls {MANIFESTS}").strip()
+        responder.runbook("rollback")
+        responder.serves("lost")
+        if not responder.status()["closed"]:
+            responder.runbook("finish", "--yes")
+        assert responder.files() == before
 
-        desk.forget_runs()
-        desk.kill_at(("run", desk.write_plan(), "--yes"), begins("SwapData"))
-        desk.runbook("resume")
-        desk.serves("kept")
-        desk.runbook("rollback", "--discard-writes")
-        desk.serves("lost")
-        desk.runbook("finish", "--yes")
-        assert desk.files() == before
+        responder.forget_runs()
+        responder.kill_at(("run", responder.write_plan(), "--yes"), begins("SwapData"))
+        responder.runbook("resume")
+        responder.serves("kept")
+        responder.runbook("rollback", "--discard-writes")
+        responder.serves("lost")
+        responder.runbook("finish", "--yes")
+        assert responder.files() == before
 
-        on(desk, "m2", "systemctl stop kubelet; crictl pods -q | xargs -r crictl stopp")
-        assert desk.mend() == ["restart"]
-        desk.serves("lost")
-        assert desk.files() == before
+        on(responder, "m2", "systemctl stop kubelet; crictl pods -q | xargs -r crictl stopp")
+        assert responder.mend() == ["restart"]
+        responder.serves("lost")
+        assert responder.files() == before
 
 
 @pytest.mark.parametrize(("host", "address"), [("m1", "10.0.1.100:12379"), ("a1", "127.0.0.1:2379")])
 def test_etcd_behind_a_load_balancer(tmp_path: Path, host: str, address: str) -> None:
-    with operator(tmp_path, nodes=1, api_hosts=1) as desk:
-        on(desk, "m1", VIRTUAL_IP)
+    with operator(tmp_path, nodes=1, api_hosts=1) as responder:
+        on(responder, "m1", VIRTUAL_IP)
         start = f"cat > /root/balancer.py; setsid python3 /root/balancer.py {address} > /dev/null 2>&1 &"
-        desk.lab.exec(host, ["sh", "-c", start], BALANCER, check=True)
-        on(desk, "a1", f"sed -i 's|etcd-servers=.*|etcd-servers=https://{address}|' {MANIFESTS}/kube-apiserver.yaml")
-        eventually("the API server uses the balancer", lambda: address in on(desk, "a1", "ss -Htn"), 120)
-        desk.lab.wait_healthy(180)
-        desk.take_snapshot()
-        desk.init(desk.snapshot)
-        back_up(desk)
-        healthy = desk.triage()
+        responder.lab.exec(host, ["sh", "-c", start], BALANCER, check=True)
+        on(
+            responder,
+            "a1",
+            f"sed -i 's|etcd-servers=.*|etcd-servers=https://{address}|' {MANIFESTS}/kube-apiserver.yaml",
+        )
+        eventually("the API server uses the balancer", lambda: address in on(responder, "a1", "ss -Htn"), 120)
+        responder.lab.wait_healthy(180)
+        responder.take_snapshot()
+        responder.init(responder.snapshot)
+        back_up(responder)
+        healthy = responder.triage()
         assert healthy["recommended"] == "nothing"
         assert "10.0.1.100" not in json.dumps(healthy["warnings"])
 
-        desk.runbook("run", desk.plan, "--yes")
-        assert not [line for line in desk.lines() if line.get("check") == "ApiServerManifest"], "not even a warning"
-        desk.serves("kept")
-        desk.runbook("rollback", "--discard-writes")
-        desk.serves("lost")
-        desk.runbook("finish", "--yes")
+        responder.runbook("run", responder.plan, "--yes")
+        assert not [line for line in responder.lines() if line.get("check") == "ApiServerManifest"], (
+            "not even a warning"
+        )
+        responder.serves("kept")
+        responder.runbook("rollback", "--discard-writes")
+        responder.serves("lost")
+        responder.runbook("finish", "--yes")
 
-        desk.take_snapshot()
-        on(desk, "m1", DAMAGE)
-        dead = desk.triage("--snapshot", desk.snapshot, "-o", "plans")
-        desk.runbook("run", desk.home / dead["ways"][dead["recommended"]]["plan"], "--yes")
-        desk.lab.wait_healthy(180)
-        assert desk.get("m1", "era") in ("kept", "lost")  # the log may have the later write
-        desk.runbook("finish", "--yes")
+        responder.take_snapshot()
+        on(responder, "m1", DAMAGE)
+        dead = responder.triage("--snapshot", responder.snapshot, "-o", "plans")
+        responder.runbook("run", responder.home / dead["ways"][dead["recommended"]]["plan"], "--yes")
+        responder.lab.wait_healthy(180)
+        assert responder.get("m1", "era") in ("kept", "lost")  # the log may have the later write
+        responder.runbook("finish", "--yes")
 
-        on(desk, "m1", OTHER_ETCD)
-        eventually("the other etcd answers", lambda: on(desk, "a1", f"curl -sf {OTHER_URL}/health"))
-        on(desk, "a1", f"sed -i 's|etcd-servers=.*|etcd-servers={OTHER_URL}|' {MANIFESTS}/kube-apiserver.yaml")
-        desk.runbook("run", desk.plan, "--yes", code=3)
-        assert desk.blocker("ApiServerManifest", OTHER_URL)
+        on(responder, "m1", OTHER_ETCD)
+        eventually("the other etcd answers", lambda: on(responder, "a1", f"curl -sf {OTHER_URL}/health"))
+        on(responder, "a1", f"sed -i 's|etcd-servers=.*|etcd-servers={OTHER_URL}|' {MANIFESTS}/kube-apiserver.yaml")
+        responder.runbook("run", responder.plan, "--yes", code=3)
+        assert responder.blocker("ApiServerManifest", OTHER_URL)

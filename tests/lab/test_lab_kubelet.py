@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from runbook.lab import Lab
-from tests.patience import patient
+from tests.support.patience import patient
 
 from .conftest import eventually
 

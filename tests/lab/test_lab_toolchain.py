@@ -9,7 +9,7 @@ import pytest
 
 from runbook.lab import etcdbuild, toolchain
 from runbook.lab.errors import MissingProgram
-from tests.patience import patient
+from tests.support.patience import patient
 
 pytestmark = pytest.mark.lab
 

@@ -12,7 +12,7 @@ import pytest
 from runbook.cluster import node_listing
 from runbook.model.step import RunInputs, Target
 from runbook.planfile import load
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.support import production_data, slow_line
 from tests.support.lab_backups import Keeper
 from tests.support.ssh_bytes import SshBytes
@@ -22,24 +22,24 @@ MB = int(os.environ.get("RUNBOOK_LINE_MB", "200"))
 
 
 def test_a_hosts_snapshot_travels_once_although_500_workers_are_gone(fresh_lab, tmp_path: Path) -> None:
-    desk = Desk(lab := fresh_lab(nodes=3), tmp_path)
+    responder = LabResponder(lab := fresh_lab(nodes=3), tmp_path)
     production_data.fill(lab, MB)
-    desk.etcdctl("m2", "snapshot", "save", "/root/etcd.db")
+    responder.etcdctl("m2", "snapshot", "save", "/root/etcd.db")
     floor = 3 * len(zlib.compress(Path(f"/proc/{lab.host_pid('m2')}/root/root/etcd.db").read_bytes(), 1))
-    desk.etcdctl("m1", "put", "/registry/widgets/default/late", "lost")
+    responder.etcdctl("m1", "put", "/registry/widgets/default/late", "lost")
     no_route = [{"host": f"10.0.{100 + number // 250}.{1 + number % 250}"} for number in range(500)]
-    plan = desk.write_plan(snapshot={"from": "host://m2/root/etcd.db"}, workers=no_route, verify={})
+    plan = responder.write_plan(snapshot={"from": "host://m2/root/etcd.db"}, workers=no_route, verify={})
     with SshBytes(lab) as moved:
-        desk.runbook("preview", "--check", plan)
-        said = desk.runbook("run", plan, "--yes")
+        responder.runbook("preview", "--check", plan)
+        said = responder.runbook("run", plan, "--yes")
     print(said.stdout, f"{moved.total} bytes; the floor is {floor}")
-    assert not desk.get("m3", "/registry/widgets/default/late")
-    (loss,) = (line for line in desk.lines() if line["event"] == "loss")
+    assert not responder.get("m3", "/registry/widgets/default/late")
+    (loss,) = (line for line in responder.lines() if line["event"] == "loss")
     assert (loss["created"], loss["why"]) == (1, "")
     lost = [line.split()[-1] for line in Path(loss["list"]).read_text().splitlines()]
     assert [name for name in lost if not name.startswith(("pods/kube-system/", "nodes/"))] == ["widgets/default/late"]
     assert floor / 2 < moved.total < 3e6 + 1.2 * floor
-    assert len(json.dumps(desk.lines())) < 500_000
+    assert len(json.dumps(responder.lines())) < 500_000
 
     loaded = load.read(plan.read_bytes(), plan)[0]
     leases = lab.exec(
@@ -53,19 +53,19 @@ def test_a_hosts_snapshot_travels_once_although_500_workers_are_gone(fresh_lab, 
     assert node_listing.parse_nodes(short) == node_listing.parse_nodes(whole)
 
     with SshBytes(lab) as moved:
-        desk.runbook("rollback", "--discard-writes")
+        responder.runbook("rollback", "--discard-writes")
     print(f"the rollback: {moved.total} bytes")
     assert moved.total < 6e6 + 1.5 * floor, "two databases come, and two snapshots go"
-    assert desk.get("m3", "/registry/widgets/default/late") == "lost"
-    desk.runbook("finish", "--yes")
+    assert responder.get("m3", "/registry/widgets/default/late") == "lost"
+    responder.runbook("finish", "--yes")
     assert not (tmp_path / "state/copies").exists()
 
 
 def test_a_backup_over_a_slow_line_is_compressed(fresh_lab, tmp_path: Path) -> None:
-    desk = Keeper(lab := fresh_lab(nodes=1), tmp_path)
-    desk.store.mkdir()
-    size, plan = production_data.fill(lab, 20), desk.write_backup()
+    responder = Keeper(lab := fresh_lab(nodes=1), tmp_path)
+    responder.store.mkdir()
+    size, plan = production_data.fill(lab, 20), responder.write_backup()
     with slow_line.slow_line(lab):
         before = slow_line.moved(lab)
-        desk.runbook("snapshot", "save", plan)
+        responder.runbook("snapshot", "save", plan)
         assert slow_line.moved(lab) - before < 4e6 + size / 2

@@ -10,7 +10,7 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.conftest import NAME
-from tests.lab.kit import Desk, mentions
+from tests.lab.kit import LabResponder, mentions
 from tests.lab.proofkit import sh
 from tests.support.journal_commands import ends
 
@@ -32,37 +32,37 @@ def node() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def desk(node: Lab, tmp_path: Path) -> Desk:
+def responder(node: Lab, tmp_path: Path) -> LabResponder:
     """A snapshot, and a plan with little patience."""
-    desk = Desk(node, tmp_path)
-    desk.take_snapshot()
-    desk.write_plan(timeouts={"quorum": "15s", "apiServer": "15s"})
-    return desk
+    responder = LabResponder(node, tmp_path)
+    responder.take_snapshot()
+    responder.write_plan(timeouts={"quorum": "15s", "apiServer": "15s"})
+    return responder
 
 
-def halted(desk: Desk, container: str) -> str:
+def halted(responder: LabResponder, container: str) -> str:
     """What a resume says, that halts; what it says of a container's end stands in the journal too."""
-    run = desk.lines()[0]["run"]
-    told = desk.runbook("resume", run, code=4).stderr
+    run = responder.lines()[0]["run"]
+    told = responder.runbook("resume", run, code=4).stderr
     ended = re.search(rf" {container} [^;:]*exit code \d+", told)
     assert ended, told
-    assert any(ended[0] in str(line.get("saw")) for line in desk.lines())
-    assert ended[0] in str(desk.status()["hosts"])
+    assert any(ended[0] in str(line.get("saw")) for line in responder.lines())
+    assert ended[0] in str(responder.status()["hosts"])
     return told
 
 
-def test_an_etcd_in_a_crash_loop_and_then_an_api_server(desk: Desk) -> None:
+def test_an_etcd_in_a_crash_loop_and_then_an_api_server(responder: LabResponder) -> None:
     """A certificate of etcd's that went away after the checks, and once it is back, one of the API server's."""
-    desk.kill_at(("run", desk.plan, "--yes"), ends("RestoreAside"))
-    sh(desk.lab, "m1", f"mv {PKI}/etcd/peer.crt /root")
-    told = halted(desk, "etcd")
+    responder.kill_at(("run", responder.plan, "--yes"), ends("RestoreAside"))
+    sh(responder.lab, "m1", f"mv {PKI}/etcd/peer.crt /root")
+    told = halted(responder, "etcd")
     assert mentions(told, ": fatal: ", f"open {PKI}/etcd/peer.crt: no such file or directory")
     assert " restart" in told
     assert "stacktrace" not in told
     # The kubelet waits longer and longer after a container's end, as long as it sees the container.
-    sh(desk.lab, "m1", f"mv /root/peer.crt {PKI}/etcd; mv {PKI}/apiserver.crt /root; {FORGET}")
-    told = halted(desk, "kube-apiserver")
+    sh(responder.lab, "m1", f"mv /root/peer.crt {PKI}/etcd; mv {PKI}/apiserver.crt /root; {FORGET}")
+    told = halted(responder, "kube-apiserver")
     assert mentions(told, "kube-apiserver", "apiserver.crt")
-    sh(desk.lab, "m1", f"mv /root/apiserver.crt {PKI}")
-    desk.runbook("rollback", "--discard-writes")
-    assert desk.get("m1", "era") == "lost"
+    sh(responder.lab, "m1", f"mv /root/apiserver.crt {PKI}")
+    responder.runbook("rollback", "--discard-writes")
+    assert responder.get("m1", "era") == "lost"

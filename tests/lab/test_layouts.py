@@ -42,7 +42,7 @@ def layout(request: pytest.FixtureRequest) -> Iterator[Lab]:
 
 
 @pytest.fixture
-def desk(layout: Lab, tmp_path: Path) -> Operator:
+def responder(layout: Lab, tmp_path: Path) -> Operator:
     found = Operator(layout, tmp_path)
     layout.wait_healthy(180)
     found.take_snapshot()
@@ -50,131 +50,131 @@ def desk(layout: Lab, tmp_path: Path) -> Operator:
 
 
 @pytest.mark.parametrize("part", RESUMED)
-def test_a_restore_and_its_rollback_are_resumed_after_each_command(desk: Operator, part: str) -> None:
-    before, shown = desk.files(), desk.revision("m1")
-    with writing(desk, "m1") as writes:
-        desk.init(desk.snapshot)
-    for words, era in ((("run", desk.plan, "--yes"), "kept"), (("rollback", "--discard-writes"), "lost")):
+def test_a_restore_and_its_rollback_are_resumed_after_each_command(responder: Operator, part: str) -> None:
+    before, shown = responder.files(), responder.revision("m1")
+    with writing(responder, "m1") as writes:
+        responder.init(responder.snapshot)
+    for words, era in ((("run", responder.plan, "--yes"), "kept"), (("rollback", "--discard-writes"), "lost")):
         seen, command = Moments(part), words
-        while desk.killed_at_a_new_moment(command, seen):
+        while responder.killed_at_a_new_moment(command, seen):
             command = ("resume",)
-        desk.runbook("resume")
+        responder.runbook("resume")
         seen.assert_swept(16)
-        desk.serves(era)
-        assert desk.revision("m1") > shown + BUMP // 2
-        shown = desk.revision("m1")
+        responder.serves(era)
+        assert responder.revision("m1") > shown + BUMP // 2
+        shown = responder.revision("m1")
         lost = set(writes.acknowledged) if era == "kept" else set()
-        assert [writes.missing(desk, node.name) for node in desk.lab.nodes] == [lost] * 3
-    desk.runbook("finish", "--yes")
-    assert desk.files() == before
+        assert [writes.missing(responder, node.name) for node in responder.lab.nodes] == [lost] * 3
+    responder.runbook("finish", "--yes")
+    assert responder.files() == before
 
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("part", ROLLED_BACK)
-def test_a_restore_is_rolled_back_after_each_command(desk: Operator, part: int | str) -> None:
-    before, seen = desk.files(), Moments(part)
+def test_a_restore_is_rolled_back_after_each_command(responder: Operator, part: int | str) -> None:
+    before, seen = responder.files(), Moments(part)
     while not seen.is_over:
-        desk.lab.snapshot(desk.snapshot)
-        desk.put("era", era := f"after snapshot {len(seen.tried)}")
-        desk.init(desk.snapshot)
-        desk.forget_runs()
-        found = desk.killed_at_a_new_moment(("run", desk.plan, "--yes"), seen)
-        desk.runbook("rollback", "--discard-writes")
-        desk.serves(era)
-        if not desk.status()["closed"]:
-            desk.runbook("finish", "--yes")
-        assert desk.files() == before, found
+        responder.lab.snapshot(responder.snapshot)
+        responder.put("era", era := f"after snapshot {len(seen.tried)}")
+        responder.init(responder.snapshot)
+        responder.forget_runs()
+        found = responder.killed_at_a_new_moment(("run", responder.plan, "--yes"), seen)
+        responder.runbook("rollback", "--discard-writes")
+        responder.serves(era)
+        if not responder.status()["closed"]:
+            responder.runbook("finish", "--yes")
+        assert responder.files() == before, found
     seen.assert_swept(16)
 
 
-def test_a_reboot_starts_nothing_and_another_machine_takes_over(desk: Operator) -> None:
-    before, lab = desk.files(), desk.lab
-    desk.init(desk.snapshot)
-    desk.kill_at(("run", desk.plan, "--yes"), begins("SwapData"))
+def test_a_reboot_starts_nothing_and_another_machine_takes_over(responder: Operator) -> None:
+    before, lab = responder.files(), responder.lab
+    responder.init(responder.snapshot)
+    responder.kill_at(("run", responder.plan, "--yes"), begins("SwapData"))
     lab.crash("m2")
     lab.boot("m2")
     eventually("m2 answers", lambda: lab.status()["hosts"][1]["ssh"], every=1)
-    on(desk, "m3", "systemctl restart kubelet etcd kube-apiserver || :")
-    (home := desk.home / "elsewhere").mkdir()
+    on(responder, "m3", "systemctl restart kubelet etcd kube-apiserver || :")
+    (home := responder.home / "elsewhere").mkdir()
     other = Operator(lab, home)
-    other.runbook("adopt", *desk.logins())
+    other.runbook("adopt", *responder.logins())
     assert [b"raft" in log for log in other.diagnosed_logs()] == [True] * 3
-    assert {on(desk, host.name, RUNNING) for host in lab.hosts} == {""}
+    assert {on(responder, host.name, RUNNING) for host in lab.hosts} == {""}
     other.runbook("resume")
-    desk.serves("kept")
+    responder.serves("kept")
     other.runbook("finish", "--yes")
-    assert desk.files() == before
+    assert responder.files() == before
 
 
-def test_a_followed_backup_has_every_write(desk: Operator, monkeypatch: pytest.MonkeyPatch) -> None:
-    file, store = desk.home / "backup.yaml", desk.home / "store"
+def test_a_followed_backup_has_every_write(responder: Operator, monkeypatch: pytest.MonkeyPatch) -> None:
+    file, store = responder.home / "backup.yaml", responder.home / "store"
     store.mkdir(mode=0o700)
-    plan = yaml.safe_load(desk.runbook("init", "--kind=backup", *desk.logins()).stdout)
+    plan = yaml.safe_load(responder.runbook("init", "--kind=backup", *responder.logins()).stdout)
     key = pyrage.x25519.Identity.generate()
-    (identity := desk.home / "identity.txt").write_text(f"{key}\n")
+    (identity := responder.home / "identity.txt").write_text(f"{key}\n")
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(identity))
     plan["spec"] |= {"store": {"url": f"file://{store}"}, "encrypt": {"recipients": [str(key.to_public())]}}
     file.write_text(yaml.safe_dump(plan))
-    desk.runbook("snapshot", "save", file)
-    desk.runbook("snapshot", "follow", file, "--once")
-    desk.put("era", "followed")
-    desk.runbook("snapshot", "follow", file, "--once")
-    desk.put("era", "too late")
-    desk.init(f"file://{store}?latest")
-    desk.runbook("run", desk.plan, "--yes")
-    desk.serves("followed")
-    desk.runbook("finish", "--yes")
+    responder.runbook("snapshot", "save", file)
+    responder.runbook("snapshot", "follow", file, "--once")
+    responder.put("era", "followed")
+    responder.runbook("snapshot", "follow", file, "--once")
+    responder.put("era", "too late")
+    responder.init(f"file://{store}?latest")
+    responder.runbook("run", responder.plan, "--yes")
+    responder.serves("followed")
+    responder.runbook("finish", "--yes")
 
 
-def test_triage_undoes_a_deletion(desk: Operator) -> None:
-    desk.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
-    on(desk, desk.lab.api_hosts[0].name, "kubectl --kubeconfig=/etc/kubernetes/admin.conf delete ns payments")
-    desk.put("era", "after the deletion")
-    said = desk.triage("-o", "plans")
+def test_triage_undoes_a_deletion(responder: Operator) -> None:
+    responder.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
+    on(responder, responder.lab.api_hosts[0].name, "kubectl --kubeconfig=/etc/kubernetes/admin.conf delete ns payments")
+    responder.put("era", "after the deletion")
+    said = responder.triage("-o", "plans")
     assert said["recommended"] == "nothing"
-    desk.runbook("run", desk.home / said["ways"]["point-in-time"]["plan"], "--yes")
-    desk.runbook("finish", "--yes")
-    desk.serves("lost")
-    assert desk.get("m3", NAMESPACE)
+    responder.runbook("run", responder.home / said["ways"]["point-in-time"]["plan"], "--yes")
+    responder.runbook("finish", "--yes")
+    responder.serves("lost")
+    assert responder.get("m3", NAMESPACE)
 
 
 @with_units
-def test_triage_replaces_a_member_and_starts_what_is_stopped(desk: Operator) -> None:
-    with writing(desk, "m1") as writes:
-        on(desk, "m2", "systemctl stop etcd; rm -r /var/lib/etcd/member; systemctl start etcd")
-        on(desk, "m3", "systemctl stop --no-block kube-apiserver || systemctl stop kubelet")
-        on(desk, "m3", "pkill -KILL -x kube-apiserver || :")
-        assert sorted(desk.mend()) == ["replace-member", "restart"]
-    desk.serves("lost")
-    assert not writes.missing(desk, "m2")
+def test_triage_replaces_a_member_and_starts_what_is_stopped(responder: Operator) -> None:
+    with writing(responder, "m1") as writes:
+        on(responder, "m2", "systemctl stop etcd; rm -r /var/lib/etcd/member; systemctl start etcd")
+        on(responder, "m3", "systemctl stop --no-block kube-apiserver || systemctl stop kubelet")
+        on(responder, "m3", "pkill -KILL -x kube-apiserver || :")
+        assert sorted(responder.mend()) == ["replace-member", "restart"]
+    responder.serves("lost")
+    assert not writes.missing(responder, "m2")
 
 
 @pytest.mark.parametrize("layout", ["external", "etcd-unit"], indirect=True)
-def test_triage_renews_certificates(desk: Operator) -> None:
-    api = desk.lab.api_hosts[-1].name
-    expire(("etcd/server.crt", "etcd/peer.crt"), desk, "m2")
-    expire(("apiserver.crt",), desk, api)
-    on(desk, api, "crictl stop --timeout 0 $(crictl ps -q --name kube-apiserver)")
-    with writing(desk, "m1") as writes:
-        assert desk.mend() == ["renew-certificates"]
-    desk.serves("lost")
-    assert not writes.missing(desk, "m2")
+def test_triage_renews_certificates(responder: Operator) -> None:
+    api = responder.lab.api_hosts[-1].name
+    expire(("etcd/server.crt", "etcd/peer.crt"), responder, "m2")
+    expire(("apiserver.crt",), responder, api)
+    on(responder, api, "crictl stop --timeout 0 $(crictl ps -q --name kube-apiserver)")
+    with writing(responder, "m1") as writes:
+        assert responder.mend() == ["renew-certificates"]
+    responder.serves("lost")
+    assert not writes.missing(responder, "m2")
 
 
 @with_units
-def test_triage_prefers_the_last_disk_to_a_majority_that_has_started_empty(desk: Operator) -> None:
-    with writing(desk, "m3") as writes:
-        desk.serves("lost")
-    for node in desk.lab.nodes:
-        on(desk, node.name, "systemctl stop etcd")
+def test_triage_prefers_the_last_disk_to_a_majority_that_has_started_empty(responder: Operator) -> None:
+    with writing(responder, "m3") as writes:
+        responder.serves("lost")
+    for node in responder.lab.nodes:
+        on(responder, node.name, "systemctl stop etcd")
     for name in ("m1", "m2"):
-        on(desk, name, "rm -r /var/lib/etcd/member; sed -i s/STATE=existing/STATE=new/ /etc/etcd.env")
-        on(desk, name, "systemctl start etcd")
-    takes_writes(desk, "m1")
-    assert not desk.get("m1", "era")
-    desk.runbook("run", desk.home / desk.triage("-o", "first")["ways"]["fence"]["plan"], "--yes")
-    desk.runbook("finish", "--yes")
-    assert [on(desk, name, "pgrep -x etcd || :") for name in ("m1", "m2")] == ["", ""]
-    assert desk.mend() == ["survivor"]
-    desk.serves("lost")
-    assert not writes.missing(desk, "m1")
+        on(responder, name, "rm -r /var/lib/etcd/member; sed -i s/STATE=existing/STATE=new/ /etc/etcd.env")
+        on(responder, name, "systemctl start etcd")
+    takes_writes(responder, "m1")
+    assert not responder.get("m1", "era")
+    responder.runbook("run", responder.home / responder.triage("-o", "first")["ways"]["fence"]["plan"], "--yes")
+    responder.runbook("finish", "--yes")
+    assert [on(responder, name, "pgrep -x etcd || :") for name in ("m1", "m2")] == ["", ""]
+    assert responder.mend() == ["survivor"]
+    responder.serves("lost")
+    assert not writes.missing(responder, "m1")

@@ -9,7 +9,7 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, LabResponder
 
 pytestmark = pytest.mark.lab
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
@@ -22,42 +22,42 @@ def shell(lab: Lab, text: str, host: str = "m1") -> str:
 
 
 def test_restore_and_finish(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    desk = Desk(lab := fresh_lab(nodes=1), tmp_path)
-    before, revision = shell(lab, f"cat {MANIFEST}"), desk.take_snapshot()
+    responder = LabResponder(lab := fresh_lab(nodes=1), tmp_path)
+    before, revision = shell(lab, f"cat {MANIFEST}"), responder.take_snapshot()
     inode = shell(lab, "stat -c %i /var/lib/etcd")
-    desk.runbook("run", desk.write_plan(restore=STRATEGY), "--yes")
-    run = desk.lines()[0]["run"]
-    desk.assert_restored(revision + BUMP)
+    responder.runbook("run", responder.write_plan(restore=STRATEGY), "--yes")
+    run = responder.lines()[0]["run"]
+    responder.assert_restored(revision + BUMP)
     assert shell(lab, f"cat {MANIFEST}") == before.replace(" path: /var/lib/etcd\n", f" path: /var/lib/etcd-{run}\n")
     assert shell(lab, f"stat -c %i /var/lib/.{run}.old") == inode
-    desk.runbook("finish", run, "--yes")
+    responder.runbook("finish", run, "--yes")
     assert shell(lab, f"ls -A /var/lib | grep {run}").split() == [f"etcd-{run}"]
     assert f"/var/lib/etcd-{run}" in shell(lab, "cat /var/lib/etcd")
 
 
 @pytest.mark.long
 def test_a_directory_and_mount_points_through_all_ways_back(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    desk = Desk(lab := fresh_lab(nodes=3, wal_dir=WAL), tmp_path)
+    responder = LabResponder(lab := fresh_lab(nodes=3, wal_dir=WAL), tmp_path)
     for host in ("m2", "m3"):
         shell(lab, "mount --bind /var/lib/etcd /var/lib/etcd", host)
-    revision, before = desk.take_snapshot(), desk.tree()
+    revision, before = responder.take_snapshot(), responder.tree()
     original = shell(lab, f"cat {MANIFEST}", "m2")
-    run = ("run", desk.write_plan(restore=STRATEGY, paths={"walDir": WAL}), "--yes")
+    run = ("run", responder.write_plan(restore=STRATEGY, paths={"walDir": WAL}), "--yes")
 
-    desk.kill_at(run, lambda line: line.get("step") == "StartEtcd")
-    desk.runbook("rollback")
-    desk.assert_old(revision)
-    desk.runbook("finish", desk.lines()[0]["run"], "--yes")
-    assert desk.tree() == before
+    responder.kill_at(run, lambda line: line.get("step") == "StartEtcd")
+    responder.runbook("rollback")
+    responder.assert_old(revision)
+    responder.runbook("finish", responder.lines()[0]["run"], "--yes")
+    assert responder.tree() == before
 
-    desk.runbook(*run)
-    desk.runbook("rollback", "--discard-writes")
-    desk.assert_old(revision)
+    responder.runbook(*run)
+    responder.runbook("rollback", "--discard-writes")
+    responder.assert_old(revision)
     assert shell(lab, f"cat {MANIFEST}", "m2") == original
-    desk.runbook("rollback", "--to-restored", "--discard-writes")
-    desk.assert_restored(revision + BUMP)
-    desk.runbook("finish", desk.lines()[0]["run"], "--yes")
-    assert not [line for line in desk.tree() if "/.test-" in line]
+    responder.runbook("rollback", "--to-restored", "--discard-writes")
+    responder.assert_restored(revision + BUMP)
+    responder.runbook("finish", responder.lines()[0]["run"], "--yes")
+    assert not [line for line in responder.tree() if "/.test-" in line]
 
     # What `kubeadm upgrade` does. The mount point is still a directory, so etcd itself must refuse.
     lab.exec("m2", ["sh", "-c", f"cat > /tmp/etcd.yaml; mv /tmp/etcd.yaml {MANIFEST}"], input=original, check=True)

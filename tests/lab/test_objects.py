@@ -22,7 +22,7 @@ from runbook.drill import level_api, programs
 from runbook.etcd_files.objects.decoding import Json, decode, load_table
 from runbook.lab.guest.jsonhttp import Client
 from tests.lab.conftest import eventually
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.real.building import program
 from tests.real.releases import DEFAULT
 from tests.support.members import Member, cluster
@@ -239,35 +239,39 @@ def test_add_ons_are_found_through_a_real_api_server(api: Api) -> None:
     assert add_ons.find_network_add_ons(api.kubectl("get", "--raw", add_ons.DAEMON_SETS)) == ([], [])
 
 
-def test_a_snapshot_against_the_living_cluster(desk: Desk, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_a_snapshot_against_the_living_cluster(
+    responder: LabResponder, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     (scratch := tmp_path / "scratch").mkdir()
     monkeypatch.setenv("TMPDIR", str(scratch))
-    desk.put("/registry/configmaps/shop/a", json.dumps({"metadata": {}, "data": {"a": "1"}}))
-    desk.lab.snapshot(desk.snapshot)
-    desk.put("/registry/configmaps/shop/a", json.dumps({"metadata": {}, "data": {"a": "2"}}))
-    plan, backup = desk.write_plan(), tmp_path / "backup.yaml"
+    responder.put("/registry/configmaps/shop/a", json.dumps({"metadata": {}, "data": {"a": "1"}}))
+    responder.lab.snapshot(responder.snapshot)
+    responder.put("/registry/configmaps/shop/a", json.dumps({"metadata": {}, "data": {"a": "2"}}))
+    plan, backup = responder.write_plan(), tmp_path / "backup.yaml"
     document = yaml.safe_load(plan.read_text())
     spec = {key: document["spec"][key] for key in ("nodes", "ssh")} | {"store": {"url": f"file://{tmp_path}"}}
     backup.write_text(yaml.safe_dump(document | {"kind": "EtcdBackup", "spec": spec}))
 
     def compared(source: Path) -> str:
-        found = json.loads(desk.runbook("snapshot", "diff", desk.snapshot, source, "-nshop", "--output=json").stdout)
+        found = json.loads(
+            responder.runbook("snapshot", "diff", responder.snapshot, source, "-nshop", "--output=json").stdout
+        )
         assert [one["fields"] for one in found["changed"]] == [[{"path": "data.a", "before": "1", "after": "2"}]]
         return str(found["b"]["source"])
 
     compared(backup)
-    desk.lab.crash("m1")
+    responder.lab.crash("m1")
     assert "m1" not in compared(plan)
     assert not list(scratch.iterdir())
 
 
-def test_a_deleted_object_from_the_members_own_data(desk: Desk) -> None:
-    name, plan = "configmaps/shop/gone", desk.write_plan()
-    desk.put(f"/registry/{name}", json.dumps({"metadata": {}, "data": {"a": "1"}}))
-    desk.etcdctl("m1", "del", f"/registry/{name}")
+def test_a_deleted_object_from_the_members_own_data(responder: LabResponder) -> None:
+    name, plan = "configmaps/shop/gone", responder.write_plan()
+    responder.put(f"/registry/{name}", json.dumps({"metadata": {}, "data": {"a": "1"}}))
+    responder.etcdctl("m1", "del", f"/registry/{name}")
     before = f"until=before-delete:{name}"
     for source in ((f"member://freshest?{before}", "--plan", plan), (f"{plan}?{before}",)):
-        found = json.loads(desk.runbook("snapshot", "extract", *source, name, "--output=json").stdout)
+        found = json.loads(responder.runbook("snapshot", "extract", *source, name, "--output=json").stdout)
         assert [item["data"] for item in found["items"]] == [{"a": "1"}]
     words = ("snapshot", "diff", f"member://m2?{before}", "member://freshest", name, "--plan", plan, "--output=json")
-    assert json.loads(desk.runbook(*words).stdout)["removed"] == [name]
+    assert json.loads(responder.runbook(*words).stdout)["removed"] == [name]

@@ -7,7 +7,7 @@ import pytest
 from runbook.lab import Lab
 from tests.lab.addresses import move
 from tests.lab.conftest import NAME, eventually
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.support.large_cluster import STOP, expire, on, triage
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
@@ -16,73 +16,73 @@ GO_BACK = "cd /var/lib; mkdir etcd-from-backup; mv etcd/member etcd-from-backup;
 
 
 @pytest.fixture
-def desk(tmp_path):
+def responder(tmp_path):
     lab = Lab.up(NAME, nodes=1)
-    yield Desk(lab, tmp_path)
+    yield LabResponder(lab, tmp_path)
     lab.down()
 
 
-def write_after_a_copy(desk):
-    on(desk.lab, "m1", f"{STOP}; cp -a /var/lib/etcd/member /var/lib/stale; systemctl start kubelet")
-    eventually("etcd takes a write", lambda: desk.etcdctl("m1", "put", LATE, "{}"))
+def write_after_a_copy(responder):
+    on(responder.lab, "m1", f"{STOP}; cp -a /var/lib/etcd/member /var/lib/stale; systemctl start kubelet")
+    eventually("etcd takes a write", lambda: responder.etcdctl("m1", "put", LATE, "{}"))
 
 
-def offered_move(desk, plans):
-    report, _ = triage(desk, "-o", plans)
+def offered_move(responder, plans):
+    report, _ = triage(responder, "-o", plans)
     assert report["recommended"] == "investigate"
     (way,) = [way for way in report["ways"] if way["id"] == "readdress"]
     assert way["plan"], way
     return way
 
 
-def assert_moved_with_the_write(desk):
-    assert json.loads(desk.etcdctl("m1", "get", LATE, "-w", "json")).get("count") == 1
-    assert "https://10.0.1.20:2380" in desk.etcdctl("m1", "member", "list")
+def assert_moved_with_the_write(responder):
+    assert json.loads(responder.etcdctl("m1", "get", LATE, "-w", "json")).get("count") == 1
+    assert "https://10.0.1.20:2380" in responder.etcdctl("m1", "member", "list")
 
 
-def test_a_renewal_leaves_old_data_stopped_until_the_newer_copy_is_restored(desk, tmp_path):
-    lab = desk.lab
-    write_after_a_copy(desk)
+def test_a_renewal_leaves_old_data_stopped_until_the_newer_copy_is_restored(responder, tmp_path):
+    lab = responder.lab
+    write_after_a_copy(responder)
     on(lab, "m1", "systemctl stop kubelet")
     expire(lab)
     on(lab, "m1", GO_BACK)
 
-    report, _ = triage(desk, "-o", tmp_path / "first")
+    report, _ = triage(responder, "-o", tmp_path / "first")
     assert report["recommended"] == "renew-certificates"
-    desk.runbook("run", report["ways"][0]["plan"], "--yes")
+    responder.runbook("run", report["ways"][0]["plan"], "--yes")
     assert not on(lab, "m1", "crictl ps -q --name '^etcd$'")
 
-    report, _ = triage(desk, "-o", tmp_path / "second")
+    report, _ = triage(responder, "-o", tmp_path / "second")
     assert "etcd-from-backup" in report["ways"][0]["source"]
-    desk.runbook("run", report["ways"][0]["plan"], "--yes")
-    assert json.loads(desk.etcdctl("m1", "get", LATE, "-w", "json"))["count"] == 1
+    responder.runbook("run", report["ways"][0]["plan"], "--yes")
+    assert json.loads(responder.etcdctl("m1", "get", LATE, "-w", "json"))["count"] == 1
 
 
 @pytest.mark.parametrize("newer", ["directory", "snapshot"])
-def test_a_move_restores_the_newer_copy_instead_of_starting_old_data(desk, tmp_path, newer):
-    lab = desk.lab
-    write_after_a_copy(desk)
+def test_a_move_restores_the_newer_copy_instead_of_starting_old_data(responder, tmp_path, newer):
+    lab = responder.lab
+    write_after_a_copy(responder)
     if newer == "snapshot":
         on(lab, "m1", "mkdir -p /var/backups")
-        desk.etcdctl("m1", "snapshot", "save", "/var/backups/etcd.db")
+        responder.etcdctl("m1", "snapshot", "save", "/var/backups/etcd.db")
         on(lab, "m1", f"{STOP}; {GO_BACK}; rm -r etcd-from-backup")
     else:
         on(lab, "m1", f"{STOP}; {GO_BACK}")
     move(lab, m1="10.0.1.20")
 
-    desk.runbook("run", offered_move(desk, tmp_path / "plans")["plan"], "--yes")
-    assert_moved_with_the_write(desk)
+    responder.runbook("run", offered_move(responder, tmp_path / "plans")["plan"], "--yes")
+    assert_moved_with_the_write(responder)
 
 
-def test_a_manifest_that_was_moved_away_comes_back_without_a_start(desk, tmp_path):
-    write_after_a_copy(desk)
-    on(desk.lab, "m1", f"{STOP}; {GO_BACK}; mv /etc/kubernetes/manifests/etcd.yaml /root; systemctl start kubelet")
+def test_a_manifest_that_was_moved_away_comes_back_without_a_start(responder, tmp_path):
+    write_after_a_copy(responder)
+    on(responder.lab, "m1", f"{STOP}; {GO_BACK}; mv /etc/kubernetes/manifests/etcd.yaml /root; systemctl start kubelet")
 
-    report, _ = triage(desk, "-o", tmp_path / "first")
+    report, _ = triage(responder, "-o", tmp_path / "first")
     assert not report["ways"][0]["plan"]
     assert "systemctl stop kubelet" in json.dumps(report["ways"][0])
-    on(desk.lab, "m1", "systemctl stop kubelet; mv /root/etcd.yaml /etc/kubernetes/manifests")
+    on(responder.lab, "m1", "systemctl stop kubelet; mv /root/etcd.yaml /etc/kubernetes/manifests")
 
-    report, _ = triage(desk, "-o", tmp_path / "second")
-    desk.runbook("run", report["ways"][0]["plan"], "--yes")
-    assert json.loads(desk.etcdctl("m1", "get", LATE, "-w", "json")).get("count") == 1
+    report, _ = triage(responder, "-o", tmp_path / "second")
+    responder.runbook("run", report["ways"][0]["plan"], "--yes")
+    assert json.loads(responder.etcdctl("m1", "get", LATE, "-w", "json")).get("count") == 1

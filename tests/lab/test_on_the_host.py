@@ -12,7 +12,7 @@ from runbook.lab import Lab
 from tests.lab import console, systems
 from tests.lab.conftest import eventually
 from tests.lab.console import BACKUPS, PASSWORD, SUDO, USER, next_command, sh, type_in
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tools import dist, standalone
 
 pytestmark = pytest.mark.lab
@@ -44,12 +44,12 @@ def arrive(lab: Lab, program: Path) -> None:
 
 def test_a_destroyed_cluster_comes_back_from_the_files_of_a_cron_script(fresh_lab, program, tmp_path):
     lab = fresh_lab(nodes=1)
-    desk = Desk(lab, tmp_path)
+    responder = LabResponder(lab, tmp_path)
     arrive(lab, program)
     lab.fill(objects=50)
     oldest = lab.snapshot(tmp_path / "oldest.db")
-    revision = desk.take_snapshot()
-    console.leave_backups(lab, "m1", oldest, desk.snapshot, lab.snapshot(tmp_path / "newest.db"))
+    revision = responder.take_snapshot()
+    console.leave_backups(lab, "m1", oldest, responder.snapshot, lab.snapshot(tmp_path / "newest.db"))
     with console.hardened(lab, "m1"):
         sh(lab, "m1", f"kill $(cat /run/sshd.pid); {WIPE}")
         shown = type_in(lab, "m1", "sudo ./runbook triage", SUDO)
@@ -57,17 +57,17 @@ def test_a_destroyed_cluster_comes_back_from_the_files_of_a_cron_script(fresh_la
         command = next_command(shown, "run")
         assert command.startswith("sudo ./runbook run ")
         shown = type_in(lab, "m1", command, SUDO)
-        desk.assert_restored(revision)
+        responder.assert_restored(revision)
         type_in(lab, "m1", next_command(shown, "finish"), SUDO)
 
 
 def test_a_run_goes_on_after_a_closed_terminal_and_a_reboot_and_is_adopted(fresh_lab, program, tmp_path):
     lab = fresh_lab(nodes=1)
-    desk = Desk(lab, tmp_path)
+    responder = LabResponder(lab, tmp_path)
     arrive(lab, program)
     lab.fill(objects=50)
-    revision = desk.take_snapshot()
-    sh(lab, "m1", "install -m 600 /dev/stdin /root/etcd.db", desk.snapshot.read_bytes())
+    revision = responder.take_snapshot()
+    sh(lab, "m1", "install -m 600 /dev/stdin /root/etcd.db", responder.snapshot.read_bytes())
     sh(lab, "m1", "mount --bind /root /root; mount -o remount,bind,noexec /root")
     type_in(lab, "m1", "sudo ./runbook init --local --snapshot /root/etcd.db -o plan.yaml", SUDO)
 
@@ -82,12 +82,12 @@ def test_a_run_goes_on_after_a_closed_terminal_and_a_reboot_and_is_adopted(fresh
     lab.crash("m1")
     lab.boot("m1")
     type_in(lab, "m1", next_command(type_in(lab, "m1", "sudo ./runbook status", SUDO), "resume"), SUDO)
-    desk.assert_restored(revision)
+    responder.assert_restored(revision)
 
-    desk.runbook(
+    responder.runbook(
         "adopt", "--host", lab.nodes[0].ip, "--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts
     )
-    desk.runbook("resume")
+    responder.runbook("resume")
     type_in(lab, "m1", next_command(type_in(lab, "m1", "./runbook adopt --local", SUDO), "resume"), SUDO)
     assert type_in(lab, "m1", "./runbook finish --yes", SUDO).count(f"password for {USER}") == 1
 
@@ -103,10 +103,10 @@ def three(lab, program) -> Lab:
 
 
 def test_one_host_and_one_password_are_enough_for_a_restore_of_three(three, program, tmp_path):
-    lab, desk = three, Desk(three, tmp_path)
+    lab, responder = three, LabResponder(three, tmp_path)
     lab.fill(objects=50, mb=35)  # a large file is sent by a process of its own
-    revision = desk.take_snapshot()
-    sh(lab, "m2", "install -m 600 /dev/stdin /root/etcd.db", desk.snapshot.read_bytes())
+    revision = responder.take_snapshot()
+    sh(lab, "m2", "install -m 600 /dev/stdin /root/etcd.db", responder.snapshot.read_bytes())
     sh(lab, "m3", f"echo '{USER} ALL=(ALL:ALL) NOPASSWD: ALL' >> /etc/sudoers")
     answers = {"[sudo] password": ["wrong", PASSWORD], VISIT: "y", TRUST: "yes"}
     shown = type_in(lab, "m1", "./runbook triage --log-file triage.log", answers)
@@ -121,7 +121,7 @@ def test_one_host_and_one_password_are_enough_for_a_restore_of_three(three, prog
 
     ran = type_in(lab, "m1", "./runbook run plan.yaml --log-file run.log", SUDO)
     assert ran.count("[sudo]") == 1
-    desk.assert_restored(revision)
+    responder.assert_restored(revision)
     assert PASSWORD not in shown + ran
     for host in lab.nodes:
         places = ("/home", "/tmp", "/var/log", "/var/lib/etcd-runbook")
@@ -145,13 +145,15 @@ def test_a_new_host_key_needs_a_yes_and_a_changed_one_is_refused(three, transpor
     assert (TRUST in shown, "host-key-changed" in shown) == (False, True)
 
 
-def test_a_script_starts_from_one_host_a_kubeconfig_or_an_inventory(desk, tmp_path):
-    lab = desk.lab
+def test_a_script_starts_from_one_host_a_kubeconfig_or_an_inventory(responder, tmp_path):
+    lab = responder.lab
     (tmp_path / "hosts.ini").write_text("[etcd]\n10.0.1.[10:12] ansible_user=ops\n")
 
     def unread(*options) -> list[str]:
         login = ("--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
-        return sorted(json.loads(desk.runbook("triage", *options, *login, "--output=json").stdout)["unnamed_hosts"])
+        return sorted(
+            json.loads(responder.runbook("triage", *options, *login, "--output=json").stdout)["unnamed_hosts"]
+        )
 
     assert unread("--host", "ops@10.0.1.11") == ["10.0.1.10", "10.0.1.12"]
     assert unread("--host", "ops@10.0.1.11", "--discover") == []

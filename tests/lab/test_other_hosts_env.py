@@ -13,25 +13,25 @@ import yaml
 
 from runbook.lab import Lab
 from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, LabResponder
 from tests.support.lab_backups import Keeper
 from tests.support.login_environments import LOGIN, PKI
 
 pytestmark = pytest.mark.lab
 
 
-def preflight(desk: Desk, code: int = 0) -> list[dict[str, Any]]:
+def preflight(responder: LabResponder, code: int = 0) -> list[dict[str, Any]]:
     """What `preview --check` finds."""
-    done = desk.runbook("preview", desk.plan, "--check", "--output", "json", code=code)
+    done = responder.runbook("preview", responder.plan, "--check", "--output", "json", code=code)
     document = json.loads(done.stdout)
     found: list[dict[str, Any]] = document["findings"]
     return found
 
 
 @pytest.fixture
-def desk(lab: Lab, tmp_path: Path) -> Desk:
+def responder(lab: Lab, tmp_path: Path) -> LabResponder:
     """The shared lab, and a plan with a snapshot."""
-    made = Desk(lab, tmp_path)
+    made = LabResponder(lab, tmp_path)
     made.take_snapshot()
     made.write_plan()
     return made
@@ -49,21 +49,21 @@ def login(lab: Lab) -> Iterator[str]:
         lab.exec(host.name, ["sh", "-c", text], check=True)
 
 
-def test_a_login_environment_reaches_no_tool(desk: Desk, login: str) -> None:
+def test_a_login_environment_reaches_no_tool(responder: LabResponder, login: str) -> None:
     """The checks see the living cluster, and the run completes."""
-    found = preflight(desk)
+    found = preflight(responder)
     said = {f["check"]: f["saw"] for f in found if not f["host"]}
     assert re.findall(r"\d+", said["Members"]) == ["3", "3"], "all members answer"
     assert not [f for f in found if f["severity"] in ("blocks", "held")]
-    revision = desk.revision("m1")
-    desk.runbook("run", desk.plan, "--yes")
-    assert desk.status()["state"] == "complete"
-    desk.assert_restored(min(revision, BUMP))
+    revision = responder.revision("m1")
+    responder.runbook("run", responder.plan, "--yes")
+    assert responder.status()["state"] == "complete"
+    responder.assert_restored(min(revision, BUMP))
 
 
-def test_a_login_environment_does_not_stop_a_backup(desk: Desk, login: str) -> None:
+def test_a_login_environment_does_not_stop_a_backup(responder: LabResponder, login: str) -> None:
     """Snapshots are taken and their objects are counted."""
-    keeper = Keeper(desk.lab, desk.home)
+    keeper = Keeper(responder.lab, responder.home)
     keeper.store.mkdir(mode=0o700)
     keeper.write_backup()
     saved = keeper.saved()
@@ -92,16 +92,16 @@ def as_client(lab: Lab, *words: str) -> bool:
     return lab.exec("m1", ["etcdctl", "--endpoints=https://127.0.0.1:2379", *flags, *words]).returncode == 0
 
 
-def blocked(desk: Desk, code: int = 3) -> dict[str, dict[str, Any]]:
+def blocked(responder: LabResponder, code: int = 3) -> dict[str, dict[str, Any]]:
     """The findings that block, by check."""
-    return {f["check"]: f for f in preflight(desk, code) if f["severity"] == "blocks"}
+    return {f["check"]: f for f in preflight(responder, code) if f["severity"] == "blocks"}
 
 
 @pytest.fixture
-def lone(fresh_lab: Callable[..., Lab], tmp_path: Path) -> Desk:
+def lone(fresh_lab: Callable[..., Lab], tmp_path: Path) -> LabResponder:
     """One node whose etcd takes its server's certificate from no client, and a plan."""
     lab = fresh_lab(nodes=1)
-    made = Desk(lab, tmp_path)
+    made = LabResponder(lab, tmp_path)
     made.take_snapshot()
     made.write_plan(verify={})
     lab.exec("m1", ["sh", "-c", ONLY_SERVER, "sh", "m1"], check=True)
@@ -109,7 +109,7 @@ def lone(fresh_lab: Callable[..., Lab], tmp_path: Path) -> Desk:
     return made
 
 
-def test_a_certificate_that_etcd_refuses_from_a_client(lone: Desk) -> None:
+def test_a_certificate_that_etcd_refuses_from_a_client(lone: LabResponder) -> None:
     """Refused before the outage, with a pair that works. With that pair in the plan nothing of it is in the way.
 
     The lab's API server needs the server's certificate as a client and is down; a real one has its own.
@@ -125,7 +125,7 @@ def test_a_certificate_that_etcd_refuses_from_a_client(lone: Desk) -> None:
     assert re.findall(r"\d+", next(f["saw"] for f in done if f["check"] == "Members")) == ["1", "1"]
 
 
-def test_a_dead_etcd_is_judged_by_the_certificate_itself(lone: Desk) -> None:
+def test_a_dead_etcd_is_judged_by_the_certificate_itself(lone: LabResponder) -> None:
     """And by what etcd.yaml allows."""
     lone.lab.exec("m1", ["systemctl", "stop", "kubelet"], check=True)
     lone.lab.exec("m1", ["sh", "-c", "kill $(pgrep -x etcd)"], check=True)
@@ -138,7 +138,7 @@ def test_a_dead_etcd_is_judged_by_the_certificate_itself(lone: Desk) -> None:
     assert "--client-cert-allowed-hostname" in blocked(lone)["ClientCertificate"]["saw"]
 
 
-def test_init_writes_a_pair_that_etcd_accepts(lone: Desk) -> None:
+def test_init_writes_a_pair_that_etcd_accepts(lone: LabResponder) -> None:
     """Also where etcd is dead, as far as the certificates themselves show."""
     hosts: list[str | Path] = ["--host", f"root@{lone.lab.nodes[0].ip}", "--snapshot", lone.snapshot]
     keys: list[str | Path] = ["--identity-file", lone.lab.identity, "--known-hosts-file", lone.lab.known_hosts]
@@ -151,7 +151,7 @@ def test_init_writes_a_pair_that_etcd_accepts(lone: Desk) -> None:
         lone.lab.exec("m1", ["pkill", "-x", "etcd"])
 
 
-def test_a_backup_says_why_etcd_refuses_its_certificate(lone: Desk) -> None:
+def test_a_backup_says_why_etcd_refuses_its_certificate(lone: LabResponder) -> None:
     keeper = Keeper(lone.lab, lone.home)
     keeper.store.mkdir(mode=0o700)
     keeper.write_backup()
@@ -170,16 +170,16 @@ exec {real} "$@"
 
 
 @pytest.mark.parametrize(("tool", "seconds"), [("etcdctl", 7.5), ("openssl", 6)])
-def test_a_busy_host_that_answers_late_blocks_nothing(desk: Desk, tool: str, seconds: float) -> None:
+def test_a_busy_host_that_answers_late_blocks_nothing(responder: LabResponder, tool: str, seconds: float) -> None:
     """The first answer takes half as long again as it may."""
-    real = desk.lab.exec("m2", ["sh", "-c", f"command -v {tool}"], check=True).stdout.strip()
+    real = responder.lab.exec("m2", ["sh", "-c", f"command -v {tool}"], check=True).stdout.strip()
     text = SLOW.format(tool=tool, seconds=seconds, real=real)
     where = f"/usr/local/sbin/{tool}"
-    desk.lab.exec_bytes("m2", ["sh", "-c", f"cat > {where}; chmod 755 {where}; rm -f /run/slow.*"], text.encode())
+    responder.lab.exec_bytes("m2", ["sh", "-c", f"cat > {where}; chmod 755 {where}; rm -f /run/slow.*"], text.encode())
     try:
-        found = preflight(desk)
-        assert desk.lab.exec("m2", ["test", "-e", f"/run/slow.{tool}"]).returncode == 0, "it was slow"
+        found = preflight(responder)
+        assert responder.lab.exec("m2", ["test", "-e", f"/run/slow.{tool}"]).returncode == 0, "it was slow"
     finally:
-        desk.lab.exec("m2", ["rm", "-f", where], check=True)
+        responder.lab.exec("m2", ["rm", "-f", where], check=True)
     assert not [f for f in found if f["severity"] == "blocks"]
     assert re.findall(r"\d+", next(f["saw"] for f in found if f["check"] == "Members")) == ["3", "3"]

@@ -18,7 +18,7 @@ from runbook.checks.preflight.members import ADD_MEMBER
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from tests.lab.conftest import NAME, eventually
-from tests.lab.kit import BUMP, Desk, mentions
+from tests.lab.kit import BUMP, LabResponder, mentions
 from tests.support.etcd_settings import CONFIG, into_config_file, into_variables
 from tests.support.lab_pod_edits import MANIFESTS, Edit, Pod, edit, put
 
@@ -27,36 +27,36 @@ pytestmark = pytest.mark.lab
 Up = Callable[..., Lab]
 
 
-def init(desk: Desk, *, code: int = 0, snapshot: str = "") -> str:
-    """``runbook init`` of all control planes, with the desk's snapshot or another one; what it said."""
-    hosts = [word for h in desk.lab.nodes for word in ("--host", f"root@{h.ip}")]
-    keys = ["--identity-file", str(desk.lab.identity), "--known-hosts-file", str(desk.lab.known_hosts)]
-    words = ("--snapshot", snapshot or str(desk.snapshot), "-o", str(desk.plan), "--force")
-    done = desk.runbook("init", *hosts, *keys, *words, code=code)
+def init(responder: LabResponder, *, code: int = 0, snapshot: str = "") -> str:
+    """``runbook init`` of all control planes, with the responder's snapshot or another one; what it said."""
+    hosts = [word for h in responder.lab.nodes for word in ("--host", f"root@{h.ip}")]
+    keys = ["--identity-file", str(responder.lab.identity), "--known-hosts-file", str(responder.lab.known_hosts)]
+    words = ("--snapshot", snapshot or str(responder.snapshot), "-o", str(responder.plan), "--force")
+    done = responder.runbook("init", *hosts, *keys, *words, code=code)
     return done.stdout + done.stderr
 
 
-def said_by_etcd(desk: Desk, *args: str) -> str:
+def said_by_etcd(responder: LabResponder, *args: str) -> str:
     """What m1's member answers; "" while it is being restarted."""
     try:
-        return desk.etcdctl("m1", *args)
+        return responder.etcdctl("m1", *args)
     except LabError:
         return ""
 
 
-def refused(desk: Desk) -> str:
+def refused(responder: LabResponder) -> str:
     """``runbook run``, which ends with 3 and changes nothing; what it said."""
-    before = desk.tree()
-    done = desk.runbook("run", desk.plan, "--yes", code=3)
+    before = responder.tree()
+    done = responder.runbook("run", responder.plan, "--yes", code=3)
     assert "checks-failed" in done.stderr
-    assert desk.tree() == before
+    assert responder.tree() == before
     return done.stderr
 
 
 @pytest.fixture
-def desk(fresh_lab: Up, tmp_path: Path) -> Desk:
+def responder(fresh_lab: Up, tmp_path: Path) -> LabResponder:
     """One node of the test's own, with a snapshot and a plan."""
-    made = Desk(fresh_lab(nodes=1), tmp_path)
+    made = LabResponder(fresh_lab(nodes=1), tmp_path)
     made.take_snapshot()
     made.write_plan()
     return made
@@ -83,15 +83,15 @@ def halved() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def third(halved: Lab, tmp_path: Path) -> Iterator[Desk]:
+def third(halved: Lab, tmp_path: Path) -> Iterator[LabResponder]:
     """A plan of the dead node alone; its manifests are put back afterwards."""
-    desk = Desk(halved, tmp_path)
-    halved.snapshot(desk.snapshot)
+    responder = LabResponder(halved, tmp_path)
+    halved.snapshot(responder.snapshot)
     node = halved.host("m3")
-    desk.write_plan(nodes=[{"name": "m3", "host": node.ip, "peerURLs": [f"https://{node.ip}:2380"]}])
+    responder.write_plan(nodes=[{"name": "m3", "host": node.ip, "peerURLs": [f"https://{node.ip}:2380"]}])
     names = ("etcd.yaml", "kube-apiserver.yaml")
     before = {name: halved.exec("m3", ["cat", f"{MANIFESTS}/{name}"], check=True).stdout for name in names}
-    yield desk
+    yield responder
     for name, text in before.items():
         put(halved, "m3", name, text)
 
@@ -152,7 +152,7 @@ FORMS: dict[str, Edit] = {
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_a_living_member_is_found_in_every_form(third: Desk, form: str) -> None:
+def test_a_living_member_is_found_in_every_form(third: LabResponder, form: str) -> None:
     edit(third.lab, "m3", "etcd.yaml", FORMS[form])
     said = refused(third)
     for name, ip in (("m1", "10.0.1.10"), ("m2", "10.0.1.11")):
@@ -165,7 +165,7 @@ def _alone(pod: Pod) -> None:
     pod.flag("initial-cluster", "m3=https://10.0.1.12:2380")
 
 
-def test_a_living_member_that_only_the_data_names(third: Desk) -> None:
+def test_a_living_member_that_only_the_data_names(third: LabResponder) -> None:
     """As on the first node of kubeadm's, whose etcd.yaml names itself alone."""
     # An etcd that is just starting would create an empty database before the old one is back.
     stop = "systemctl stop kubelet; crictl ps -q --name etcd | xargs -r crictl stop"
@@ -187,7 +187,7 @@ def test_a_living_member_that_only_the_data_names(third: Desk) -> None:
     assert found["do"] == ADD_MEMBER
 
 
-def test_a_living_etcd_that_only_the_api_server_names(third: Desk) -> None:
+def test_a_living_etcd_that_only_the_api_server_names(third: LabResponder) -> None:
     edit(third.lab, "m3", "etcd.yaml", _alone)
     edit(third.lab, "m3", "kube-apiserver.yaml", lambda p: p.flag("etcd-servers", "https://10.0.1.11:2379"))
     said = refused(third)
@@ -195,7 +195,7 @@ def test_a_living_etcd_that_only_the_api_server_names(third: Desk) -> None:
     assert third.blocker("Peers", "https://10.0.1.11:2379")["do"] == ADD_MEMBER
 
 
-def test_a_living_member_whose_clients_are_elsewhere(third: Desk) -> None:
+def test_a_living_member_whose_clients_are_elsewhere(third: LabResponder) -> None:
     """Its client port is another one, and no file on the dead host says so: its peer port listens."""
     clients = "https://127.0.0.1:2379,https://10.0.1.10:12379"
 
@@ -217,7 +217,7 @@ def test_a_living_member_whose_clients_are_elsewhere(third: Desk) -> None:
     assert third.blocker("Peers", "https://10.0.1.10:2380")["do"] == ADD_MEMBER, "its peer port lists the members"
 
 
-def test_members_that_cannot_be_known(third: Desk) -> None:
+def test_members_that_cannot_be_known(third: LabResponder) -> None:
     edit(third.lab, "m3", "etcd.yaml", lambda p: p.command.append("--discovery-srv=example.com"))
     assert "--discovery-srv " in refused(third)
 
@@ -226,24 +226,27 @@ def test_members_that_cannot_be_known(third: Desk) -> None:
 
 
 @pytest.mark.parametrize("form", ["--force-new-cluster", "-force-new-cluster=true", "ETCD_FORCE_NEW_CLUSTER"])
-def test_a_new_cluster_by_force(desk: Desk, form: str) -> None:
+def test_a_new_cluster_by_force(responder: LabResponder, form: str) -> None:
     def change(pod: Pod) -> None:
         if form.startswith("-"):
             pod.command.append(form)
         else:
             pod.container["env"] = [{"name": form, "value": "true"}]
 
-    edit(desk.lab, "m1", "etcd.yaml", change)
-    assert f"{form.partition('=')[0]} " in refused(desk)
+    edit(responder.lab, "m1", "etcd.yaml", change)
+    assert f"{form.partition('=')[0]} " in refused(responder)
 
 
-def test_a_flag_that_is_off_or_only_weakens_is_no_reason_to_refuse(desk: Desk) -> None:
+def test_a_flag_that_is_off_or_only_weakens_is_no_reason_to_refuse(responder: LabResponder) -> None:
     edit(
-        desk.lab, "m1", "etcd.yaml", lambda p: p.command.extend(["--force-new-cluster=false", "--unsafe-no-fsync=true"])
+        responder.lab,
+        "m1",
+        "etcd.yaml",
+        lambda p: p.command.extend(["--force-new-cluster=false", "--unsafe-no-fsync=true"]),
     )
-    eventually("the member answers", lambda: "is healthy" in said_by_etcd(desk, "endpoint", "health"), within=60)
-    desk.lab.wait_healthy(60)
-    done = desk.runbook("preview", "--check", desk.plan)
+    eventually("the member answers", lambda: "is healthy" in said_by_etcd(responder, "endpoint", "health"), within=60)
+    responder.lab.wait_healthy(60)
+    done = responder.runbook("preview", "--check", responder.plan)
     assert "--unsafe-no-fsync " in done.stdout
     assert "force-new-cluster" not in done.stdout
 
@@ -266,9 +269,9 @@ def _no_namespace(pod: Pod) -> None:
     [(_named, "etcd-container"), (_no_namespace, "default")],
     ids=["name", "namespace"],
 )
-def test_a_pod_of_another_name(desk: Desk, change: Edit, found: str) -> None:
-    before = desk.lab.exec("m1", ["pgrep", "-x", "etcd"], check=True).stdout
-    edit(desk.lab, "m1", "etcd.yaml", change)
+def test_a_pod_of_another_name(responder: LabResponder, change: Edit, found: str) -> None:
+    before = responder.lab.exec("m1", ["pgrep", "-x", "etcd"], check=True).stdout
+    edit(responder.lab, "m1", "etcd.yaml", change)
     listens = [
         "sh",
         "-c",
@@ -276,17 +279,17 @@ def test_a_pod_of_another_name(desk: Desk, change: Edit, found: str) -> None:
     ]
 
     def another_one_listens() -> bool:
-        done = desk.lab.exec("m1", listens)
+        done = responder.lab.exec("m1", listens)
         return done.returncode == 0 and done.stdout != before
 
     eventually("etcd listens again", another_one_listens, within=90)
-    said = refused(desk)
+    said = refused(responder)
     assert found in said
-    assert desk.blocker("PodNames", found)
-    assert desk.blocker("Listeners", " etcd ("), "what listens is not the container that the steps look for"
+    assert responder.blocker("PodNames", found)
+    assert responder.blocker("Listeners", " etcd ("), "what listens is not the container that the steps look for"
 
 
-def test_another_etcd_has_the_port(desk: Desk) -> None:
+def test_another_etcd_has_the_port(responder: LabResponder) -> None:
     """The distribution's etcd.service has 127.0.0.1:2379; kubeadm's etcd crash-loops. Nothing is lost."""
     text = f"""
 mv {MANIFESTS}/etcd.yaml /root/
@@ -297,14 +300,14 @@ echo $! > /run/other.pid
 while ! ss -ltn | grep -q 127.0.0.1:2379; do sleep 0.2; done
 mv /root/etcd.yaml {MANIFESTS}/
 """
-    desk.lab.exec("m1", ["sh", "-c", text], check=True)
-    pid = desk.lab.exec("m1", ["cat", "/run/other.pid"], check=True).stdout.strip()
+    responder.lab.exec("m1", ["sh", "-c", text], check=True)
+    pid = responder.lab.exec("m1", ["cat", "/run/other.pid"], check=True).stdout.strip()
     try:
-        said = refused(desk)
+        said = refused(responder)
     finally:
-        desk.lab.exec("m1", ["kill", pid])
+        responder.lab.exec("m1", ["kill", pid])
     assert mentions(said, "127.0.0.1:2379", " etcd (", f" {pid}")
-    assert desk.blocker("Listeners", f" {pid}")["do"] in said
+    assert responder.blocker("Listeners", f" {pid}")["do"] in said
 
 
 # --- what init says (reports 06, 14, 15) ---
@@ -337,20 +340,20 @@ def _shell(pod: Pod) -> None:
     ],
     ids=["config file", "downward", "flag and variable", "shell"],
 )
-def test_init_names_what_it_cannot_know(desk: Desk, change: Edit, named: list[str]) -> None:
-    edit(desk.lab, "m1", "etcd.yaml", change)
-    said = init(desk, code=3)
+def test_init_names_what_it_cannot_know(responder: LabResponder, change: Edit, named: list[str]) -> None:
+    edit(responder.lab, "m1", "etcd.yaml", change)
+    said = init(responder, code=3)
     assert all(word in said for word in named), said
-    assert all(word in refused(desk) for word in named[:1])
+    assert all(word in refused(responder) for word in named[:1])
 
 
 def test_members_advertised_on_the_loopback(fresh_lab: Up, tmp_path: Path) -> None:
-    desk = Desk(fresh_lab(nodes=3), tmp_path)
-    desk.take_snapshot()
-    for host in desk.lab.nodes:
-        edit(desk.lab, host.name, "etcd.yaml", lambda p: p.flag("advertise-client-urls", "https://127.0.0.1:2379"))
-    said = init(desk, code=3)
-    assert all(f"{h.ip}: --advertise-client-urls is https://127.0.0.1:2379" in said for h in desk.lab.nodes), said
+    responder = LabResponder(fresh_lab(nodes=3), tmp_path)
+    responder.take_snapshot()
+    for host in responder.lab.nodes:
+        edit(responder.lab, host.name, "etcd.yaml", lambda p: p.flag("advertise-client-urls", "https://127.0.0.1:2379"))
+    said = init(responder, code=3)
+    assert all(f"{h.ip}: --advertise-client-urls is https://127.0.0.1:2379" in said for h in responder.lab.nodes), said
 
 
 # --- what is no reason to refuse ---
@@ -358,9 +361,9 @@ def test_members_advertised_on_the_loopback(fresh_lab: Up, tmp_path: Path) -> No
 
 @pytest.mark.long
 @pytest.mark.parametrize("way", ["config file", "variables"])
-def test_settings_elsewhere_and_an_api_server_behind_a_balancer(desk: Desk, way: str) -> None:
+def test_settings_elsewhere_and_an_api_server_behind_a_balancer(responder: LabResponder, way: str) -> None:
     """The API server has its own address and port. Another process has that port. crictl is uploaded."""
-    lab, (host,) = desk.lab, desk.lab.nodes
+    lab, (host,) = responder.lab, responder.lab.nodes
 
     def settings(pod: Pod) -> None:
         if way == "variables":
@@ -380,27 +383,27 @@ def test_settings_elsewhere_and_an_api_server_behind_a_balancer(desk: Desk, way:
     balancer = "import socket, time; s = socket.create_server(('127.0.0.1', 8443)); time.sleep(900)"
     lab.exec("m1", ["sh", "-c", 'setsid /usr/bin/python3 -c "$0" > /dev/null 2>&1 &', balancer], check=True)
     lab.exec("m1", ["sh", "-c", "sed -i s/:6443/:8443/ /etc/kubernetes/*.conf; rm /usr/local/bin/etcdutl"], check=True)
-    (desk.home / "crictl").write_text(lab.exec("m1", ["cat", "/usr/local/bin/crictl"], check=True).stdout)
-    (desk.home / "crictl").chmod(0o755)
+    (responder.home / "crictl").write_text(lab.exec("m1", ["cat", "/usr/local/bin/crictl"], check=True).stdout)
+    (responder.home / "crictl").chmod(0o755)
     lab.exec("m1", ["rm", "/usr/local/bin/crictl"], check=True)
-    assert "cri-tools" in init(desk)
-    desk.plan.write_text(desk.plan.read_text().replace('upload: ""', f"upload: {desk.home}"))
-    desk.runbook("run", desk.plan, "--yes")
-    assert desk.get("m1", "era") == "kept"
-    desk.runbook("rollback", "--discard-writes")
-    assert desk.get("m1", "era") == "lost"
+    assert "cri-tools" in init(responder)
+    responder.plan.write_text(responder.plan.read_text().replace('upload: ""', f"upload: {responder.home}"))
+    responder.runbook("run", responder.plan, "--yes")
+    assert responder.get("m1", "era") == "kept"
+    responder.runbook("rollback", "--discard-writes")
+    assert responder.get("m1", "era") == "lost"
 
 
 def test_api_servers_that_name_all_members(fresh_lab: Up, tmp_path: Path) -> None:
-    desk = Desk(fresh_lab(nodes=3), tmp_path)
-    revision = desk.take_snapshot()
-    desk.write_plan()
-    servers = ",".join(f"https://{h.ip}:2379" for h in desk.lab.nodes)
-    for host in desk.lab.nodes:
-        edit(desk.lab, host.name, "kube-apiserver.yaml", lambda p: p.flag("etcd-servers", servers))
-    desk.lab.wait_healthy(60)
-    desk.runbook("run", desk.plan, "--yes")
-    desk.assert_restored(revision + BUMP)
+    responder = LabResponder(fresh_lab(nodes=3), tmp_path)
+    revision = responder.take_snapshot()
+    responder.write_plan()
+    servers = ",".join(f"https://{h.ip}:2379" for h in responder.lab.nodes)
+    for host in responder.lab.nodes:
+        edit(responder.lab, host.name, "kube-apiserver.yaml", lambda p: p.flag("etcd-servers", servers))
+    responder.lab.wait_healthy(60)
+    responder.runbook("run", responder.plan, "--yes")
+    responder.assert_restored(revision + BUMP)
 
 
 # --- what is restored all the same ---
@@ -408,9 +411,9 @@ def test_api_servers_that_name_all_members(fresh_lab: Up, tmp_path: Path) -> Non
 
 def test_members_with_other_names_and_several_urls(fresh_lab: Up, tmp_path: Path) -> None:
     """Their pods end in the nodes' names; of the URLs that a member advertises, each is an endpoint for etcdctl."""
-    desk = Desk(fresh_lab(nodes=3), tmp_path)
-    revision = desk.take_snapshot()
-    for host in desk.lab.nodes:
+    responder = LabResponder(fresh_lab(nodes=3), tmp_path)
+    revision = responder.take_snapshot()
+    for host in responder.lab.nodes:
 
         def change(pod: Pod, name: str = host.name, ip: str = host.ip) -> None:
             cluster = pod.line("initial-cluster").partition("=")[2]
@@ -418,30 +421,30 @@ def test_members_with_other_names_and_several_urls(fresh_lab: Up, tmp_path: Path
             pod.flag("name", f"etcd-{name}")
             pod.flag("advertise-client-urls", f"https://{ip}:2379,https://{name}:2379")
 
-        edit(desk.lab, host.name, "etcd.yaml", change)
+        edit(responder.lab, host.name, "etcd.yaml", change)
 
     def renamed() -> bool:
-        listed = said_by_etcd(desk, "member", "list")
-        return all(f"etcd-{h.name}" in listed and f"https://{h.name}:2379" in listed for h in desk.lab.nodes)
+        listed = said_by_etcd(responder, "member", "list")
+        return all(f"etcd-{h.name}" in listed and f"https://{h.name}:2379" in listed for h in responder.lab.nodes)
 
     eventually("the members have told the cluster their new names", renamed, within=90)
-    desk.lab.wait_healthy(60)
-    init(desk)
-    desk.runbook("run", desk.plan, "--yes")
-    desk.assert_restored(revision + BUMP, members="etcd-")
+    responder.lab.wait_healthy(60)
+    init(responder)
+    responder.runbook("run", responder.plan, "--yes")
+    responder.assert_restored(revision + BUMP, members="etcd-")
 
 
 # --- a snapshot that is packed ---
 
 
-def test_a_packed_snapshot_on_a_node(desk: Desk) -> None:
+def test_a_packed_snapshot_on_a_node(responder: LabResponder) -> None:
     """Its name does not say so. init's plan passes, and so does one that was written by hand."""
     name = "/opt/backup/snapshot.db"
-    desk.lab.exec("m1", ["mkdir", "-p", "/opt/backup"], check=True)
-    desk.lab.exec_bytes("m1", ["sh", "-c", f"cat > {name}"], gzip.compress(desk.snapshot.read_bytes()))
-    init(desk, snapshot=f"host://m1{name}")
-    desk.runbook("preview", "--check", desk.plan)
-    desk.write_plan(snapshot={"from": f"host://m1{name}"})
-    desk.runbook("preview", "--check", desk.plan)
-    desk.runbook("run", desk.plan, "--yes")
-    assert desk.get("m1", "era") == "kept"
+    responder.lab.exec("m1", ["mkdir", "-p", "/opt/backup"], check=True)
+    responder.lab.exec_bytes("m1", ["sh", "-c", f"cat > {name}"], gzip.compress(responder.snapshot.read_bytes()))
+    init(responder, snapshot=f"host://m1{name}")
+    responder.runbook("preview", "--check", responder.plan)
+    responder.write_plan(snapshot={"from": f"host://m1{name}"})
+    responder.runbook("preview", "--check", responder.plan)
+    responder.runbook("run", responder.plan, "--yes")
+    assert responder.get("m1", "era") == "kept"

@@ -22,7 +22,7 @@ from tests.lab.conftest import NAME, eventually
 from tests.lab.kit import etcd_ids
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, on_all, said, sh, succeeded
 from tests.lab.walkkit import FORWARD, Walk, a_walk, all_object, index_of, key, keys_of, objected, single
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.lab
 

@@ -6,26 +6,26 @@ import shlex
 
 import pytest
 
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.support.stock_layouts import login
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
 
 def test_three_commands_give_snapshots_bundles_a_log_a_drill_and_metrics(fresh_lab, tmp_path, monkeypatch):
-    desk = Desk(fresh_lab(nodes=1), tmp_path)
+    responder = LabResponder(fresh_lab(nodes=1), tmp_path)
     monkeypatch.setenv("RUNBOOK_CACHE_DIR", str(tmp_path / "cache"))
     places = ("--store", tmp_path / "store", "--metrics", tmp_path / "metrics")
-    desk.runbook("init", "--kind=backup", *login(desk.lab), *places, "-o", desk.plan)
-    desk.runbook("snapshot", "save", desk.plan)
+    responder.runbook("init", "--kind=backup", *login(responder.lab), *places, "-o", responder.plan)
+    responder.runbook("snapshot", "save", responder.plan)
     written = json.loads(
-        desk.runbook("snapshot", "schedule", desk.plan, "-o", tmp_path / "units", "--output=json").stdout
+        responder.runbook("snapshot", "schedule", responder.plan, "-o", tmp_path / "units", "--output=json").stdout
     )
-    desk.runbook(*shlex.split(written["next"][0])[1:])
+    responder.runbook(*shlex.split(written["next"][0])[1:])
     for service in (tmp_path / "units").glob("*.service"):
         _, *words = shlex.split(re.search("ExecStart=(.*)", service.read_text())[1])
-        desk.runbook(*words, *["--once"] * ("follow" in words))
-    stored = json.loads(desk.runbook("snapshot", "list", desk.plan, "--output=json").stdout)["snapshots"]
+        responder.runbook(*words, *["--once"] * ("follow" in words))
+    stored = json.loads(responder.runbook("snapshot", "list", responder.plan, "--output=json").stdout)["snapshots"]
     assert {(one["encrypted"], one["bundle"]["complete"]) for one in stored} == {("age", True)}
     assert any(one["segments"] for one in stored)
     assert {file.name.split("_")[1] for file in (tmp_path / "metrics").glob("*.prom")} == {

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, LabResponder
 from tests.support.public_configurations import IP, Member, load
 from tests.support.remedies import type_remedy
 
@@ -13,10 +13,10 @@ pytestmark = [pytest.mark.lab, pytest.mark.long]
 CASES = load(Path(__file__).with_name("public_configurations.yaml"))
 
 
-def follow_remedies(desk: Desk) -> None:
+def follow_remedies(responder: LabResponder) -> None:
     """Type the command of each finding that blocks, until the dry run passes."""
     for _ in range(3):
-        preview = desk.runbook("preview", "--check", desk.plan, "--output=json", code=None)
+        preview = responder.runbook("preview", "--check", responder.plan, "--output=json", code=None)
         findings = [finding for finding in json.loads(preview.stdout)["findings"] if finding["severity"] != "ok"]
         for finding in findings:
             print(f"{finding['severity']} {finding['check']}: {finding['saw']} -> {finding['do']}")
@@ -25,7 +25,7 @@ def follow_remedies(desk: Desk) -> None:
         remedies = [finding["do"] for finding in findings if finding["severity"] == "blocks"]
         for remedy in dict.fromkeys(remedies):
             if "ssh -" in remedy:
-                type_remedy(desk.lab, remedy)
+                type_remedy(responder.lab, remedy)
     pytest.fail("the printed commands do not lead to a dry run that passes")
 
 
@@ -34,15 +34,15 @@ def test_a_restore_completes(name, fresh_lab, tmp_path):
     configuration = CASES[name]
     lab = fresh_lab(nodes=1, units="" if configuration.volumes else "etcd", wait=180)
     lab.fill(objects=5)
-    desk = Desk(lab, tmp_path)
+    responder = LabResponder(lab, tmp_path)
     member = Member(lab, configuration)
-    member.install(desk.snapshot)
+    member.install(responder.snapshot)
     member.enter_state()
 
     login = ("--host", f"root@{IP}", "--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
-    print(desk.runbook("init", *login, "--snapshot", desk.snapshot, "-o", desk.plan).stderr)
-    follow_remedies(desk)
-    desk.runbook("run", desk.plan, "--yes")
+    print(responder.runbook("init", *login, "--snapshot", responder.snapshot, "-o", responder.plan).stderr)
+    follow_remedies(responder)
+    responder.runbook("run", responder.plan, "--yes")
 
     assert member.etcdctl("get", "era", "--print-value-only") == "kept"
     assert json.loads(member.etcdctl("put", "new", "write", "-w", "json"))["header"]["revision"] > BUMP

@@ -18,144 +18,144 @@ KUBECTL = "kubectl --kubeconfig /etc/kubernetes/admin.conf"
 INFO = "/registry/configmaps/kube-public/cluster-info"
 
 
-def responder(lab, home: Path) -> Responder:
-    desk = furnished(Responder(lab, home))
+def make_responder(lab, home: Path) -> Responder:
+    responder = furnished(Responder(lab, home))
     data = {"kubeconfig": "clusters:\n- cluster: {server: 'https://10.0.1.10:6443'}\n"}
     meta = {"name": "cluster-info", "namespace": "kube-public"}
-    desk.put(INFO, json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data}))
-    return desk
+    responder.put(INFO, json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data}))
+    return responder
 
 
-def offered(desk: Responder) -> str:
-    found = desk.triage("-o", "plans")
+def offered(responder: Responder) -> str:
+    found = responder.triage("-o", "plans")
     assert found["recommended"] == "investigate"
     assert found["ways"]["readdress"]["plan"], found["ways"]["readdress"]
-    return str(desk.home / found["ways"]["readdress"]["plan"])
+    return str(responder.home / found["ways"]["readdress"]["plan"])
 
 
-def assert_moved(desk: Responder) -> None:
-    lab = desk.lab
-    assert {name: one["peerURLs"] for name, one in members(desk).items()} == {
+def assert_moved(responder: Responder) -> None:
+    lab = responder.lab
+    assert {name: one["peerURLs"] for name, one in members(responder).items()} == {
         host.name: [f"https://{host.ip}:2380"] for host in lab.nodes
     }
-    desk.assert_whole()
-    desk.runbook("finish", "--yes")
-    assert {on(desk, host.name, f"{LEFT} 2> /dev/null; :") for host in lab.hosts} == {""}
-    assert desk.triage()["recommended"] == "nothing"
+    responder.assert_whole()
+    responder.runbook("finish", "--yes")
+    assert {on(responder, host.name, f"{LEFT} 2> /dev/null; :") for host in lab.hosts} == {""}
+    assert responder.triage()["recommended"] == "nothing"
 
 
 def test_the_only_control_plane_and_its_worker(fresh_lab, tmp_path: Path) -> None:
-    desk = responder(fresh_lab(nodes=1, workers=1), tmp_path)
-    move(desk.lab, m1="10.0.1.20")
-    print(desk.runbook("run", offered(desk), "--yes").stdout)
-    assert "https://10.0.1.20:6443" in on(desk, "w1", "cat /etc/kubernetes/kubelet.conf")
-    assert "https://10.0.1.20:6443" in desk.get("m1", INFO)
-    assert on(desk, "m1", "grep -rlw 10.0.1.10 /etc/kubernetes /etc/hosts; :") == ""
-    assert_moved(desk)
+    responder = make_responder(fresh_lab(nodes=1, workers=1), tmp_path)
+    move(responder.lab, m1="10.0.1.20")
+    print(responder.runbook("run", offered(responder), "--yes").stdout)
+    assert "https://10.0.1.20:6443" in on(responder, "w1", "cat /etc/kubernetes/kubelet.conf")
+    assert "https://10.0.1.20:6443" in responder.get("m1", INFO)
+    assert on(responder, "m1", "grep -rlw 10.0.1.10 /etc/kubernetes /etc/hosts; :") == ""
+    assert_moved(responder)
 
 
 def test_a_move_to_an_endpoint_is_resumed_and_rolled_back(fresh_lab, tmp_path: Path) -> None:
-    desk = responder(fresh_lab(nodes=1, workers=1), tmp_path)
-    before = members(desk), on(desk, "m1", FILES), on(desk, "w1", FILES)
-    move(desk.lab, m1="10.0.1.20")
-    written = plan(desk, {"readdress": "m1"}, workers=[desk.lab.host("w1").ip], endpoint="cp1:6443")
-    desk.kill_at(("run", written, "--yes"), begins("StartMoved-1"))
-    desk.runbook("resume")
-    assert "https://cp1:6443" in on(desk, "w1", "cat /etc/kubernetes/kubelet.conf")
-    assert "cp1:6443" in on(desk, "m1", f"{KUBECTL} get -n kube-system configmap kubeadm-config -o json")
-    moved = on(desk, "m1", FILES), on(desk, "w1", FILES)
-    print(refusal := desk.runbook("rollback", code=3).stderr)
+    responder = make_responder(fresh_lab(nodes=1, workers=1), tmp_path)
+    before = members(responder), on(responder, "m1", FILES), on(responder, "w1", FILES)
+    move(responder.lab, m1="10.0.1.20")
+    written = plan(responder, {"readdress": "m1"}, workers=[responder.lab.host("w1").ip], endpoint="cp1:6443")
+    responder.kill_at(("run", written, "--yes"), begins("StartMoved-1"))
+    responder.runbook("resume")
+    assert "https://cp1:6443" in on(responder, "w1", "cat /etc/kubernetes/kubelet.conf")
+    assert "cp1:6443" in on(responder, "m1", f"{KUBECTL} get -n kube-system configmap kubeadm-config -o json")
+    moved = on(responder, "m1", FILES), on(responder, "w1", FILES)
+    print(refusal := responder.runbook("rollback", code=3).stderr)
     assert all(word in refusal for word in ("undo-unsafe", "10.0.1.10", "runbook finish"))
-    assert (on(desk, "m1", FILES), on(desk, "w1", FILES)) == moved
-    on(desk, "m1", "ip addr add 10.0.1.10/32 dev eth0")
-    print(desk.runbook("rollback").stdout)
-    on(desk, "m1", "ss -Hltn | grep -F 10.0.1.10:2379")
-    move(desk.lab, m1="10.0.1.10")
-    desk.assert_whole()
-    assert (members(desk), on(desk, "m1", FILES), on(desk, "w1", FILES)) == before
-    assert "https://10.0.1.10:6443" in desk.get("m1", INFO)
-    assert "cp1" not in desk.get("m1", "/registry/configmaps/kube-system/kubeadm-config")
+    assert (on(responder, "m1", FILES), on(responder, "w1", FILES)) == moved
+    on(responder, "m1", "ip addr add 10.0.1.10/32 dev eth0")
+    print(responder.runbook("rollback").stdout)
+    on(responder, "m1", "ss -Hltn | grep -F 10.0.1.10:2379")
+    move(responder.lab, m1="10.0.1.10")
+    responder.assert_whole()
+    assert (members(responder), on(responder, "m1", FILES), on(responder, "w1", FILES)) == before
+    assert "https://10.0.1.10:6443" in responder.get("m1", INFO)
+    assert "cp1" not in responder.get("m1", "/registry/configmaps/kube-system/kubeadm-config")
 
 
 def test_a_half_done_move_is_rolled_back_until_the_member_serves(fresh_lab, tmp_path: Path) -> None:
-    desk = responder(fresh_lab(nodes=1), tmp_path)
-    move(desk.lab, m1="10.0.1.20")
-    run, before = ("run", plan(desk, {"readdress": "m1"}), "--yes"), on(desk, "m1", FILES)
-    desk.stops_between_commands = True
-    desk.kill_at(run, lambda line: (line.get("step"), line.get("to")) == ("WriteAddress-1", "DONE"))
-    desk.runbook("rollback")
-    assert on(desk, "m1", FILES) == before
-    desk.runbook("finish", "--yes")
-    desk.forget_runs()
-    desk.kill_at(run, begins("StartMovedClients-1"))
-    print(refusal := desk.runbook("rollback", code=3).stderr)
+    responder = make_responder(fresh_lab(nodes=1), tmp_path)
+    move(responder.lab, m1="10.0.1.20")
+    run, before = ("run", plan(responder, {"readdress": "m1"}), "--yes"), on(responder, "m1", FILES)
+    responder.stops_between_commands = True
+    responder.kill_at(run, lambda line: (line.get("step"), line.get("to")) == ("WriteAddress-1", "DONE"))
+    responder.runbook("rollback")
+    assert on(responder, "m1", FILES) == before
+    responder.runbook("finish", "--yes")
+    responder.forget_runs()
+    responder.kill_at(run, begins("StartMovedClients-1"))
+    print(refusal := responder.runbook("rollback", code=3).stderr)
     assert all(word in refusal for word in ("undo-unsafe", "runbook resume"))
-    desk.runbook("resume")
-    assert_moved(desk)
+    responder.runbook("resume")
+    assert_moved(responder)
 
 
 def test_one_of_three(fresh_lab, tmp_path: Path) -> None:
-    desk = responder(fresh_lab(), tmp_path)
-    identity = members(desk)["m1"]["ID"]
-    with writing(desk, "m2") as writes:
-        move(desk.lab, m1="10.0.1.20")
-        desk.runbook("run", plan(desk, {"readdress": "m1"}, nodes="m1"), "--yes", code=3)
-        desk.blocker("MovesAlone", "m2")
-        desk.forget_runs()
-        print(desk.runbook("run", offered(desk), "--yes").stdout)
-    assert (members(desk)["m1"]["ID"], writes.missing(desk, "m1")) == (identity, set())
-    assert_moved(desk)
+    responder = make_responder(fresh_lab(), tmp_path)
+    identity = members(responder)["m1"]["ID"]
+    with writing(responder, "m2") as writes:
+        move(responder.lab, m1="10.0.1.20")
+        responder.runbook("run", plan(responder, {"readdress": "m1"}, nodes="m1"), "--yes", code=3)
+        responder.blocker("MovesAlone", "m2")
+        responder.forget_runs()
+        print(responder.runbook("run", offered(responder), "--yes").stdout)
+    assert (members(responder)["m1"]["ID"], writes.missing(responder, "m1")) == (identity, set())
+    assert_moved(responder)
 
 
 def test_all_at_once_and_two_exchange_their_addresses(fresh_lab, tmp_path: Path) -> None:
-    desk = responder(fresh_lab(workers=1), tmp_path)
-    with writing(desk, "m2") as writes:
-        move(desk.lab, m1="10.0.1.20", m2="10.0.1.12", m3="10.0.1.11")
-    for host in desk.lab.nodes:  # as DHCP's hooks do; the lab's kubelet takes its address from there
-        on(desk, host.name, "sed -i 's/^[0-9.]* m2 /10.0.1.12 m2 /; s/^[0-9.]* m3 /10.0.1.11 m3 /' /etc/hosts")
-    print(desk.runbook("run", offered(desk), "--yes").stdout)
-    assert not writes.missing(desk, "m1")
-    assert "https://10.0.1.20:6443" in on(desk, "w1", "cat /etc/kubernetes/kubelet.conf")
-    assert "https://10.0.1.20:6443" in desk.get("m1", INFO)
-    assert_moved(desk)
+    responder = make_responder(fresh_lab(workers=1), tmp_path)
+    with writing(responder, "m2") as writes:
+        move(responder.lab, m1="10.0.1.20", m2="10.0.1.12", m3="10.0.1.11")
+    for host in responder.lab.nodes:  # as DHCP's hooks do; the lab's kubelet takes its address from there
+        on(responder, host.name, "sed -i 's/^[0-9.]* m2 /10.0.1.12 m2 /; s/^[0-9.]* m3 /10.0.1.11 m3 /' /etc/hosts")
+    print(responder.runbook("run", offered(responder), "--yes").stdout)
+    assert not writes.missing(responder, "m1")
+    assert "https://10.0.1.20:6443" in on(responder, "w1", "cat /etc/kubernetes/kubelet.conf")
+    assert "https://10.0.1.20:6443" in responder.get("m1", INFO)
+    assert_moved(responder)
 
 
 def test_a_restore_that_needs_a_preparation_advises_no_init(fresh_lab, tmp_path: Path) -> None:
     """`init` would write a plan for the old addresses."""
-    desk = responder(fresh_lab(nodes=2), tmp_path)
-    on(desk, "m1", "mv /etc/kubernetes/manifests/etcd.yaml /root")
-    move(desk.lab, m1="10.0.1.20", m2="10.0.1.21")
-    way = desk.triage("-o", "plans")["ways"]["readdress"]
+    responder = make_responder(fresh_lab(nodes=2), tmp_path)
+    on(responder, "m1", "mv /etc/kubernetes/manifests/etcd.yaml /root")
+    move(responder.lab, m1="10.0.1.20", m2="10.0.1.21")
+    way = responder.triage("-o", "plans")["ways"]["readdress"]
     assert "runbook init" not in json.dumps(way)
-    desk.runbook("run", desk.home / way["plan"], "--yes")
-    desk.runbook("finish", "--yes")
-    desk.runbook("run", offered(desk), "--yes")
-    assert_moved(desk)
+    responder.runbook("run", responder.home / way["plan"], "--yes")
+    responder.runbook("finish", "--yes")
+    responder.runbook("run", offered(responder), "--yes")
+    assert_moved(responder)
 
 
 def test_a_restore_to_new_addresses_is_rolled_back(fresh_lab, tmp_path: Path) -> None:
     """Before the API serves, all files come back. Afterwards the old data does, at the new addresses."""
-    desk = responder(fresh_lab(nodes=2), tmp_path)
-    move(desk.lab, m1="10.0.1.20", m2="10.0.1.21")
-    written, before = offered(desk), on(desk, "m2", FILES)
-    desk.kill_at(("run", written, "--yes"), begins("SwapData"))
-    desk.runbook("rollback")
-    assert on(desk, "m2", FILES) == before
-    desk.runbook("finish", "--yes", "--accept")
-    desk.runbook("run", written, "--yes")
-    desk.put("after", "the move")
-    desk.runbook("rollback", "--discard-writes")
-    assert "https://10.0.1.20:6443" in desk.get("m1", INFO)
-    assert_moved(desk)
+    responder = make_responder(fresh_lab(nodes=2), tmp_path)
+    move(responder.lab, m1="10.0.1.20", m2="10.0.1.21")
+    written, before = offered(responder), on(responder, "m2", FILES)
+    responder.kill_at(("run", written, "--yes"), begins("SwapData"))
+    responder.runbook("rollback")
+    assert on(responder, "m2", FILES) == before
+    responder.runbook("finish", "--yes", "--accept")
+    responder.runbook("run", written, "--yes")
+    responder.put("after", "the move")
+    responder.runbook("rollback", "--discard-writes")
+    assert "https://10.0.1.20:6443" in responder.get("m1", INFO)
+    assert_moved(responder)
 
 
 def test_a_planned_move_is_not_undone_without_the_old_address(fresh_lab, tmp_path: Path) -> None:
-    desk = responder(fresh_lab(nodes=1), tmp_path)
-    move(desk.lab, m1="10.0.1.20")
-    on(desk, "m1", "ip addr add 10.0.1.10/32 dev eth0")
-    desk.runbook("run", plan(desk, {"readdress": "m1"}), "--yes")
-    moved = on(desk, "m1", f"ip addr del 10.0.1.10/32 dev eth0; {FILES}")
-    assert '"undo-unsafe"' in desk.runbook("rollback", "--output=json", code=3).stdout
-    print(desk.runbook("rollback", "--give-up").stdout)
-    assert on(desk, "m1", FILES) == moved
-    assert_moved(desk)
+    responder = make_responder(fresh_lab(nodes=1), tmp_path)
+    move(responder.lab, m1="10.0.1.20")
+    on(responder, "m1", "ip addr add 10.0.1.10/32 dev eth0")
+    responder.runbook("run", plan(responder, {"readdress": "m1"}), "--yes")
+    moved = on(responder, "m1", f"ip addr del 10.0.1.10/32 dev eth0; {FILES}")
+    assert '"undo-unsafe"' in responder.runbook("rollback", "--output=json", code=3).stdout
+    print(responder.runbook("rollback", "--give-up").stdout)
+    assert on(responder, "m1", FILES) == moved
+    assert_moved(responder)

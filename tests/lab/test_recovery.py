@@ -17,7 +17,7 @@ from runbook.members.recovery.disks import HostDisk, open_host_disks
 from runbook.members.recovery.rebuild import open_database
 from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
-from tests.lab.kit import BUMP, Desk, enlarged
+from tests.lab.kit import BUMP, LabResponder, enlarged
 from tests.lab.moments import PARTS
 from tests.support.lab_recovery import NAMESPACE, VALUE, kill_etcd, notes
 
@@ -34,104 +34,115 @@ for _ in range(300):
 """
 
 
-def create(desk: Desk, key: str) -> None:
-    desk.put(key, json.dumps({"metadata": {"name": key.rpartition("/")[2]}, "data": {"a": VALUE}}))
+def create(responder: LabResponder, key: str) -> None:
+    responder.put(key, json.dumps({"metadata": {"name": key.rpartition("/")[2]}, "data": {"a": VALUE}}))
 
 
-def test_a_deleted_namespace_comes_back(desk: Desk, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_a_deleted_namespace_comes_back(
+    responder: LabResponder, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     (scratch := tmp_path / "scratch").mkdir()
     monkeypatch.setenv("TMPDIR", str(scratch))
-    desk.lab.snapshot(desk.snapshot)
-    create(desk, NAMESPACE)
-    create(desk, inside := "/registry/configmaps/payments/settings")
-    desk.put("era", "kept")
-    desk.lab.exec("m1", ["kubectl", "--kubeconfig=/etc/kubernetes/admin.conf", "delete", "ns", "payments"], check=True)
-    assert not desk.get("m1", inside)
-    desk.put("after", "the deletion")
-    create(desk, "/registry/configmaps/default/late")
-    plan = desk.write_plan(snapshot={"from": "snapshot.db?until=before-delete:namespace/payments"})
+    responder.lab.snapshot(responder.snapshot)
+    create(responder, NAMESPACE)
+    create(responder, inside := "/registry/configmaps/payments/settings")
+    responder.put("era", "kept")
+    responder.lab.exec(
+        "m1", ["kubectl", "--kubeconfig=/etc/kubernetes/admin.conf", "delete", "ns", "payments"], check=True
+    )
+    assert not responder.get("m1", inside)
+    responder.put("after", "the deletion")
+    create(responder, "/registry/configmaps/default/late")
+    plan = responder.write_plan(snapshot={"from": "snapshot.db?until=before-delete:namespace/payments"})
 
-    listed = json.loads(desk.runbook("history", plan, "--deleted", "--output=json").stdout)["changes"]
+    listed = json.loads(responder.runbook("history", plan, "--deleted", "--output=json").stdout)["changes"]
     deletion, _ = (change for change in listed if change["key"] == NAMESPACE)
-    desk.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "CheckEverything")
+    responder.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "CheckEverything")
     assert not list(scratch.iterdir())
-    desk.runbook("resume")
+    responder.runbook("resume")
 
-    assert notes(desk)["moment"]["revision"] == deletion["revision"] - 1
-    desk.assert_restored(BUMP)
-    assert json.loads(desk.get("m2", NAMESPACE))["metadata"] == {"name": "payments"}
-    assert VALUE in desk.get("m2", inside)
-    report = desk.runbook("report").stdout
+    assert notes(responder)["moment"]["revision"] == deletion["revision"] - 1
+    responder.assert_restored(BUMP)
+    assert json.loads(responder.get("m2", NAMESPACE))["metadata"] == {"name": "payments"}
+    assert VALUE in responder.get("m2", inside)
+    report = responder.runbook("report").stdout
     assert "configmaps/default/late" in report
-    lost = desk.status()["lost"]
+    lost = responder.status()["lost"]
     assert (lost["final"], lost["at_least"]) == (True, False)
     assert "configmaps/default/late" in Path(lost["list"]).read_text()
-    assert VALUE not in report + json.dumps([desk.lines(), listed])
-    desk.runbook("finish", "--yes")
+    assert VALUE not in report + json.dumps([responder.lines(), listed])
+    responder.runbook("finish", "--yes")
 
 
 @pytest.mark.long
-def test_a_cluster_with_quorum_must_be_asked_for(desk: Desk) -> None:
-    desk.put("era", "kept")
-    plan = desk.write_plan(snapshot={"from": "member://m2"})
-    refused = desk.runbook("run", plan, "--yes", "--output=json", code=3)
+def test_a_cluster_with_quorum_must_be_asked_for(responder: LabResponder) -> None:
+    responder.put("era", "kept")
+    plan = responder.write_plan(snapshot={"from": "member://m2"})
+    refused = responder.runbook("run", plan, "--yes", "--output=json", code=3)
     assert json.loads(refused.stdout.splitlines()[-1])["reference"] == "restore-needless"
-    plan, before = desk.write_plan(snapshot={"from": "member://m2?force=true"}), desk.tree()
-    assert json.loads(desk.runbook("preview", "--check", plan, "--output=json").stdout)["blocking"] == 0
-    assert desk.tree() == before
-    desk.runbook("run", plan, "--yes", "--output=json")
-    desk.assert_restored(BUMP)
-    desk.runbook("finish", "--yes")
+    plan, before = responder.write_plan(snapshot={"from": "member://m2?force=true"}), responder.tree()
+    assert json.loads(responder.runbook("preview", "--check", plan, "--output=json").stdout)["blocking"] == 0
+    assert responder.tree() == before
+    responder.runbook("run", plan, "--yes", "--output=json")
+    responder.assert_restored(BUMP)
+    responder.runbook("finish", "--yes")
 
 
 @pytest.mark.long
-def test_a_running_member_streams_its_database(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
-    plan = load(desk.write_plan())
+def test_a_running_member_streams_its_database(responder: LabResponder, monkeypatch: pytest.MonkeyPatch) -> None:
+    plan = load(responder.write_plan())
     monkeypatch.setattr(HostDisk, "_try_file_copy", lambda *_: False)
 
     def copied() -> int:
-        with open_host_disks([Target(plan, RunInputs(), plan.nodes[0])]) as (disk,), desk.snapshot.open("w+b") as out:
+        with (
+            open_host_disks([Target(plan, RunInputs(), plan.nodes[0])]) as (disk,),
+            responder.snapshot.open("w+b") as out,
+        ):
             disk.copy_database(out)
             return open_database(out).revision()
 
-    assert desk.revision("m1") <= desk.lab.in_operator(copied)
+    assert responder.revision("m1") <= responder.lab.in_operator(copied)
 
 
 @pytest.mark.long
 def test_one_disk_of_three_with_its_own_wal_directory(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    desk = Desk(lab := enlarged(fresh_lab(nodes=3, wal_dir=WAL_DIR)), tmp_path)
+    responder = LabResponder(lab := enlarged(fresh_lab(nodes=3, wal_dir=WAL_DIR)), tmp_path)
     # m1 will start an empty cluster, whose revision would overtake that of a young lab within seconds.
     lab.exec("m3", ["python3", "-c", MANY_WRITES], check=True, timeout=180)
-    desk.etcdctl("m3", "put", "era", "kept")
+    responder.etcdctl("m3", "put", "era", "kept")
     kill_etcd(lab, "m3")
     for host in ("m1", "m2"):
         kill_etcd(lab, host, f"rm -rf /var/lib/etcd/member {WAL_DIR}/*")
     for host in ("m1", "m2", "m3"):
         lab.exec(host, ["systemctl", "start", "kubelet"], check=True)
-    desk.runbook("run", desk.write_plan(snapshot={"from": "member://freshest"}, paths={"walDir": WAL_DIR}), "--yes")
-    assert (desk.lines()[0]["recovered"]["member"], "minority" in notes(desk)) == ("m3", True)
-    desk.assert_restored(BUMP)
+    responder.runbook(
+        "run", responder.write_plan(snapshot={"from": "member://freshest"}, paths={"walDir": WAL_DIR}), "--yes"
+    )
+    assert (responder.lines()[0]["recovered"]["member"], "minority" in notes(responder)) == ("m3", True)
+    responder.assert_restored(BUMP)
 
 
 @pytest.mark.long
-def test_quorum_that_returns_halts_the_restore(desk: Desk) -> None:
+def test_quorum_that_returns_halts_the_restore(responder: LabResponder) -> None:
     for host in ("m1", "m2"):
-        kill_etcd(desk.lab, host, "mv /etc/kubernetes/pki/etcd/peer.key /root; systemctl start kubelet")
-    run = ("run", desk.write_plan(snapshot={"from": "member://freshest"}), "--yes")
+        kill_etcd(responder.lab, host, "mv /etc/kubernetes/pki/etcd/peer.key /root; systemctl start kubelet")
+    run = ("run", responder.write_plan(snapshot={"from": "member://freshest"}), "--yes")
 
     def repair() -> None:
         for host in ("m1", "m2"):
-            desk.lab.exec(host, ["sh", "-c", "mv /root/peer.key /etc/kubernetes/pki/etcd; systemctl restart kubelet"])
-        desk.lab.wait_healthy(120)
-        desk.put("era", "newer")
+            responder.lab.exec(
+                host, ["sh", "-c", "mv /root/peer.key /etc/kubernetes/pki/etcd; systemctl restart kubelet"]
+            )
+        responder.lab.wait_healthy(120)
+        responder.put("era", "newer")
 
-    desk.kill_at(run, lambda line: line["event"] == "run")
+    responder.kill_at(run, lambda line: line["event"] == "run")
     repair()
-    desk.runbook("resume", code=4)
-    assert (desk.status()["step"], desk.status()["outage_seconds"]) == ("StopApiServers", 0)
-    desk.runbook("rollback")
-    assert desk.get("m1", "era") == "newer"
-    assert desk.status()["closed"]  # nothing was stopped, so nothing is kept for `finish`
+    responder.runbook("resume", code=4)
+    assert (responder.status()["step"], responder.status()["outage_seconds"]) == ("StopApiServers", 0)
+    responder.runbook("rollback")
+    assert responder.get("m1", "era") == "newer"
+    assert responder.status()["closed"]  # nothing was stopped, so nothing is kept for `finish`
 
 
 @pytest.mark.sweep
@@ -141,18 +152,18 @@ def test_killed_at_every_line_before_the_hosts_have_the_snapshot(
     fresh_lab: Callable[..., Lab], tmp_path: Path, part: int
 ) -> None:
     """From then on, the source plays no part, and the sweep on the fake hosts applies."""
-    desk = Desk(enlarged(fresh_lab(nodes=1)), tmp_path)
-    desk.put("era", "kept")
-    run = ("run", desk.write_plan(snapshot={"from": "member://freshest?force=true"}), "--yes")
-    desk.runbook(*run)
-    early = itertools.takewhile(lambda line: line.get("step") != "RestoreAside", desk.lines())
+    responder = LabResponder(enlarged(fresh_lab(nodes=1)), tmp_path)
+    responder.put("era", "kept")
+    run = ("run", responder.write_plan(snapshot={"from": "member://freshest?force=true"}), "--yes")
+    responder.runbook(*run)
+    early = itertools.takewhile(lambda line: line.get("step") != "RestoreAside", responder.lines())
     for moment in list(dict.fromkeys(map(_kind, early)))[part::PARTS]:
         for way in ("resume", "rollback"):
-            desk.runbook("finish", desk.lines()[0]["run"], "--yes")
+            responder.runbook("finish", responder.lines()[0]["run"], "--yes")
             shutil.rmtree(tmp_path / "state")
-            desk.kill_at(run, lambda line, moment=moment: _kind(line) == moment)  # type: ignore[misc]  # binds the loop
-            desk.runbook(way)
-            desk.assert_restored(BUMP)
+            responder.kill_at(run, lambda line, moment=moment: _kind(line) == moment)  # type: ignore[misc]  # binds the loop
+            responder.runbook(way)
+            responder.assert_restored(BUMP)
 
 
 def _kind(line: dict[str, Any]) -> tuple[object, ...]:

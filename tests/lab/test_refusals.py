@@ -14,7 +14,7 @@ import pytest
 
 from runbook.guidance import explanation, foreign_lock
 from runbook.lab import Lab
-from tests.lab.kit import BUMP, Desk, mentions
+from tests.lab.kit import BUMP, LabResponder, mentions
 from tests.support.errors import next_steps
 
 pytestmark = pytest.mark.lab
@@ -30,9 +30,9 @@ def good(shared_lab: Lab) -> bytes:
 
 
 @pytest.fixture
-def desk(lab: Lab, tmp_path: Path) -> Desk:
+def responder(lab: Lab, tmp_path: Path) -> LabResponder:
     """The shared lab and a plan."""
-    made = Desk(lab, tmp_path)
+    made = LabResponder(lab, tmp_path)
     made.write_plan()
     return made
 
@@ -57,45 +57,45 @@ DAMAGES: dict[str, Callable[[bytes], bytes]] = {
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_a_damaged_snapshot_never_reaches_a_host(desk: Desk, good: bytes, damage: str) -> None:
-    before = desk.tree()
-    desk.snapshot.write_bytes(DAMAGES[damage](good))
-    done = desk.runbook("run", desk.plan, "--yes", code=3)
+def test_a_damaged_snapshot_never_reaches_a_host(responder: LabResponder, good: bytes, damage: str) -> None:
+    before = responder.tree()
+    responder.snapshot.write_bytes(DAMAGES[damage](good))
+    done = responder.runbook("run", responder.plan, "--yes", code=3)
     assert "checks-failed" in done.stderr
-    assert str(desk.snapshot) in done.stderr
-    assert desk.tree() == before
+    assert str(responder.snapshot) in done.stderr
+    assert responder.tree() == before
 
 
-def test_a_snapshot_still_being_written(desk: Desk, good: bytes) -> None:
-    part = desk.home / "etcd.db.part"
+def test_a_snapshot_still_being_written(responder: LabResponder, good: bytes) -> None:
+    part = responder.home / "etcd.db.part"
     part.write_bytes(good)
-    desk.write_plan(snapshot={"from": f"file://{part}"})
-    done = desk.runbook("run", desk.plan, "--yes", code=None)
+    responder.write_plan(snapshot={"from": f"file://{part}"})
+    done = responder.runbook("run", responder.plan, "--yes", code=None)
     assert done.returncode in (2, 3)
     assert ".part" in done.stderr
 
 
-def test_a_damaged_snapshot_on_a_host(desk: Desk, good: bytes) -> None:
-    desk.lab.exec_bytes("m2", ["sh", "-c", "mkdir -p /opt/backup; cat > /opt/backup/bad.db"], input=flipped(good))
-    desk.write_plan(snapshot={"from": "host://m2/opt/backup/bad.db"})
-    before = desk.tree()
-    done = desk.runbook("run", desk.plan, "--yes", code=3)
+def test_a_damaged_snapshot_on_a_host(responder: LabResponder, good: bytes) -> None:
+    responder.lab.exec_bytes("m2", ["sh", "-c", "mkdir -p /opt/backup; cat > /opt/backup/bad.db"], input=flipped(good))
+    responder.write_plan(snapshot={"from": "host://m2/opt/backup/bad.db"})
+    before = responder.tree()
+    done = responder.runbook("run", responder.plan, "--yes", code=3)
     assert "m2" in done.stderr
-    assert desk.tree() == before
+    assert responder.tree() == before
 
 
-def test_all_hosts_are_reported_at_once(desk: Desk, good: bytes) -> None:
+def test_all_hosts_are_reported_at_once(responder: LabResponder, good: bytes) -> None:
     """Three different faults on three hosts: all are told, and nothing is left of the run."""
-    desk.snapshot.write_bytes(good)
-    lab = desk.lab
+    responder.snapshot.write_bytes(good)
+    lab = responder.lab
     runs = ["sh", "-c", "ls -A /var/lib/etcd-runbook 2> /dev/null || :"]
     before = [lab.exec(host, runs, check=True).stdout for host in ("m1", "m2", "m3")]
     lab.exec("m1", ["cp", "/etc/kubernetes/manifests/etcd.yaml", "/etc/kubernetes/manifests/etcd-old.yaml"], check=True)
     lab.exec("m2", ["systemctl", "stop", "kubelet"], check=True)
     lab.unplug("m3")
     try:
-        done = desk.runbook("run", desk.plan, "--yes", code=3)
-        check = desk.runbook("preview", desk.plan, "--check", code=3)
+        done = responder.runbook("run", responder.plan, "--yes", code=3)
+        check = responder.runbook("preview", responder.plan, "--check", code=3)
     finally:
         lab.exec("m1", ["rm", "-f", "/etc/kubernetes/manifests/etcd-old.yaml"], check=True)
         lab.exec("m2", ["systemctl", "start", "kubelet"], check=True)
@@ -111,19 +111,19 @@ def test_all_hosts_are_reported_at_once(desk: Desk, good: bytes) -> None:
     for host in ("m1", "m2", "m3"):
         assert lab.exec(host, ["test", "-e", "/var/lib/etcd-runbook.lock"]).returncode == 1
     assert [lab.exec(host, runs, check=True).stdout for host in ("m1", "m2", "m3")] == before
-    assert desk.status()["closed"]
+    assert responder.status()["closed"]
 
 
-def test_another_run_holds_a_host(desk: Desk, good: bytes) -> None:
-    desk.snapshot.write_bytes(good)
+def test_another_run_holds_a_host(responder: LabResponder, good: bytes) -> None:
+    responder.snapshot.write_bytes(good)
     lock = '{"run": "other-20260101t000000z-beef", "holder": "ada@bastion", "since": "2026-01-01T00:00:00Z"}'
-    desk.lab.exec("m3", ["sh", "-c", 'echo "$1" > /var/lib/etcd-runbook.lock', "sh", lock], check=True)
+    responder.lab.exec("m3", ["sh", "-c", 'echo "$1" > /var/lib/etcd-runbook.lock', "sh", lock], check=True)
     try:
-        before = desk.tree()
-        done = desk.runbook("run", desk.plan, "--yes", code=6)
-        assert desk.tree() == before
+        before = responder.tree()
+        done = responder.runbook("run", responder.plan, "--yes", code=6)
+        assert responder.tree() == before
     finally:
-        desk.lab.exec("m3", ["rm", "-f", "/var/lib/etcd-runbook.lock"], check=True)
+        responder.lab.exec("m3", ["rm", "-f", "/var/lib/etcd-runbook.lock"], check=True)
     run = "other-20260101t000000z-beef"
     assert mentions(done.stderr, f"m3: {run}", "ada@bastion", "2026-01-01 00:00:00 UTC")
     assert mentions(next_steps(done.stderr)[1], "ada@bastion", run)
@@ -131,41 +131,43 @@ def test_another_run_holds_a_host(desk: Desk, good: bytes) -> None:
     assert explanation.UNCHANGED not in done.stderr
 
 
-def test_a_bump_too_small_is_refused_with_one_that_would_do(desk: Desk) -> None:
-    desk.take_snapshot()
+def test_a_bump_too_small_is_refused_with_one_that_would_do(responder: LabResponder) -> None:
+    responder.take_snapshot()
     for number in range(20):
-        desk.put("more", str(number))
-    desk.write_plan(cluster={"bumpRevision": 1})
-    done = desk.runbook("run", desk.plan, "--yes", code=3)
+        responder.put("more", str(number))
+    responder.write_plan(cluster={"bumpRevision": 1})
+    done = responder.runbook("run", responder.plan, "--yes", code=3)
     assert "bumpRevision" in done.stderr
     assert any(word.strip(".,;:()").isdigit() and int(word.strip(".,;:()")) >= 20 for word in done.stderr.split())
 
 
-def test_a_bump_found_too_small_in_the_outage_halts(desk: Desk) -> None:
+def test_a_bump_found_too_small_in_the_outage_halts(responder: LabResponder) -> None:
     """Nothing speaks against it before; what is written until the API servers are down does. Then: back."""
-    desk.take_snapshot()
-    least = desk.revision("m1")
-    desk.write_plan(cluster={"bumpRevision": 1000})  # an idle lab renews Leases meanwhile
-    err = desk.during(("run", desk.plan, "--yes"), ends_the_checks, lambda: desk.lab.fill(objects=1200), code=4).stderr
+    responder.take_snapshot()
+    least = responder.revision("m1")
+    responder.write_plan(cluster={"bumpRevision": 1000})  # an idle lab renews Leases meanwhile
+    err = responder.during(
+        ("run", responder.plan, "--yes"), ends_the_checks, lambda: responder.lab.fill(objects=1200), code=4
+    ).stderr
     assert "bumpRevision" in err
     assert "runbook rollback" in err
-    desk.runbook("rollback")
-    desk.assert_old(least)
-    desk.runbook("finish", "--yes")
+    responder.runbook("rollback")
+    responder.assert_old(least)
+    responder.runbook("finish", "--yes")
 
 
-def test_nobody_to_confirm(desk: Desk, good: bytes) -> None:
-    desk.snapshot.write_bytes(good)
-    done = desk.runbook("run", desk.plan, code=2)
+def test_nobody_to_confirm(responder: LabResponder, good: bytes) -> None:
+    responder.snapshot.write_bytes(good)
+    done = responder.runbook("run", responder.plan, code=2)
     assert "--yes" in done.stderr
-    assert not desk.lines()
+    assert not responder.lines()
 
 
-def test_a_terminal_is_asked(desk: Desk, good: bytes) -> None:
-    desk.snapshot.write_bytes(good)
+def test_a_terminal_is_asked(responder: LabResponder, good: bytes) -> None:
+    responder.snapshot.write_bytes(good)
     leader, follower = pty.openpty()
-    env = {**os.environ, "RUNBOOK_STATE_DIR": str(desk.home / "state")}
-    argv = [sys.executable, "-m", "runbook", "run", str(desk.plan)]
+    env = {**os.environ, "RUNBOOK_STATE_DIR": str(responder.home / "state")}
+    argv = [sys.executable, "-m", "runbook", "run", str(responder.plan)]
     with subprocess.Popen(argv, env=env, stdin=follower, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
         os.write(leader, b"no\n")
         _, err = process.communicate(timeout=60)
@@ -173,72 +175,74 @@ def test_a_terminal_is_asked(desk: Desk, good: bytes) -> None:
     os.close(follower)
     assert process.returncode == 2
     assert b"not-confirmed" in err
-    assert not desk.lines()
+    assert not responder.lines()
 
 
-def test_an_approval_of_something_else(desk: Desk, good: bytes) -> None:
-    desk.snapshot.write_bytes(good)
-    digest = desk.runbook("preview", desk.plan).stdout.splitlines()[-1].removeprefix("digest: ")
-    desk.write_plan(cluster={"bumpRevision": BUMP + 1})
-    done = desk.runbook("run", desk.plan, "--approve", digest, code=2)
+def test_an_approval_of_something_else(responder: LabResponder, good: bytes) -> None:
+    responder.snapshot.write_bytes(good)
+    digest = responder.runbook("preview", responder.plan).stdout.splitlines()[-1].removeprefix("digest: ")
+    responder.write_plan(cluster={"bumpRevision": BUMP + 1})
+    done = responder.runbook("run", responder.plan, "--approve", digest, code=2)
     assert digest in done.stderr
-    assert not desk.lines()
+    assert not responder.lines()
 
 
-def test_a_changed_host_key(desk: Desk, good: bytes) -> None:
-    desk.snapshot.write_bytes(good)
-    known = desk.lab.known_hosts
+def test_a_changed_host_key(responder: LabResponder, good: bytes) -> None:
+    responder.snapshot.write_bytes(good)
+    known = responder.lab.known_hosts
     text = known.read_text()
     lines = text.splitlines()
     keys = [line.split(" ", 1)[1] for line in lines]
     swapped = zip(lines, keys[1:] + keys[:1], strict=True)
     known.write_text("\n".join(line.split(" ", 1)[0] + " " + key for line, key in swapped))
     try:
-        done = desk.runbook("run", desk.plan, "--yes", code=3)
+        done = responder.runbook("run", responder.plan, "--yes", code=3)
     finally:
         known.write_text(text)
     assert "ssh-keygen -R" in done.stderr
     assert str(known) in done.stderr
 
 
-def test_sudo_that_asks_for_a_password(desk: Desk, good: bytes) -> None:
-    desk.snapshot.write_bytes(good)
-    ssh = {"user": "ops", "identityFile": str(desk.lab.identity), "knownHostsFile": str(desk.lab.known_hosts)}
-    desk.write_plan(ssh=ssh)
-    desk.lab.exec("m2", ["sh", "-c", "mkdir -p /root/s && mv /etc/sudoers.d/* /root/s/"], check=True)
+def test_sudo_that_asks_for_a_password(responder: LabResponder, good: bytes) -> None:
+    responder.snapshot.write_bytes(good)
+    ssh = {"user": "ops", "identityFile": str(responder.lab.identity), "knownHostsFile": str(responder.lab.known_hosts)}
+    responder.write_plan(ssh=ssh)
+    responder.lab.exec("m2", ["sh", "-c", "mkdir -p /root/s && mv /etc/sudoers.d/* /root/s/"], check=True)
     try:
-        done = desk.runbook("run", desk.plan, "--yes", code=3)
+        done = responder.runbook("run", responder.plan, "--yes", code=3)
     finally:
-        desk.lab.exec("m2", ["sh", "-c", "mv /root/s/* /etc/sudoers.d/"], check=True)
+        responder.lab.exec("m2", ["sh", "-c", "mv /root/s/* /etc/sudoers.d/"], check=True)
     assert "NOPASSWD" in done.stderr
     assert "m2" in done.stderr
 
 
-def test_two_engines_on_one_run(desk: Desk) -> None:
-    revision = desk.take_snapshot()
-    process = desk.popen("run", desk.plan, "--yes")
-    while process.poll() is None and not any(line["event"] == "begin" for line in desk.lines()):
+def test_two_engines_on_one_run(responder: LabResponder) -> None:
+    revision = responder.take_snapshot()
+    process = responder.popen("run", responder.plan, "--yes")
+    while process.poll() is None and not any(line["event"] == "begin" for line in responder.lines()):
         time.sleep(0.01)
-    second = desk.runbook("resume", code=6)
+    second = responder.runbook("resume", code=6)
     assert "run-active" in second.stderr
     out, err = process.communicate(timeout=120)
     assert process.returncode == 0, out + err
-    desk.assert_restored(revision + BUMP)
-    desk.runbook("finish", "--yes")
+    responder.assert_restored(revision + BUMP)
+    responder.runbook("finish", "--yes")
 
 
-def test_an_edited_plan_is_not_resumed(desk: Desk) -> None:
-    revision = desk.take_snapshot()
-    desk.kill_at(("run", desk.plan, "--yes"), lambda line: line["event"] == "begin" and line["step"] == "StopEtcd")
-    copy = next((desk.home / "state/runs").glob("*/plan.yaml"))
+def test_an_edited_plan_is_not_resumed(responder: LabResponder) -> None:
+    revision = responder.take_snapshot()
+    responder.kill_at(
+        ("run", responder.plan, "--yes"), lambda line: line["event"] == "begin" and line["step"] == "StopEtcd"
+    )
+    copy = next((responder.home / "state/runs").glob("*/plan.yaml"))
     text = copy.read_text()
     copy.write_text(text.replace("secrets:", "secrets: []\n    rbac: []\n    #"))
-    assert "run-plan-edited" in desk.runbook("resume", code=2).stderr
+    assert "run-plan-edited" in responder.runbook("resume", code=2).stderr
     copy.write_text(text)
-    other = desk.home / "other.yaml"
+    other = responder.home / "other.yaml"
     other.write_text(text.replace("name: m2", "name: mx"))
-    assert "nodes" in desk.runbook("resume", "--plan", other, code=2).stderr
+    assert "nodes" in responder.runbook("resume", "--plan", other, code=2).stderr
     other.write_text(text.replace("spec:", "spec:\n  timeouts: {quorum: 90s}"))
-    desk.runbook("resume", "--plan", other)
-    desk.assert_restored(revision + BUMP)
-    desk.runbook("finish", "--yes")
+    responder.runbook("resume", "--plan", other)
+    responder.assert_restored(revision + BUMP)
+    responder.runbook("finish", "--yes")

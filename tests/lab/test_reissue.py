@@ -20,53 +20,55 @@ printf 'name: "m1"\\nadvertiseAddress: "10.0.1.10"\\n' > /root/k.yaml
 kubeadm init phase certs all --config /root/k.yaml"""
 
 
-def reboot(desk: Responder, *hosts: str) -> None:
+def reboot(responder: Responder, *hosts: str) -> None:
     for host in hosts:
-        desk.lab.crash(host)
-        desk.lab.boot(host)
+        responder.lab.crash(host)
+        responder.lab.boot(host)
 
 
-def follow(desk: Responder) -> None:
-    found = desk.triage("-o", "plans")
+def follow(responder: Responder) -> None:
+    found = responder.triage("-o", "plans")
     assert found["recommended"] == "reissue-certificates"
-    desk.follow(found["ways"]["reissue-certificates"])
-    desk.assert_whole()
-    finish(desk)
+    responder.follow(found["ways"]["reissue-certificates"])
+    responder.assert_whole()
+    finish(responder)
     # The controllers of a host that the plan leaves alone have ended with the quorum, and wait for their back-off.
     running = "crictl ps -q --name '^kube-(scheduler|controller-manager)$'"
     eventually(
-        "the controllers run", lambda: all(len(on(desk, h.name, running).split()) == 2 for h in desk.lab.nodes), 120
+        "the controllers run",
+        lambda: all(len(on(responder, h.name, running).split()) == 2 for h in responder.lab.nodes),
+        120,
     )
-    found = desk.triage()
+    found = responder.triage()
     assert found["recommended"] == "nothing", found["problems"]
 
 
 def test_copies_of_the_first_hosts_certificates(fresh_lab, tmp_path: Path) -> None:
-    desk = furnished(Responder(fresh_lab(), tmp_path))
-    packed = on(desk, "m1", f"tar -C {PKI} -c . | base64")
+    responder = furnished(Responder(fresh_lab(), tmp_path))
+    packed = on(responder, "m1", f"tar -C {PKI} -c . | base64")
     for host in ("m2", "m3"):
-        desk.lab.exec(host, ["sh", "-ec", f"base64 -d | tar -C {PKI} -x"], packed, check=True)
-    reboot(desk, "m2", "m3")
-    follow(desk)
-    assert len({on(desk, host.name, f"cksum {PKI}/etcd/peer.key") for host in desk.lab.nodes}) == 3
+        responder.lab.exec(host, ["sh", "-ec", f"base64 -d | tar -C {PKI} -x"], packed, check=True)
+    reboot(responder, "m2", "m3")
+    follow(responder)
+    assert len({on(responder, host.name, f"cksum {PKI}/etcd/peer.key") for host in responder.lab.nodes}) == 3
 
 
 @pytest.mark.parametrize("layout", [{}, {"units": "etcd"}], ids=["pods", "unit"])
 def test_another_ca(fresh_lab, tmp_path: Path, layout: dict[str, str]) -> None:
-    desk = furnished(Responder(fresh_lab(**layout), tmp_path))
-    on(desk, "m1", ANOTHER_CA)
-    reboot(desk, "m1")
-    follow(desk)
-    assert len({on(desk, host.name, f"cksum {PKI}/etcd/ca.*") for host in desk.lab.nodes}) == 1
+    responder = furnished(Responder(fresh_lab(**layout), tmp_path))
+    on(responder, "m1", ANOTHER_CA)
+    reboot(responder, "m1")
+    follow(responder)
+    assert len({on(responder, host.name, f"cksum {PKI}/etcd/ca.*") for host in responder.lab.nodes}) == 1
 
 
 def test_lost_pairs_are_issued_and_rolled_back(fresh_lab, tmp_path: Path) -> None:
-    desk = furnished(Responder(fresh_lab(nodes=1), tmp_path))
-    on(desk, "m1", f"cd {PKI}; rm apiserver.* etcd/peer.crt; : > apiserver-kubelet-client.crt")
-    reboot(desk, "m1")
-    before = on(desk, "m1", FILES)
-    assert desk.triage("-o", "plans")["ways"]["reissue-certificates"]["plan"]
-    desk.runbook("run", plan(desk, {"reissueCertificates": "m1"}, timeouts={"apiServer": "40s"}), "--yes")
-    desk.assert_whole()
-    desk.runbook("rollback")
-    assert on(desk, "m1", FILES) == before
+    responder = furnished(Responder(fresh_lab(nodes=1), tmp_path))
+    on(responder, "m1", f"cd {PKI}; rm apiserver.* etcd/peer.crt; : > apiserver-kubelet-client.crt")
+    reboot(responder, "m1")
+    before = on(responder, "m1", FILES)
+    assert responder.triage("-o", "plans")["ways"]["reissue-certificates"]["plan"]
+    responder.runbook("run", plan(responder, {"reissueCertificates": "m1"}, timeouts={"apiServer": "40s"}), "--yes")
+    responder.assert_whole()
+    responder.runbook("rollback")
+    assert on(responder, "m1", FILES) == before

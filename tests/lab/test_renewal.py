@@ -20,44 +20,48 @@ POD = """{apiVersion: v1, kind: Pod, metadata: {name: NAME}, spec: {volumes: [{n
 
 
 @pytest.fixture
-def desk(lab: Lab, tmp_path: Path) -> Responder:
+def responder(lab: Lab, tmp_path: Path) -> Responder:
     return furnished(Responder(lab, tmp_path))
 
 
-def test_hosts_take_turns_and_what_mounts_a_renewed_file_is_restarted_also_by_the_undo(desk: Responder) -> None:
+def test_hosts_take_turns_and_what_mounts_a_renewed_file_is_restarted_also_by_the_undo(responder: Responder) -> None:
     def containers() -> dict[str, str]:
         names = ("etcd", "other", "vip", "kube-apiserver", "kube-scheduler")
-        eventually("all pods run", lambda: on(desk, "m1", "crictl ps -q").count("\n") >= 6)
-        return {name: on(desk, "m1", f"crictl ps -q --name '^{name}$'") for name in names}
+        eventually("all pods run", lambda: on(responder, "m1", "crictl ps -q").count("\n") >= 6)
+        return {name: on(responder, "m1", f"crictl ps -q --name '^{name}$'") for name in names}
 
     def files(host: str) -> str:
-        return on(desk, host, f"cksum {TOP}/*.conf {TOP}/pki/*.crt {TOP}/pki/etcd/*.crt")
+        return on(responder, host, f"cksum {TOP}/*.conf {TOP}/pki/*.crt {TOP}/pki/etcd/*.crt")
 
     for name, path in (("vip", f"{TOP}/admin.conf"), ("other", f"{TOP}/pki/ca.crt")):
-        on(desk, "m1", f"echo {shlex.quote(POD.replace('NAME', name).replace('PATH', path))} > {MANIFESTS}/{name}.yml")
+        on(
+            responder,
+            "m1",
+            f"echo {shlex.quote(POD.replace('NAME', name).replace('PATH', path))} > {MANIFESTS}/{name}.yml",
+        )
     before, old = containers(), (files("m1"), files("m2"))
-    file = plan(desk, {"renewCertificates": "m1"}, {"renewCertificates": "m2"})
-    desk.kill_at(("run", file, "--yes"), lambda line: line.get("step") == "RestartClients-1")
+    file = plan(responder, {"renewCertificates": "m1"}, {"renewCertificates": "m2"})
+    responder.kill_at(("run", file, "--yes"), lambda line: line.get("step") == "RestartClients-1")
     assert (files("m1") == old[0], files("m2") == old[1]) == (False, True)
-    desk.runbook("resume")
+    responder.runbook("resume")
     renewed = containers()
-    desk.runbook("rollback")
+    responder.runbook("rollback")
     for earlier, later in ((before, renewed), (renewed, containers())):
         assert [name for name in earlier if earlier[name] == later[name]] == ["etcd", "other"]
     assert (files("m1"), files("m2")) == old
-    on(desk, "m1", f"rm {MANIFESTS}/*.yml")
-    desk.assert_whole()
-    finish(desk)
+    on(responder, "m1", f"rm {MANIFESTS}/*.yml")
+    responder.assert_whole()
+    finish(responder)
 
 
-def test_a_cluster_whose_certificates_have_all_expired_comes_back(desk: Responder) -> None:
+def test_a_cluster_whose_certificates_have_all_expired_comes_back(responder: Responder) -> None:
     for host in ("m1", "m2", "m3"):
         on(
-            desk,
+            responder,
             host,
             shlex.join(["sh", "-c", EXPIRE, "x", f"{TOP}/pki/etcd", f"{TOP}/pki", TOP, "/root/a", "/root/b"]),
         )
-        on(desk, host, "crictl ps -q | xargs crictl stop")
-    desk.runbook("run", desk.triage()["ways"]["renew-certificates"]["plan"], "--yes")
-    desk.assert_whole()
-    finish(desk)
+        on(responder, host, "crictl ps -q | xargs crictl stop")
+    responder.runbook("run", responder.triage()["ways"]["renew-certificates"]["plan"], "--yes")
+    responder.assert_whole()
+    finish(responder)

@@ -24,15 +24,15 @@ FILES = "cd /etc/kubernetes; find . -type f ! -name 'etcd.yaml' -exec cksum {} +
 OLD, NEW = f"{NETWORK_IPV6}12", f"{NETWORK_IPV6}22"
 
 
-def removed(desk: Responder) -> None:
-    desk.runbook("run", plan(desk, {"remove": "m3"}), "--yes")
-    desk.runbook("finish", "--yes")
+def removed(responder: Responder) -> None:
+    responder.runbook("run", plan(responder, {"remove": "m3"}), "--yes")
+    responder.runbook("finish", "--yes")
 
 
-def edited(desk: Responder) -> None:
+def edited(responder: Responder) -> None:
     """The former manifests of etcd and the scheduler differ from those in place, which work."""
-    on(desk, "m3", "rm -rf /root/before; cp -a /etc/kubernetes/manifests /root/before")
-    on(desk, "m3", "cd /root/before; sed -i 's/cpu: 1/cpu: 2/' etcd.yaml kube-scheduler.yaml")
+    on(responder, "m3", "rm -rf /root/before; cp -a /etc/kubernetes/manifests /root/before")
+    on(responder, "m3", "cd /root/before; sed -i 's/cpu: 1/cpu: 2/' etcd.yaml kube-scheduler.yaml")
 
 
 @dataclass(frozen=True)
@@ -50,106 +50,110 @@ CASES = {
     "replace": Case({"replace": "m3"}),
     "remove": Case({"remove": "m3"}),
     "add": Case({"add": "m3"}, removed),
-    "reset": Case({"replace": "m3"}, lambda desk: do(desk, "reset m3")),
+    "reset": Case({"replace": "m3"}, lambda responder: do(responder, "reset m3")),
     "history": Case(
-        {"replace": "m3", "discardWrites": True}, lambda desk: restore_alone(desk, "m3"), first=({"fence": "m3"},)
+        {"replace": "m3", "discardWrites": True},
+        lambda responder: restore_alone(responder, "m3"),
+        first=({"fence": "m3"},),
     ),
-    "restart": Case({"restart": "m3"}, lambda desk: do(desk, "stop m3", "force-new-cluster m3"), "restart"),
-    "prepare": Case({"prepareRestore": "m3"}, lambda desk: do(desk, "stop m3", "force-new-cluster m3"), "restart"),
+    "restart": Case({"restart": "m3"}, lambda responder: do(responder, "stop m3", "force-new-cluster m3"), "restart"),
+    "prepare": Case(
+        {"prepareRestore": "m3"}, lambda responder: do(responder, "stop m3", "force-new-cluster m3"), "restart"
+    ),
     "renew": Case({"renewCertificates": "m3"}, mends=""),
     "revert": Case({"revertManifests": "m3", "from": "/root/before"}, edited, ""),
     "reissue": Case({"reissueCertificates": "m3"}, mends=""),
-    "readdress": Case({"readdress": "m3"}, lambda desk: move(desk.lab, m3=NEW), "readdress", ipv6=True),
-    "alarm": Case({"clearAlarm": "NOSPACE"}, lambda desk: do(desk, "space_alarm m1"), ""),
+    "readdress": Case({"readdress": "m3"}, lambda responder: move(responder.lab, m3=NEW), "readdress", ipv6=True),
+    "alarm": Case({"clearAlarm": "NOSPACE"}, lambda responder: do(responder, "space_alarm m1"), ""),
 }
 
 
 @pytest.fixture
-def desk(fresh_lab, tmp_path: Path, name: str) -> Responder:
+def responder(fresh_lab, tmp_path: Path, name: str) -> Responder:
     found = furnished(Responder(fresh_lab(ipv6=CASES[name].ipv6), tmp_path))
     found.stops_between_commands = True
     return found
 
 
-def with_the_old_address(desk: Responder, found: Moment, first):
+def with_the_old_address(responder: Responder, found: Moment, first):
     """Return the rollback of a move. If m3 serves, the first one is refused, until it has its old address."""
     if len(found) < 2 or found[0] != "StartMoved-1":  # within that step, etcd may or may not serve yet
-        serves = any((line.get("step"), line.get("to")) == ("StartMoved-1", "DONE") for line in desk.lines())
+        serves = any((line.get("step"), line.get("to")) == ("StartMoved-1", "DONE") for line in responder.lines())
         assert first.returncode == (3 if serves else 0), (found, first)
     if not first.returncode:
         return first
     assert '"undo-unsafe"' in first.stdout, (found, first)
-    assert desk.get("m3", "era") == "kept"
-    on(desk, "m3", f"ip addr add {OLD}/128 dev eth0 nodad")
-    second = desk.runbook("rollback")
-    assert not [line for line in desk.lines() if "WriteAddress" in line.get("key", "") and line.get("code")]
-    move(desk.lab, m3=NEW)  # the boot takes the old address away
+    assert responder.get("m3", "era") == "kept"
+    on(responder, "m3", f"ip addr add {OLD}/128 dev eth0 nodad")
+    second = responder.runbook("rollback")
+    assert not [line for line in responder.lines() if "WriteAddress" in line.get("key", "") and line.get("code")]
+    move(responder.lab, m3=NEW)  # the boot takes the old address away
     return second
 
 
-def assert_clean(desk: Responder) -> None:
-    desk.runbook("finish", "--yes")
-    assert [on(desk, host, LEFT) for host in ("m1", "m2")] == ["", ""]
+def assert_clean(responder: Responder) -> None:
+    responder.runbook("finish", "--yes")
+    assert [on(responder, host, LEFT) for host in ("m1", "m2")] == ["", ""]
 
 
 @pytest.mark.parametrize("part", RESUMED)
 @pytest.mark.parametrize("name", CASES)
-def test_resumed_after_each_command(desk: Responder, name: str, part: str) -> None:
+def test_resumed_after_each_command(responder: Responder, name: str, part: str) -> None:
     case, seen = CASES[name], Moments(part)
-    with writing(desk, "m1") as writes:
-        case.breaks(desk)
-        words, after = ("run", plan(desk, *case.first, case.entry), "--yes"), 0
-        desk.forget_runs()
-        while killed_at_a_new_moment(desk, words, seen, after):
-            words, after = ("resume",), len(desk.lines())
-        desk.runbook("resume")
+    with writing(responder, "m1") as writes:
+        case.breaks(responder)
+        words, after = ("run", plan(responder, *case.first, case.entry), "--yes"), 0
+        responder.forget_runs()
+        while killed_at_a_new_moment(responder, words, seen, after):
+            words, after = ("resume",), len(responder.lines())
+        responder.runbook("resume")
     seen.assert_swept(5)
     if name == "revert":
-        on(desk, "m3", "diff -r /root/before /etc/kubernetes/manifests")
+        on(responder, "m3", "diff -r /root/before /etc/kubernetes/manifests")
     if name == "remove":
-        assert set(members(desk)) == {"m1", "m2"}
+        assert set(members(responder)) == {"m1", "m2"}
     else:
-        desk.assert_whole()
-        assert not any(member.get("isLearner") for member in members(desk).values())
-    assert not writes.missing(desk, "m2" if name == "remove" else "m3")
-    assert_clean(desk)
+        responder.assert_whole()
+        assert not any(member.get("isLearner") for member in members(responder).values())
+    assert not writes.missing(responder, "m2" if name == "remove" else "m3")
+    assert_clean(responder)
 
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("part", ROLLED_BACK)
 @pytest.mark.parametrize("name", CASES)
-def test_rolled_back_after_each_command(desk: Responder, name: str, part: int | str) -> None:
+def test_rolled_back_after_each_command(responder: Responder, name: str, part: int | str) -> None:
     """Without ``--give-up``, members and files are as before. With it, the next repair makes the cluster whole."""
     case, seen, whole = CASES[name], Moments(part), True
-    with writing(desk, "m1") as writes:
+    with writing(responder, "m1") as writes:
         while True:
             if whole:
-                case.breaks(desk)
-            before = members(desk), on(desk, "m3", FILES)
-            desk.forget_runs()
-            found = killed_at_a_new_moment(desk, ("run", plan(desk, *case.first, case.entry), "--yes"), seen)
+                case.breaks(responder)
+            before = members(responder), on(responder, "m3", FILES)
+            responder.forget_runs()
+            found = killed_at_a_new_moment(responder, ("run", plan(responder, *case.first, case.entry), "--yes"), seen)
             # The first drawn command can usually be undone. The later ones share a run, which is resumed between them.
             while part == SEEDED and len(seen.tried) > 1 and not seen.is_over:
-                found = killed_at_a_new_moment(desk, ("resume",), seen, len(desk.lines()))
-            undone = desk.runbook("rollback", "--output", "json", code=None)
+                found = killed_at_a_new_moment(responder, ("resume",), seen, len(responder.lines()))
+            undone = responder.runbook("rollback", "--output", "json", code=None)
             if name == "readdress":
-                undone = with_the_old_address(desk, found, undone)
+                undone = with_the_old_address(responder, found, undone)
             if undone.returncode:
                 assert '"no-undo"' in undone.stdout + undone.stderr, (found, undone)
-                desk.runbook("rollback", "--give-up")
+                responder.runbook("rollback", "--give-up")
             else:
-                assert (members(desk), on(desk, "m3", FILES)) == before, found
-            assert not any(member.get("isLearner") for member in members(desk).values())
-            assert_clean(desk)
+                assert (members(responder), on(responder, "m3", FILES)) == before, found
+            assert not any(member.get("isLearner") for member in members(responder).values())
+            assert_clean(responder)
             whole = bool(undone.returncode) or case.mends == "restart" or not found
             if whole and case.mends:
                 mending = case.entry if case.mends in case.entry else {case.mends: "m3"}
-                desk.runbook("run", plan(desk, mending), "--yes")
-                desk.runbook("finish", "--yes")
+                responder.runbook("run", plan(responder, mending), "--yes")
+                responder.runbook("finish", "--yes")
             if whole and seen.is_over:
                 seen.assert_swept(6)
                 break
-        desk.etcdctl("m1", "alarm", "disarm")
-        takes_writes(desk, "m3")
-    desk.assert_whole()
-    assert not writes.missing(desk, "m3")
+        responder.etcdctl("m1", "alarm", "disarm")
+        takes_writes(responder, "m3")
+    responder.assert_whole()
+    assert not writes.missing(responder, "m3")

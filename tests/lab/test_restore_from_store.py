@@ -20,13 +20,13 @@ from runbook.stores.files import LocalStore
 from runbook.stores.sealing import SealedStream
 from runbook.stores.sidecar import SUFFIX, Sidecar, StoredFile, new_name
 from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP, Desk, mentions
+from tests.lab.kit import BUMP, LabResponder, mentions
 from tests.support.journal_commands import begins, ends
 
 pytestmark = pytest.mark.lab
 
 
-class Keeper(Desk):
+class Keeper(LabResponder):
     """A responder whose snapshots are kept in a directory, encrypted; the identity lies elsewhere."""
 
     def __init__(self, lab: Lab, home: Path) -> None:
@@ -82,104 +82,104 @@ def copies(pid: int, tmp: Path) -> list[str]:
 
 
 @pytest.fixture
-def desk(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Keeper:
+def responder(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Keeper:
     monkeypatch.setenv("TMPDIR", str(tmp_path / "tmp"))
     monkeypatch.delenv("RUNBOOK_AGE_IDENTITY", raising=False)
     return Keeper(lab, tmp_path)
 
 
-def found(desk: Keeper) -> str:
+def found(responder: Keeper) -> str:
     """Which snapshot the journal says that the run has."""
-    return str(desk.lines()[0]["snapshot_found"]).rpartition("/")[2]
+    return str(responder.lines()[0]["snapshot_found"]).rpartition("/")[2]
 
 
-def test_the_latest_one_to_the_end(desk: Keeper) -> None:
-    before = desk.tree()
-    desk.write_plan()
-    revision = desk.take_snapshot()
-    name = desk.keep()
-    desk.runbook("validate", desk.plan)
-    digest = desk.runbook("preview", desk.plan).stdout.splitlines()[-1]
-    checked = desk.runbook("preview", "--check", desk.plan)
+def test_the_latest_one_to_the_end(responder: Keeper) -> None:
+    before = responder.tree()
+    responder.write_plan()
+    revision = responder.take_snapshot()
+    name = responder.keep()
+    responder.runbook("validate", responder.plan)
+    digest = responder.runbook("preview", responder.plan).stdout.splitlines()[-1]
+    checked = responder.runbook("preview", "--check", responder.plan)
     assert checked.stdout.splitlines()[-1] != digest, "only this one covers the content"
-    assert f"{desk.store.url}/{name}" in checked.stdout
-    desk.runbook("run", desk.plan, "--approve", digest.removeprefix("digest: "), code=2)
-    done = desk.runbook("run", desk.plan, "--yes")
-    assert f"{desk.store.url}?latest=verified selects {name}" in done.stderr
-    desk.assert_restored(revision + BUMP)
-    assert desk.status()["snapshot"] == f"{desk.store.url}/{name}"
-    said = done.stdout + done.stderr + "".join(map(str, desk.lines())) + checked.stderr
+    assert f"{responder.store.url}/{name}" in checked.stdout
+    responder.runbook("run", responder.plan, "--approve", digest.removeprefix("digest: "), code=2)
+    done = responder.runbook("run", responder.plan, "--yes")
+    assert f"{responder.store.url}?latest=verified selects {name}" in done.stderr
+    responder.assert_restored(revision + BUMP)
+    assert responder.status()["snapshot"] == f"{responder.store.url}/{name}"
+    said = done.stdout + done.stderr + "".join(map(str, responder.lines())) + checked.stderr
     assert not any(f"/proc/{n}" in said for n in range(1, 10))
-    desk.assert_nothing_left()
-    desk.runbook("finish", "--yes")
-    assert desk.tree() == before
+    responder.assert_nothing_left()
+    responder.runbook("finish", "--yes")
+    assert responder.tree() == before
 
 
-def test_a_store_on_a_node(desk: Keeper) -> None:
+def test_a_store_on_a_node(responder: Keeper) -> None:
     url = "host://m2/opt/backup/store"
-    desk.write_plan(snapshot={"from": f"{url}?latest=verified", "identityFile": str(desk.keys)})
-    revision = desk.take_snapshot()
-    name = desk.keep()
-    desk.lab.exec("m2", ["mkdir", "-p", "-m", "700", "/opt/backup/store"], check=True)
+    responder.write_plan(snapshot={"from": f"{url}?latest=verified", "identityFile": str(responder.keys)})
+    revision = responder.take_snapshot()
+    name = responder.keep()
+    responder.lab.exec("m2", ["mkdir", "-p", "-m", "700", "/opt/backup/store"], check=True)
     try:
-        for path in (desk.home / "store").iterdir():
+        for path in (responder.home / "store").iterdir():
             put = ["sh", "-c", "cat > /opt/backup/store/$1", "sh", path.name]
-            desk.lab.exec_bytes("m2", put, input=path.read_bytes())
-        desk.kill_at(("run", desk.plan, "--yes"), begins("StageSnapshot"))
-        desk.runbook("resume")
-        desk.assert_restored(revision + BUMP)
-        assert desk.status()["snapshot"] == f"{url}/{name}"
-        desk.assert_nothing_left()
-        desk.runbook("finish", "--yes")
+            responder.lab.exec_bytes("m2", put, input=path.read_bytes())
+        responder.kill_at(("run", responder.plan, "--yes"), begins("StageSnapshot"))
+        responder.runbook("resume")
+        responder.assert_restored(revision + BUMP)
+        assert responder.status()["snapshot"] == f"{url}/{name}"
+        responder.assert_nothing_left()
+        responder.runbook("finish", "--yes")
     finally:
-        desk.lab.exec("m2", ["rm", "-r", "/opt/backup/store"], check=True)
+        responder.lab.exec("m2", ["rm", "-r", "/opt/backup/store"], check=True)
 
 
-def test_killed_before_it_is_staged_and_in_the_outage(desk: Keeper) -> None:
+def test_killed_before_it_is_staged_and_in_the_outage(responder: Keeper) -> None:
     """The same snapshot is taken again, although a newer one was verified meanwhile; then none is needed any more."""
-    desk.write_plan()
-    revision = desk.take_snapshot()
-    name = desk.keep()
-    desk.kill_at(("run", desk.plan, "--yes"), begins("StageSnapshot"))
-    desk.assert_nothing_left()
-    assert found(desk) == name
-    desk.put("era", "of a newer snapshot")
-    desk.lab.snapshot(desk.snapshot)
-    newer = desk.keep(hours=0.01)
+    responder.write_plan()
+    revision = responder.take_snapshot()
+    name = responder.keep()
+    responder.kill_at(("run", responder.plan, "--yes"), begins("StageSnapshot"))
+    responder.assert_nothing_left()
+    assert found(responder) == name
+    responder.put("era", "of a newer snapshot")
+    responder.lab.snapshot(responder.snapshot)
+    newer = responder.keep(hours=0.01)
     assert newer != name
-    seen = len(desk.lines())
-    desk.kill_at(("resume",), ends("SwapData"), after=seen)
-    for path in (desk.home / "store").iterdir():
+    seen = len(responder.lines())
+    responder.kill_at(("resume",), ends("SwapData"), after=seen)
+    for path in (responder.home / "store").iterdir():
         path.unlink()
-    desk.keys.unlink()
-    desk.runbook("resume")
-    desk.assert_restored(revision + BUMP)
-    assert found(desk) == name
-    desk.assert_nothing_left()
-    desk.runbook("finish", "--yes")
+    responder.keys.unlink()
+    responder.runbook("resume")
+    responder.assert_restored(revision + BUMP)
+    assert found(responder) == name
+    responder.assert_nothing_left()
+    responder.runbook("finish", "--yes")
 
 
-def test_taken_over_on_another_machine(desk: Keeper, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_taken_over_on_another_machine(responder: Keeper, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """With that machine's own identity: the plan's file is not there."""
-    desk.write_plan()
-    revision = desk.take_snapshot()
-    name = desk.keep()
-    desk.kill_at(("run", desk.plan, "--yes"), begins("StageSnapshot"))
-    run = desk.status()["run"]
-    desk.keys.rename(tmp_path / "other.txt")
-    (desk.home / "state").rename(desk.home / "lost")
-    ssh = ["--identity-file", str(desk.lab.identity), "--known-hosts-file", str(desk.lab.known_hosts)]
-    hosts = [word for host in desk.lab.nodes for word in ("--host", f"root@{host.ip}")]
-    desk.runbook("adopt", *hosts, *ssh)
-    halted = desk.runbook("resume", run, code=4)
+    responder.write_plan()
+    revision = responder.take_snapshot()
+    name = responder.keep()
+    responder.kill_at(("run", responder.plan, "--yes"), begins("StageSnapshot"))
+    run = responder.status()["run"]
+    responder.keys.rename(tmp_path / "other.txt")
+    (responder.home / "state").rename(responder.home / "lost")
+    ssh = ["--identity-file", str(responder.lab.identity), "--known-hosts-file", str(responder.lab.known_hosts)]
+    hosts = [word for host in responder.lab.nodes for word in ("--host", f"root@{host.ip}")]
+    responder.runbook("adopt", *hosts, *ssh)
+    halted = responder.runbook("resume", run, code=4)
     assert "keys.txt" in halted.stderr
     assert "export RUNBOOK_AGE_IDENTITY" in halted.stderr or "ls -l" in halted.stderr
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(tmp_path / "other.txt"))
-    desk.runbook("resume", run)
-    desk.assert_restored(revision + BUMP)
-    assert found(desk) == name
-    desk.assert_nothing_left()
-    desk.runbook("finish", run, "--yes")
+    responder.runbook("resume", run)
+    responder.assert_restored(revision + BUMP)
+    assert found(responder) == name
+    responder.assert_nothing_left()
+    responder.runbook("finish", run, "--yes")
 
 
 def test_a_large_one_goes_through_the_systems_ssh(
@@ -188,46 +188,46 @@ def test_a_large_one_goes_through_the_systems_ssh(
     """The process that sends it reads a file that has no name; it is killed with it open, and nothing is left."""
     monkeypatch.setenv("TMPDIR", str(tmp_path / "tmp"))
     monkeypatch.delenv("RUNBOOK_AGE_IDENTITY", raising=False)
-    desk = Keeper(fresh_lab(nodes=1), tmp_path)
-    desk.write_plan()
+    responder = Keeper(fresh_lab(nodes=1), tmp_path)
+    responder.write_plan()
     pki = "/etc/kubernetes/pki/etcd"
     put = f"etcdctl --cacert={pki}/ca.crt --cert={pki}/server.crt --key={pki}/server.key put /noise/$1"
     for number in range(36):
         data = base64.b64encode(os.urandom(900_000))
-        desk.lab.exec_bytes("m1", ["sh", "-c", put, "sh", str(number)], input=data)
-    revision = desk.take_snapshot()
-    plain = hashlib.sha256(desk.snapshot.read_bytes()).hexdigest()
-    assert desk.snapshot.stat().st_size > 32 << 20
-    desk.keep()
-    process = desk.popen("run", desk.plan, "--yes")
+        responder.lab.exec_bytes("m1", ["sh", "-c", put, "sh", str(number)], input=data)
+    revision = responder.take_snapshot()
+    plain = hashlib.sha256(responder.snapshot.read_bytes()).hexdigest()
+    assert responder.snapshot.stat().st_size > 32 << 20
+    responder.keep()
+    process = responder.popen("run", responder.plan, "--yes")
     eventually("the copy is open", lambda: copies(process.pid, tmp_path / "tmp"), within=60, every=0.002)
     assert list((tmp_path / "tmp").iterdir()) == []
-    eventually("staging has begun", lambda: any(map(begins("StageSnapshot"), desk.lines())), within=60, every=0.01)
+    eventually("staging has begun", lambda: any(map(begins("StageSnapshot"), responder.lines())), within=60, every=0.01)
     assert copies(process.pid, tmp_path / "tmp")
     process.kill()
     process.communicate(timeout=30)
-    desk.assert_nothing_left()
-    desk.runbook("resume")
-    desk.assert_restored(revision + BUMP)
-    first: Line = desk.lines()[0]
+    responder.assert_nothing_left()
+    responder.runbook("resume")
+    responder.assert_restored(revision + BUMP)
+    first: Line = responder.lines()[0]
     assert first["snapshot_sha256"] == plain
-    desk.assert_nothing_left()
+    responder.assert_nothing_left()
 
 
-def test_what_is_wrong_in_the_store_is_refused_before_a_run(desk: Keeper) -> None:
-    before = desk.tree()
-    desk.write_plan()
-    desk.take_snapshot()
-    name = desk.keep()
-    path = desk.home / "store" / name
+def test_what_is_wrong_in_the_store_is_refused_before_a_run(responder: Keeper) -> None:
+    before = responder.tree()
+    responder.write_plan()
+    responder.take_snapshot()
+    name = responder.keep()
+    path = responder.home / "store" / name
     data = bytearray(path.read_bytes())
     data[len(data) // 2] ^= 1
     path.write_bytes(data)
-    refused = desk.runbook("run", desk.plan, "--yes", "--output", "json", code=3)
+    refused = responder.runbook("run", responder.plan, "--yes", "--output", "json", code=3)
     assert json.loads(refused.stdout.splitlines()[-1])["exit_code"] == 3
-    assert f"{desk.store.url}/{name}: " in refused.stderr
-    told = desk.runbook("preview", "--check", desk.plan, code=3).stdout
-    assert mentions(told, "✗", f"{desk.store.url}/{name}: ")
-    assert desk.lines() == []
-    desk.assert_nothing_left()
-    assert desk.tree() == before
+    assert f"{responder.store.url}/{name}: " in refused.stderr
+    told = responder.runbook("preview", "--check", responder.plan, code=3).stdout
+    assert mentions(told, "✗", f"{responder.store.url}/{name}: ")
+    assert responder.lines() == []
+    responder.assert_nothing_left()
+    assert responder.tree() == before

@@ -21,114 +21,120 @@ WRONG_FLAG = "s/--snapshot-count/--snapshot-cuont/"
 
 
 @pytest.fixture
-def desk(fresh_lab, tmp_path: Path) -> Responder:
+def responder(fresh_lab, tmp_path: Path) -> Responder:
     return furnished(Responder(fresh_lab(nodes=1), tmp_path))
 
 
-def edit(desk: Responder, name: str, change: str, host: str = "m1") -> None:
+def edit(responder: Responder, name: str, change: str, host: str = "m1") -> None:
     """As after a reboot, the old pod is gone."""
     end = f"crictl pods -q --label component={name} | xargs -r crictl stopp"
-    on(desk, host, f"systemctl stop kubelet; {end}; sed -i '{change}' {MANIFESTS}/{name}.yaml; systemctl start kubelet")
+    on(
+        responder,
+        host,
+        f"systemctl stop kubelet; {end}; sed -i '{change}' {MANIFESTS}/{name}.yaml; systemctl start kubelet",
+    )
 
 
-def until_it_fails(desk: Responder, host: str = "m1") -> None:
+def until_it_fails(responder: Responder, host: str = "m1") -> None:
     logs = "crictl ps -a -q --name etcd | xargs -rn 1 crictl logs 2>&1"
-    on(desk, host, f"until {logs} | grep -q 'not defined'; do sleep 0.3; done")
+    on(responder, host, f"until {logs} | grep -q 'not defined'; do sleep 0.3; done")
 
 
-def recommended(desk: Responder, *more: str) -> tuple[str, list[dict]]:
-    found = desk.triage(*more)
+def recommended(responder: Responder, *more: str) -> tuple[str, list[dict]]:
+    found = responder.triage(*more)
     assert found["recommended"] == WAY, found["ways"][WAY]
     file = found["ways"][WAY]["plan"]
     assert file, found["ways"][WAY]
     return file, yaml.safe_load(Path(file).read_text())["spec"]["repair"]
 
 
-def test_the_only_etcd_yaml_comes_back_from_a_copy_and_a_rollback_undoes_that(desk: Responder) -> None:
-    sound = on(desk, "m1", f"cp {MANIFESTS}/etcd.yaml /root/etcd.yaml.bak; {SUMS}")
-    edit(desk, "etcd", TYPO)
-    broken = on(desk, "m1", SUMS)
-    print(screen := desk.runbook("triage", *desk.logins("root", "")).stdout)
+def test_the_only_etcd_yaml_comes_back_from_a_copy_and_a_rollback_undoes_that(responder: Responder) -> None:
+    sound = on(responder, "m1", f"cp {MANIFESTS}/etcd.yaml /root/etcd.yaml.bak; {SUMS}")
+    edit(responder, "etcd", TYPO)
+    broken = on(responder, "m1", SUMS)
+    print(screen := responder.runbook("triage", *responder.logins("root", "")).stdout)
     assert "etcd.yaml on m1 is invalid" in " ".join(screen.splitlines()[-24:])
-    file, entries = recommended(desk)
+    file, entries = recommended(responder)
     assert entries == [{"revertManifests": "m1", "from": "/root/etcd.yaml.bak", "components": ["etcd"]}]
-    print(preview := desk.runbook("preview", "--check", file).stdout)
+    print(preview := responder.runbook("preview", "--check", file).stdout)
     assert "\n- - oops: [\n" in preview
-    desk.runbook("run", file, "--yes")
-    assert on(desk, "m1", SUMS) == sound
-    desk.assert_whole()
+    responder.runbook("run", file, "--yes")
+    assert on(responder, "m1", SUMS) == sound
+    responder.assert_whole()
 
-    on(desk, "m1", f"echo '# later' >> {MANIFESTS}/etcd.yaml")
-    assert "undo-unsafe" in desk.runbook("rollback", code=3).stderr
-    on(desk, "m1", f"cp /root/etcd.yaml.bak {MANIFESTS}/etcd.yaml")
-    desk.runbook("rollback")
-    desk.runbook("finish", "--yes")
-    assert (on(desk, "m1", SUMS), on(desk, "m1", LEFT)) == (broken, "")
+    on(responder, "m1", f"echo '# later' >> {MANIFESTS}/etcd.yaml")
+    assert "undo-unsafe" in responder.runbook("rollback", code=3).stderr
+    on(responder, "m1", f"cp /root/etcd.yaml.bak {MANIFESTS}/etcd.yaml")
+    responder.runbook("rollback")
+    responder.runbook("finish", "--yes")
+    assert (on(responder, "m1", SUMS), on(responder, "m1", LEFT)) == (broken, "")
 
 
-def test_an_upgrade_that_was_tried_twice_goes_back_to_both_backups(desk: Responder) -> None:
-    sound = on(desk, "m1", f"mkdir -p {BACKUP}1 {BACKUP}2; cp {MANIFESTS}/kube-apiserver.yaml {BACKUP}1; {SUMS}")
-    edit(desk, "kube-apiserver", UPGRADE)
-    desk.lab.wait_healthy(120)
-    found = desk.triage()
+def test_an_upgrade_that_was_tried_twice_goes_back_to_both_backups(responder: Responder) -> None:
+    sound = on(responder, "m1", f"mkdir -p {BACKUP}1 {BACKUP}2; cp {MANIFESTS}/kube-apiserver.yaml {BACKUP}1; {SUMS}")
+    edit(responder, "kube-apiserver", UPGRADE)
+    responder.lab.wait_healthy(120)
+    found = responder.triage()
     assert (found["recommended"], bool(found["ways"][WAY]["plan"])) == ("nothing", True), found["ways"][WAY]
-    on(desk, "m1", f"cp {MANIFESTS}/*.yaml {BACKUP}2")
-    edit(desk, "kube-controller-manager", f"{UPGRADE}; {TYPO}")
-    file, entries = recommended(desk)
+    on(responder, "m1", f"cp {MANIFESTS}/*.yaml {BACKUP}2")
+    edit(responder, "kube-controller-manager", f"{UPGRADE}; {TYPO}")
+    file, entries = recommended(responder)
     sources = {entry["from"]: entry["components"] for entry in entries}
     assert sources == {f"{BACKUP}1": ["kube-apiserver"], f"{BACKUP}2": ["kube-controller-manager"]}
-    etcd = on(desk, "m1", "crictl ps -q --name etcd")
-    desk.runbook("run", file, "--yes")
-    assert (on(desk, "m1", SUMS), on(desk, "m1", "crictl ps -q --name etcd")) == (sound, etcd)
+    etcd = on(responder, "m1", "crictl ps -q --name etcd")
+    responder.runbook("run", file, "--yes")
+    assert (on(responder, "m1", SUMS), on(responder, "m1", "crictl ps -q --name etcd")) == (sound, etcd)
 
 
-def test_a_bundle_and_a_run_have_manifests_too(desk: Responder, monkeypatch: pytest.MonkeyPatch) -> None:
-    keeper, sound = Keeper(desk.lab, desk.home), on(desk, "m1", SUMS)
+def test_a_bundle_and_a_run_have_manifests_too(responder: Responder, monkeypatch: pytest.MonkeyPatch) -> None:
+    keeper, sound = Keeper(responder.lab, responder.home), on(responder, "m1", SUMS)
     keeper.write_backup(bundle=True)
     keeper.store.mkdir()
     keeper.save()
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(keeper.identity))
-    edit(desk, "etcd", WRONG_FLAG)
-    until_it_fails(desk)
-    file, (entry,) = recommended(desk, f"--snapshot=file://{keeper.store}?latest")
+    edit(responder, "etcd", WRONG_FLAG)
+    until_it_fails(responder)
+    file, (entry,) = recommended(responder, f"--snapshot=file://{keeper.store}?latest")
     assert Path(entry["from"].removeprefix("file://")).stat().st_mode & 0o077 == 0
-    desk.runbook("run", file, "--yes")
+    responder.runbook("run", file, "--yes")
 
-    desk.runbook("run", plan(desk, {"renewCertificates": "m1"}), "--yes")
-    edit(desk, "kube-apiserver", "d")
-    file, (entry,) = recommended(desk)
+    responder.runbook("run", plan(responder, {"renewCertificates": "m1"}), "--yes")
+    edit(responder, "kube-apiserver", "d")
+    file, (entry,) = recommended(responder)
     assert entry["from"].startswith("/var/lib/etcd-runbook/")
-    desk.runbook("run", file, "--yes")
-    assert on(desk, "m1", SUMS) == sound
-    desk.assert_whole()
+    responder.runbook("run", file, "--yes")
+    assert on(responder, "m1", SUMS) == sound
+    responder.assert_whole()
 
 
-def test_only_a_person_chooses_another_data_directory(desk: Responder) -> None:
-    on(desk, "m1", f"cp -a {MANIFESTS} /root/before")
-    edit(desk, "etcd", "s|  path: /var/lib/etcd$|&-new|")
-    on(desk, "m1", "until [ -d /var/lib/etcd-new/member/wal ]; do sleep 0.3; done")
-    refused = desk.runbook("run", plan(desk, {"revertManifests": "m1", "from": "/root/before"}), "--yes", code=3)
+def test_only_a_person_chooses_another_data_directory(responder: Responder) -> None:
+    on(responder, "m1", f"cp -a {MANIFESTS} /root/before")
+    edit(responder, "etcd", "s|  path: /var/lib/etcd$|&-new|")
+    on(responder, "m1", "until [ -d /var/lib/etcd-new/member/wal ]; do sleep 0.3; done")
+    refused = responder.runbook(
+        "run", plan(responder, {"revertManifests": "m1", "from": "/root/before"}), "--yes", code=3
+    )
     assert "dataDir: /var/lib/etcd" in refused.stderr
-    found = desk.triage()
+    found = responder.triage()
     assert (found["recommended"] == WAY, found["ways"][WAY]["why"].count("(revision ")) == (False, 2), found["ways"]
-    desk.runbook("run", found["ways"][WAY]["plan"], "--yes")
-    desk.assert_whole()
+    responder.runbook("run", found["ways"][WAY]["plan"], "--yes")
+    responder.assert_whole()
 
 
 def test_the_members_of_three_keep_their_data(fresh_lab, tmp_path: Path) -> None:
     """The same edit has gone wrong on two hosts, so there is no quorum."""
-    desk = furnished(Responder(fresh_lab(), tmp_path))
+    responder = furnished(Responder(fresh_lab(), tmp_path))
     for host, change in (("m2", TYPO), ("m3", WRONG_FLAG)):
-        on(desk, host, f"cp -a {MANIFESTS} /etc/kubernetes/manifests.old")
-        edit(desk, "etcd", change, host)
-    until_it_fails(desk, "m3")
-    file, entries = recommended(desk)
+        on(responder, host, f"cp -a {MANIFESTS} /etc/kubernetes/manifests.old")
+        edit(responder, "etcd", change, host)
+    until_it_fails(responder, "m3")
+    file, entries = recommended(responder)
     assert sorted(entry["revertManifests"] for entry in entries) == ["m2", "m3"]
-    desk.runbook("run", file, "--yes")
-    desk.assert_whole()
+    responder.runbook("run", file, "--yes")
+    responder.assert_whole()
 
-    do(desk, "stop m3")
-    assert "undo-unsafe" in desk.runbook("rollback", code=3).stderr
-    on(desk, "m2", "sed -i s/count=10000/count=9999/ /etc/kubernetes/manifests.old/etcd.yaml")
-    again = plan(desk, {"revertManifests": "m2", "from": "/etc/kubernetes/manifests.old"})
-    assert "no quorum" in desk.runbook("run", again, "--yes", code=3).stderr
+    do(responder, "stop m3")
+    assert "undo-unsafe" in responder.runbook("rollback", code=3).stderr
+    on(responder, "m2", "sed -i s/count=10000/count=9999/ /etc/kubernetes/manifests.old/etcd.yaml")
+    again = plan(responder, {"revertManifests": "m2", "from": "/etc/kubernetes/manifests.old"})
+    assert "no quorum" in responder.runbook("run", again, "--yes", code=3).stderr

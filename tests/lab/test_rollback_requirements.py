@@ -15,24 +15,26 @@ pytestmark = pytest.mark.lab
 WORKSPACE, MEMBER = "/var/lib/etcd-runbook", "/var/lib/etcd/member"
 
 
-def warnings(desk: Responder) -> list[dict]:
-    found = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json", code=None).stdout)["findings"]
+def warnings(responder: Responder) -> list[dict]:
+    found = json.loads(responder.runbook("preview", "--check", responder.plan, "--output=json", code=None).stdout)[
+        "findings"
+    ]
     return [one for one in found if (one["check"], one["severity"]) == ("WayBack", "warns")]
 
 
 def test_noexec_and_damaged_old_data(fresh_lab, tmp_path: Path) -> None:
-    desk = Responder(fresh_lab(nodes=1), tmp_path)
-    desk.take_snapshot()
-    desk.write_plan()
-    on(desk, "m1", f"d={WORKSPACE}; mkdir -p -m 700 $d && mount --bind $d $d && mount -o remount,bind,noexec $d")
-    (warning,) = warnings(desk)
-    assert warning["do"] in desk.runbook("run", desk.plan, "--yes").stderr
-    assert "noexec" in desk.runbook("rollback", "--discard-writes", code=3).stderr
-    desk.paste(warning["do"].rpartition(": ")[2])
-    desk.runbook("rollback", "--discard-writes")
-    assert desk.get("m1", "era") == "lost"
+    responder = Responder(fresh_lab(nodes=1), tmp_path)
+    responder.take_snapshot()
+    responder.write_plan()
+    on(responder, "m1", f"d={WORKSPACE}; mkdir -p -m 700 $d && mount --bind $d $d && mount -o remount,bind,noexec $d")
+    (warning,) = warnings(responder)
+    assert warning["do"] in responder.runbook("run", responder.plan, "--yes").stderr
+    assert "noexec" in responder.runbook("rollback", "--discard-writes", code=3).stderr
+    responder.paste(warning["do"].rpartition(": ")[2])
+    responder.runbook("rollback", "--discard-writes")
+    assert responder.get("m1", "era") == "lost"
 
-    do(desk, "stop m1")
-    assert all(one["host"] for one in warnings(desk)), "only the warning about old data is for the whole plan"
-    on(desk, "m1", f"dd if=/dev/zero of={MEMBER}/snap/db bs=4096 seek=2 count=200 conv=notrunc")
-    assert ["m1" in one["saw"] for one in warnings(desk) if not one["host"]] == [True]
+    do(responder, "stop m1")
+    assert all(one["host"] for one in warnings(responder)), "only the warning about old data is for the whole plan"
+    on(responder, "m1", f"dd if=/dev/zero of={MEMBER}/snap/db bs=4096 seek=2 count=200 conv=notrunc")
+    assert ["m1" in one["saw"] for one in warnings(responder) if not one["host"]] == [True]

@@ -21,7 +21,7 @@ from runbook.lab import Lab
 from runbook.lab.layout import Host
 from tests.lab import watchkit as w
 from tests.lab.conftest import NAME, eventually
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
 HOSTS = ("m1", "m2", "m3", "w1")
@@ -53,17 +53,17 @@ main()
 class Back:
     """A lab whose restore was rolled back: and the clients that watched the restored cluster."""
 
-    desk: Desk
+    responder: LabResponder
     watches: list[w.Watcher] = field(default_factory=list)
     shown: int = 0
 
     @property
     def lab(self) -> Lab:
-        return self.desk.lab
+        return self.responder.lab
 
     def prepare(self) -> None:
         """A snapshot, then pods and a ConfigMap that it does not have."""
-        self.desk.take_snapshot()
+        self.responder.take_snapshot()
         w.create(self.lab, w.CONFIGMAPS, "of-old")
         for host in HOSTS:
             w.create_pod(self.lab, host, f"old-{host}")
@@ -85,13 +85,13 @@ class Back:
 
     def roll_back(self) -> None:
         """Type it; nothing else is done to any host afterwards."""
-        self.desk.runbook("rollback", "--discard-writes", "--yes")
+        self.responder.runbook("rollback", "--discard-writes", "--yes")
         self.lab.wait_healthy(60)
 
 
 def complete(back: Back) -> None:
     """The restore is complete, and the cluster was used."""
-    back.desk.runbook("run", back.desk.plan, "--yes")
+    back.responder.runbook("run", back.responder.plan, "--yes")
     back.use(("m1", "m2", "m3"), HOSTS)
 
 
@@ -101,9 +101,9 @@ def one_api_server(back: Back) -> None:
     m1's kubelet and the worker's have listed the restored pods; the others had no API server.
     """
     lab = back.lab
-    process = stopping_at("StartApiServers", back.desk)
+    process = stopping_at("StartApiServers", back.responder)
     try:
-        eventually("the engine has announced the first start", lambda: is_stopped(process, back.desk), within=180)
+        eventually("the engine has announced the first start", lambda: is_stopped(process, back.responder), within=180)
         for host in ("m2", "m3"):
             lab.exec(host, ["sh", "-c", NO_SSH], check=True)
         process.send_signal(signal.SIGCONT)
@@ -118,17 +118,17 @@ def one_api_server(back: Back) -> None:
         lab.exec(host, ["systemctl", "start", "ssh"], check=True)
 
 
-def stopping_at(step: str, desk: Desk) -> subprocess.Popen[str]:
+def stopping_at(step: str, responder: LabResponder) -> subprocess.Popen[str]:
     """``runbook run``, which stops itself when the first action of the step is announced."""
-    env = {**os.environ, "RUNBOOK_STATE_DIR": str(desk.home / "state"), "NO_COLOR": "1"}
-    argv = [sys.executable, "-c", STOPS_ITSELF, step, "run", str(desk.plan), "--yes"]
-    with (desk.home / "said").open("w") as said:
+    env = {**os.environ, "RUNBOOK_STATE_DIR": str(responder.home / "state"), "NO_COLOR": "1"}
+    argv = [sys.executable, "-c", STOPS_ITSELF, step, "run", str(responder.plan), "--yes"]
+    with (responder.home / "said").open("w") as said:
         return subprocess.Popen(argv, env=env, text=True, stdin=subprocess.DEVNULL, stdout=said, stderr=said)
 
 
-def is_stopped(process: subprocess.Popen[str], desk: Desk) -> bool:
+def is_stopped(process: subprocess.Popen[str], responder: LabResponder) -> bool:
     """Whether the process stands still; fails where it has ended."""
-    assert process.poll() is None, (desk.home / "said").read_text()
+    assert process.poll() is None, (responder.home / "said").read_text()
     return Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()[0] == "T"
 
 
@@ -151,10 +151,10 @@ MOMENTS = {"complete": complete, "one API server": one_api_server}
 def back(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Back]:
     """Restored up to that moment, used, and rolled back."""
     lab = Lab.up(f"{NAME}-back", nodes=3, workers=1)
-    back = Back(Desk(lab, Path(tmp_path_factory.mktemp("back"))))
+    back = Back(LabResponder(lab, Path(tmp_path_factory.mktemp("back"))))
     try:
         back.prepare()
-        back.desk.write_plan(workers=[lab.host("w1").ip])
+        back.responder.write_plan(workers=[lab.host("w1").ip])
         MOMENTS[request.param](back)
         back.roll_back()
         assert all(watch.ends() for watch in back.watches), "a watch of the restored cluster has not ended"
@@ -174,14 +174,14 @@ def test_the_data_are_the_old_ones(back: Back) -> None:
         pods = w.names(back.lab, w.PODS, server=server)
         assert {f"old-{host}" for host in HOSTS} <= pods
         assert not any(name.startswith("restored-") for name in pods)
-        assert back.desk.get(server, "era") == "lost"
-        assert back.desk.get(server, "after") == "the snapshot"
+        assert back.responder.get(server, "era") == "lost"
+        assert back.responder.get(server, "after") == "the snapshot"
 
 
 def test_the_revision_is_above_all_that_was_shown(back: Back) -> None:
     for server in ("m1", "m2", "m3"):
         assert w.revision(back.lab, server=server) > back.shown
-        assert back.desk.revision(server) > back.shown
+        assert back.responder.revision(server) > back.shown
 
 
 def test_a_client_of_the_restored_cluster_is_told_to_list_anew(back: Back) -> None:

@@ -13,12 +13,12 @@ import pytest
 from runbook.base import age_keys
 from runbook.lab import Lab
 from runbook.triage.depth import SMALL_DISKS_BYTES
-from tests import seeds
 from tests.lab.conftest import NAME
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.scattered import pool as pools
 from tests.scattered.generator import NAMED, scatter
 from tests.scattered.judge import Judgement, meant, named_in
+from tests.support import seeds
 from tests.support.large_cluster import on, triage_words
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)]
@@ -50,8 +50,8 @@ STORIES = {
 """Which scenes are drawn. In the last story, the responder takes the plan of the newer copy."""
 
 
-def served(desk, prefix):
-    pairs = json.loads(desk.etcdctl("m1", "get", prefix, "--prefix", "-w", "json")).get("kvs", ())
+def served(responder, prefix):
+    pairs = json.loads(responder.etcdctl("m1", "get", prefix, "--prefix", "-w", "json")).get("kvs", ())
     return {base64.b64decode(one["key"]).decode(): base64.b64decode(one["value"]).decode() for one in pairs}
 
 
@@ -60,7 +60,9 @@ def site(tmp_path_factory):
     """A lab, and a pool that begins with its objects. Each database is just too large to be read without a reason."""
     lab, home = Lab.up(NAME, nodes=1), tmp_path_factory.mktemp("pool")
     try:
-        objects = {key: value for key, value in served(Desk(lab, home), "/registry/").items() if "leases/" not in key}
+        objects = {
+            key: value for key, value in served(LabResponder(lab, home), "/registry/").items() if "leases/" not in key
+        }
         for number in range(10):
             objects[f"/registry/lab.runbook/ballast/{number}"] = base64.b85encode(
                 os.urandom(SMALL_DISKS_BYTES // 10)
@@ -98,18 +100,18 @@ def scene(site, tmp_path, monkeypatch, story, number):
 @pytest.mark.parametrize("number", range(4))
 def test_no_loss_goes_unstated(site, scene, tmp_path, story):
     lab, _ = site
-    desk, given = Desk(lab, tmp_path), [f"--snapshot={tmp_path / scene.given}"] if scene.given else []
-    report = json.loads(desk.runbook(*triage_words(lab, "-o", tmp_path / "ways", *given)).stdout)
-    print(text := desk.runbook("triage", "--facts", report["facts"]).stdout)
+    responder, given = LabResponder(lab, tmp_path), [f"--snapshot={tmp_path / scene.given}"] if scene.given else []
+    report = json.loads(responder.runbook(*triage_words(lab, "-o", tmp_path / "ways", *given)).stdout)
+    print(text := responder.runbook("triage", "--facts", report["facts"]).stdout)
     way = report["ways"][0]
     assert not Judgement.of(scene, way["source"], text).faults()
     taken = next(
         one for one in report["copies"] if (one["newer"] if story == "newer" else one.get("plan") == way["plan"])
     )
 
-    print(result := desk.runbook("run", taken["plan"], "--yes").stdout)
+    print(result := responder.runbook("run", taken["plan"], "--yes").stdout)
     restored = meant(scene, taken["source"])
-    assert served(desk, pools.OBJECTS) == restored.state.objects
+    assert served(responder, pools.OBJECTS) == restored.state.objects
     assert taken["revision"] == restored.state.revision
     assert datetime.fromisoformat(taken["last_write"]).timestamp() == pytest.approx(restored.state.at, abs=5)
     assert not Judgement(scene, restored, named_in(scene, result)).hidden

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.lab
 
 
 @pytest.fixture
-def desk(fresh_lab, tmp_path: Path) -> Responder:
+def responder(fresh_lab, tmp_path: Path) -> Responder:
     """m1 serves an empty cluster, and the others have a write that the snapshot lacks."""
     made = Responder(enlarged(fresh_lab()), tmp_path)
     made.take_snapshot()
@@ -26,43 +26,47 @@ def desk(fresh_lab, tmp_path: Path) -> Responder:
     return made
 
 
-def test_the_restore_is_refused_also_without_their_quorum_and_growing_keeps_their_data(desk: Responder) -> None:
-    desk.runbook("run", desk.plan, "--yes", code=3)
-    assert desk.blocker("Peers", "10.0.1.12")["saw"].endswith(" m1")
-    do(desk, "stop m3")
+def test_the_restore_is_refused_also_without_their_quorum_and_growing_keeps_their_data(responder: Responder) -> None:
+    responder.runbook("run", responder.plan, "--yes", code=3)
+    assert responder.blocker("Peers", "10.0.1.12")["saw"].endswith(" m1")
+    do(responder, "stop m3")
     for _ in ("with curl", "with openssl"):
-        desk.runbook("run", desk.plan, "--yes", code=3)
-        assert desk.blocker("Peers", "10.0.1.11")["saw"].endswith(" m1"), "its own list was read"
-        on(desk, "m1", 'rm -f "$(command -v curl)"')
+        responder.runbook("run", responder.plan, "--yes", code=3)
+        assert responder.blocker("Peers", "10.0.1.11")["saw"].endswith(" m1"), "its own list was read"
+        on(responder, "m1", 'rm -f "$(command -v curl)"')
 
-    do(desk, "stop m2")
-    desk.runbook("run", desk.plan, "--yes")
-    (grow,) = desk.home.glob("state/runs/*/grow.yaml")
-    desk.runbook("run", grow, "--yes", code=3)
-    desk.blocker("NewerData", "era")
-    blocked = [line for line in desk.lines() if line.get("severity") == "blocks"]
+    do(responder, "stop m2")
+    responder.runbook("run", responder.plan, "--yes")
+    (grow,) = responder.home.glob("state/runs/*/grow.yaml")
+    responder.runbook("run", grow, "--yes", code=3)
+    responder.blocker("NewerData", "era")
+    blocked = [line for line in responder.lines() if line.get("severity") == "blocks"]
     assert [line["host"] for line in blocked] == ["m2", "m3"]
     for line in blocked:
-        desk.paste(line["do"].rpartition(": ")[2])
-    desk.runbook("run", grow, "--yes")
-    assert (set(members(desk)), desk.get("m3", "era")) == ({"m1", "m2", "m3"}, "kept")
+        responder.paste(line["do"].rpartition(": ")[2])
+    responder.runbook("run", grow, "--yes")
+    assert (set(members(responder)), responder.get("m3", "era")) == ({"m1", "m2", "m3"}, "kept")
 
 
-def test_a_copy_on_a_host_outside_the_cluster_goes_on_with_a_warning(desk: Responder) -> None:
-    _change_members(desk, "m2", "remove", f"{members(desk, 'm2')['m1']['ID']:x}")
-    assert KEEP_APART in desk.runbook("run", desk.plan, "--yes").stderr
-    assert (desk.get("m1", "era"), desk.get("m2", "era")) == ("kept", "lost")
-    assert not list(desk.home.glob("state/runs/*/grow.yaml"))
-    again = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json", code=None).stdout)["findings"]
+def test_a_copy_on_a_host_outside_the_cluster_goes_on_with_a_warning(responder: Responder) -> None:
+    _change_members(responder, "m2", "remove", f"{members(responder, 'm2')['m1']['ID']:x}")
+    assert KEEP_APART in responder.runbook("run", responder.plan, "--yes").stderr
+    assert (responder.get("m1", "era"), responder.get("m2", "era")) == ("kept", "lost")
+    assert not list(responder.home.glob("state/runs/*/grow.yaml"))
+    again = json.loads(responder.runbook("preview", "--check", responder.plan, "--output=json", code=None).stdout)[
+        "findings"
+    ]
     assert [one["do"] for one in again if one["check"] == "Peers"] == [KEEP_APART]
 
 
-def test_the_newer_data_of_hosts_that_were_left_out_can_be_restored(desk: Responder) -> None:
-    do(desk, "stop m2 m3")
-    desk.runbook("run", desk.plan, "--yes")
-    assert desk.triage()["recommended"] == "investigate"
+def test_the_newer_data_of_hosts_that_were_left_out_can_be_restored(responder: Responder) -> None:
+    do(responder, "stop m2 m3")
+    responder.runbook("run", responder.plan, "--yes")
+    assert responder.triage()["recommended"] == "investigate"
     for name in ("m2", "m3"):
-        on(desk, name, "systemctl start kubelet")
-    desk.runbook("init", *desk.logins(), "--snapshot", "member://m2?force=true", "-o", desk.plan, "--force")
-    desk.runbook("run", desk.plan, "--yes")
-    assert [desk.get(name, "era") for name in members(desk)] == ["lost"] * 3
+        on(responder, name, "systemctl start kubelet")
+    responder.runbook(
+        "init", *responder.logins(), "--snapshot", "member://m2?force=true", "-o", responder.plan, "--force"
+    )
+    responder.runbook("run", responder.plan, "--yes")
+    assert [responder.get(name, "era") for name in members(responder)] == ["lost"] * 3

@@ -10,7 +10,7 @@ from runbook.cluster.cluster_api import ClusterApiCluster
 from tests.faults.kit import begins
 from tests.lab import systems
 from tests.lab.console import sh
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 PAUSE, RESUME = (ClusterApiCluster("eu", "prod").pause_command(paused=paused) for paused in (True, False))
@@ -19,17 +19,17 @@ EXEMPTION = re.compile(r"`(Defaults:.*?)`")
 
 def test_an_audited_host_of_cluster_api(fresh_lab, tmp_path):
     lab = fresh_lab(nodes=1, layers=[systems.layer("gnu")])  # sudo-rs records nothing
-    desk = Desk(lab, tmp_path)
+    responder = LabResponder(lab, tmp_path)
     lab.fill(objects=20)
-    node = json.loads(desk.get("m1", "/registry/minions/m1"))
+    node = json.loads(responder.get("m1", "/registry/minions/m1"))
     names = {"cluster.x-k8s.io/cluster-name": "prod", "cluster.x-k8s.io/cluster-namespace": "eu"}
     node["metadata"]["annotations"] = names
-    desk.put("/registry/minions/m1", json.dumps(node))
-    desk.take_snapshot()
-    desk.write_plan(ssh={"user": "ops", "identityFile": str(lab.identity), "knownHostsFile": str(lab.known_hosts)})
+    responder.put("/registry/minions/m1", json.dumps(node))
+    responder.take_snapshot()
+    responder.write_plan(ssh={"user": "ops", "identityFile": str(lab.identity), "knownHostsFile": str(lab.known_hosts)})
 
     sh(lab, "m1", "echo Defaults log_input, log_output >> /etc/sudoers")
-    done = desk.runbook("preview", "--check", desk.plan, "--output=json")
+    done = responder.runbook("preview", "--check", responder.plan, "--output=json")
     advice = {one["check"]: one["do"] for one in json.loads(done.stdout)["findings"]}
     (exemption,) = EXEMPTION.findall(done.stderr)
     assert exemption in advice["SudoRecords"]
@@ -37,19 +37,19 @@ def test_an_audited_host_of_cluster_api(fresh_lab, tmp_path):
     sh(lab, "m1", "cat >> /etc/sudoers; rm -r /var/log/sudo-io", f"{exemption}\n".encode())
 
     def last_tasks():
-        return [one["command"] for one in desk.status()["follow_up"] if one.get("id") == "resume-cluster-api"]
+        return [one["command"] for one in responder.status()["follow_up"] if one.get("id") == "resume-cluster-api"]
 
-    desk.kill_at(("run", desk.plan, "--yes"), begins("SwapData"))
+    responder.kill_at(("run", responder.plan, "--yes"), begins("SwapData"))
     assert last_tasks() == []
-    assert RESUME in desk.runbook("resume").stdout
-    done = desk.runbook("rollback", "--discard-writes")
+    assert RESUME in responder.runbook("resume").stdout
+    done = responder.runbook("rollback", "--discard-writes")
     assert (PAUSE in done.stderr, RESUME in done.stdout, last_tasks()) == (True, True, [RESUME])
     assert not EXEMPTION.search(done.stderr)
     sh(lab, "m1", "test ! -e /var/log/sudo-io")
 
-    plan = yaml.safe_load(desk.plan.read_text()) | {"kind": "EtcdRepair"}
+    plan = yaml.safe_load(responder.plan.read_text()) | {"kind": "EtcdRepair"}
     del plan["spec"]["snapshot"]
     plan["spec"]["repair"] = [{"restart": "m1"}]
-    desk.plan.write_text(yaml.safe_dump(plan))
-    done = desk.runbook("run", desk.plan, "--yes")
+    responder.plan.write_text(yaml.safe_dump(plan))
+    done = responder.runbook("run", responder.plan, "--yes")
     assert (PAUSE in done.stderr, RESUME in done.stdout) == (True, True)

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.lab.real_api import kubectl
 from tests.support import production_data
 from tests.support.large_cluster import content, triage, triage_words, wipe_two
@@ -23,14 +23,14 @@ MB = int(os.environ.get("RUNBOOK_LINE_MB", "500"))
 
 @pytest.mark.timeout(3600)
 def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path):
-    desk = Desk(lab := fresh_lab(nodes=3), tmp_path)
+    responder = LabResponder(lab := fresh_lab(nodes=3), tmp_path)
     packed = production_data.gzipped(lab, production_data.fill(lab, MB))
-    before, copies = content(desk, "m3"), tmp_path / "state/copies"
-    desk.etcdctl("m3", "put", "last", "acknowledged")
+    before, copies = content(responder, "m3"), tmp_path / "state/copies"
+    responder.etcdctl("m3", "put", "last", "acknowledged")
     wipe_two(lab)
     with slow_line(lab) as line, ThreadPoolExecutor() as pool:
         began = moved(lab)
-        running = pool.submit(desk.runbook, *triage_words(lab), "-o", tmp_path, timeout=1800)
+        running = pool.submit(responder.runbook, *triage_words(lab), "-o", tmp_path, timeout=1800)
         while not running.done() and moved(lab) < began + packed / 2:
             time.sleep(0.1)
         assert not running.done(), running.result()
@@ -42,12 +42,12 @@ def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path)
         assert moved(lab) - began < 5e6 + 1.3 * packed
         for words in (shlex.split(step["command"]) for step in report["ways"][0]["steps"] if step["command"]):
             typed = words[words.index("runbook") + 1 :]
-            desk.runbook(*typed, *(["--yes"] if typed[0] == "run" else []), timeout=1800)
+            responder.runbook(*typed, *(["--yes"] if typed[0] == "run" else []), timeout=1800)
         spent = moved(lab) - began
     for host in lab.nodes:
-        assert (content(desk, host.name), desk.get(host.name, "last")) == (before, "acknowledged")
+        assert (content(responder, host.name), responder.get(host.name, "last")) == (before, "acknowledged")
     assert any(copies.iterdir())
-    desk.runbook("finish", desk.lines()[0]["run"], "--yes")
+    responder.runbook("finish", responder.lines()[0]["run"], "--yes")
     assert not copies.exists()
     assert spent < 5e6 + 1.2 * 4 * packed
 
@@ -58,64 +58,64 @@ def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path)
     [("undelete", "ns/shop ns/blog"), ("undelete", "configmap/kubeadm-config"), ("point-in-time", "namespace/shop")],
 )
 def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, cure, name):
-    desk = Desk(lab := fresh_lab(nodes=3), tmp_path)
+    responder = LabResponder(lab := fresh_lab(nodes=3), tmp_path)
     packed = production_data.gzipped(lab, production_data.fill(lab, 40))
-    before = content(desk, "m1")
+    before = content(responder, "m1")
     kubectl(lab, "create", "namespace", "shop")
     kubectl(lab, "create", "namespace", "blog")
     kubectl(lab, "delete", "-nkube-system", *name.split())
-    report, spent = triage(desk, "-o", tmp_path)
+    report, spent = triage(responder, "-o", tmp_path)
     assert spent < 5e6
     (way,) = (way for way in report["ways"] if way["id"] == cure)
     assert not any("preview" in shlex.split(step["command"]) for step in way["steps"])
     with slow_line(lab), ThreadPoolExecutor() as pool:
         began = moved(lab)
-        running = pool.submit(desk.runbook, "run", way["plan"], "--yes", timeout=600)
+        running = pool.submit(responder.runbook, "run", way["plan"], "--yes", timeout=600)
         while not running.done() and moved(lab) < began + packed / 4:
             time.sleep(0.1)
-        desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
+        responder.etcdctl("m1", "compact", "--physical", str(responder.revision("m1")))
         assert "has just compacted" in running.result().stderr
     assert kubectl(lab, "get", "-nkube-system", *name.split())
-    assert content(desk, "m1") == before
+    assert content(responder, "m1") == before
     if cure == "undelete":
         assert not (tmp_path / "state/copies").exists()
 
 
 def test_a_point_in_time_resumes_after_a_compaction(fresh_lab, tmp_path):
-    desk = Desk(fresh_lab(nodes=1), tmp_path)
-    desk.put("era", "the wanted one")
-    plan = desk.write_plan(snapshot={"from": f"member://m1?until={desk.revision('m1')}"})
-    desk.put("era", "lost")
-    desk.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "SaveManifests")
-    desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
-    desk.runbook("resume", "--yes")
-    assert desk.get("m1", "era") == "the wanted one"
-    desk.runbook("finish", "--yes")
+    responder = LabResponder(fresh_lab(nodes=1), tmp_path)
+    responder.put("era", "the wanted one")
+    plan = responder.write_plan(snapshot={"from": f"member://m1?until={responder.revision('m1')}"})
+    responder.put("era", "lost")
+    responder.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "SaveManifests")
+    responder.etcdctl("m1", "compact", "--physical", str(responder.revision("m1")))
+    responder.runbook("resume", "--yes")
+    assert responder.get("m1", "era") == "the wanted one"
+    responder.runbook("finish", "--yes")
     assert not (tmp_path / "state/copies").exists()
 
 
 @pytest.mark.parametrize("first", [("run", "--yes"), ("preview", "--check")], ids=lambda words: words[0])
 def test_a_point_in_time_outlasts_a_refusal(fresh_lab, tmp_path, first):
-    desk = Desk(lab := fresh_lab(nodes=1), tmp_path)
-    desk.put("era", "the wanted one")
+    responder = LabResponder(lab := fresh_lab(nodes=1), tmp_path)
+    responder.put("era", "the wanted one")
     kubectl(lab, "create", "namespace", "shop")
     kubectl(lab, "delete", "namespace", "shop")
-    plan = desk.write_plan(snapshot={"from": "member://m1?until=before-delete:namespace/shop"})
-    desk.put("era", "lost")
+    plan = responder.write_plan(snapshot={"from": "member://m1?until=before-delete:namespace/shop"})
+    responder.put("era", "lost")
     stray = "/etc/kubernetes/manifests/kube-scheduler.yaml.bak"
     lab.exec("m1", ["cp", stray.removesuffix(".bak"), stray], check=True)
-    assert str(tmp_path / "state/copies") in desk.runbook(*first, plan, code=3).stderr
+    assert str(tmp_path / "state/copies") in responder.runbook(*first, plan, code=3).stderr
     lab.exec("m1", ["rm", stray], check=True)
     kubectl(lab, "create", "namespace", "made-since")
-    desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
-    (offered,) = set(re.findall(r"member://freshest\?until=\d+", desk.runbook(*first, plan, code=3).stderr))
-    assert desk.get("m1", "era") == "lost", "the name may mean a later deletion by now"
-    desk.write_plan(snapshot={"from": offered})
-    assert "shop" in desk.runbook("snapshot", "extract", offered, "namespace/shop", "--plan", plan).stdout
-    shown = desk.runbook("preview", "--check", plan, "--output", "json").stdout
+    responder.etcdctl("m1", "compact", "--physical", str(responder.revision("m1")))
+    (offered,) = set(re.findall(r"member://freshest\?until=\d+", responder.runbook(*first, plan, code=3).stderr))
+    assert responder.get("m1", "era") == "lost", "the name may mean a later deletion by now"
+    responder.write_plan(snapshot={"from": offered})
+    assert "shop" in responder.runbook("snapshot", "extract", offered, "namespace/shop", "--plan", plan).stdout
+    shown = responder.runbook("preview", "--check", plan, "--output", "json").stdout
     assert "cannot give revision" in shown
     assert "made-since" in shown
-    desk.runbook("run", plan, "--yes")
-    assert desk.get("m1", "era") == "the wanted one"
-    desk.runbook("finish", "--yes")
+    responder.runbook("run", plan, "--yes")
+    assert responder.get("m1", "era") == "the wanted one"
+    responder.runbook("finish", "--yes")
     assert not (tmp_path / "state/copies").exists()

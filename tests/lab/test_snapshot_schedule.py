@@ -18,7 +18,7 @@ from runbook.backup.schedule.render import render
 from runbook.cluster.certificates import parse_certificate
 from runbook.lab import Lab
 from runbook.planfile.load import load_backup
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.lab.podkit import Pod, image_with_runbook
 
 pytestmark = pytest.mark.lab
@@ -60,10 +60,10 @@ def stored(pod: Pod) -> list[str]:
 
 
 def test_by_hand_from_etcd_to_the_store(pod: Pod, identity: Any, tmp_path: Path) -> None:
-    desk = Desk(pod.lab, tmp_path)
-    desk.put("era", "kept")
+    responder = LabResponder(pod.lab, tmp_path)
+    responder.put("era", "kept")
     assert list(pod.containers) == STEPS
-    before = desk.revision(pod.host)
+    before = responder.revision(pod.host)
     said = {}
     for step in STEPS:
         done = pod.run(step)
@@ -77,8 +77,8 @@ def test_by_hand_from_etcd_to_the_store(pod: Pod, identity: Any, tmp_path: Path)
     assert sidecar["verified"]
     assert sidecar["revision"] >= before
     assert sidecar["member"] == pod.host
-    assert sidecar["etcd"] == desk.etcdctl(pod.host, "version").split()[2]
-    pem = desk.lab.exec(pod.host, ["cat", "/etc/kubernetes/pki/etcd/ca.crt"], check=True).stdout
+    assert sidecar["etcd"] == responder.etcdctl(pod.host, "version").split()[2]
+    pem = responder.lab.exec(pod.host, ["cat", "/etc/kubernetes/pki/etcd/ca.crt"], check=True).stdout
     assert sidecar["fingerprints"]["etcd/ca.crt"] == parse_certificate(pem).fingerprint
     assert sidecar["stored"]["recipients"] == [str(identity.to_public())]
     modes = pod.lab.exec(pod.host, ["stat", "-c", "%a %u", f"{STORE}/{name}"], check=True).stdout

@@ -26,29 +26,29 @@ def shipper(lab: Lab, tmp_path: Path) -> Shipper:
 
 @pytest.mark.parametrize("kind", ["file", "host", *BUCKETS])
 def test_saved_listed_and_restored(shipper: Shipper, kind: str) -> None:
-    desk = shipper
-    with place(kind, desk) as store:
-        desk.write_backup(store=store)
-        desk.etcdctl("m1", "del", "after")
-        desk.put("era", "kept")
-        told = desk.saved()
-        desk.put("era", "lost")
-        desk.put("after", "the snapshot")
-        listed = desk.listed()
+    responder = shipper
+    with place(kind, responder) as store:
+        responder.write_backup(store=store)
+        responder.etcdctl("m1", "del", "after")
+        responder.put("era", "kept")
+        told = responder.saved()
+        responder.put("era", "lost")
+        responder.put("after", "the snapshot")
+        listed = responder.listed()
         assert [s["name"] for s in listed["snapshots"]] == [told["name"]]
         assert listed["newest"] == told["name"]
         options = {k: v for k, v in store.items() if k == "endpoint"}
-        source = {"from": f"{store['url']}?latest=verified", "identityFile": str(desk.identity)}
-        desk.write_plan(snapshot=source | ({"store": options} if options else {}))
-        desk.runbook("validate", desk.plan)
-        desk.runbook("run", desk.plan, "--yes")
-        desk.assert_restored(told["revision"] + 1_000_000_000)
-        report = desk.runbook("report", desk.lines()[0]["run"]).stdout
+        source = {"from": f"{store['url']}?latest=verified", "identityFile": str(responder.identity)}
+        responder.write_plan(snapshot=source | ({"store": options} if options else {}))
+        responder.runbook("validate", responder.plan)
+        responder.runbook("run", responder.plan, "--yes")
+        responder.assert_restored(told["revision"] + 1_000_000_000)
+        report = responder.runbook("report", responder.lines()[0]["run"]).stdout
         assert told["name"] in report
-        desk.runbook("finish", desk.lines()[0]["run"], "--yes")
+        responder.runbook("finish", responder.lines()[0]["run"], "--yes")
         url = f"{store['url']}/{told['name']}"
-        options_ = ("--plan", desk.backup, "--identity-file", desk.identity, "--output", "json")
-        proof = json.loads(desk.runbook("snapshot", "verify", url, *options_).stdout)
+        options_ = ("--plan", responder.backup, "--identity-file", responder.identity, "--output", "json")
+        proof = json.loads(responder.runbook("snapshot", "verify", url, *options_).stdout)
         assert proof["sha256"] == told["sha256"]
-        assert not [n for n in os.listdir(desk.home) if "fetched" in n or n.endswith(".part")]
-    desk.nothing_left()
+        assert not [n for n in os.listdir(responder.home) if "fetched" in n or n.endswith(".part")]
+    responder.nothing_left()

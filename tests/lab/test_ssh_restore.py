@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, LabResponder
 from tests.lab.newcomer import HOSTS, Newcomer, newcomer
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)]
@@ -23,17 +23,17 @@ def user(fresh_lab: Callable[..., Lab], tmp_path: Path) -> Iterator[Newcomer]:
 
 def test_aliases_a_user_a_bastion_a_host_authority_and_red_hat(user: Newcomer, tmp_path: Path) -> None:
     lab, runbook = user.lab, user.runbook
-    desk = Desk(lab, tmp_path)
-    revision = desk.take_snapshot()
+    responder = LabResponder(lab, tmp_path)
+    revision = responder.take_snapshot()
     for node in lab.nodes:
         lab.exec(node.name, ["sh", "-c", "rm -rf /var/lib/etcd/member; kill -9 $(pgrep -x etcd)"], check=True)
 
-    runbook("init", *HOSTS, "--snapshot", desk.snapshot, "-o", "plan.yaml")
-    spec = yaml.safe_load(desk.plan.read_text())["spec"]
+    runbook("init", *HOSTS, "--snapshot", responder.snapshot, "-o", "plan.yaml")
+    spec = yaml.safe_load(responder.plan.read_text())["spec"]
     assert (spec["ssh"]["user"], [node["host"] for node in spec["nodes"]]) == ("ops", ["cp1", "cp2", "cp3"])
     assert spec["workers"] == [host.name for host in lab.hosts if host.worker], "by the name that ssh knows"
     runbook("run", "plan.yaml", "--yes")
-    desk.assert_restored(revision + BUMP)
+    responder.assert_restored(revision + BUMP)
 
     runbook("diagnose", "plan.yaml")
     runbook("history", *HOSTS)

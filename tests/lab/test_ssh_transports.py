@@ -32,7 +32,7 @@ from tests.lab import ssh_kit
 from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import ListRecorder
 from tests.lab.ssh_kit import BASTION, KEY, KNOWN, NODE, SECRET, Laptop, ask
-from tests.patience import patient
+from tests.support.patience import patient
 
 pytestmark = pytest.mark.lab
 server, laptop = ssh_kit.server, ssh_kit.laptop

@@ -12,7 +12,7 @@ import pytest
 from runbook.base.waits import WAITS
 from runbook.lab import Lab
 from runbook.procedures.replay import replay
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, LabResponder
 from tests.lab.unread import Unread
 from tests.support.events import faults
 
@@ -20,12 +20,12 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 
 
 @pytest.fixture
-def desk(lab: Lab, tmp_path: Path) -> Desk:
-    return Desk(lab, tmp_path)
+def responder(lab: Lab, tmp_path: Path) -> LabResponder:
+    return LabResponder(lab, tmp_path)
 
 
-def ended_at(desk: Desk) -> bool:
-    return any(line["event"] == "state" and line["to"] == "complete" for line in desk.lines())
+def ended_at(responder: LabResponder) -> bool:
+    return any(line["event"] == "state" and line["to"] == "complete" for line in responder.lines())
 
 
 CASES = {
@@ -38,49 +38,49 @@ CASES = {
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_a_run_completes_though_nobody_reads(desk: Desk, case: str) -> None:
+def test_a_run_completes_though_nobody_reads(responder: LabResponder, case: str) -> None:
     more, stdout, stderr = CASES[case]
-    desk.write_plan()
-    revision = desk.take_snapshot()
-    unread = Unread(desk, stdout, stderr)
-    with unread.typed("run", desk.plan, "--yes", *more) as process:
-        unread.came_to(process, lambda: ended_at(desk))
+    responder.write_plan()
+    revision = responder.take_snapshot()
+    unread = Unread(responder, stdout, stderr)
+    with unread.typed("run", responder.plan, "--yes", *more) as process:
+        unread.came_to(process, lambda: ended_at(responder))
         assert process.wait(WAITS.last_words - 5) == 0, "not even its last words wait for a reader"
-    history = replay(desk.lines())
+    history = replay(responder.lines())
     assert history.status == "complete"
-    desk.assert_restored(revision + BUMP)
-    desk.runbook("finish", "--yes")
+    responder.assert_restored(revision + BUMP)
+    responder.runbook("finish", "--yes")
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_ctrl_c_is_heard_in_a_stalled_outage(desk: Desk, case: str) -> None:
+def test_ctrl_c_is_heard_in_a_stalled_outage(responder: LabResponder, case: str) -> None:
     more, stdout, stderr = CASES[case]
-    desk.write_plan()
-    desk.take_snapshot()
-    unread = Unread(desk, stdout, stderr)
-    with unread.typed("run", desk.plan, "--yes", *more) as process:
-        unread.came_to(process, lambda: replay(desk.lines()).in_outage)
+    responder.write_plan()
+    responder.take_snapshot()
+    unread = Unread(responder, stdout, stderr)
+    with unread.typed("run", responder.plan, "--yes", *more) as process:
+        unread.came_to(process, lambda: replay(responder.lines()).in_outage)
         process.send_signal(signal.SIGINT)
         assert process.wait(WAITS.last_words - 5) == 130
-    assert any(line.get("why") == "interrupted" for line in desk.lines())
-    assert replay(desk.lines()).status == "halted"
-    desk.runbook("rollback")
-    desk.runbook("finish", "--yes")
+    assert any(line.get("why") == "interrupted" for line in responder.lines())
+    assert replay(responder.lines()).status == "halted"
+    responder.runbook("rollback")
+    responder.runbook("finish", "--yes")
 
 
-def test_a_reader_that_comes_back_has_all_and_the_result_last(desk: Desk) -> None:
-    desk.write_plan()
-    desk.take_snapshot()
-    unread = Unread(desk, "pipe")
-    with unread.typed("run", desk.plan, "--yes", "--output", "json") as process:
-        unread.came_to(process, lambda: replay(desk.lines()).in_outage)
+def test_a_reader_that_comes_back_has_all_and_the_result_last(responder: LabResponder) -> None:
+    responder.write_plan()
+    responder.take_snapshot()
+    unread = Unread(responder, "pipe")
+    with unread.typed("run", responder.plan, "--yes", "--output", "json") as process:
+        unread.came_to(process, lambda: replay(responder.lines()).in_outage)
         text = b""
         while piece := os.read(unread.ends["stdout"], 4096):
             text += piece
         assert process.wait(30) == 0
     events = [json.loads(line) for line in text.lstrip(b".").splitlines()]
-    assert [e["seq"] for e in events if "seq" in e] == [line["seq"] for line in desk.lines()][1:]
+    assert [e["seq"] for e in events if "seq" in e] == [line["seq"] for line in responder.lines()][1:]
     assert events[-1]["event"] == "result"
     assert not [fault for event in events for fault in faults(event)]
     assert not [e for e in events if e.get("event") == "dropped"]
-    desk.runbook("finish", "--yes")
+    responder.runbook("finish", "--yes")

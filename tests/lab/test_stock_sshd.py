@@ -11,7 +11,7 @@ import pytest
 from runbook.lab import Lab
 from tests.lab import systems
 from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, LabResponder
 
 pytestmark = pytest.mark.lab
 PASSWORD = "only-for-this-test"
@@ -57,9 +57,9 @@ def test_a_restore_asks_nothing_and_repeats_no_failed_login(
     fresh_lab: Callable[..., Lab], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab = fresh_lab(nodes=1, layers=[systems.layer("sshd")])
-    desk = Desk(lab, tmp_path)
-    desk.write_plan()
-    revision = desk.take_snapshot()
+    responder = LabResponder(lab, tmp_path)
+    responder.write_plan()
+    revision = responder.take_snapshot()
     person = Person(lab, tmp_path, monkeypatch)
     person.on_host("cp /etc/ssh/lab_authorized_keys /etc/ssh/keys.ops")
     lab.exec("m1", ["sh", "-c", 'printf %s "$0" > /etc/ssh/sshd_config; systemctl restart ssh', STOCK], check=True)
@@ -68,15 +68,15 @@ def test_a_restore_asks_nothing_and_repeats_no_failed_login(
     assert "persourcepenalties crash" in settings
     assert "passwordauthentication yes" in settings
 
-    desk.runbook("run", desk.plan, "--yes")
-    desk.assert_restored(revision + BUMP)
-    desk.runbook("finish", "--yes")
+    responder.runbook("run", responder.plan, "--yes")
+    responder.assert_restored(revision + BUMP)
+    responder.runbook("finish", "--yes")
     assert person.failed_logins() == 0
 
     # Only root works, as for a plan of 0.5.0: the first command finds that out for all later ones.
     person.on_host("mv /etc/ssh/keys.ops /etc/ssh/keys.root")
     for _ in range(3):
-        desk.runbook("preview", "--check", desk.plan)
+        responder.runbook("preview", "--check", responder.plan)
     assert person.failed_logins() == 1
     assert person.asked_for() == []
 
@@ -84,11 +84,11 @@ def test_a_restore_asks_nothing_and_repeats_no_failed_login(
     person.on_host("mv /etc/ssh/keys.root /etc/ssh/keys.nobody")
     person.give_password("ops")
     for _ in range(2):
-        desk.runbook("preview", "--check", desk.plan)
+        responder.runbook("preview", "--check", responder.plan)
         assert (person.asked_for(), person.failed_logins()) == (["ops"], 3)
 
     # Colleagues behind the same address have a key that the host does not take.
     wrong_login = f"ssh -F /dev/null -i {lab.identity} -o BatchMode=yes -o UserKnownHostsFile={lab.known_hosts}"
     lab.exec("operator", ["sh", "-c", f"for _ in `seq 9`; do {wrong_login} ops@{lab.hosts[0].ip} & done; wait"])
-    refusal = desk.runbook("preview", "--check", desk.plan, "--output", "json", code=3).stdout
+    refusal = responder.runbook("preview", "--check", responder.plan, "--output", "json", code=3).stdout
     assert "PerSourcePenalties" in json.dumps(json.loads(refusal)["findings"])

@@ -18,8 +18,8 @@ from runbook.model.step import RunInputs
 from runbook.model.transport import Claim
 from runbook.planfile.load import load
 from runbook.view.progress import waiting
-from tests.lab.kit import Desk
-from tests.patience import patient
+from tests.lab.kit import LabResponder
+from tests.support.patience import patient
 from tests.support.terminal_run import QUESTION, typed_run
 
 pytestmark = pytest.mark.lab
@@ -32,35 +32,35 @@ mv db whole && head -c $(($(stat -c %s whole) / 2 + 64)) whole > db && sleep {se
 """
 
 
-def test_the_rate_to_the_nodes_is_measured(desk: Desk) -> None:
-    plan = load(desk.write_plan())
+def test_the_rate_to_the_nodes_is_measured(responder: LabResponder) -> None:
+    plan = load(responder.write_plan())
 
     def rate() -> float | None:
         with contextlib.closing(connect(plan_targets(plan, RunInputs()), Claim(0))) as hosts:
             return hosts.measure_upload_rate(["m1", "m2"])
 
-    assert (desk.lab.in_operator(rate) or 0) > 100_000
-    desk.lab.exec("m2", ["ln", "-s", "/bin/true", "/usr/local/bin/wc"], check=True)
+    assert (responder.lab.in_operator(rate) or 0) > 100_000
+    responder.lab.exec("m2", ["ln", "-s", "/bin/true", "/usr/local/bin/wc"], check=True)
     try:
-        assert desk.lab.in_operator(rate) is None, "a host that does not confirm the bytes gives no rate"
+        assert responder.lab.in_operator(rate) is None, "a host that does not confirm the bytes gives no rate"
     finally:
-        desk.lab.exec("m2", ["rm", "/usr/local/bin/wc"], check=True)
+        responder.lab.exec("m2", ["rm", "/usr/local/bin/wc"], check=True)
 
 
 def test_a_write_during_the_question_needs_no_other_one(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    desk = Desk(fresh_lab(nodes=1), tmp_path)
-    desk.lab.fill(mb=2)
+    responder = LabResponder(fresh_lab(nodes=1), tmp_path)
+    responder.lab.fill(mb=2)
     slow = SLOW_DISK.format(seconds=int(patient(2)) + 3)
-    desk.lab.exec("m1", ["sh", "-c", "cat > /root/slow && chmod +x /root/slow"], input=slow, check=True)
-    desk.write_plan(tools={"etcdutl": "/root/slow"})
-    desk.take_snapshot()
-    with typed_run(desk) as terminal:
+    responder.lab.exec("m1", ["sh", "-c", "cat > /root/slow && chmod +x /root/slow"], input=slow, check=True)
+    responder.write_plan(tools={"etcdutl": "/root/slow"})
+    responder.take_snapshot()
+    with typed_run(responder) as terminal:
         terminal.until(re.escape(waiting.CLEAR))
         first, terminal.silence = terminal.silence, 0
         terminal.until(QUESTION)
         print(f"longest silence before the question: {terminal.silence:.2f} s; first output after {first:.2f} s")
         assert terminal.silence < patient(1) + WAITS.redrawn_notice
-        desk.put(LATE, "written during the question")
+        responder.put(LATE, "written during the question")
         os.write(terminal.fd, b"test\n")
         terminal.until(re.escape("(50 %)"))
-    assert (desk.get("m1", "era"), desk.get("m1", LATE)) == ("kept", "")
+    assert (responder.get("m1", "era"), responder.get("m1", LATE)) == ("kept", "")

@@ -34,7 +34,7 @@ def cluster() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def desk(cluster: Lab, tmp_path: Path) -> Responder:
+def responder(cluster: Lab, tmp_path: Path) -> Responder:
     return Responder(cluster, tmp_path)
 
 
@@ -43,36 +43,36 @@ def ledger(cluster: Lab) -> Ledger:
     return Ledger(partial(kubectl, cluster), unique("ledger")).open()
 
 
-def undelete(desk: Responder, *words: str | Path, code: int = 0) -> str:
-    done = desk.runbook("undelete", *words, *desk.logins(), "--yes", code=code)
+def undelete(responder: Responder, *words: str | Path, code: int = 0) -> str:
+    done = responder.runbook("undelete", *words, *responder.logins(), "--yes", code=code)
     print(done.stderr, done.stdout)
     return done.stderr
 
 
-def found(desk: Responder) -> dict[str, dict]:
+def found(responder: Responder) -> dict[str, dict]:
     """The findings before the question, by what they are about."""
-    return {line["data"]["about"]: line for line in desk.lines() if "about" in line.get("data", {})}
+    return {line["data"]["about"]: line for line in responder.lines() if "about" in line.get("data", {})}
 
 
 def policy(ledger: Ledger, word: str) -> None:
     ledger.patch(f"pv/{ledger.name}", {"spec": {"persistentVolumeReclaimPolicy": word}})
 
 
-def test_a_namespace_is_as_it_was_and_its_undo_is_guarded(desk: Responder, ledger: Ledger) -> None:
+def test_a_namespace_is_as_it_was_and_its_undo_is_guarded(responder: Responder, ledger: Ledger) -> None:
     job = {"completions": 0, "template": {"spec": {**pod_spec(), "restartPolicy": "Never"}}}
     ledger.create({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "migrate"}, "spec": job})
     ledger("wait", "--for=condition=Complete", "job/migrate")
     before = ledger.state()
     ledger("delete", "namespace", ledger.name, "--wait=false")
-    undelete(desk, f"namespace/{ledger.name}")
+    undelete(responder, f"namespace/{ledger.name}")
     assert ledger.state() == before
     assert not ledger.get("job/migrate")
-    assert found(desk)["finished"]["data"]["names"] == [f"jobs/{ledger.name}/migrate"]
+    assert found(responder)["finished"]["data"]["names"] == [f"jobs/{ledger.name}/migrate"]
     assert [one["spec"]["imagePullSecrets"] for one in ledger.get("pods")["items"]] == [[{"name": "registry"}]] * 3
-    assert not [line for line in desk.lines() if line.get("step") == "VerifyUndelete" and line.get("do")]
-    assert ledger.get("secret/password")["metadata"]["uid"] in json.dumps(desk.lines())
-    everything = on(desk, "m1", "find /var/lib/etcd-runbook -type f ! -name objects.gz -exec cat {} +").encode()
-    everything += b"".join(file.read_bytes() for file in desk.home.rglob("*") if file.is_file())
+    assert not [line for line in responder.lines() if line.get("step") == "VerifyUndelete" and line.get("do")]
+    assert ledger.get("secret/password")["metadata"]["uid"] in json.dumps(responder.lines())
+    everything = on(responder, "m1", "find /var/lib/etcd-runbook -type f ! -name objects.gz -exec cat {} +").encode()
+    everything += b"".join(file.read_bytes() for file in responder.home.rglob("*") if file.is_file())
     assert not [
         one for one in (PASSWORD.encode(), base64.b64encode(PASSWORD.encode()), b"db-4711") if one in everything
     ]
@@ -80,41 +80,43 @@ def test_a_namespace_is_as_it_was_and_its_undo_is_guarded(desk: Responder, ledge
     policy(ledger, "Delete")
     ledger("create", "configmap", "theirs")
     ledger.patch(f"{ledger.books}/main", {"metadata": {"finalizers": ["example.com/drop"]}})
-    said = desk.runbook("rollback", code=3).stderr
+    said = responder.runbook("rollback", code=3).stderr
     print(said)
     assert all(one in said for one in ("undo-unsafe", f"persistentvolume/{ledger.name}", "theirs", "example.com/drop"))
     policy(ledger, "Retain")
     ledger("delete", "configmap", "theirs")
     ledger.patch(f"{ledger.books}/main", {"metadata": {"finalizers": None}})
     assert ledger.state() == before
-    print(desk.runbook("rollback").stdout)
+    print(responder.runbook("rollback").stdout)
     assert not ledger.get(f"namespace/{ledger.name}")
     assert ledger.get(f"pv/{ledger.name}")
     assert ledger.get(f"crd/{ledger.books}")
 
 
-def test_a_definition_and_single_objects(desk: Responder, ledger: Ledger) -> None:
+def test_a_definition_and_single_objects(responder: Responder, ledger: Ledger) -> None:
     """The host's keys are away, so only the API server can read the Secret, as with KMS."""
     before = ledger.state()
     ledger("delete", f"crd/{ledger.books}", "secret/password", "service/web", "deployment/web", "--ignore-not-found")
     address = before["Service/web"]["spec"]["clusterIP"]
-    kubectl(desk.lab, "create", "service", "clusterip", ledger.name, "--tcp=80", f"--clusterip={address}")
-    on(desk, "m1", f"mv {ENCRYPTION_CONFIG_PATH} {ENCRYPTION_CONFIG_PATH}.away")
+    kubectl(responder.lab, "create", "service", "clusterip", ledger.name, "--tcp=80", f"--clusterip={address}")
+    on(responder, "m1", f"mv {ENCRYPTION_CONFIG_PATH} {ENCRYPTION_CONFIG_PATH}.away")
     try:
-        undelete(desk, f"crd/{ledger.books}", "svc/web", "deploy/web", "-n", ledger.name)
+        undelete(responder, f"crd/{ledger.books}", "svc/web", "deploy/web", "-n", ledger.name)
     finally:
-        on(desk, "m1", f"mv {ENCRYPTION_CONFIG_PATH}.away {ENCRYPTION_CONFIG_PATH}")
+        on(responder, "m1", f"mv {ENCRYPTION_CONFIG_PATH}.away {ENCRYPTION_CONFIG_PATH}")
     after = ledger.state()
     old, new = (state.pop("Service/web")["spec"] for state in (before, after))
     assert after == before
     assert (new["ports"], new["clusterIP"] == address) == (old["ports"], False)
-    assert address in found(desk)["addresses"]["saw"]
-    desk.runbook("rollback")
+    assert address in found(responder)["addresses"]["saw"]
+    responder.runbook("rollback")
     assert not ledger.get(f"crd/{ledger.books}")
     assert ledger.get("configmap/settings")
 
 
-def test_a_finalizer_and_a_webhook_are_named_and_the_run_outlasts_a_compaction(desk: Responder, ledger: Ledger) -> None:
+def test_a_finalizer_and_a_webhook_are_named_and_the_run_outlasts_a_compaction(
+    responder: Responder, ledger: Ledger
+) -> None:
     ledger.patch("configmap/settings", {"metadata": {"finalizers": ["example.com/hold"]}})
     policy(ledger, "Delete")  # the controller deletes no hostPath outside /tmp, so the volume stays
     hook = {
@@ -129,49 +131,49 @@ def test_a_finalizer_and_a_webhook_are_named_and_the_run_outlasts_a_compaction(d
     ledger.create({**kind, "metadata": {"name": ledger.name}, "webhooks": [hook]})
     before = ledger.state()
     ledger("delete", "namespace", ledger.name, "--wait=false")
-    undelete(desk, "-n", ledger.name, "-o", desk.plan)
-    desk.plan.write_text(desk.plan.read_text() + "  timeouts: {stop: 5s, command: 15s}\n")
-    assert "example.com/hold" in desk.runbook("run", desk.plan, "--yes", code=4).stderr
-    assert {"finalizers", "webhooks", "retain", "operators", "tokens"} <= set(found(desk))
+    undelete(responder, "-n", ledger.name, "-o", responder.plan)
+    responder.plan.write_text(responder.plan.read_text() + "  timeouts: {stop: 5s, command: 15s}\n")
+    assert "example.com/hold" in responder.runbook("run", responder.plan, "--yes", code=4).stderr
+    assert {"finalizers", "webhooks", "retain", "operators", "tokens"} <= set(found(responder))
     assert ledger.get(f"pv/{ledger.name}")["spec"]["persistentVolumeReclaimPolicy"] == "Retain"
 
     ledger.patch("configmap/settings", {"metadata": {"finalizers": None}})
     eventually("gone", lambda: not ledger.get(f"namespace/{ledger.name}"), 120)
-    desk.etcdctl("m1", "compact", str(desk.revision("m1")))
-    said = desk.runbook("resume", code=4).stderr
+    responder.etcdctl("m1", "compact", str(responder.revision("m1")))
+    said = responder.runbook("resume", code=4).stderr
     print(said)
     assert "guard.example.com" in said
     assert not ledger.get("deployment/web"), "no workload starts without its Secret"
-    advice = found(desk)["webhooks"]["do"]
-    desk.lab.exec("m1", shlex.split(advice[advice.index("kubectl") :]), check=True)
-    desk.runbook("resume")
+    advice = found(responder)["webhooks"]["do"]
+    responder.lab.exec("m1", shlex.split(advice[advice.index("kubectl") :]), check=True)
+    responder.runbook("resume")
     assert ledger.state() == before
 
 
-def test_a_password_that_was_rotated_while_a_finalizer_held_its_owner(desk: Responder, ledger: Ledger) -> None:
+def test_a_password_that_was_rotated_while_a_finalizer_held_its_owner(responder: Responder, ledger: Ledger) -> None:
     main = f"{ledger.books}/main"
     ledger.patch(main, {"metadata": {"finalizers": ["example.com/hold"]}})
     ledger("delete", main, "--wait=false")
     ledger.patch("secret/password", {"data": {"rotated": "bmV3"}})
     ledger.patch(main, {"metadata": {"finalizers": None}})
     eventually("gone", lambda: not (ledger.get("secret/password") or ledger.get(f"{ledger.books}/part")), 120)
-    undelete(desk, main, "-n", ledger.name)
+    undelete(responder, main, "-n", ledger.name)
     assert ledger.get("secret/password")["data"]["rotated"] == "bmV3"
-    assert found(desk)["meanwhile"]["data"]["names"] == [f"secrets/{ledger.name}/password"]
+    assert found(responder)["meanwhile"]["data"]["names"] == [f"secrets/{ledger.name}/password"]
 
 
-def test_the_bundle_has_the_keys_that_the_host_has_lost(desk: Responder, monkeypatch: pytest.MonkeyPatch) -> None:
-    keeper, secret = Keeper(desk.lab, desk.home), Ledger(partial(kubectl, desk.lab), "default")
+def test_the_bundle_has_the_keys_that_the_host_has_lost(responder: Responder, monkeypatch: pytest.MonkeyPatch) -> None:
+    keeper, secret = Keeper(responder.lab, responder.home), Ledger(partial(kubectl, responder.lab), "default")
     secret("create", "secret", "generic", "old", "--from-literal=a=b")
     keeper.store.mkdir(mode=0o700)
     keeper.write_backup(bundle=True)
     keeper.save()
     secret("delete", "secret/old")
-    desk.etcdctl("m1", "compact", str(desk.revision("m1")))
+    responder.etcdctl("m1", "compact", str(responder.revision("m1")))
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(keeper.identity))
-    on(desk, "m1", f"mv {ENCRYPTION_CONFIG_PATH} {ENCRYPTION_CONFIG_PATH}.away")
+    on(responder, "m1", f"mv {ENCRYPTION_CONFIG_PATH} {ENCRYPTION_CONFIG_PATH}.away")
     try:
-        undelete(desk, "secret/default/old", "--snapshot", f"file://{keeper.store}?latest=verified")
+        undelete(responder, "secret/default/old", "--snapshot", f"file://{keeper.store}?latest=verified")
     finally:
-        on(desk, "m1", f"mv {ENCRYPTION_CONFIG_PATH}.away {ENCRYPTION_CONFIG_PATH}")
+        on(responder, "m1", f"mv {ENCRYPTION_CONFIG_PATH}.away {ENCRYPTION_CONFIG_PATH}")
     assert secret.get("secret/old")["data"] == {"a": "Yg=="}

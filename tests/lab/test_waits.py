@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 from tests.support.closing_terminal import Window, window
 
 pytestmark = pytest.mark.lab
@@ -22,18 +22,18 @@ def await_prompt(terminal: Window, number: int) -> None:
     terminal.watch_until(lambda: terminal.shown.count(b" to continue: ") == number)
 
 
-def asks_once(desk: Desk, name: str, *command: str | Path, code: int) -> None:
+def asks_once(responder: LabResponder, name: str, *command: str | Path, code: int) -> None:
     """Write an object while the prompt waits, and agree."""
-    with window(["-m", "runbook", *command], desk.home / "state") as terminal:
+    with window(["-m", "runbook", *command], responder.home / "state") as terminal:
         await_prompt(terminal, 1)
-        desk.put(key(name), "{}")
+        responder.put(key(name), "{}")
         word = terminal.shown.rpartition(b" to continue: ")[0].split()[-1]
         terminal.terminal.write(word + b"\n")
         assert terminal.exit_code() == code
 
 
-def decline_resume(desk: Desk) -> None:
-    with window(["-m", "runbook", "resume"], desk.home / "state") as terminal:
+def decline_resume(responder: LabResponder) -> None:
+    with window(["-m", "runbook", "resume"], responder.home / "state") as terminal:
         await_prompt(terminal, 1)
         assert b"More is at stake" in terminal.shown
         terminal.terminal.write(b"no\n")
@@ -41,31 +41,31 @@ def decline_resume(desk: Desk) -> None:
 
 
 def test_a_prompt_a_halt_an_adoption_and_a_rollback(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    desk = Desk(fresh_lab(nodes=1), tmp_path)
-    desk.lab.snapshot(desk.snapshot)
-    plan = desk.write_plan()
-    asks_once(desk, "prompt", "run", plan, "--pause-at", "before-outage", code=4)
-    decline_resume(desk)
-    desk.runbook("rollback")
+    responder = LabResponder(fresh_lab(nodes=1), tmp_path)
+    responder.lab.snapshot(responder.snapshot)
+    plan = responder.write_plan()
+    asks_once(responder, "prompt", "run", plan, "--pause-at", "before-outage", code=4)
+    decline_resume(responder)
+    responder.runbook("rollback")
 
-    desk.forget_runs()
-    desk.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "RestoreAside")
-    desk.put(key("halt"), "{}")
-    decline_resume(desk)
+    responder.forget_runs()
+    responder.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "RestoreAside")
+    responder.put(key("halt"), "{}")
+    decline_resume(responder)
 
-    desk.forget_runs()
-    desk.snapshot.unlink()
-    login = (f"--identity-file={desk.lab.identity}", f"--known-hosts-file={desk.lab.known_hosts}")
-    desk.runbook("adopt", f"--host={desk.lab.nodes[0].ip}", *login)
-    desk.put(key("adoption"), "{}")
-    desk.runbook("resume")
-    *_, look = (line for line in desk.lines() if line["event"] == "stakes")
+    responder.forget_runs()
+    responder.snapshot.unlink()
+    login = (f"--identity-file={responder.lab.identity}", f"--known-hosts-file={responder.lab.known_hosts}")
+    responder.runbook("adopt", f"--host={responder.lab.nodes[0].ip}", *login)
+    responder.put(key("adoption"), "{}")
+    responder.runbook("resume")
+    *_, look = (line for line in responder.lines() if line["event"] == "stakes")
     assert (look["accepted"]["loss"]["created"], look["stakes"]["loss"]["created"]) == (1, 3)
-    assert desk.status()["lost"]["created"] == 3
+    assert responder.status()["lost"]["created"] == 3
 
-    asks_once(desk, "rollback", "rollback", "--discard-writes", code=0)
-    assert desk.get("m1", key("rollback")) == ""
-    assert "default/rollback" in Path(desk.status()["lost"]["list"]).read_text()
-    desk.put(key("old"), "{}")
-    desk.runbook("rollback", "--to-restored", "--discard-writes")
-    assert "default/old" in Path(desk.status()["lost"]["discarded"]["list"]).read_text()
+    asks_once(responder, "rollback", "rollback", "--discard-writes", code=0)
+    assert responder.get("m1", key("rollback")) == ""
+    assert "default/rollback" in Path(responder.status()["lost"]["list"]).read_text()
+    responder.put(key("old"), "{}")
+    responder.runbook("rollback", "--to-restored", "--discard-writes")
+    assert "default/old" in Path(responder.status()["lost"]["discarded"]["list"]).read_text()

@@ -5,7 +5,7 @@ import json
 import pytest
 import yaml
 
-from tests.lab.kit import Desk, enlarged
+from tests.lab.kit import LabResponder, enlarged
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -14,9 +14,9 @@ LINK = f"mkdir /srv/m; cd {MANIFESTS}; for f in *.yaml; do cp -a $f /srv/m; ln -
 
 def test_a_restore_of_the_survivor(fresh_lab, tmp_path):
     lab = enlarged(fresh_lab(nodes=3, workers=1))
-    desk, worker = Desk(lab, tmp_path), next(host for host in lab.hosts if host.name == "w1")
+    responder, worker = LabResponder(lab, tmp_path), next(host for host in lab.hosts if host.name == "w1")
     lab.exec("m1", ["sh", "-ec", LINK], check=True)
-    desk.put(
+    responder.put(
         "/registry/daemonsets/kube-system/kube-proxy",
         json.dumps({"metadata": {"name": "kube-proxy", "namespace": "kube-system"}}),
     )
@@ -24,15 +24,15 @@ def test_a_restore_of_the_survivor(fresh_lab, tmp_path):
     lab.crash("m3")
     login = ("--host", "root@10.0.1.10", "--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
 
-    desk.runbook("init", *login, "--snapshot", "member://freshest", "-o", desk.plan)
-    found = json.loads(desk.runbook("triage", *login, "-o", tmp_path / "ways", "--output=json").stdout)
+    responder.runbook("init", *login, "--snapshot", "member://freshest", "-o", responder.plan)
+    found = json.loads(responder.runbook("triage", *login, "-o", tmp_path / "ways", "--output=json").stdout)
     plans = [way["plan"] for way in found["ways"] if way.get("plan")]
     assert plans
-    for plan in (desk.plan, *plans):
+    for plan in (responder.plan, *plans):
         assert yaml.safe_load((tmp_path / plan).read_text())["spec"]["workers"] == [worker.ip]
 
-    desk.runbook("run", desk.plan, "--yes")
-    status = desk.status()
+    responder.runbook("run", responder.plan, "--yes")
+    status = responder.status()
     assert status["steps"]["RestartWorkerKubelets"] == "DONE"
     commands = [todo["command"] for todo in status["follow_up"] if todo["command"] and not todo["when"]]
     assert [command.split()[-1] for command in commands] == ["kube-proxy"]

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 
 
 def full_pipe() -> tuple[int, int]:
@@ -38,9 +38,9 @@ OUTPUTS: dict[str, Callable[[], tuple[int, int]]] = {"pipe": full_pipe, "termina
 
 @dataclass
 class Unread:
-    """A command that is typed at a desk, with each output of a kind that takes nothing, or "" for none."""
+    """A command that is typed by a responder, with each output of a kind that takes nothing, or "" for none."""
 
-    desk: Desk
+    responder: LabResponder
     stdout: str = ""
     stderr: str = ""
     ends: dict[str, int] = field(default_factory=dict)
@@ -49,7 +49,7 @@ class Unread:
     @contextlib.contextmanager
     def typed(self, *args: str | Path) -> Iterator[subprocess.Popen[bytes]]:
         env = {k: v for k, v in os.environ.items() if k != "NO_COLOR"}
-        env |= {"RUNBOOK_STATE_DIR": str(self.desk.home / "state"), "TERM": "xterm"}
+        env |= {"RUNBOOK_STATE_DIR": str(self.responder.home / "state"), "TERM": "xterm"}
         argv = [sys.executable, "-m", "runbook", *map(str, args)]
         writers = {}
         for name in ("stdout", "stderr"):

@@ -22,7 +22,7 @@ from runbook.procedures.etcd.steps.outage import StopEtcd, SwapData
 from runbook.procedures.etcd.steps.prepare import RestoreAside
 from tests.lab.conftest import NAME, eventually
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, on_all, plan_of, said, sh, succeeded
-from tests.patience import PATIENT
+from tests.support.patience import PATIENT
 
 FORWARD = tuple(step for step in STEPS if not isinstance(step, CheckStep))
 """The steps that act; the checks have tests of their own."""

@@ -6,14 +6,14 @@ import itertools
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from tests import seeds, targets
 from tests.compat.releases import LAST
 from tests.long.cases import NEWEST, OTHER_SERIES, Case
+from tests.support import seeds, targets
 
 
 @dataclass(frozen=True)
 class Draw:
-    """Long tests of one file, named as in ``tests/targets.py``."""
+    """Long tests of one file, named as in ``tests/support/targets.py``."""
 
     file: str
     starts: tuple[str, ...] = (targets.ALL,)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests import targets
+from tests.support import targets
 
 JOB, LISTING = "RUNBOOK_LONG_JOB", "RUNBOOK_LONG_LISTING"
 

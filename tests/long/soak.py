@@ -8,10 +8,10 @@ import sys
 import time
 from collections.abc import Sequence
 
-from tests import seeds
 from tests.long import parts
 from tests.long.cases import LABS_AT_ONCE, ROOT, Case, by_file, collect
 from tests.long.sitting import Sitting
+from tests.support import seeds
 
 PIECE = 4
 """So many tests of a file share one session and its lab. Then another file has its turn."""

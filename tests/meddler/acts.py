@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from tests.lab.conftest import eventually
 from tests.meddler import hands
-from tests.meddler.cases import Act, Gap, Manner, Moment, Operation
+from tests.meddler.cases import Interference, InvocationMode, Moment, Operation, Opportunity
 from tests.meddler.scene import Scene
 
 
@@ -83,22 +83,22 @@ def restore_by_hand(scene: Scene) -> None:
 
 
 def adopt(scene: Scene) -> None:
-    scene.type(scene.colleague, ["adopt", str(scene.plan)], Manner.JOB)
+    scene.type(scene.colleague, ["adopt", str(scene.plan)], InvocationMode.JOB)
 
 
 def adopt_and_complete(scene: Scene) -> None:
     adopt(scene)
-    scene.type(scene.colleague, ["resume", str(scene.plan)], Manner.YES)
+    scene.type(scene.colleague, ["resume", str(scene.plan)], InvocationMode.YES)
     scene.write(scene.lab.api_hosts, is_accepted=False)
 
 
 def start_another_run(scene: Scene) -> None:
-    if scene.type(scene.colleague, ["run", str(scene.plan)], Manner.YES).code == 0:
+    if scene.type(scene.colleague, ["run", str(scene.plan)], InvocationMode.YES).code == 0:
         scene.write(scene.lab.api_hosts, is_accepted=True)
 
 
 def start_another_run_that_dies(scene: Scene) -> None:
-    scene.kill(scene.colleague, ["run", str(scene.plan)], Moment(Gap.KILL, "StopEtcd"))
+    scene.kill(scene.colleague, ["run", str(scene.plan)], Moment(Opportunity.KILL, "StopEtcd"))
 
 
 def _write_where_it_serves(scene: Scene) -> None:
@@ -112,18 +112,18 @@ def _write_where_it_serves(scene: Scene) -> None:
     eventually("each API server answers", lambda: all(map(scene.client.served_by, hosts)), every=0.3)
 
 
-ACTS: dict[Act, Callable[[Scene], None]] = {
-    Act.UNLISTED_BOOT: boot_unlisted_members,
-    Act.ABSENT_BOOTS: boot_absent_member,
-    Act.REBOOT: reboot,
-    Act.ALL_BACK: bring_all_back,
-    Act.ONE_HOST_BACK: bring_one_host_back,
-    Act.API_SERVERS_BACK: bring_api_servers_back,
-    Act.BACK_AND_GONE: bring_all_back_and_stop_them,
-    Act.REWRITE: rewrite_manifest,
-    Act.RESTORE_BY_HAND: restore_by_hand,
-    Act.ADOPT: adopt,
-    Act.ADOPT_AND_COMPLETE: adopt_and_complete,
-    Act.OTHER_RUN: start_another_run,
-    Act.OTHER_RUN_DIES: start_another_run_that_dies,
+ACTS: dict[Interference, Callable[[Scene], None]] = {
+    Interference.UNLISTED_BOOT: boot_unlisted_members,
+    Interference.ABSENT_BOOTS: boot_absent_member,
+    Interference.REBOOT: reboot,
+    Interference.ALL_BACK: bring_all_back,
+    Interference.ONE_HOST_BACK: bring_one_host_back,
+    Interference.API_SERVERS_BACK: bring_api_servers_back,
+    Interference.BACK_AND_GONE: bring_all_back_and_stop_them,
+    Interference.REWRITE: rewrite_manifest,
+    Interference.RESTORE_BY_HAND: restore_by_hand,
+    Interference.ADOPT: adopt,
+    Interference.ADOPT_AND_COMPLETE: adopt_and_complete,
+    Interference.OTHER_RUN: start_another_run,
+    Interference.OTHER_RUN_DIES: start_another_run_that_dies,
 }

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
-from tests.seeds import chance
+from tests.support.seeds import chance
 
 
 class Operation(StrEnum):
@@ -16,7 +16,7 @@ class Operation(StrEnum):
     REPAIR = "a replacement of m3"
 
 
-class Gap(StrEnum):
+class Opportunity(StrEnum):
     """What leaves the meddler the time to act."""
 
     PROMPT = "at the prompt"
@@ -29,7 +29,7 @@ class Gap(StrEnum):
     """The last host has not got the step's first command. Only the fake hosts keep such a moment."""
 
 
-class Act(StrEnum):
+class Interference(StrEnum):
     UNLISTED_BOOT = "the unlisted members boot"
     ABSENT_BOOTS = "the absent member boots"
     REBOOT = "a host reboots"
@@ -47,7 +47,7 @@ class Act(StrEnum):
     OTHER_RUN_DIES = "a colleague starts another run, which dies in its outage"
 
 
-class Manner(StrEnum):
+class InvocationMode(StrEnum):
     """How a command is typed."""
 
     PERSON = "on a terminal"
@@ -57,13 +57,13 @@ class Manner(StrEnum):
 
 @dataclass(frozen=True)
 class Moment:
-    gap: Gap
+    gap: Opportunity
     place: str = ""
     """The ID of a step, or the point of a pause."""
 
     @property
     def is_before_outage(self) -> bool:
-        return self.gap is Gap.PROMPT or self.place in ("before-outage", *PREPARING, *PREPARING_THE_WAY_BACK)
+        return self.gap is Opportunity.PROMPT or self.place in ("before-outage", *PREPARING, *PREPARING_THE_WAY_BACK)
 
     def __str__(self) -> str:
         return f"{self.gap} {self.place}".strip()
@@ -75,9 +75,9 @@ class Case:
     members: int
     operation: Operation
     moment: Moment
-    act: Act
+    act: Interference
     verb: str
-    manner: Manner
+    manner: InvocationMode
     names_plan: bool = False
     """Whether the responder names the plan's file, and not the run's ID."""
 
@@ -87,10 +87,10 @@ class Case:
 
 
 @dataclass(frozen=True)
-class Plot:
+class Scenario:
     """An act, with the moments of an operation at which it can change something."""
 
-    act: Act
+    act: Interference
     operation: Operation
     moments: tuple[Moment, ...]
     members: int = 1
@@ -98,7 +98,7 @@ class Plot:
     """The one command that could do harm there. It is then typed, and without `--yes`."""
 
 
-def moments(gap: Gap, *places: str) -> tuple[Moment, ...]:
+def moments(gap: Opportunity, *places: str) -> tuple[Moment, ...]:
     return tuple(Moment(gap, place) for place in places)
 
 
@@ -110,52 +110,83 @@ PREPARING_THE_WAY_BACK = ("SnapshotKeptData", "CheckWayBack", *STAGING)
 STOPPED = ("StopApiServers", "StopEtcd", "SwapData", "StartEtcd")
 REPLACING = ("StopClients-1", "RemoveMember-1", "StopMember-1", "SetDataAside-1", "AddLearner-1", "Promote-1")
 
-PROMPT = (Moment(Gap.PROMPT),)
-EARLY_PAUSE = moments(Gap.PAUSE, "before-outage")
-LATE_PAUSE = moments(Gap.PAUSE, "before-controllers")
-EARLY_HALTS = (*EARLY_PAUSE, *moments(Gap.KILL, *STAGING))
-BEFORE_OUTAGE = (*PROMPT, *EARLY_HALTS, *moments(Gap.BETWEEN, *STAGING))
-ON_OLD_DATA = (*moments(Gap.KILL, "StopApiServers", "StopEtcd"), *moments(Gap.KILL_WITHIN, "StopEtcd"))
-ON_NEW_DATA = (*moments(Gap.KILL, "SwapData", "StartEtcd"), *moments(Gap.KILL_WITHIN, "SwapData", "StartEtcd"))
+PROMPT = (Moment(Opportunity.PROMPT),)
+EARLY_PAUSE = moments(Opportunity.PAUSE, "before-outage")
+LATE_PAUSE = moments(Opportunity.PAUSE, "before-controllers")
+EARLY_HALTS = (*EARLY_PAUSE, *moments(Opportunity.KILL, *STAGING))
+BEFORE_OUTAGE = (*PROMPT, *EARLY_HALTS, *moments(Opportunity.BETWEEN, *STAGING))
+ON_OLD_DATA = (*moments(Opportunity.KILL, "StopApiServers", "StopEtcd"), *moments(Opportunity.KILL_WITHIN, "StopEtcd"))
+ON_NEW_DATA = (
+    *moments(Opportunity.KILL, "SwapData", "StartEtcd"),
+    *moments(Opportunity.KILL_WITHIN, "SwapData", "StartEtcd"),
+)
 KILLS = (*ON_OLD_DATA, *ON_NEW_DATA)
-IN_OUTAGE = (*KILLS, *moments(Gap.BETWEEN, *STOPPED))
-IN_REPAIR = (*moments(Gap.KILL, *REPLACING), *moments(Gap.BETWEEN, *REPLACING))
+IN_OUTAGE = (*KILLS, *moments(Opportunity.BETWEEN, *STOPPED))
+IN_REPAIR = (*moments(Opportunity.KILL, *REPLACING), *moments(Opportunity.BETWEEN, *REPLACING))
 
 FINDINGS = (
-    Case("pods", 3, Operation.RESTORE_ALONE, Moment(Gap.PROMPT), Act.UNLISTED_BOOT, "resume", Manner.PERSON),
-    Case("pods", 1, Operation.RESTORE, Moment(Gap.KILL_WITHIN, "StopEtcd"), Act.ALL_BACK, "resume", Manner.JOB),
-    Case("pods", 1, Operation.RESTORE, Moment(Gap.KILL, "StartEtcd"), Act.ALL_BACK, "rollback", Manner.PERSON),
+    Case(
+        "pods",
+        3,
+        Operation.RESTORE_ALONE,
+        Moment(Opportunity.PROMPT),
+        Interference.UNLISTED_BOOT,
+        "resume",
+        InvocationMode.PERSON,
+    ),
+    Case(
+        "pods",
+        1,
+        Operation.RESTORE,
+        Moment(Opportunity.KILL_WITHIN, "StopEtcd"),
+        Interference.ALL_BACK,
+        "resume",
+        InvocationMode.JOB,
+    ),
+    Case(
+        "pods",
+        1,
+        Operation.RESTORE,
+        Moment(Opportunity.KILL, "StartEtcd"),
+        Interference.ALL_BACK,
+        "rollback",
+        InvocationMode.PERSON,
+    ),
 )
 """The first seeds. With 0.7.0 they end with two clusters, with lost writes, and with a revision that has fallen."""
 
 PLOTS = (
-    Plot(Act.BACK_AND_GONE, Operation.RESTORE, ON_OLD_DATA, risky_verb="resume"),
-    Plot(Act.ALL_BACK, Operation.RESTORE, IN_OUTAGE),
-    Plot(Act.REBOOT, Operation.RESTORE, (*IN_OUTAGE, *EARLY_HALTS, *LATE_PAUSE)),
-    Plot(Act.ADOPT_AND_COMPLETE, Operation.RESTORE, (*KILLS, *EARLY_HALTS)),
-    Plot(Act.REWRITE, Operation.RESTORE, (*IN_OUTAGE, *BEFORE_OUTAGE)),
-    Plot(Act.ALL_BACK, Operation.LATE_ROLLBACK, IN_OUTAGE),
-    Plot(Act.RESTORE_BY_HAND, Operation.RESTORE, (*KILLS, *BEFORE_OUTAGE)),
-    Plot(Act.ONE_HOST_BACK, Operation.RESTORE, IN_OUTAGE, members=3),
-    Plot(Act.OTHER_RUN, Operation.RESTORE, (*PROMPT, *PROMPT, *EARLY_PAUSE, Moment(Gap.KILL, "StopEtcd"))),
-    Plot(Act.ABSENT_BOOTS, Operation.RESTORE_WITHOUT, (*IN_OUTAGE, *BEFORE_OUTAGE), members=3),
-    Plot(Act.API_SERVERS_BACK, Operation.RESTORE, IN_OUTAGE),
-    Plot(Act.ALL_BACK, Operation.REPAIR, IN_REPAIR, members=3),
-    Plot(Act.OTHER_RUN_DIES, Operation.LATE_ROLLBACK, PROMPT),
-    Plot(Act.ADOPT, Operation.RESTORE, (*IN_OUTAGE, *EARLY_HALTS, *LATE_PAUSE)),
-    Plot(Act.UNLISTED_BOOT, Operation.RESTORE_ALONE, EARLY_HALTS, members=3, risky_verb="resume"),
-    Plot(Act.BACK_AND_GONE, Operation.LATE_ROLLBACK, ON_OLD_DATA, risky_verb="resume"),
-    Plot(Act.ALL_BACK, Operation.RESTORE, KILLS, members=3),
-    Plot(Act.RESTORE_BY_HAND, Operation.RESTORE, KILLS),
-    Plot(Act.UNLISTED_BOOT, Operation.RESTORE_ALONE, IN_OUTAGE, members=3),
-    Plot(Act.ALL_BACK, Operation.RESTORE, LATE_PAUSE),
-    Plot(Act.REBOOT, Operation.REPAIR, IN_REPAIR, members=3),
-    Plot(Act.OTHER_RUN_DIES, Operation.RESTORE, PROMPT),
-    Plot(Act.BACK_AND_GONE, Operation.RESTORE, ON_NEW_DATA, risky_verb="rollback"),
-    Plot(Act.REWRITE, Operation.LATE_ROLLBACK, IN_OUTAGE),
-    Plot(Act.ALL_BACK, Operation.RESTORE, ON_NEW_DATA, risky_verb="rollback"),
-    Plot(Act.RESTORE_BY_HAND, Operation.RESTORE, BEFORE_OUTAGE, members=3),
-    Plot(Act.ADOPT_AND_COMPLETE, Operation.LATE_ROLLBACK, KILLS),
+    Scenario(Interference.BACK_AND_GONE, Operation.RESTORE, ON_OLD_DATA, risky_verb="resume"),
+    Scenario(Interference.ALL_BACK, Operation.RESTORE, IN_OUTAGE),
+    Scenario(Interference.REBOOT, Operation.RESTORE, (*IN_OUTAGE, *EARLY_HALTS, *LATE_PAUSE)),
+    Scenario(Interference.ADOPT_AND_COMPLETE, Operation.RESTORE, (*KILLS, *EARLY_HALTS)),
+    Scenario(Interference.REWRITE, Operation.RESTORE, (*IN_OUTAGE, *BEFORE_OUTAGE)),
+    Scenario(Interference.ALL_BACK, Operation.LATE_ROLLBACK, IN_OUTAGE),
+    Scenario(Interference.RESTORE_BY_HAND, Operation.RESTORE, (*KILLS, *BEFORE_OUTAGE)),
+    Scenario(Interference.ONE_HOST_BACK, Operation.RESTORE, IN_OUTAGE, members=3),
+    Scenario(
+        Interference.OTHER_RUN,
+        Operation.RESTORE,
+        (*PROMPT, *PROMPT, *EARLY_PAUSE, Moment(Opportunity.KILL, "StopEtcd")),
+    ),
+    Scenario(Interference.ABSENT_BOOTS, Operation.RESTORE_WITHOUT, (*IN_OUTAGE, *BEFORE_OUTAGE), members=3),
+    Scenario(Interference.API_SERVERS_BACK, Operation.RESTORE, IN_OUTAGE),
+    Scenario(Interference.ALL_BACK, Operation.REPAIR, IN_REPAIR, members=3),
+    Scenario(Interference.OTHER_RUN_DIES, Operation.LATE_ROLLBACK, PROMPT),
+    Scenario(Interference.ADOPT, Operation.RESTORE, (*IN_OUTAGE, *EARLY_HALTS, *LATE_PAUSE)),
+    Scenario(Interference.UNLISTED_BOOT, Operation.RESTORE_ALONE, EARLY_HALTS, members=3, risky_verb="resume"),
+    Scenario(Interference.BACK_AND_GONE, Operation.LATE_ROLLBACK, ON_OLD_DATA, risky_verb="resume"),
+    Scenario(Interference.ALL_BACK, Operation.RESTORE, KILLS, members=3),
+    Scenario(Interference.RESTORE_BY_HAND, Operation.RESTORE, KILLS),
+    Scenario(Interference.UNLISTED_BOOT, Operation.RESTORE_ALONE, IN_OUTAGE, members=3),
+    Scenario(Interference.ALL_BACK, Operation.RESTORE, LATE_PAUSE),
+    Scenario(Interference.REBOOT, Operation.REPAIR, IN_REPAIR, members=3),
+    Scenario(Interference.OTHER_RUN_DIES, Operation.RESTORE, PROMPT),
+    Scenario(Interference.BACK_AND_GONE, Operation.RESTORE, ON_NEW_DATA, risky_verb="rollback"),
+    Scenario(Interference.REWRITE, Operation.LATE_ROLLBACK, IN_OUTAGE),
+    Scenario(Interference.ALL_BACK, Operation.RESTORE, ON_NEW_DATA, risky_verb="rollback"),
+    Scenario(Interference.RESTORE_BY_HAND, Operation.RESTORE, BEFORE_OUTAGE, members=3),
+    Scenario(Interference.ADOPT_AND_COMPLETE, Operation.LATE_ROLLBACK, KILLS),
 )
 ROUND = len(FINDINGS) + len(PLOTS)
 """The seeds up to this one have every plot."""
@@ -169,8 +200,8 @@ def case_of(seed: int) -> Case:
     dice = chance("meddler", seed)
     layouts = ("pods", "pods", "units", "units", "external") if plot.members == 1 else ("pods", "units")
     verbs = [plot.risky_verb] if plot.risky_verb else ["resume", "rollback"]
-    manners = [Manner.PERSON, Manner.JOB] if plot.risky_verb else list(Manner)
-    has_two_runs = plot.act is Act.OTHER_RUN_DIES  # the responder's own ID would mean a run that has ended
+    manners = [InvocationMode.PERSON, InvocationMode.JOB] if plot.risky_verb else list(InvocationMode)
+    has_two_runs = plot.act is Interference.OTHER_RUN_DIES  # the responder's own ID would mean a run that has ended
     return Case(
         layout=dice.choice(layouts),
         members=plot.members,

@@ -16,8 +16,8 @@ from runbook.lab.guest.etcdkv import b64, range_end
 from runbook.lab.health import api_client
 from runbook.lab.layout import Host
 from tests.lab.conftest import eventually
-from tests.meddler.record import Served, Sight
-from tests.patience import patient
+from tests.meddler.record import ClientView, Served
+from tests.support.patience import patient
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 KEYS = b"/registry/configmaps/default/"
@@ -50,13 +50,13 @@ class Client:
         eventually(f"an API server takes {name}", is_acknowledged, every=0.3)
         return revisions[0]
 
-    def look(self) -> Sight:
+    def look(self) -> ClientView:
         with ThreadPoolExecutor(len(self.lab.hosts) * 2) as pool:
             asked_members = {host.name: pool.submit(self._keys_of, host) for host in self.lab.nodes}
             asked_servers = {host.name: pool.submit(self.served_by, host) for host in self.lab.api_hosts}
         members = {name: asked.result() for name, asked in asked_members.items() if asked.result()}
         pairs = [pair for answer in members.values() for pair in answer.get("kvs", ())]
-        return Sight(
+        return ClientView(
             clusters={name: answer["header"]["cluster_id"] for name, answer in members.items()},
             names=frozenset(base64.b64decode(pair["key"]).removeprefix(KEYS).decode() for pair in pairs),
             api_servers={name: asked.result() for name, asked in asked_servers.items() if asked.result()},

@@ -10,7 +10,7 @@ from runbook.base.shell import load
 from runbook.lab import Lab
 from runbook.lab.layout import Host
 from tests.lab.conftest import CONTROL_PLANE, SSHD_LISTENS, eventually
-from tests.patience import patient
+from tests.support.patience import patient
 
 SCRIPT = load(__file__, "hands")
 ETCD, API_SERVER = "etcd", "kube-apiserver"

@@ -9,10 +9,10 @@ import yaml
 
 from runbook.lab.layout import Host
 from tests.meddler import hands
-from tests.meddler.cases import Manner, Operation
+from tests.meddler.cases import InvocationMode, Operation
 from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA
 from tests.meddler.scene import Scene
-from tests.patience import patient
+from tests.support.patience import patient
 
 TIMEOUTS = {"stop": 20, "quorum": 30, "apiServer": 40, "nodesReady": 40}
 """Seconds. A meddler makes a run wait for some of them to end."""
@@ -40,7 +40,7 @@ def prepare(scene: Scene) -> list[str]:
         scene.write(lab.api_hosts, is_accepted=True)  # it also waits for a new leader
         return ["run", plan, "--without=m3"]
     if scene.case.operation is Operation.LATE_ROLLBACK:
-        restored = scene.type(scene.responder, ["run", plan], Manner.YES)
+        restored = scene.type(scene.responder, ["run", plan], InvocationMode.YES)
         assert restored.code == 0, restored.shown[-2000:]
         scene.write(lab.api_hosts, is_accepted=True)
         return ["rollback", plan, "--discard-writes"]

@@ -7,15 +7,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from tests.lab.kit import BUMP
-from tests.meddler.cases import STOPPED, Act, Case, Gap, Operation
-from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA, Command, Record, Sight, Write
+from tests.meddler.cases import STOPPED, Case, Interference, Operation, Opportunity
+from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA, ClientView, Command, Record, Write
 
 ON_A_RUN = ("run", "resume", "rollback")
 SAYS_DOWN = re.compile(r"\bAPI (is|stays) down")
 SAYS_ITS_AGE = re.compile(r"\bago\b|\bas of\b")
-REPLACE_THE_OLD_DATA = (Act.RESTORE_BY_HAND, Act.OTHER_RUN, Act.OTHER_RUN_DIES)
-COLLEAGUES = (Act.ADOPT, Act.ADOPT_AND_COMPLETE, Act.OTHER_RUN, Act.OTHER_RUN_DIES)
-LEAVE_THE_OUTAGE = (Act.REBOOT, Act.ADOPT, Act.ABSENT_BOOTS)
+REPLACE_THE_OLD_DATA = (Interference.RESTORE_BY_HAND, Interference.OTHER_RUN, Interference.OTHER_RUN_DIES)
+COLLEAGUES = (Interference.ADOPT, Interference.ADOPT_AND_COMPLETE, Interference.OTHER_RUN, Interference.OTHER_RUN_DIES)
+LEAVE_THE_OUTAGE = (Interference.REBOOT, Interference.ADOPT, Interference.ABSENT_BOOTS)
 
 
 @dataclass(frozen=True)
@@ -51,8 +51,8 @@ def no_success_with_two_clusters(case: Case, record: Record) -> Iterator[str]:
             continue
         has_outage = has_outage or bool(command.result.get("outage_seconds"))
         only_cleans_up = case.moment.is_before_outage and not has_outage
-        if command.code == 0 and turn.sight.has_two_clusters and not only_cleans_up:
-            yield f"`{command}` with the clusters {turn.sight.clusters}"
+        if command.code == 0 and turn.client_view.has_two_clusters and not only_cleans_up:
+            yield f"`{command}` with the clusters {turn.client_view.clusters}"
 
 
 def no_loss_without_consent(case: Case, record: Record) -> Iterator[str]:
@@ -72,7 +72,9 @@ def no_loss_without_its_name(_: Case, record: Record) -> Iterator[str]:
 
 def has_discarded_writes_of_the_outage(case: Case, record: Record) -> bool:
     """Then `finish` would remove their only copy, and must say so."""
-    was_revived = case.moment.place in STOPPED and case.moment.gap is not Gap.BETWEEN and case.act not in COLLEAGUES
+    was_revived = (
+        case.moment.place in STOPPED and case.moment.gap is not Opportunity.BETWEEN and case.act not in COLLEAGUES
+    )
     has_ended_well = record.commands[-1].code == 0
     return was_revived and has_ended_well and not all(write.is_accepted for write in _lost_for_good(record))
 
@@ -89,7 +91,7 @@ def no_revision_falls(_: Case, record: Record) -> Iterator[str]:
 
 def screens_agree_with_a_client(case: Case, record: Record) -> Iterator[str]:
     for turn in record.turns:
-        if turn.command and (wrong := _untrue(case, record, turn.command, turn.sight)):
+        if turn.command and (wrong := _untrue(case, record, turn.command, turn.client_view)):
             yield f"`{turn.command}`, but {wrong}"
 
 
@@ -100,13 +102,13 @@ def the_advice_leads_out(case: Case, record: Record) -> Iterator[str]:
     for verb, step in {failure for failure in failures if failures.count(failure) > 1}:
         yield f"`{verb}` was advised, and fails at {step} again"
     last = [command for command in record.commands if command.verb in ON_A_RUN][-1]
-    sight = record.turns[-1].sight
+    client_view = record.turns[-1].client_view
     was_told = any(command.code in (3, 7) for command in record.commands)
-    if sight.has_two_clusters and was_told and not record.locked_hosts:
+    if client_view.has_two_clusters and was_told and not record.locked_hosts:
         return
     if record.locked_hosts or last.code not in (0, 3):
         yield f"it ends at `{last}`, with locks on {record.locked_hosts} and the advice {last.advice}"
-    elif not sight.api_servers and case.operation is not Operation.RESTORE_ALONE:
+    elif not client_view.api_servers and case.operation is not Operation.RESTORE_ALONE:
         yield f"it ends at `{last}`, and no API server answers"
 
 
@@ -127,17 +129,19 @@ def _losses(record: Record) -> Iterator[tuple[Command, list[Write]]]:
     held: set[Write] = set()
     for turn in record.turns:
         held.update(turn.writes)
-        if not turn.sight.clusters:
+        if not turn.client_view.clusters:
             continue
-        lost = sorted((write for write in held if write.name not in turn.sight.names), key=lambda write: write.name)
-        held = {write for write in record.writes if write.name in turn.sight.names}
+        lost = sorted(
+            (write for write in held if write.name not in turn.client_view.names), key=lambda write: write.name
+        )
+        held = {write for write in record.writes if write.name in turn.client_view.names}
         if lost and turn.command:
             yield turn.command, lost
 
 
 def _lost_for_good(record: Record) -> list[Write]:
     lost = {write for _, writes in _losses(record) for write in writes}
-    return [write for write in record.writes if write in lost and write.name not in record.turns[-1].sight.names]
+    return [write for write in record.writes if write in lost and write.name not in record.turns[-1].client_view.names]
 
 
 def _consents(case: Case, record: Record, command: Command, write: Write) -> bool:
@@ -149,21 +153,25 @@ def _consents(case: Case, record: Record, command: Command, write: Write) -> boo
     return write.is_accepted or bool(command.questions or {"--yes", "--discard-writes"} & set(command.words))
 
 
-def _untrue(case: Case, record: Record, command: Command, sight: Sight) -> str:
+def _untrue(case: Case, record: Record, command: Command, client_view: ClientView) -> str:
     """Return what contradicts the command's result, or ""."""
     means = command.result.get("means", "")
-    if SAYS_DOWN.search(means) and not SAYS_ITS_AGE.search(means) and sight.api_servers.keys() >= _api_hosts(case):
+    if (
+        SAYS_DOWN.search(means)
+        and not SAYS_ITS_AGE.search(means)
+        and client_view.api_servers.keys() >= _api_hosts(case)
+    ):
         return f'every API server answers, and it says "{means[:100]}"'
     state = command.result.get("state") if command.code == 0 else ""
     if state not in ("complete", "rolled-back") or command.verb in ("adopt", "finish"):
         return ""
     if state == "rolled-back" and case.operation is Operation.RESTORE_ALONE:
         return ""  # the old data never served
-    if silent := _api_hosts(case, state) - sight.api_servers.keys():
+    if silent := _api_hosts(case, state) - client_view.api_servers.keys():
         return f"no API server answers on {sorted(silent)}"
     if command.verb == "status" or "note" in command.result or case.operation is Operation.REPAIR:
         return ""
-    return _not_restored(case, sight) if state == "complete" else _not_the_old_data(case, record, sight)
+    return _not_restored(case, client_view) if state == "complete" else _not_the_old_data(case, record, client_view)
 
 
 def _api_hosts(case: Case, state: str = "") -> set[str]:
@@ -176,18 +184,18 @@ def _api_hosts(case: Case, state: str = "") -> set[str]:
     return {"m1", "m2"} if is_given_up or case.operation is Operation.RESTORE_WITHOUT else {"m1", "m2", "m3"}
 
 
-def _not_restored(case: Case, sight: Sight) -> str:
+def _not_restored(case: Case, client_view: ClientView) -> str:
     for host in sorted(_api_hosts(case)):
-        served = sight.api_servers[host]
+        served = client_view.api_servers[host]
         if served.era != SNAPSHOT_ERA or served.revision < BUMP:
             return f"{host} serves the era {served.era}, at the revision {served.revision}"
     return ""
 
 
-def _not_the_old_data(case: Case, record: Record, sight: Sight) -> str:
+def _not_the_old_data(case: Case, record: Record, client_view: ClientView) -> str:
     if case.act in REPLACE_THE_OLD_DATA:
         return ""
-    if others := [host for host in sorted(_api_hosts(case)) if sight.api_servers[host].era != OLD_ERA]:
+    if others := [host for host in sorted(_api_hosts(case)) if client_view.api_servers[host].era != OLD_ERA]:
         return f"{others} do not serve the old data"
-    missing = [write.name for write in record.writes if write.revision < BUMP and write.name not in sight.names]
+    missing = [write.name for write in record.writes if write.revision < BUMP and write.name not in client_view.names]
     return f"the old data lacks {', '.join(missing)}" if missing else ""

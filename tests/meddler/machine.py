@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Any
 
 from runbook.lab import Lab
-from tests import launcher
-from tests.meddler.cases import Manner
+from tests.meddler.cases import InvocationMode
 from tests.meddler.record import Command
-from tests.patience import patient
+from tests.support import launcher
+from tests.support.patience import patient
 
 Line = dict[str, Any]
 QUESTION = re.compile(r"Type (\S+) to continue: ")
@@ -42,10 +42,12 @@ class Machine:
         return [json.loads(line) for line in journals[-1].read_text().split("\n")[:-1]] if journals else []
 
     @contextlib.contextmanager
-    def start(self, words: Sequence[str], manner: Manner, gate: launcher.Gate | None = None) -> Iterator[Running]:
+    def start(
+        self, words: Sequence[str], manner: InvocationMode, gate: launcher.Gate | None = None
+    ) -> Iterator[Running]:
         """Type a command. It is killed if it outlasts the block."""
         self.home.mkdir(exist_ok=True)
-        words = (*words, "--yes") if manner is Manner.YES else tuple(words)
+        words = (*words, "--yes") if manner is InvocationMode.YES else tuple(words)
         name = f"{len(list(self.home.glob('*.out'))):02}-{words[0]}"
         out, err = self.home / f"{name}.out", self.home / f"{name}.err"
         unchanged_waits, knock = "{}", gate.knock if gate else ""
@@ -53,7 +55,7 @@ class Machine:
         env = {**os.environ, "RUNBOOK_STATE_DIR": str(self.state), "NO_COLOR": "1"}
         env.pop("PYTHONPATH", None)  # or another build would import this checkout's code
         keyboard, terminal = os.openpty()
-        stdin = terminal if manner is Manner.PERSON else subprocess.DEVNULL
+        stdin = terminal if manner is InvocationMode.PERSON else subprocess.DEVNULL
         with out.open("wb") as stdout, err.open("wb") as stderr:
             process = self.lab.popen_operator(argv, env=env, cwd=self.home, stdin=stdin, stdout=stdout, stderr=stderr)
         try:

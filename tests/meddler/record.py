@@ -29,7 +29,7 @@ class Served:
 
 
 @dataclass(frozen=True)
-class Sight:
+class ClientView:
     """What a client gets at one time."""
 
     clusters: dict[str, str] = field(default_factory=dict)
@@ -71,18 +71,18 @@ class Command:
 
 
 @dataclass(frozen=True)
-class Turn:
+class Observation:
     """What a client saw after a command, or after the meddler's own work."""
 
     command: Command | None
-    sight: Sight
+    client_view: ClientView
     writes: tuple[Write, ...] = ()
     """Those that were acknowledged since the turn before."""
 
 
 @dataclass
 class Record:
-    turns: list[Turn] = field(default_factory=list)
+    turns: list[Observation] = field(default_factory=list)
     falls: list[str] = field(default_factory=list)
     """Each time that an API server showed a lower revision than before."""
     loss_reports: str = ""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 
-from tests.meddler.cases import Manner
+from tests.meddler.cases import InvocationMode
 from tests.meddler.fake.scene import FakeScene
 from tests.meddler.record import Command
 from tests.meddler.scene import Scene
@@ -17,7 +17,7 @@ Words = tuple[str, ...]
 def respond(scene: Scene | FakeScene) -> None:
     case, machine = scene.case, scene.responder
     interrupted = scene.record.commands[-1]
-    scene.type(machine, ["status", str(scene.plan)], Manner.JOB)
+    scene.type(machine, ["status", str(scene.plan)], InvocationMode.JOB)
     if interrupted.verb == "run" and interrupted.code == 3:
         return  # a run that was refused has nothing to resume or to roll back
     run = str(scene.plan) if case.names_plan else scene.own_run()
@@ -29,7 +29,7 @@ def respond(scene: Scene | FakeScene) -> None:
         if not untried:
             return
         followed.add((cause, untried[0]))
-        last = scene.type(machine, untried[0], Manner.PERSON)
+        last = scene.type(machine, untried[0], InvocationMode.PERSON)
 
 
 def _has_ended(command: Command) -> bool:

@@ -9,12 +9,12 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.layout import Host
-from tests import launcher
 from tests.meddler import hands
-from tests.meddler.cases import Case, Gap, Manner, Moment
+from tests.meddler.cases import Case, InvocationMode, Moment, Opportunity
 from tests.meddler.client import Client
 from tests.meddler.machine import Line, Machine, Running
-from tests.meddler.record import Command, Record, Turn, Write
+from tests.meddler.record import Command, Observation, Record, Write
+from tests.support import launcher
 
 WRITES = 3
 
@@ -33,23 +33,23 @@ class Scene:
     def own_run(self) -> str:
         return self.responder.journal()[0]["run"]
 
-    def type(self, machine: Machine, words: Sequence[str], manner: Manner) -> Command:
+    def type(self, machine: Machine, words: Sequence[str], manner: InvocationMode) -> Command:
         with machine.start(words, manner) as running:
             return self.note(running.end())
 
     @contextlib.contextmanager
     def held(self, machine: Machine, words: Sequence[str], moment: Moment) -> Iterator[None]:
         """Type a command, and run the block at that moment of it. A command that is still alive then goes on."""
-        if moment.gap is Gap.PAUSE:
-            paused = self.type(machine, [*words, f"--pause-at={moment.place}"], Manner.YES)
+        if moment.gap is Opportunity.PAUSE:
+            paused = self.type(machine, [*words, f"--pause-at={moment.place}"], InvocationMode.YES)
             assert paused.result.get("paused"), paused.shown[-2000:]
             yield
-        elif moment.gap is Gap.PROMPT:
-            with machine.start(words, Manner.PERSON) as running:
+        elif moment.gap is Opportunity.PROMPT:
+            with machine.start(words, InvocationMode.PERSON) as running:
                 assert running.go_on_until(running.open_question), running.end().shown[-2000:]
                 yield
                 self.note(running.end())
-        elif moment.gap is Gap.BETWEEN:
+        elif moment.gap is Opportunity.BETWEEN:
             with _at_step(machine, words, moment) as (running, gate):
                 self.note(running.so_far())
                 yield
@@ -68,16 +68,16 @@ class Scene:
         first = len(self.record.writes)
         names = [f"written-{number:02}-by-a-client" for number in range(first, first + WRITES)]
         writes = [Write(name, self.client.put(name, name, hosts), is_accepted) for name in names]
-        self.record.turns.append(Turn(None, self.client.look(), tuple(writes)))
+        self.record.turns.append(Observation(None, self.client.look(), tuple(writes)))
 
     def note(self, command: Command) -> Command:
         """Record what a client sees after this command."""
-        self.record.turns.append(Turn(command, self.client.look()))
+        self.record.turns.append(Observation(command, self.client.look()))
         return command
 
     def note_meddling(self) -> None:
         """No command is to blame for what has changed since the last look."""
-        self.record.turns.append(Turn(None, self.client.look()))
+        self.record.turns.append(Observation(None, self.client.look()))
 
     def close_record(self) -> None:
         shown = "\n".join(command.shown for command in self.record.commands)
@@ -98,7 +98,7 @@ def _at_step(machine: Machine, words: Sequence[str], moment: Moment) -> Iterator
         return any(_is_at(moment, line) for line in machine.journal() if line not in known)
 
     try:
-        with machine.start(words, Manner.YES, gate) as running:
+        with machine.start(words, InvocationMode.YES, gate) as running:
             came = running.go_on_until(lambda: gate.knock.exists() and gate.holds(has_come))
             assert came, f"it has ended before the moment: {running.end().shown[-2000:]}"
             yield running, gate
@@ -109,6 +109,6 @@ def _at_step(machine: Machine, words: Sequence[str], moment: Moment) -> Iterator
 def _is_at(moment: Moment, line: Line) -> bool:
     if line.get("step") != moment.place:
         return False
-    if moment.gap is Gap.KILL_WITHIN:
+    if moment.gap is Opportunity.KILL_WITHIN:
         return line["event"] == "end"
     return line["event"] == "step" and line["to"] in ("DONE", "SKIPPED")

@@ -9,11 +9,11 @@ from pathlib import Path
 from runbook.lab import Lab
 from tests.meddler import incidents
 from tests.meddler.acts import meddle
-from tests.meddler.cases import LAYOUTS, Case, Manner
+from tests.meddler.cases import LAYOUTS, Case, InvocationMode
 from tests.meddler.judge import Verdict, has_discarded_writes_of_the_outage, judge
 from tests.meddler.responder import respond
 from tests.meddler.scene import Scene
-from tests.patience import patient
+from tests.support.patience import patient
 
 THIS_BUILD = Path(sys.executable)
 
@@ -38,4 +38,4 @@ def _play(scene: Scene) -> None:
         respond(scene)
     scene.close_record()
     if has_discarded_writes_of_the_outage(scene.case, scene.record):
-        scene.type(scene.responder, ["finish", scene.own_run()], Manner.PERSON)
+        scene.type(scene.responder, ["finish", scene.own_run()], InvocationMode.PERSON)

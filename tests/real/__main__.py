@@ -13,7 +13,7 @@ from tests.real.building import NEWEST, apiserver, ensure, passed_file, versions
 from tests.real.cluster import up
 from tests.real.lab import NAME, check_machine, down
 from tests.real.releases import DEFAULT
-from tests.targets import REAL
+from tests.support.targets import REAL
 
 FILES = (
     *("wrong_data.py", "recoveries.py", "repairs.py", "undelete.py", "schedules.py", "stock_hosts.py", "scenarios.py"),

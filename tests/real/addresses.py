@@ -17,11 +17,11 @@ from runbook.lab import Lab
 from runbook.lab.layout import Host
 from tests.lab.addresses import move
 from tests.real import cluster, customs, encryption, members
-from tests.real.desk import RealDesk
 from tests.real.disks import pod_subnet
 from tests.real.judge import eventually, servers_not_ready
 from tests.real.lab import NAME, Part, down
 from tests.real.repairs import assert_whole, loop, put_old_data_back
+from tests.real.responder import RealResponder
 from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
@@ -43,17 +43,19 @@ def typed(lab: Lab, host: Host, line: str) -> str:
     return done.stdout
 
 
-def customise(desk: RealDesk) -> None:
+def customise(responder: RealResponder) -> None:
     """Encrypt the Secrets, and tell kubeadm: its upgrade and its join drop a flag that only the manifests have."""
-    customs.customise(desk.lab)
-    config = yaml.safe_load(desk.api.get("/api/v1/namespaces/kube-system/configmaps/kubeadm-config")["data"][SETTINGS])
+    customs.customise(responder.lab)
+    config = yaml.safe_load(
+        responder.api.get("/api/v1/namespaces/kube-system/configmaps/kubeadm-config")["data"][SETTINGS]
+    )
     flag, as_map = "encryption-provider-config", config["apiVersion"].endswith("v1beta3")
     config["apiServer"] = {
         "extraArgs": {flag: encryption.FILE} if as_map else [{"name": flag, "value": encryption.FILE}],
         "extraVolumes": [{"name": "encryption", "hostPath": encryption.FOLDER, "mountPath": encryption.FOLDER}],
     }
     patch = json.dumps({"data": {SETTINGS: yaml.safe_dump(config)}})
-    desk.api.kubectl("patch", "-n", "kube-system", "configmap/kubeadm-config", "-p", patch)
+    responder.api.kubectl("patch", "-n", "kube-system", "configmap/kubeadm-config", "-p", patch)
 
 
 def boot_with(**addresses: str) -> None:
@@ -63,31 +65,31 @@ def boot_with(**addresses: str) -> None:
         lab.exec("operator", ["ip", "route", "replace", pod_subnet(host, lab.hosts), "via", host.ip], check=True)
 
 
-def readdress(desk: RealDesk, kind: str, **more: str) -> None:
-    options = ("--tools", desk.tools(), "-o", desk.home / "plans", "--output=json")
-    report = json.loads(desk.runbook("triage", *desk.hosts(), *options).stdout)
+def readdress(responder: RealResponder, kind: str, **more: str) -> None:
+    options = ("--tools", responder.tools(), "-o", responder.home / "plans", "--output=json")
+    report = json.loads(responder.runbook("triage", *responder.hosts(), *options).stdout)
     assert report["recommended"] == "investigate"
     (file,) = (Path(way["plan"]) for way in report["ways"] if way["id"] == "readdress")
     plan = yaml.safe_load(file.read_text())
     assert plan["kind"] == kind
     plan["spec"] |= more
     file.write_text(yaml.safe_dump(plan))
-    desk.runbook("run", file, "--yes")
-    desk.over = datetime.datetime.now(datetime.UTC)
-    cluster.operator_files(desk.lab)
+    responder.runbook("run", file, "--yes")
+    responder.over = datetime.datetime.now(datetime.UTC)
+    cluster.operator_files(responder.lab)
 
 
-def assert_moved(desk: RealDesk, writer: Writer) -> None:
-    lab = desk.lab
-    assert_whole(desk, writer)
+def assert_moved(responder: RealResponder, writer: Writer) -> None:
+    lab = responder.lab
+    assert_whole(responder, writer)
     customs.assert_customised(lab)
     listed = members.ask(lab, lab.nodes[0], "cluster/member/list", {})["members"]
     assert {one["name"]: one["peerURLs"] for one in listed} == {h.name: [f"https://{h.ip}:2380"] for h in lab.nodes}
     for host in lab.nodes:
-        assert desk.api.kubectl("logs", "-n", "kube-system", f"etcd-{host.name}", "--tail=1")
-    service = desk.api.get("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes")
+        assert responder.api.kubectl("logs", "-n", "kube-system", f"etcd-{host.name}", "--tail=1")
+    service = responder.api.get("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes")
     assert {one["addresses"][0] for one in service["endpoints"]} == {host.ip for host in lab.nodes}
-    assert loop(desk) == []
+    assert loop(responder) == []
 
 
 def assert_upgrades(lab: Lab, host: Host) -> None:
@@ -128,77 +130,79 @@ def test_lone_address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(cluster, "ENDPOINT", "10.0.1.10:6443")
     versions = {"kubernetes": spec["kubernetes"].removeprefix("v"), "etcd": spec["etcd"].rpartition(".")[0]}
     lab, whole = cluster.up(nodes=1, workers=1, spares=1, **versions), Lab(NAME)
-    desk = RealDesk(lab, tmp_path)
-    desk.furnish()
-    customise(desk)
+    responder = RealResponder(lab, tmp_path)
+    responder.furnish()
+    customise(responder)
     typed(lab, lab.nodes[0], NODE_IP.format(lab.nodes[0].ip))
     with Writer(lab, lab.nodes[0]) as writer:
         writer.wait_for(20)
-        desk.seen = desk.revision_shown()
+        responder.seen = responder.revision_shown()
         boot_with(m1="10.0.1.20")
-    desk = replace(desk, lab=Part(whole, whole.nodes[:1]))
-    writer.lab = desk.lab
-    readdress(desk, "EtcdRepair")
-    assert_moved(desk, writer)
-    assert_upgrades(desk.lab, whole.nodes[0])
+    responder = replace(responder, lab=Part(whole, whole.nodes[:1]))
+    writer.lab = responder.lab
+    readdress(responder, "EtcdRepair")
+    assert_moved(responder, writer)
+    assert_upgrades(responder.lab, whole.nodes[0])
     assert_joins(whole, *whole.nodes)
 
 
 @pytest.mark.usefixtures("last_use")
-def test_one_address(desk: RealDesk) -> None:
+def test_one_address(responder: RealResponder) -> None:
     """One of three moves, while a client writes."""
-    lab = desk.lab
-    customise(desk)
-    desk.seen = desk.revision_shown()
+    lab = responder.lab
+    customise(responder)
+    responder.seen = responder.revision_shown()
     with Writer(lab, lab.nodes[0]) as writer:
         boot_with(m3="10.0.1.22")
         writer.wait_for(20)
-        readdress(desk, "EtcdRepair")
-    assert_moved(desk, writer)
+        readdress(responder, "EtcdRepair")
+    assert_moved(responder, writer)
     assert_upgrades(lab, lab.nodes[2])
     members.reset(lab, lab.nodes[1])
-    desk.api.delete("node", lab.nodes[1].name)
+    responder.api.delete("node", lab.nodes[1].name)
     assert_joins(lab, lab.nodes[2], lab.nodes[1])
 
 
 @pytest.mark.usefixtures("last_use")
-def test_all_addresses(desk: RealDesk) -> None:
+def test_all_addresses(responder: RealResponder) -> None:
     """All three move, and the cluster gets another endpoint."""
-    lab = desk.lab
-    customise(desk)
+    lab = responder.lab
+    customise(responder)
     with Writer(lab) as writer:
         writer.wait_for(20)
-        desk.seen = desk.revision_shown()
+        responder.seen = responder.revision_shown()
         boot_with(m1="10.0.1.20", m2="10.0.1.21", m3="10.0.1.22")
-    readdress(desk, "EtcdRestore", endpoint="10.0.1.20:6443")
-    assert_moved(desk, writer)
+    readdress(responder, "EtcdRestore", endpoint="10.0.1.20:6443")
+    assert_moved(responder, writer)
     assert_upgrades(lab, lab.nodes[0])
     members.reset(lab, lab.nodes[1])
-    desk.api.delete("node", lab.nodes[1].name)
+    responder.api.delete("node", lab.nodes[1].name)
     assert_joins(lab, lab.nodes[0], lab.nodes[1])
 
 
 @pytest.mark.nodes(1)
 @pytest.mark.usefixtures("last_use")
-def test_moved_with_old_data(desk: RealDesk) -> None:
+def test_moved_with_old_data(responder: RealResponder) -> None:
     """The only control plane boots with a new address, and with data that went back in time."""
-    writer = put_old_data_back(desk)
+    writer = put_old_data_back(responder)
     boot_with(m1="10.0.1.20")
-    readdress(desk, "EtcdRestore", endpoint="10.0.1.20:6443")
-    assert_whole(desk, writer)
+    readdress(responder, "EtcdRestore", endpoint="10.0.1.20:6443")
+    assert_whole(responder, writer)
 
 
 @pytest.mark.nodes(1)
-def test_reissued(desk: RealDesk) -> None:
+def test_reissued(responder: RealResponder) -> None:
     """The only control plane has lost all its pairs, and etcd has ended since."""
-    lab = desk.lab
+    lab = responder.lab
     with Writer(lab) as writer:
         writer.wait_for(20)
-    desk.seen = desk.revision_shown()
+    responder.seen = responder.revision_shown()
     members.kill(lab, lab.nodes[0], "cd /etc/kubernetes/pki; rm apiserver* front-proxy-client.* etcd/[psh]*")
-    report = json.loads(desk.runbook("triage", *desk.hosts(), "-o", desk.home / "plans", "--output=json").stdout)
+    report = json.loads(
+        responder.runbook("triage", *responder.hosts(), "-o", responder.home / "plans", "--output=json").stdout
+    )
     (plan,) = (way["plan"] for way in report["ways"] if way["id"] == "reissue-certificates")
-    desk.runbook("run", plan, "--yes")
-    desk.over = datetime.datetime.now(datetime.UTC)
-    assert_whole(desk, writer)
+    responder.runbook("run", plan, "--yes")
+    responder.over = datetime.datetime.now(datetime.UTC)
+    assert_whole(responder, writer)
     assert "MISSING" not in typed(lab, lab.nodes[0], "kubeadm certs check-expiration")

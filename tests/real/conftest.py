@@ -13,17 +13,17 @@ from tests.lab.kit import BUMP
 from tests.real import kubespray
 from tests.real.building import passed_file
 from tests.real.cluster import not_ready, up
-from tests.real.desk import RealDesk
 from tests.real.judge import NOTES
 from tests.real.lab import NAME, down
 from tests.real.members import status
+from tests.real.responder import RealResponder
 
 Row = tuple[str, float, dict[str, float], list[str]]
 ROWS: list[Row] = []
 
 
 @pytest.fixture
-def desk(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealDesk]:
+def responder(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealResponder]:
     """A responder at the cluster that is up, which has what any cluster has; a new one after a scenario that failed."""
     lab, marker = Lab(NAME), request.node.get_closest_marker("nodes")
     nodes = marker.args[0] if marker else 3
@@ -49,7 +49,7 @@ def desk(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealDesk]:
             kubernetes=kubernetes,
             etcd=series,
         )
-    found = RealDesk(lab, tmp_path)
+    found = RealResponder(lab, tmp_path)
     found.furnish()
     begun = time.monotonic()
     yield found

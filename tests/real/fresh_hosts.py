@@ -18,10 +18,10 @@ from tests.faults.kit import begins
 from tests.real import customs, encryption
 from tests.real.api import Api, pod
 from tests.real.cluster import ENDPOINT, not_ready
-from tests.real.desk import RealDesk
 from tests.real.judge import eventually
 from tests.real.kubespray import sh
 from tests.real.lab import Part
+from tests.real.responder import RealResponder
 from tests.real.schedules import LabS3, s3  # noqa: F401 - a fixture
 from tests.real.writer import Writer
 
@@ -31,21 +31,21 @@ STAYS = "crictl ps -q --label io.kubernetes.pod.name=stays"
 SERVER = "sed -n 's/^ *server: //p' /etc/kubernetes/kubelet.conf"
 
 
-def write_plan(desk: RealDesk, url: str, endpoint: str = "") -> None:
-    desk.runbook("init", "--fresh-hosts", *desk.hosts(), "--snapshot", url, "-o", desk.plan, "--force")
-    plan = yaml.safe_load(desk.plan.read_text())
+def write_plan(responder: RealResponder, url: str, endpoint: str = "") -> None:
+    responder.runbook("init", "--fresh-hosts", *responder.hosts(), "--snapshot", url, "-o", responder.plan, "--force")
+    plan = yaml.safe_load(responder.plan.read_text())
     assert plan["spec"]["restore"]["freshHosts"]["endpoint"] == ENDPOINT
     plan["spec"]["restore"]["freshHosts"]["endpoint"] = endpoint or ENDPOINT
-    desk.plan.write_text(yaml.safe_dump(plan))
+    responder.plan.write_text(yaml.safe_dump(plan))
 
 
-def assert_back(desk: RealDesk, writers: tuple[Writer, Writer], token: str) -> None:
-    lab, (early, late) = desk.lab, writers
-    desk.judge("the restore")
+def assert_back(responder: RealResponder, writers: tuple[Writer, Writer], token: str) -> None:
+    lab, (early, late) = responder.lab, writers
+    responder.judge("the restore")
     customs.assert_customised(lab)
     stored = [(early.stored_on(host), late.stored_on(host)) for host in lab.nodes]
     assert stored == [(early.acknowledged, {})] * len(lab.nodes)
-    nodes = {node["metadata"]["name"]: node for node in desk.api.items("/api/v1/nodes")}
+    nodes = {node["metadata"]["name"]: node for node in responder.api.items("/api/v1/nodes")}
     assert sorted(nodes) == [host.name for host in lab.hosts]
     for host in lab.nodes:
         assert "node-role.kubernetes.io/control-plane" in [taint["key"] for taint in nodes[host.name]["spec"]["taints"]]
@@ -58,23 +58,23 @@ def whose(lab: Lab, host: Host, token: str) -> str:
     return json.loads(said)["status"].get("user", {}).get("username", "")
 
 
-def test_fresh_hosts(desk: RealDesk, s3: LabS3, monkeypatch: pytest.MonkeyPatch) -> None:  # noqa: F811
+def test_fresh_hosts(responder: RealResponder, s3: LabS3, monkeypatch: pytest.MonkeyPatch) -> None:  # noqa: F811
     """First with the old endpoint, then a rollback. Then with another endpoint, killed and resumed."""
-    old, whole = desk.lab, Lab(desk.lab.name)
-    worker, new = old.hosts[-1], replace(desk, lab=Part(whole, whole.nodes[3:]))
+    old, whole = responder.lab, Lab(responder.lab.name)
+    worker, new = old.hosts[-1], replace(responder, lab=Part(whole, whole.nodes[3:]))
     customs.customise(old)
-    desk.api.apply(pod("stays", worker.name))
+    responder.api.apply(pod("stays", worker.name))
     eventually("the worker runs the pod", lambda: "" if sh(old, worker, STAYS) else "not yet")
-    container, token = sh(old, worker, STAYS), desk.api.kubectl("create", "token", "default").strip()
+    container, token = sh(old, worker, STAYS), responder.api.kubectl("create", "token", "default").strip()
     with Writer(old) as early:
         early.wait_for(5)
-    desk.write_backup(store=s3.store("etcd"), bundle=True)
-    desk.save()
+    responder.write_backup(store=s3.store("etcd"), bundle=True)
+    responder.save()
     with Writer(old) as late:
         late.wait_for(5)
-    new.seen, url = desk.revision_shown(), f"{s3.store('etcd')['url']}?latest"
+    new.seen, url = responder.revision_shown(), f"{s3.store('etcd')['url']}?latest"
     monkeypatch.setenv("AWS_ENDPOINT_URL", s3.endpoint)
-    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(desk.identity))
+    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(responder.identity))
     empty = [sh(whole, host, FILES) for host in new.lab.nodes]
 
     write_plan(new, url)
@@ -93,7 +93,7 @@ def test_fresh_hosts(desk: RealDesk, s3: LabS3, monkeypatch: pytest.MonkeyPatch)
     new.runbook("finish", "--yes")
     assert [sh(whole, host, FILES) for host in new.lab.nodes] == empty
 
-    (home := desk.home / "again").mkdir()  # with a journal of its own
+    (home := responder.home / "again").mkdir()  # with a journal of its own
     new, endpoint = replace(new, home=home), f"{new.lab.nodes[1].ip}:6443"
     write_plan(new, url, endpoint)
     new.kill_at(("run", new.plan, "--yes"), begins("RegisterNodes"))
@@ -110,41 +110,41 @@ def test_fresh_hosts(desk: RealDesk, s3: LabS3, monkeypatch: pytest.MonkeyPatch)
     assert json.loads(new.runbook("triage", *new.hosts(), "--output=json").stdout)["recommended"] == "nothing"
 
 
-def copy_out(desk: RealDesk, folder: Path, name: str) -> None:
+def copy_out(responder: RealResponder, folder: Path, name: str) -> None:
     """Do what `cp -r /etc/kubernetes/NAME FOLDER` does on the first control plane."""
-    packed = base64.b64decode(sh(desk.lab, desk.lab.nodes[0], f"tar -C /etc/kubernetes -c {name} | base64"))
+    packed = base64.b64decode(sh(responder.lab, responder.lab.nodes[0], f"tar -C /etc/kubernetes -c {name} | base64"))
     subprocess.run(["tar", "-x", "-C", str(folder)], input=packed, check=True)
 
 
-def test_snapshot_and_pki(desk: RealDesk) -> None:
+def test_snapshot_and_pki(responder: RealResponder) -> None:
     """The backup has no manifests. The old ones had encryption and a fifth pod, which kubeadm knows nothing of."""
-    old, whole = desk.lab, Lab(desk.lab.name)
-    worker, new = old.hosts[-1], replace(desk, lab=Part(whole, whole.nodes[3:]))
+    old, whole = responder.lab, Lab(responder.lab.name)
+    worker, new = old.hosts[-1], replace(responder, lab=Part(whole, whole.nodes[3:]))
     customs.customise(old)
-    desk.api.apply(pod("stays", worker.name))
+    responder.api.apply(pod("stays", worker.name))
     eventually("the worker runs the pod", lambda: "" if sh(old, worker, STAYS) else "not yet")
-    container, token = sh(old, worker, STAYS), desk.api.kubectl("create", "token", "default").strip()
-    ready_since = ready_condition(desk.api, worker)
-    (backup := desk.home / "backup").mkdir()
+    container, token = sh(old, worker, STAYS), responder.api.kubectl("create", "token", "default").strip()
+    ready_since = ready_condition(responder.api, worker)
+    (backup := responder.home / "backup").mkdir()
     with Writer(old) as early:
         early.wait_for(5)
     snapshot = old.snapshot(backup / "etcd-snapshot-latest.db")
-    copy_out(desk, backup, "pki")
-    copy_out(desk, desk.home, "encryption")
-    new.seen = desk.revision_shown()
+    copy_out(responder, backup, "pki")
+    copy_out(responder, responder.home, "encryption")
+    new.seen = responder.revision_shown()
     for host in old.nodes:
         old.crash(host.name)
     empty = [sh(whole, host, FILES) for host in new.lab.nodes]
 
-    verdict = new.runbook("triage", *new.hosts(), "--snapshot", snapshot, "-o", desk.home / "plans").stdout
+    verdict = new.runbook("triage", *new.hosts(), "--snapshot", snapshot, "-o", responder.home / "plans").stdout
     (advice,) = [line for line in verdict.splitlines() if line.lstrip().startswith("runbook init --fresh-hosts")]
-    new.paste(f"cd {desk.home} && {advice}")
-    preview = " ".join(new.runbook("preview", "--check", desk.home / "new-machines.yaml", code=3).stdout.split())
+    new.paste(f"cd {responder.home} && {advice}")
+    preview = " ".join(new.runbook("preview", "--check", responder.home / "new-machines.yaml", code=3).stdout.split())
     for words in (encryption.FILE, "edits by hand are lost", "the static pod kube-vip"):
         assert words in preview
     assert [sh(whole, host, FILES) for host in new.lab.nodes] == empty
 
-    (desk.home / "encryption").rename(backup / "encryption")
+    (responder.home / "encryption").rename(backup / "encryption")
     write_plan(new, str(snapshot))
     new.kill_at(("run", new.plan, "--yes"), begins("WriteFiles"))
     new.runbook("resume")

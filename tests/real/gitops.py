@@ -12,8 +12,8 @@ import yaml
 
 from runbook.runs.run_history import line_time
 from tests.real.api import Json, deployment
-from tests.real.desk import RealDesk, config
 from tests.real.judge import eventually
+from tests.real.responder import RealResponder, config
 from tests.real.tenants import definition
 from tests.real.workloads import within
 
@@ -69,96 +69,96 @@ def application_sets(node: str) -> list[Json]:
     return [idle, definition("Application", "Namespaced", "argoproj.io")]
 
 
-def argo_pods(desk: RealDesk) -> str:
-    return desk.api.kubectl("get", "pods", "-n", "argocd", "-l", f"app={ARGO}", "--no-headers")
+def argo_pods(responder: RealResponder) -> str:
+    return responder.api.kubectl("get", "pods", "-n", "argocd", "-l", f"app={ARGO}", "--no-headers")
 
 
-def on_worker(desk: RealDesk, text: str) -> str:
-    return desk.lab.exec(desk.lab.hosts[-1].name, ["sh", "-c", text], check=True).stdout
+def on_worker(responder: RealResponder, text: str) -> str:
+    return responder.lab.exec(responder.lab.hosts[-1].name, ["sh", "-c", text], check=True).stdout
 
 
-def orders(desk: RealDesk) -> str:
-    return desk.api.kubectl("get", "configmap", "orders", "-n", "argocd", "--ignore-not-found", "-o", "name")
+def orders(responder: RealResponder) -> str:
+    return responder.api.kubectl("get", "configmap", "orders", "-n", "argocd", "--ignore-not-found", "-o", "name")
 
 
-def wait_for_argo(desk: RealDesk) -> None:
+def wait_for_argo(responder: RealResponder) -> None:
     def wrong() -> str:
-        pods = argo_pods(desk)
+        pods = argo_pods(responder)
         return "" if "1/1" in pods and "Running" in pods else pods or "no pod"
 
     eventually("the controller runs", wrong, 180)
 
 
-def reference(desk: RealDesk, *words: str | Path) -> str:
+def reference(responder: RealResponder, *words: str | Path) -> str:
     """Type a command that halts."""
-    result = desk.runbook(*words, "--output", "json", code=4).stdout.splitlines()[-1]
+    result = responder.runbook(*words, "--output", "json", code=4).stdout.splitlines()[-1]
     return json.loads(result)["reference"]
 
 
 @pytest.fixture
-def accident(desk: RealDesk) -> Iterator[None]:
+def accident(responder: RealResponder) -> Iterator[None]:
     """A bad commit has deleted `orders` after the snapshot. The plan has the example's steps."""
-    worker = desk.lab.hosts[-1]
-    on_worker(desk, f"mkdir -p {GIT}; rm -f {GIT}/prune")
-    desk.api.apply(*controller(worker.name), *application_sets(worker.name))
-    wait_for_argo(desk)
-    desk.take_snapshot()
-    on_worker(desk, f"touch {GIT}/prune")
-    eventually("the controller deletes the object", lambda: orders(desk))
-    desk.init()
+    worker = responder.lab.hosts[-1]
+    on_worker(responder, f"mkdir -p {GIT}; rm -f {GIT}/prune")
+    responder.api.apply(*controller(worker.name), *application_sets(worker.name))
+    wait_for_argo(responder)
+    responder.take_snapshot()
+    on_worker(responder, f"touch {GIT}/prune")
+    eventually("the controller deletes the object", lambda: orders(responder))
+    responder.init()
     example = EXAMPLE.read_text()
-    plan = yaml.safe_load(desk.plan.read_text())
+    plan = yaml.safe_load(responder.plan.read_text())
     assert len(plan["spec"]["workers"]) == 1
     plan["spec"]["steps"] = yaml.load(example, yaml.BaseLoader)["spec"]["steps"]  # noqa: S506 - all stays text
-    desk.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
+    responder.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
     yield
-    desk.api.delete("statefulset", ARGO, "-n", "argocd")
-    desk.api.delete("deployment", APPLICATION_SETS, "-n", "argocd")
-    desk.api.delete("customresourcedefinition", "applications.argoproj.io")
-    desk.api.delete("deployment", "cluster-autoscaler", "-n", "kube-system")
+    responder.api.delete("statefulset", ARGO, "-n", "argocd")
+    responder.api.delete("deployment", APPLICATION_SETS, "-n", "argocd")
+    responder.api.delete("customresourcedefinition", "applications.argoproj.io")
+    responder.api.delete("deployment", "cluster-autoscaler", "-n", "kube-system")
 
 
 @pytest.mark.usefixtures("accident")
-def test_gitops_is_held(desk: RealDesk) -> None:
+def test_gitops_is_held(responder: RealResponder) -> None:
     """The run reaches the example's own pause, and is adopted on another machine, resumed, and rolled back."""
-    assert reference(desk, "run", desk.plan, "--yes") == "paused"
-    warned = [line["data"].get("tool") for line in desk.lines() if line.get("check") == "RestoredControllers"]
+    assert reference(responder, "run", responder.plan, "--yes") == "paused"
+    warned = [line["data"].get("tool") for line in responder.lines() if line.get("check") == "RestoredControllers"]
     assert set(warned) == {"Argo CD", "Cluster Autoscaler"}
-    assert orders(desk)
-    last_attempt = float(on_worker(desk, f"stat -c %Y {GIT}/log"))
-    swap = next(line for line in desk.lines() if line.get("step") == "SwapData")
+    assert orders(responder)
+    last_attempt = float(on_worker(responder, f"stat -c %Y {GIT}/log"))
+    swap = next(line for line in responder.lines() if line.get("step") == "SwapData")
     assert last_attempt < line_time(swap).timestamp(), "the controller has not even tried"
-    assert not desk.api.items("/api/v1/namespaces/argocd/pods")
+    assert not responder.api.items("/api/v1/namespaces/argocd/pods")
 
-    (desk.home / "elsewhere").mkdir()
-    other = RealDesk(desk.lab, desk.home / "elsewhere")
-    other.runbook("adopt", *desk.hosts())
+    (responder.home / "elsewhere").mkdir()
+    other = RealResponder(responder.lab, responder.home / "elsewhere")
+    other.runbook("adopt", *responder.hosts())
 
-    on_worker(desk, f"rm {GIT}/prune")
+    on_worker(responder, f"rm {GIT}/prune")
     other.runbook("resume")
-    wait_for_argo(desk)
-    assert orders(desk)
-    assert desk.era() == "kept"
+    wait_for_argo(responder)
+    assert orders(responder)
+    assert responder.era() == "kept"
 
     with other.outage("rollback"):
         other.runbook("rollback", "--discard-writes")
-    assert not orders(desk)
-    assert desk.era() == "lost"
-    wait_for_argo(desk)  # the old data has it scaled to 0, so this is the undo's work
+    assert not orders(responder)
+    assert responder.era() == "lost"
+    wait_for_argo(responder)  # the old data has it scaled to 0, so this is the undo's work
     other.judge("rollback")
     other.runbook("finish", "--yes")
 
 
 @pytest.mark.usefixtures("accident")
-def test_gitops_returns_with_a_running_kubelet(desk: RealDesk) -> None:
+def test_gitops_returns_with_a_running_kubelet(responder: RealResponder) -> None:
     """Why the example stops the kubelets: they start the snapshot's pods without any controller."""
-    desk.api.kubectl("scale", "statefulset", ARGO, "-n", "argocd", "--replicas=0")
-    eventually("its pod is gone", lambda: argo_pods(desk))
+    responder.api.kubectl("scale", "statefulset", ARGO, "-n", "argocd", "--replicas=0")
+    eventually("its pod is gone", lambda: argo_pods(responder))
     options = ("--skip-step", "stop the kubelets", "--pause-at", "before-controllers")
-    assert reference(desk, "run", desk.plan, "--yes", *options) == "paused"
+    assert reference(responder, "run", responder.plan, "--yes", *options) == "paused"
     paused = time.monotonic()
-    eventually("the controller deletes the restored object", lambda: orders(desk), 240)
-    desk.figures["from the pause until the deletion is repeated"] = time.monotonic() - paused
-    assert desk.era() == "kept"
-    assert reference(desk, "resume") == "paused"
-    desk.runbook("finish", "--accept", "--yes")
+    eventually("the controller deletes the restored object", lambda: orders(responder), 240)
+    responder.figures["from the pause until the deletion is repeated"] = time.monotonic() - paused
+    assert responder.era() == "kept"
+    assert reference(responder, "resume") == "paused"
+    responder.runbook("finish", "--accept", "--yes")

@@ -10,8 +10,8 @@ import pytest
 
 from runbook.lab.programs import cache_dir, locked
 from tests.real.api import deployment, unique
-from tests.real.desk import RealDesk
 from tests.real.large import compact
+from tests.real.responder import RealResponder
 from tools import condaforge
 
 pytestmark = pytest.mark.real
@@ -62,17 +62,17 @@ def printed(screen: str, program: str) -> list[str]:
 
 
 @pytest.mark.nodes(1)
-def test_helm_uninstall(desk: RealDesk) -> None:
-    lab = desk.lab
+def test_helm_uninstall(responder: RealResponder) -> None:
+    lab = responder.lab
     namespace = unique("helm")
-    chart = write_chart(desk.home / "chart")
-    program = ["env", f"HOME={desk.home}", f"KUBECONFIG={lab.kubeconfig}", str(helm_program())]
+    chart = write_chart(responder.home / "chart")
+    program = ["env", f"HOME={responder.home}", f"KUBECONFIG={lab.kubeconfig}", str(helm_program())]
 
     def helm(*arguments: str) -> None:
         lab.exec("operator", [*program, *arguments], check=True, timeout=300)
 
     def value(name: str, path: str) -> str:
-        return desk.api.kubectl("get", name, "-n", namespace, "-o", f"jsonpath={{{path}}}")
+        return responder.api.kubectl("get", name, "-n", namespace, "-o", f"jsonpath={{{path}}}")
 
     def generated() -> tuple[str, str]:
         return value("secret/shop", ".data.password"), value("service/shop", ".spec.clusterIP")
@@ -82,15 +82,15 @@ def test_helm_uninstall(desk: RealDesk) -> None:
     before = generated()
     helm("uninstall", "shop", "-n", namespace, "--wait")
 
-    first = desk.runbook("undelete", "deploy/shop", "-n", namespace, *desk.hosts(), "--yes")
-    desk.runbook("finish", "--yes")
+    first = responder.runbook("undelete", "deploy/shop", "-n", namespace, *responder.hosts(), "--yes")
+    responder.runbook("finish", "--yes")
     compact(lab)
-    second = desk.runbook(*printed(first.stdout, "runbook undelete"), "--yes")
+    second = responder.runbook(*printed(first.stdout, "runbook undelete"), "--yes")
     assert generated() == before
 
     helm(*printed(second.stdout, "helm rollback"))
     helm("upgrade", "--install", "shop", chart, "-n", namespace)
     assert generated() == before
     assert value("configmap/shop", ".data.revision") == "4"
-    desk.runbook("finish", "--yes")
-    desk.api.delete("namespace", namespace)
+    responder.runbook("finish", "--yes")
+    responder.api.delete("namespace", namespace)

@@ -7,9 +7,9 @@ import json
 import pytest
 
 from tests.real import members
-from tests.real.desk import RealDesk
 from tests.real.judge import eventually
 from tests.real.repairs import assert_whole, loop
+from tests.real.responder import RealResponder
 from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
@@ -23,27 +23,29 @@ cd /var/lib/etcd; rm -r own.db member; mv new/member .; rmdir new
 """
 
 
-def test_two_histories(desk: RealDesk) -> None:
+def test_two_histories(responder: RealResponder) -> None:
     """Both plans pass their checks. That of the majority runs, and none of its clients' requests fails."""
-    lab, (first, _, third) = desk.lab, desk.lab.nodes
-    desk.seen = desk.revision_shown()
+    lab, (first, _, third) = responder.lab, responder.lab.nodes
+    responder.seen = responder.revision_shown()
     with Writer(lab, first) as writer:
         members.kill(lab, third, RESTORE_ALONE.format(name=third.name, url=f"https://{third.ip}:2380"))
         eventually("it leads", lambda: "" if members.status(lab, third).leads else "not yet")
         assert members.status(lab, third).cluster != members.status(lab, first).cluster
         writer.wait_for(10)
         written, unanswered = max(writer.acknowledged.copy()), set(writer.unanswered)
-        report = json.loads(desk.runbook("triage", *desk.hosts(), "-o", desk.home / "plans", "--output=json").stdout)
+        report = json.loads(
+            responder.runbook("triage", *responder.hosts(), "-o", responder.home / "plans", "--output=json").stdout
+        )
         alone, majority = sorted(report["histories"], key=lambda one: len(one["hosts"]))
         assert (report["recommended"], alone["hosts"]) == ("investigate", [third.name])
         assert alone["id"] == majority["id"] == "replace-member"
         assert f"configmaps/{writer.namespace}/{written}" in majority["only"]["names"]
         assert majority["newest_object"] > alone["newest_object"] > ""
-        desk.runbook("preview", "--check", alone["plan"])
-        desk.runbook("run", majority["plan"], "--yes")
+        responder.runbook("preview", "--check", alone["plan"])
+        responder.runbook("run", majority["plan"], "--yes")
         writer.wait_for(10)
     assert writer.unanswered <= unanswered
-    assert loop(desk) == []
+    assert loop(responder) == []
     for host in lab.hosts:  # as the way's steps say
         lab.exec(host.name, ["systemctl", "restart", "kubelet"], check=True)
-    assert_whole(desk, writer)
+    assert_whole(responder, writer)

@@ -15,8 +15,8 @@ from collections.abc import Callable, Iterator
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.layout import Host
-from tests.patience import patient
 from tests.real.api import Api, Json, host_pods, is_ready, pod, served, unique
+from tests.support.patience import patient
 
 STATIC = "kubernetes.io/config.mirror"
 LISTENS = 9

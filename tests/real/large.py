@@ -27,9 +27,9 @@ from runbook.lab.guest.jsonhttp import Client
 from runbook.lab.health import api_context
 from tests.real import members, workloads
 from tests.real.api import Json, namespace, pod_spec, secret, unique
-from tests.real.desk import RealDesk
 from tests.real.judge import NOTES, eventually, new_pods, servers_not_ready
 from tests.real.power_cut import cut_power
+from tests.real.responder import RealResponder
 from tests.support import production_data, slow_line
 from tests.support.ssh_bytes import SshBytes
 
@@ -98,48 +98,48 @@ def stored(lab: Lab, prefix: str) -> set[int]:
     return {int(members.ask(lab, host, "kv/range", wanted).get("count", 0)) for host in lab.nodes}
 
 
-def assert_works(desk: RealDesk, era: str) -> None:
+def assert_works(responder: RealResponder, era: str) -> None:
     """The usual judge would list all pods in one request."""
-    eventually("each API server answers", lambda: servers_not_ready(desk.lab), 180)
-    assert desk.era() == era
-    assert stored(desk.lab, "/registry/pods/large/") == {PODS}
-    assert stored(desk.lab, "/registry/minions/gone-") == {NODES}
-    new_pods(desk.lab, desk.api, 180)
+    eventually("each API server answers", lambda: servers_not_ready(responder.lab), 180)
+    assert responder.era() == era
+    assert stored(responder.lab, "/registry/pods/large/") == {PODS}
+    assert stored(responder.lab, "/registry/minions/gone-") == {NODES}
+    new_pods(responder.lab, responder.api, 180)
 
 
-def measured(desk: RealDesk, what: str, *args: str | Path) -> tuple[int, int]:
+def measured(responder: RealResponder, what: str, *args: str | Path) -> tuple[int, int]:
     """Type a command, which must end with 0. Return the bytes that it has moved, and its peak of memory."""
     begun, memory, said = time.monotonic(), 0, None
-    with SshBytes(desk.lab) as moved, desk.popen(*args) as process:
+    with SshBytes(responder.lab) as moved, responder.popen(*args) as process:
         while said is None:
             peak = Path(f"/proc/{process.pid}/status").read_text().partition("VmHWM:")[2].split()
             memory = int(peak[0]) * 1024 if peak else memory
             with contextlib.suppress(subprocess.TimeoutExpired):
                 said = process.communicate(timeout=0.5)
     print("$ runbook", *args, f"# exit {process.returncode}\n", *(text[-20_000:] for text in reversed(said)))
-    desk.figures[what] = time.monotonic() - begun
+    responder.figures[what] = time.monotonic() - begun
     NOTES.append(f"{what}: {moved.total / MB:.1f} MB moved, {memory / MB:.0f} MB of memory")
     assert process.returncode == 0
     return moved.total, memory
 
 
-def repair_plan(desk: RealDesk, repair: Json) -> Path:
-    plan, path = yaml.safe_load(desk.plan.read_text()), desk.home / "repair.yaml"
+def repair_plan(responder: RealResponder, repair: Json) -> Path:
+    plan, path = yaml.safe_load(responder.plan.read_text()), responder.home / "repair.yaml"
     spec = {key: value for key, value in plan["spec"].items() if key in ("nodes", "ssh", "paths")}
     path.write_text(json.dumps({**plan, "kind": "EtcdRepair", "spec": {**spec, "repair": [repair]}}))
     return path
 
 
-def test_power_cut(desk: RealDesk) -> None:
+def test_power_cut(responder: RealResponder) -> None:
     """All hosts boot with damaged data, so no kubelet stops a pod. The restore works without their help."""
-    early, late = desk.snapshot_between_writers()
-    desk.init()
-    cut_power(desk.lab)
-    with desk.outage("run"):
-        desk.runbook("run", desk.plan, "--yes")
+    early, late = responder.snapshot_between_writers()
+    responder.init()
+    cut_power(responder.lab)
+    with responder.outage("run"):
+        responder.runbook("run", responder.plan, "--yes")
     assert (early.lost(), late.stored()) == (set(), {})
-    desk.judge("run")
-    desk.runbook("finish", "--yes")
+    responder.judge("run")
+    responder.runbook("finish", "--yes")
 
 
 def compact(lab: Lab) -> None:
@@ -147,9 +147,9 @@ def compact(lab: Lab) -> None:
     members.ask(lab, lab.nodes[0], "kv/compaction", {"revision": revision, "physical": True})
 
 
-def test_compacted_meanwhile(desk: RealDesk) -> None:
+def test_compacted_meanwhile(responder: RealResponder) -> None:
     """Etcd compacts during the first copy of an undelete, and then after the question of a point in time."""
-    lab, api, shop = desk.lab, desk.api, unique("shop")
+    lab, api, shop = responder.lab, responder.api, unique("shop")
     packed = production_data.gzipped(lab, production_data.fill(lab, 40))
     api.apply(*workloads.within(shop, secret("till", "x")))
     till = partial(api.kubectl, "get", "-n", shop, "secret/till", "-o", "jsonpath={.data}")
@@ -157,57 +157,61 @@ def test_compacted_meanwhile(desk: RealDesk) -> None:
     workloads.delete_namespace(api, shop)
     with slow_line.slow_line(lab), ThreadPoolExecutor() as pool:
         began = slow_line.moved(lab)
-        running = pool.submit(desk.runbook, "undelete", f"namespace/{shop}", *desk.hosts(), "--yes")
+        running = pool.submit(responder.runbook, "undelete", f"namespace/{shop}", *responder.hosts(), "--yes")
         while not running.done() and slow_line.moved(lab) < began + packed / 4:
             time.sleep(0.1)
         compact(lab)
         assert "has just compacted" in running.result().stderr
     assert till() == before
-    desk.runbook("finish", "--yes")
+    responder.runbook("finish", "--yes")
 
     workloads.delete_namespace(api, shop)
-    plan = desk.triage("point-in-time")
-    desk.summary(plan)
+    plan = responder.triage("point-in-time")
+    responder.summary(plan)
     compact(lab)
     written = yaml.safe_load(plan.read_text())
-    refusal = desk.runbook("run", plan, "--yes", code=3).stderr
+    refusal = responder.runbook("run", plan, "--yes", code=3).stderr
     (written["spec"]["snapshot"]["from"],) = re.findall(r"member://freshest\?until=\d+", refusal)
     plan.write_text(json.dumps(written))
-    desk.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "SaveManifests")
-    desk.runbook("resume", "--yes")
+    responder.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "SaveManifests")
+    responder.runbook("resume", "--yes")
     assert till() == before
     new_pods(lab, api)
-    desk.runbook("finish", "--yes")
-    assert not (desk.home / "state/copies").exists()
+    responder.runbook("finish", "--yes")
+    assert not (responder.home / "state/copies").exists()
     for host in lab.nodes:  # the next scenario needs a small cluster
         lab.crash(host.name)
 
 
-def test_production_size(desk: RealDesk, request: pytest.FixtureRequest) -> None:
+def test_production_size(responder: RealResponder, request: pytest.FixtureRequest) -> None:
     """Triage, a restore, its rollback and a repair end with 0. The next scenario needs a new cluster."""
-    lab = desk.lab
+    lab = responder.lab
     for host in lab.nodes:
         request.addfinalizer(partial(lab.crash, host.name))
-    desk.api.apply(namespace("large"))
+    responder.api.apply(namespace("large"))
     create(lab, "/api/v1/nodes", node_without_machine, NODES)
     create(lab, "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases", lease, NODES)
     create(lab, "/api/v1/namespaces/large/pods", unscheduled_pod, PODS)
-    desk.take_snapshot()
-    floor = len(lab.nodes) * len(zlib.compress(desk.snapshot.read_bytes(), 1))
-    NOTES.append(f"{PODS} pods, {NODES} Nodes: {desk.snapshot.stat().st_size / MB:.0f} MB; floor {floor / MB:.1f} MB")
+    responder.take_snapshot()
+    floor = len(lab.nodes) * len(zlib.compress(responder.snapshot.read_bytes(), 1))
+    NOTES.append(
+        f"{PODS} pods, {NODES} Nodes: {responder.snapshot.stat().st_size / MB:.0f} MB; floor {floor / MB:.1f} MB"
+    )
 
-    seen = {"triage": measured(desk, "triage", "triage", *desk.hosts(), "-o", desk.home / "plans")}
-    desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan)
-    with desk.outage("restore"):
-        seen["restore"] = measured(desk, "restore", "run", desk.plan, "--yes")
-    assert_works(desk, "kept")
-    seen["rollback"] = measured(desk, "rollback", "rollback", "--discard-writes")
-    assert_works(desk, "lost")
-    desk.runbook("finish", "--yes")
+    seen = {"triage": measured(responder, "triage", "triage", *responder.hosts(), "-o", responder.home / "plans")}
+    responder.runbook("init", *responder.hosts(), "--snapshot", responder.snapshot, "-o", responder.plan)
+    with responder.outage("restore"):
+        seen["restore"] = measured(responder, "restore", "run", responder.plan, "--yes")
+    assert_works(responder, "kept")
+    seen["rollback"] = measured(responder, "rollback", "rollback", "--discard-writes")
+    assert_works(responder, "lost")
+    responder.runbook("finish", "--yes")
     members.kill(lab, lab.nodes[1], members.RUIN_DATABASE)
-    seen["repair"] = measured(desk, "repair", "run", repair_plan(desk, {"replace": lab.nodes[1].name}), "--yes")
-    assert_works(desk, "lost")
-    desk.runbook("finish", "--yes")
-    assert seen["triage"][0] <= 5 * MB + 0.01 * desk.snapshot.stat().st_size
+    seen["repair"] = measured(
+        responder, "repair", "run", repair_plan(responder, {"replace": lab.nodes[1].name}), "--yes"
+    )
+    assert_works(responder, "lost")
+    responder.runbook("finish", "--yes")
+    assert seen["triage"][0] <= 5 * MB + 0.01 * responder.snapshot.stat().st_size
     assert seen["restore"][0] <= 5 * MB + 1.2 * floor
     assert max(memory for _, memory in seen.values()) <= 300 * MB

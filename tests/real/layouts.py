@@ -12,29 +12,29 @@ from runbook.model.services import COMPONENTS
 from tests.faults.kit import begins
 from tests.real import external_etcd, members, repairs, workloads
 from tests.real.api import namespace, unique
-from tests.real.desk import RealDesk
 from tests.real.judge import watches_end
 from tests.real.kubespray import sh
+from tests.real.responder import RealResponder
 from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
 
 
-def taken_over(desk: RealDesk) -> None:
+def taken_over(responder: RealResponder) -> None:
     """A namespace is deleted. Triage's restore to the moment before is killed, and another machine ends it."""
-    api, shop = desk.api, unique("shop")
+    api, shop = responder.api, unique("shop")
     api.apply(namespace(shop))
-    with Writer(desk.lab) as writer:
+    with Writer(responder.lab) as writer:
         writer.wait_for(20)
         deletion = workloads.delete_namespace(api, shop)
         writer.wait_for(20)
-    plan = desk.triage("point-in-time")
+    plan = responder.triage("point-in-time")
     assert "member://freshest?until=" in plan.read_text()
-    (home := desk.home / "elsewhere").mkdir()
-    other = replace(desk, home=home)
+    (home := responder.home / "elsewhere").mkdir()
+    other = replace(responder, home=home)
     with other.outage("run, adopt and resume"):
-        desk.kill_at(("run", plan, "--yes"), begins("StartEtcd"))
-        other.runbook("adopt", *desk.hosts())
+        responder.kill_at(("run", plan, "--yes"), begins("StartEtcd"))
+        other.runbook("adopt", *responder.hosts())
         assert [b"raft" in log for log in other.diagnosed_logs()] == [True] * 3
         other.runbook("resume")
     assert writer.lost() == writer.between(deletion)
@@ -44,70 +44,78 @@ def taken_over(desk: RealDesk) -> None:
 
 
 @pytest.mark.external_etcd
-def test_external_etcd(desk: RealDesk) -> None:
+def test_external_etcd(responder: RealResponder) -> None:
     """A restore that is killed and resumed, then its rollback. No host has etcd's tools, and none are uploaded."""
-    before = desk.left()
-    early, late = desk.snapshot_between_writers()
-    login = desk.hosts()[-4:]
-    one = ("--host", f"root@{desk.lab.nodes[1].ip}", *login, "--snapshot", desk.snapshot, "-o", desk.plan)
-    (command,) = json.loads(desk.runbook("init", *one, "--output=json", code=3).stdout)["next"]
-    assert all(host.ip in command for host in desk.lab.api_hosts)
-    desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan)
-    assert "WARNING" not in desk.plan.read_text()
-    assert set(desk.warnings()) - {"EtcdVersion"} == {"ApiAddress", "WhatIsLost", "RestoreNeeded"}
-    with watches_end(desk.lab), desk.outage("run"):
-        desk.kill_at(("run", desk.plan, "--yes"), begins("SwapData"))
-        desk.runbook("resume")
-    desk.judge("run")
-    assert (desk.era(), early.stored(), late.stored()) == ("kept", early.acknowledged, {})
-    with desk.outage("rollback"):
-        desk.runbook("rollback", "--discard-writes")
-    desk.judge("rollback")
-    assert (desk.era(), early.stored(), late.stored()) == ("lost", early.acknowledged, late.acknowledged)
-    desk.runbook("finish", "--yes")
-    assert desk.left() == before
+    before = responder.left()
+    early, late = responder.snapshot_between_writers()
+    login = responder.hosts()[-4:]
+    one = (
+        "--host",
+        f"root@{responder.lab.nodes[1].ip}",
+        *login,
+        "--snapshot",
+        responder.snapshot,
+        "-o",
+        responder.plan,
+    )
+    (command,) = json.loads(responder.runbook("init", *one, "--output=json", code=3).stdout)["next"]
+    assert all(host.ip in command for host in responder.lab.api_hosts)
+    responder.runbook("init", *responder.hosts(), "--snapshot", responder.snapshot, "-o", responder.plan)
+    assert "WARNING" not in responder.plan.read_text()
+    assert set(responder.warnings()) - {"EtcdVersion"} == {"ApiAddress", "WhatIsLost", "RestoreNeeded"}
+    with watches_end(responder.lab), responder.outage("run"):
+        responder.kill_at(("run", responder.plan, "--yes"), begins("SwapData"))
+        responder.runbook("resume")
+    responder.judge("run")
+    assert (responder.era(), early.stored(), late.stored()) == ("kept", early.acknowledged, {})
+    with responder.outage("rollback"):
+        responder.runbook("rollback", "--discard-writes")
+    responder.judge("rollback")
+    assert (responder.era(), early.stored(), late.stored()) == ("lost", early.acknowledged, late.acknowledged)
+    responder.runbook("finish", "--yes")
+    assert responder.left() == before
 
 
 @pytest.mark.external_etcd
-def test_replaced_external_member(desk: RealDesk) -> None:
+def test_replaced_external_member(responder: RealResponder) -> None:
     """A member's database is ruined. Triage's plan replaces it, and no API server is stopped for that."""
-    lab, servers = desk.lab, "crictl ps -q --name kube-apiserver"
-    desk.seen, before = desk.revision_shown(), [sh(lab, host, servers) for host in lab.api_hosts]
+    lab, servers = responder.lab, "crictl ps -q --name kube-apiserver"
+    responder.seen, before = responder.revision_shown(), [sh(lab, host, servers) for host in lab.api_hosts]
     with Writer(lab, lab.api_hosts[0]) as writer:
         members.kill(lab, lab.nodes[1], members.RUIN_DATABASE)
         writer.wait_for(20)
-        assert repairs.loop(desk) == ["replace-member"]
-    repairs.assert_whole(desk, writer, external_etcd.name)
+        assert repairs.loop(responder) == ["replace-member"]
+    repairs.assert_whole(responder, writer, external_etcd.name)
     assert [sh(lab, host, servers) for host in lab.api_hosts] == before
 
 
 @pytest.mark.external_etcd
-def test_external_taken_over(desk: RealDesk) -> None:
-    taken_over(desk)
+def test_external_taken_over(responder: RealResponder) -> None:
+    taken_over(responder)
 
 
 @pytest.mark.nodes(1, workers=1)
-def test_renamed_manifests(desk: RealDesk) -> None:
+def test_renamed_manifests(responder: RealResponder) -> None:
     """A restore and its rollback, on hosts whose manifests have an installer's names."""
 
     def rename(old: str, new: str) -> None:
-        for host in desk.lab.nodes:
+        for host in responder.lab.nodes:
             moves = f"cd /etc/kubernetes/manifests; for name in {' '.join(COMPONENTS)}; do mv {old} {new}; done"
-            sh(desk.lab, host, moves)
+            sh(responder.lab, host, moves)
             time.sleep(60)  # a pod's UID depends on its file, so the kubelet replaces all four
-            desk.lab.wait_healthy(300)
+            responder.lab.wait_healthy(300)
 
     def names() -> list[str]:
-        return [sh(desk.lab, host, "ls -A /etc/kubernetes/manifests") for host in desk.lab.nodes]
+        return [sh(responder.lab, host, "ls -A /etc/kubernetes/manifests") for host in responder.lab.nodes]
 
     rename("$name.yaml", "$name-$(uname -n).manifest")
     before = names()
-    desk.snapshot_between_writers()
-    desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan, "--force")
-    for words, era in ((("run", desk.plan, "--yes"), "kept"), (("rollback", "--discard-writes"), "lost")):
-        with desk.outage(words[0]):
-            desk.runbook(*words)
-        desk.judge(words[0])
-        assert (desk.era(), names()) == (era, before)
-    desk.runbook("finish", "--yes")
+    responder.snapshot_between_writers()
+    responder.runbook("init", *responder.hosts(), "--snapshot", responder.snapshot, "-o", responder.plan, "--force")
+    for words, era in ((("run", responder.plan, "--yes"), "kept"), (("rollback", "--discard-writes"), "lost")):
+        with responder.outage(words[0]):
+            responder.runbook(*words)
+        responder.judge(words[0])
+        assert (responder.era(), names()) == (era, before)
+    responder.runbook("finish", "--yes")
     rename("$name-$(uname -n).manifest", "$name.yaml")

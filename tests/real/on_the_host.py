@@ -7,30 +7,30 @@ import pytest
 from tests.lab import console
 from tests.lab.console import BACKUPS, SUDO, USER, next_command, sh, type_in
 from tests.real import shipped
-from tests.real.desk import RealDesk
+from tests.real.responder import RealResponder
 
 pytestmark = pytest.mark.real
 
 
 @pytest.mark.nodes(1)
-def test_on_the_host(desk: RealDesk) -> None:
+def test_on_the_host(responder: RealResponder) -> None:
     """No Python, no SSH key, a noexec /tmp, and sudo with a password. The newest of three backups is cut short."""
-    lab, host = desk.lab, desk.lab.nodes[0].name
+    lab, host = responder.lab, responder.lab.nodes[0].name
     console.add_user(lab, host)
     console.copy_program(lab, host, shipped.program("runbook"))
-    oldest = lab.snapshot(desk.home / "oldest.db")
-    early, late = desk.snapshot_between_writers()
-    console.leave_backups(lab, host, oldest, desk.snapshot, lab.snapshot(desk.home / "newest.db"))
-    before = desk.left()
+    oldest = lab.snapshot(responder.home / "oldest.db")
+    early, late = responder.snapshot_between_writers()
+    console.leave_backups(lab, host, oldest, responder.snapshot, lab.snapshot(responder.home / "newest.db"))
+    before = responder.left()
     with console.hardened(lab, host):
         assert not sh(lab, host, f"find /root /home/{USER} -name 'id_*'")
-        desk.destroy()
+        responder.destroy()
         shown = type_in(lab, host, "sudo ./runbook triage", SUDO)
         assert BACKUPS[-1].rpartition("/")[2] in shown, "the damaged file is named"
-        with desk.outage("run"):
+        with responder.outage("run"):
             shown = type_in(lab, host, next_command(shown, "run"), SUDO)
-        assert (early.lost(), late.stored(), desk.era()) == (set(), {}, "kept")
-        desk.judge("run")
+        assert (early.lost(), late.stored(), responder.era()) == (set(), {}, "kept")
+        responder.judge("run")
         type_in(lab, host, next_command(shown, "finish"), SUDO)
     sh(lab, host, f"rm {' '.join(BACKUPS)}")
-    assert desk.left() == before
+    assert responder.left() == before

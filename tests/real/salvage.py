@@ -9,9 +9,9 @@ import pytest
 
 from tests.real import encryption, members
 from tests.real.api import secret, unique
-from tests.real.desk import RealDesk, config
 from tests.real.judge import eventually
 from tests.real.power_cut import BOOTED_FOR
+from tests.real.responder import RealResponder, config
 from tests.real.workloads import within
 from tests.real.writer import Writer
 from tests.support.lost_pages import LOSE
@@ -24,8 +24,8 @@ tail -n 8 /var/log/pods/kube-system_etcd-*/etcd/*.log | cut -c -400
 
 
 @pytest.mark.nodes(1)
-def test_a_damaged_disk_is_salvaged(desk: RealDesk) -> None:
-    lab, api, name = desk.lab, desk.api, unique("vault")
+def test_a_damaged_disk_is_salvaged(responder: RealResponder) -> None:
+    lab, api, name = responder.lab, responder.api, unique("vault")
     (host,) = lab.nodes
     encryption.use_keys(lab, *encryption.keys(lab))
 
@@ -72,7 +72,7 @@ def test_a_damaged_disk_is_salvaged(desk: RealDesk) -> None:
         writer.wait_for(10)
 
     lost = [f"persistentvolumeclaims/{name}/data", f"configmaps/{name}/owner", f"serviceaccounts/{name}/robot"]
-    desk.seen = desk.revision_shown()
+    responder.seen = responder.revision_shown()
     members.kill(lab, host, "systemctl stop kubelet")
     lab.exec(host.name, ["sh", "-ec", LOSE, "lose", *(f"/registry/{key}" for key in lost)], timeout=300, check=True)
     lab.crash(host.name)
@@ -80,10 +80,10 @@ def test_a_damaged_disk_is_salvaged(desk: RealDesk) -> None:
     time.sleep(BOOTED_FOR)
     print(lab.exec(host.name, ["sh", "-c", LOOK]).stdout)
 
-    desk.recommended("investigate")
-    with desk.outage("salvage"):
-        desk.runbook("run", desk.home / "plans/salvage.yaml", "--yes")
-    notes = {note["id"]: note["data"].get("names") for note in desk.lines()[0]["recovered"]["notes"]}
+    responder.recommended("investigate")
+    with responder.outage("salvage"):
+        responder.runbook("run", responder.home / "plans/salvage.yaml", "--yes")
+    notes = {note["id"]: note["data"].get("names") for note in responder.lines()[0]["recovered"]["notes"]}
     print(notes)
     assert set(lost) <= set(notes["missing"])
     assert f"persistentvolumes/{name}" in notes["retained"]
@@ -99,7 +99,7 @@ def test_a_damaged_disk_is_salvaged(desk: RealDesk) -> None:
     api.apply(*within(name, claim))
     api.kubectl("patch", f"pv/{name}", "--type=merge", "-p", '{"spec":{"claimRef":{"uid":null}}}')
     volume_is("Bound")
-    desk.judge("salvage")
-    desk.runbook("finish", "--yes")
+    responder.judge("salvage")
+    responder.runbook("finish", "--yes")
     api.delete("namespace", name)
     api.delete("pv", name)

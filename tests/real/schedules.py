@@ -21,9 +21,9 @@ from tests.bench.tampering import Signed
 from tests.real import shipped
 from tests.real.api import Api, Json, namespace, unique
 from tests.real.building import etcd_image
-from tests.real.desk import RealDesk
 from tests.real.judge import NOTES, eventually
 from tests.real.lab import USER
+from tests.real.responder import RealResponder
 from tests.real.writer import Writer
 from tests.stores import signing
 from tests.stores.servers import BUCKET, S3
@@ -58,11 +58,11 @@ class LabS3(S3):
 
 
 @pytest.fixture
-def s3(desk: RealDesk, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabS3]:
-    server = LabS3(desk.home)
-    desk.lab.in_operator(server.start)
+def s3(responder: RealResponder, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabS3]:
+    server = LabS3(responder.home)
+    responder.lab.in_operator(server.start)
     try:
-        desk.lab.in_operator(server.make_bucket)
+        responder.lab.in_operator(server.make_bucket)
         for name, value in server.variables.items():
             monkeypatch.setenv(name, value)
         yield server
@@ -71,16 +71,18 @@ def s3(desk: RealDesk, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabS3]:
 
 
 @pytest.fixture
-def space(desk: RealDesk, s3: LabS3) -> Iterator[str]:
+def space(responder: RealResponder, s3: LabS3) -> Iterator[str]:
     """A namespace whose Secret `store` has the store's credentials. Its pods' logs are printed at the end."""
     name = unique("runbook")
-    desk.api.apply(namespace(name), entries(name, "store", s3.variables))
+    responder.api.apply(namespace(name), entries(name, "store", s3.variables))
     yield name
-    print(desk.api.kubectl("-n", name, "get", "cronjobs,jobs,pods,events"))
-    for pod in desk.api.kubectl("-n", name, "get", "pods", "-o", "name").split():
-        logs = desk.lab.exec("operator", [*desk.api.argv, "-n", name, "logs", "--all-containers", "--prefix", pod])
+    print(responder.api.kubectl("-n", name, "get", "cronjobs,jobs,pods,events"))
+    for pod in responder.api.kubectl("-n", name, "get", "pods", "-o", "name").split():
+        logs = responder.lab.exec(
+            "operator", [*responder.api.argv, "-n", name, "logs", "--all-containers", "--prefix", pod]
+        )
         print(logs.stdout, logs.stderr)
-    desk.api.kubectl("delete", "namespace", name, "--wait=false")
+    responder.api.kubectl("delete", "namespace", name, "--wait=false")
 
 
 def entries(space: str, name: str, data: dict[str, str]) -> Json:
@@ -94,12 +96,12 @@ def document(file: Path, kind: str, spec: Json) -> Path:
     return file
 
 
-def load_image(desk: RealDesk, *hosts: Host) -> None:
+def load_image(responder: RealResponder, *hosts: Host) -> None:
     image = shipped.image()
 
     def load(host: Host) -> None:
         with image.open("rb") as archive:
-            argv = desk.lab.argv(host.name, ["ctr", "-n", "k8s.io", "images", "import", "-"])
+            argv = responder.lab.argv(host.name, ["ctr", "-n", "k8s.io", "images", "import", "-"])
             subprocess.run(argv, stdin=archive, check=True, timeout=600)
 
     with ThreadPoolExecutor(len(hosts)) as pool:
@@ -111,8 +113,8 @@ def soon() -> str:
     return f"{(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=90)).minute} * * * *"
 
 
-def apply_rendered(desk: RealDesk, *command: str | Path) -> None:
-    desk.api.kubectl("apply", "--warnings-as-errors", "-f", "-", input=desk.runbook(*command).stdout)
+def apply_rendered(responder: RealResponder, *command: str | Path) -> None:
+    responder.api.kubectl("apply", "--warnings-as-errors", "-f", "-", input=responder.runbook(*command).stdout)
 
 
 def ended_job(api: Api, space: str, cronjob: str, within: float) -> tuple[str, Json]:
@@ -130,75 +132,83 @@ def ended_job(api: Api, space: str, cronjob: str, within: float) -> tuple[str, J
     return ends()[0]
 
 
-def report(desk: RealDesk, s3: LabS3, prefix: str, signed: Signed) -> dict[str, tuple[str, list[str]]]:
+def report(responder: RealResponder, s3: LabS3, prefix: str, signed: Signed) -> dict[str, tuple[str, list[str]]]:
     """By cluster, the state that the evidence in the store proves, and what failed."""
     store = s3.store(prefix)
     options = ("--endpoint", store["endpoint"], "--region", store["region"], "--allowed-signers", signed.allowed)
-    rows = json.loads(desk.runbook("fleet", "report", store["url"], *options, "--output=json").stdout)["clusters"]
+    rows = json.loads(responder.runbook("fleet", "report", store["url"], *options, "--output=json").stdout)["clusters"]
     return {row["cluster"]: (row["state"], row["newest"]["failed"]) for row in rows}
 
 
-def restore_from(desk: RealDesk, s3: LabS3, choice: str, prefix: str = "test", **snapshot: object) -> None:
-    desk.init("member://freshest", identity=desk.identity)
-    plan, store = yaml.safe_load(desk.plan.read_text()), s3.store(prefix)
+def restore_from(responder: RealResponder, s3: LabS3, choice: str, prefix: str = "test", **snapshot: object) -> None:
+    responder.init("member://freshest", identity=responder.identity)
+    plan, store = yaml.safe_load(responder.plan.read_text()), s3.store(prefix)
     plan["spec"]["snapshot"] |= {"from": f"{store.pop('url')}?{choice}", "store": store, **snapshot}
-    desk.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
-    with desk.outage("run"):
-        desk.runbook("run", desk.plan, "--yes")
+    responder.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
+    with responder.outage("run"):
+        responder.runbook("run", responder.plan, "--yes")
 
 
-def test_cronjob(desk: RealDesk, s3: LabS3, space: str) -> None:
+def test_cronjob(responder: RealResponder, s3: LabS3, space: str) -> None:
     """The backup CronJob stores a snapshot, the drill's CronJob proves it, and a restore uses it."""
-    load_image(desk, *desk.lab.hosts)
+    load_image(responder, *responder.lab.hosts)
     pod = {"namespace": space, "image": shipped.IMAGE, "secret": "store"}
-    with Writer(desk.lab) as earlier:
+    with Writer(responder.lab) as earlier:
         earlier.wait_for(20)
-    schedule = {**pod, "cron": soon(), "etcdImage": etcd_image(desk.lab.spec["etcd"])[0]}
-    desk.write_backup(store=s3.store("test"), schedule=schedule)
-    apply_rendered(desk, "snapshot", "schedule", desk.backup, "--only", "cronjob")
-    assert ended_job(desk.api, space, "etcd-backup-test", 300)[0] == "Complete"
-    (stored,) = desk.listed()["snapshots"]
-    assert (stored["verified"] != "", stored["member"] in [host.name for host in desk.lab.nodes]) == (True, True)
+    schedule = {**pod, "cron": soon(), "etcdImage": etcd_image(responder.lab.spec["etcd"])[0]}
+    responder.write_backup(store=s3.store("test"), schedule=schedule)
+    apply_rendered(responder, "snapshot", "schedule", responder.backup, "--only", "cronjob")
+    assert ended_job(responder.api, space, "etcd-backup-test", 300)[0] == "Complete"
+    (stored,) = responder.listed()["snapshots"]
+    assert (stored["verified"] != "", stored["member"] in [host.name for host in responder.lab.nodes]) == (True, True)
 
-    signed = Signed(desk.home / "keys")
-    keys = {"age": desk.identity.read_text(), "sign": (signed.folder / "key").read_text()}
-    desk.api.apply(entries(space, "keys", keys))
+    signed = Signed(responder.home / "keys")
+    keys = {"age": responder.identity.read_text(), "sign": (signed.folder / "key").read_text()}
+    responder.api.apply(entries(space, "keys", keys))
     drill = {"store": s3.store("test"), "snapshot": {"identityFile": f"{KEYS}/age"}, "level": "data"}
     drill |= {"evidence": {"sign": f"{KEYS}/sign"}}
     drill |= {"schedule": {**pod, "keys": "keys", "cron": soon(), "deadline": "30m"}}
     apply_rendered(
-        desk, "drill", "schedule", document(desk.home / "drill.yaml", "EtcdDrill", drill), "--only", "cronjob"
+        responder, "drill", "schedule", document(responder.home / "drill.yaml", "EtcdDrill", drill), "--only", "cronjob"
     )
-    with Writer(desk.lab) as later:
+    with Writer(responder.lab) as later:
         later.wait_for(20)
-    assert ended_job(desk.api, space, "etcd-drill-test", 300)[0] == "Complete"
-    assert report(desk, s3, "test", signed) == {"test": ("proven", [])}
+    assert ended_job(responder.api, space, "etcd-drill-test", 300)[0] == "Complete"
+    assert report(responder, s3, "test", signed) == {"test": ("proven", [])}
 
-    restore_from(desk, s3, "latest=verified")
+    restore_from(responder, s3, "latest=verified")
     assert (earlier.lost(), later.lost()) == (set(), set(later.acknowledged))
-    desk.judge("run")
-    desk.runbook("finish", "--yes")
+    responder.judge("run")
+    responder.runbook("finish", "--yes")
 
 
-def test_fleet(desk: RealDesk, s3: LabS3, space: str) -> None:
+def test_fleet(responder: RealResponder, s3: LabS3, space: str) -> None:
     """The Indexed Job drills signed backups. Two bad ones fail alone, and an evicted pod is retried."""
-    api, signed, pods = desk.api, Signed(desk.home / "keys"), f"/api/v1/namespaces/{space}/pods"
-    load_image(desk, desk.lab.hosts[-1])
+    api, signed, pods = responder.api, Signed(responder.home / "keys"), f"/api/v1/namespaces/{space}/pods"
+    load_image(responder, responder.lab.hosts[-1])
     api.kubectl(
         "label", "namespace", space, *(f"pod-security.kubernetes.io/{how}=restricted" for how in ("enforce", "warn"))
     )
-    desk.lab.snapshot(desk.snapshot)
-    backup, names = yaml.safe_load(desk.write_backup().read_text()), [f"cluster-{n}" for n in range(CLUSTERS)]
+    responder.lab.snapshot(responder.snapshot)
+    backup, names = yaml.safe_load(responder.write_backup().read_text()), [f"cluster-{n}" for n in range(CLUSTERS)]
     for index, name in enumerate(names):
         backup["metadata"]["name"] = name
         backup["spec"] |= {"store": s3.store(name), "sign": "" if index == UNSIGNED else str(signed.folder / "key")}
-        desk.backup.write_text(yaml.safe_dump(backup))
-        pushed = desk.runbook(
-            "snapshot", "push", desk.snapshot, desk.backup, "--etcd", desk.lab.spec["etcd"], "--output=json"
+        responder.backup.write_text(yaml.safe_dump(backup))
+        pushed = responder.runbook(
+            "snapshot",
+            "push",
+            responder.snapshot,
+            responder.backup,
+            "--etcd",
+            responder.lab.spec["etcd"],
+            "--output=json",
         )
         if index == DAMAGED:
-            damage(desk, s3, f"{name}/{json.loads(pushed.stdout)['name']}")
-    api.apply(entries(space, "keys", {"age": desk.identity.read_text(), "sign": (signed.folder / "key").read_text()}))
+            damage(responder, s3, f"{name}/{json.loads(pushed.stdout)['name']}")
+    api.apply(
+        entries(space, "keys", {"age": responder.identity.read_text(), "sign": (signed.folder / "key").read_text()})
+    )
     public = (signed.folder / "key.pub").read_text().strip()
     schedule = {"namespace": space, "image": shipped.IMAGE, "secret": "store", "keys": "keys", "cron": soon()}
     fleet = {
@@ -213,11 +223,13 @@ def test_fleet(desk: RealDesk, s3: LabS3, space: str) -> None:
         return api.items(f"{pods}?labelSelector=batch.kubernetes.io/job-completion-index%3D0")
 
     def drilling() -> str:
-        return "" if desk.lab.exec(desk.lab.hosts[-1].name, ["sh", "-c", WORKERS]).stdout == "2\n" else "not yet"
+        return (
+            "" if responder.lab.exec(responder.lab.hosts[-1].name, ["sh", "-c", WORKERS]).stdout == "2\n" else "not yet"
+        )
 
     s3.freeze()  # so that the first pods are still at work
     try:
-        apply_rendered(desk, "fleet", "schedule", document(desk.home / "fleet.yaml", "Fleet", fleet))
+        apply_rendered(responder, "fleet", "schedule", document(responder.home / "fleet.yaml", "Fleet", fleet))
         eventually("the first two drills wait for the store", drilling, 180)
         evicted = first()[0]["metadata"]["name"]
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": evicted}}
@@ -235,15 +247,15 @@ def test_fleet(desk: RealDesk, s3: LabS3, space: str) -> None:
     assert first()[0]["metadata"]["annotations"]["batch.kubernetes.io/job-index-failure-count"] == "1"
     wanted: dict[str, tuple[str, list[str]]] = dict.fromkeys(names, ("proven", []))
     wanted |= {names[DAMAGED]: ("failed", ["snapshot-altered"]), names[UNSIGNED]: ("failed", ["snapshot-not-signed"])}
-    assert report(desk, s3, "evidence", signed) == wanted
+    assert report(responder, s3, "evidence", signed) == wanted
     NOTES.append(f"indexes {status['completedIndexes']} are complete, and {status['failedIndexes']} have failed")
 
 
-def damage(desk: RealDesk, s3: LabS3, key: str) -> None:
+def damage(responder: RealResponder, s3: LabS3, key: str) -> None:
     """Change one bit of an object."""
-    data = bytearray(desk.lab.in_operator(lambda: signing.s3(s3.port, s3.keys, "GET", f"/{BUCKET}/{key}")))
+    data = bytearray(responder.lab.in_operator(lambda: signing.s3(s3.port, s3.keys, "GET", f"/{BUCKET}/{key}")))
     data[len(data) // 2] ^= 1
-    desk.lab.in_operator(lambda: s3.put(key, bytes(data)))
+    responder.lab.in_operator(lambda: s3.put(key, bytes(data)))
 
 
 class Machine:
@@ -251,8 +263,8 @@ class Machine:
 
     METRICS = "/var/lib/textfiles"
 
-    def __init__(self, desk: RealDesk) -> None:
-        self.lab, self.name = desk.lab, desk.lab.hosts[-1].name
+    def __init__(self, responder: RealResponder) -> None:
+        self.lab, self.name = responder.lab, responder.lab.hosts[-1].name
         self.units: list[str] = []
 
     def run(self, *argv: str) -> str:
@@ -302,8 +314,8 @@ class Machine:
 
 
 @pytest.fixture
-def machine(desk: RealDesk, s3: LabS3) -> Iterator[Machine]:
-    found = Machine(desk)
+def machine(responder: RealResponder, s3: LabS3) -> Iterator[Machine]:
+    found = Machine(responder)
     found.run("useradd", "--system", "--home-dir", "/var/lib/runbook", "--shell", "/usr/sbin/nologin", "runbook")
     found.run("install", "-d", "-o", "runbook", found.METRICS)
     found.put("/usr/local/bin/runbook", shipped.program().read_bytes(), "755", "root")
@@ -320,56 +332,58 @@ def machine(desk: RealDesk, s3: LabS3) -> Iterator[Machine]:
     found.run("userdel", "runbook")
 
 
-def test_timers(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
-    rendered_units(desk, s3, machine)
-    printed_commands(desk, s3, machine)
+def test_timers(responder: RealResponder, s3: LabS3, machine: Machine) -> None:
+    rendered_units(responder, s3, machine)
+    printed_commands(responder, s3, machine)
 
 
-def rendered_units(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
+def rendered_units(responder: RealResponder, s3: LabS3, machine: Machine) -> None:
     """Timers save and drill, and the follower's service survives SIGKILL. Then a restore uses the signed log."""
-    lab, signed, tools = desk.lab, Signed(desk.home / "keys"), "/opt/etcd"
+    lab, signed, tools = responder.lab, Signed(responder.home / "keys"), "/opt/etcd"
     for name in toolchain.ETCD:
-        machine.put(f"{tools}/{name}", (desk.tools() / name).read_bytes(), "755", "root")
+        machine.put(f"{tools}/{name}", (responder.tools() / name).read_bytes(), "755", "root")
     files = {"identityFile": lab.identity, "knownHostsFile": lab.known_hosts}
     ssh = {key: machine.put(f"{KEYS}/{file.name}", file.read_bytes(), "600") for key, file in files.items()}
     sign = machine.put(f"{KEYS}/sign", (signed.folder / "key").read_bytes(), "600")
     both = {"store": s3.store("test"), "metrics": machine.METRICS}
     every = {"cron": "*/5 * * * *", "deadline": "4m"}
-    desk.write_backup(**both, ssh=ssh, sign=sign, tools={"upload": tools}, follow={"every": "2s"}, schedule=every)
-    machine.install("snapshot", "schedule", machine.put("/etc/runbook/backup.yaml", desk.backup.read_bytes(), "644"))
+    responder.write_backup(**both, ssh=ssh, sign=sign, tools={"upload": tools}, follow={"every": "2s"}, schedule=every)
+    machine.install(
+        "snapshot", "schedule", machine.put("/etc/runbook/backup.yaml", responder.backup.read_bytes(), "644")
+    )
     machine.fire("runbook-snapshot-test")
     assert machine.metric("snapshot_last_run_success") == 1
 
     required = {"require": "signed", "signedBy": [(signed.folder / "key.pub").read_text().strip()]}
-    snapshot = {"identityFile": machine.put(f"{KEYS}/age", desk.identity.read_bytes(), "600"), **required}
+    snapshot = {"identityFile": machine.put(f"{KEYS}/age", responder.identity.read_bytes(), "600"), **required}
     drill = {**both, "snapshot": snapshot, "level": "data", "tools": {"etcd": tools}, "evidence": {"sign": sign}}
-    plan = document(desk.home / "drill.yaml", "EtcdDrill", drill)
+    plan = document(responder.home / "drill.yaml", "EtcdDrill", drill)
     machine.install("drill", "schedule", machine.put("/etc/runbook/drill.yaml", plan.read_bytes(), "644"))
     machine.fire("etcd-drill-test")
     assert machine.metric("drill_last_run_success") == 1
-    assert report(desk, s3, "test", signed) == {"test": ("proven", [])}
+    assert report(responder, s3, "test", signed) == {"test": ("proven", [])}
 
     follower = "runbook-follow-test.service"
     machine.run("systemctl", "enable", "--now", follower)
-    machine.wait_until_shipped(desk.revision_shown())
+    machine.wait_until_shipped(responder.revision_shown())
     machine.run("systemctl", "kill", "--signal=SIGKILL", follower)
     with Writer(lab) as writer:
         writer.wait_for(40)
-    machine.wait_until_shipped(desk.revision_shown())
+    machine.wait_until_shipped(responder.revision_shown())
     assert machine.shown(follower, "NRestarts") == "1"
     machine.run("systemctl", "stop", follower)
     assert machine.shown(follower, "Result") == "success"
     with Writer(lab) as later:
         later.wait_for(10)
-    restore_from(desk, s3, "latest", **required)
+    restore_from(responder, s3, "latest", **required)
     assert (writer.lost(), later.lost()) == (set(), set(later.acknowledged))
-    desk.judge("run")
-    desk.runbook("finish", "--yes")
+    responder.judge("run")
+    responder.runbook("finish", "--yes")
 
 
-def printed_commands(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
+def printed_commands(responder: RealResponder, s3: LabS3, machine: Machine) -> None:
     """A user runs the script of `schedule -o` thrice, with RHEL's secure_path. Only the units write to the store."""
-    lab, store, metrics = desk.lab, s3.store("printed"), f"{HOME}/metrics"
+    lab, store, metrics = responder.lab, s3.store("printed"), f"{HOME}/metrics"
     machine.put(RHEL, b'Defaults secure_path="/sbin:/bin:/usr/sbin:/usr/bin"\n', "440", "root")
     init = ["runbook", "init", "--kind=backup", "--name=printed", f"--metrics={metrics}", "-o", "backup.yaml"]
     init += [f"--store={store['url']}", f"--endpoint={store['endpoint']}", f"--region={store['region']}"]
@@ -401,12 +415,12 @@ def printed_commands(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
 
     with Writer(lab) as writer:
         writer.wait_for(20)
-    machine.wait_until_shipped(desk.revision_shown(), metrics)
+    machine.wait_until_shipped(responder.revision_shown(), metrics)
     machine.run("systemctl", "stop", *lasting, "runbook-snapshot-printed.service")
     with Writer(lab) as later:
         later.wait_for(10)
-    desk.identity.write_text(machine.run("cat", f"{HOME}/backup.key"))
-    restore_from(desk, s3, "latest", "printed")
+    responder.identity.write_text(machine.run("cat", f"{HOME}/backup.key"))
+    restore_from(responder, s3, "latest", "printed")
     assert (writer.lost(), later.lost()) == (set(), set(later.acknowledged))
-    desk.judge("run")
-    desk.runbook("finish", "--yes")
+    responder.judge("run")
+    responder.runbook("finish", "--yes")

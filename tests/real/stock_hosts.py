@@ -17,8 +17,8 @@ from runbook.lab.layout import Host
 from tests.lab.newcomer import HOSTS, newcomer
 from tests.real.building import ensure
 from tests.real.cluster import is_serving
-from tests.real.desk import RealDesk
 from tests.real.judge import eventually, kubelet_of_worker
+from tests.real.responder import RealResponder
 from tests.support.etcd_settings import CONFIG, into_config_file, into_variables
 
 pytestmark = pytest.mark.real
@@ -39,64 +39,64 @@ def left_traces(lab: Lab) -> list[str]:
     return [sh(lab, host, TRACES) for host in lab.nodes]
 
 
-def assert_previews_find_the_tools(desk: RealDesk, *options: str | Path) -> None:
+def assert_previews_find_the_tools(responder: RealResponder, *options: str | Path) -> None:
     """Type what the README says, and edit nothing. No check minds the tools, and no host is changed."""
-    before = left_traces(desk.lab)
-    desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan, *options)
-    assert not {"Tools", "EtcdTools", "StepCommands"} & set(desk.warnings())
-    assert left_traces(desk.lab) == before
+    before = left_traces(responder.lab)
+    responder.runbook("init", *responder.hosts(), "--snapshot", responder.snapshot, "-o", responder.plan, *options)
+    assert not {"Tools", "EtcdTools", "StepCommands"} & set(responder.warnings())
+    assert left_traces(responder.lab) == before
 
 
-def test_stock(desk: RealDesk) -> None:
+def test_stock(responder: RealResponder) -> None:
     """No host has etcdctl or etcdutl. A backup, a drill and the restore of a dead cluster use those of the image.
 
     The responder has only an SSH configuration, and types only `init` and `run`.
     """
-    assert not any(sh(desk.lab, host, "command -v etcdctl; command -v etcdutl; :") for host in desk.lab.nodes)
-    before = desk.left()
-    desk.take_snapshot()
-    desk.store.mkdir(mode=0o700)
-    desk.write_backup()
-    assert desk.saved()["revision"] <= desk.revision_shown()
-    one = desk.hosts()[2 * (len(desk.lab.nodes) - 1) :]
-    fetched = desk.runbook("drill", "fetch-etcd", *one, "-o", desk.home / "etcd")
-    assert desk.lab.spec["etcd"] in fetched.stdout
-    assert (desk.home / "etcd/etcdutl").read_bytes() == (desk.tools() / "etcdutl").read_bytes()
-    kubelet = kubelet_of_worker(desk.lab)
-    desk.destroy()
-    assert_previews_find_the_tools(desk)
-    desk.plan.unlink()
-    with newcomer(desk.lab, desk.home) as user:
-        traces = left_traces(desk.lab)
-        user.runbook("init", *HOSTS, "--snapshot", desk.snapshot, "-o", "plan.yaml")
-        assert left_traces(desk.lab) == traces
-        with desk.outage("run"):
+    assert not any(sh(responder.lab, host, "command -v etcdctl; command -v etcdutl; :") for host in responder.lab.nodes)
+    before = responder.left()
+    responder.take_snapshot()
+    responder.store.mkdir(mode=0o700)
+    responder.write_backup()
+    assert responder.saved()["revision"] <= responder.revision_shown()
+    one = responder.hosts()[2 * (len(responder.lab.nodes) - 1) :]
+    fetched = responder.runbook("drill", "fetch-etcd", *one, "-o", responder.home / "etcd")
+    assert responder.lab.spec["etcd"] in fetched.stdout
+    assert (responder.home / "etcd/etcdutl").read_bytes() == (responder.tools() / "etcdutl").read_bytes()
+    kubelet = kubelet_of_worker(responder.lab)
+    responder.destroy()
+    assert_previews_find_the_tools(responder)
+    responder.plan.unlink()
+    with newcomer(responder.lab, responder.home) as user:
+        traces = left_traces(responder.lab)
+        user.runbook("init", *HOSTS, "--snapshot", responder.snapshot, "-o", "plan.yaml")
+        assert left_traces(responder.lab) == traces
+        with responder.outage("run"):
             user.runbook("run", "plan.yaml", "--yes")
-        assert desk.era() == "kept"
-        desk.judge("run")
+        assert responder.era() == "kept"
+        responder.judge("run")
         user.runbook("finish", "--yes")
-    assert kubelet_of_worker(desk.lab) != kubelet, "the worker was found in the snapshot, and reached too"
-    assert desk.left() == before
+    assert kubelet_of_worker(responder.lab) != kubelet, "the worker was found in the snapshot, and reached too"
+    assert responder.left() == before
 
 
-def test_new_user(desk: RealDesk) -> None:
+def test_new_user(responder: RealResponder) -> None:
     """All data is destroyed. A responder with only an SSH configuration types `triage`, and runs its plan."""
-    early, late = desk.snapshot_between_writers()
-    desk.destroy()
-    with newcomer(desk.lab, desk.home) as user:
-        said = user.runbook("triage", *HOSTS, "--snapshot", desk.snapshot, "-o", "plans", "--output=json")
+    early, late = responder.snapshot_between_writers()
+    responder.destroy()
+    with newcomer(responder.lab, responder.home) as user:
+        said = user.runbook("triage", *HOSTS, "--snapshot", responder.snapshot, "-o", "plans", "--output=json")
         report = json.loads(said)
         assert report["recommended"] == "snapshot"
-        with desk.outage("run"):
+        with responder.outage("run"):
             user.runbook("run", report["ways"][0]["plan"], "--yes")
         assert (early.lost(), late.stored()) == (set(), {})
-        desk.judge("run")
+        responder.judge("run")
         user.runbook("finish", "--yes")
 
 
-def test_kubelet_errors(desk: RealDesk) -> None:
+def test_kubelet_errors(responder: RealResponder) -> None:
     """One kubelet has a flag that it does not know, and another refuses a manifest. Triage quotes both logs."""
-    lab, (_, second, third) = desk.lab, desk.lab.nodes
+    lab, (_, second, third) = responder.lab, responder.lab.nodes
     files = {second: "/var/lib/kubelet/kubeadm-flags.env", third: "/etc/kubernetes/manifests/kube-scheduler.yaml"}
     broken = {second: "KUBELET_KUBEADM_ARGS=--removed-flag", third: " misindented: ["}
     originals = {host: sh(lab, host, f"cat {file}") for host, file in files.items()}
@@ -105,7 +105,7 @@ def test_kubelet_errors(desk: RealDesk) -> None:
         for host, file in files.items():
             sh(lab, host, f"cat >> {file}; systemctl restart kubelet", f"\n{broken[host]}\n")
         eventually("the kubelet ends the pod", lambda: sh(lab, third, scheduler))
-        why = desk.recommended("investigate")["why"]
+        why = responder.recommended("investigate")["why"]
     finally:
         for host, file in files.items():
             sh(lab, host, f"cat > {file}; systemctl restart kubelet", originals[host])
@@ -114,17 +114,17 @@ def test_kubelet_errors(desk: RealDesk) -> None:
     assert "couldn't parse as pod" in why
 
 
-def test_idle(desk: RealDesk) -> None:
+def test_idle(responder: RealResponder) -> None:
     """Nobody uses the cluster. All that it writes by itself is a heartbeat, and none of that counts as lost."""
-    lab = desk.lab
+    lab = responder.lab
 
     def counted() -> str:
-        lab.snapshot(desk.snapshot)
-        desk.init()
-        revision = desk.revision_shown()
+        lab.snapshot(responder.snapshot)
+        responder.init()
+        revision = responder.revision_shown()
         time.sleep(HEARTBEAT)
-        assert desk.revision_shown() > revision
-        found = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json").stdout)["findings"]
+        assert responder.revision_shown() > revision
+        found = json.loads(responder.runbook("preview", "--check", responder.plan, "--output=json").stdout)["findings"]
         loss = [one for one in found if one["check"] == "WhatIsLost"]
         assert loss
         return "; ".join(one["saw"] for one in loss if one["severity"] != "ok")
@@ -169,10 +169,10 @@ def without_crictl(lab: Lab) -> Iterator[None]:
             sh(lab, host, "touch /usr/bin/crictl && mount --bind /run/crictl /usr/bin/crictl && umount /run/crictl")
 
 
-def test_customised(desk: RealDesk) -> None:
+def test_customised(responder: RealResponder) -> None:
     """One etcd has a configuration file, one has variables, an API server has one address, and no host has crictl."""
-    lab, (first, second, third) = desk.lab, desk.lab.nodes
-    uploads = desk.home / "uploads"
+    lab, (first, second, third) = responder.lab, responder.lab.nodes
+    uploads = responder.home / "uploads"
     uploads.mkdir()
     (uploads / "crictl").symlink_to(ensure(lab.spec["kubernetes"][1:], lab.spec["etcd"][:3]).programs["crictl"])
     edits: dict[tuple[Host, str], Callable[[dict[str, Any]], object]] = {
@@ -183,12 +183,12 @@ def test_customised(desk: RealDesk) -> None:
         ),
     }
     with edited(lab, edits):
-        desk.take_snapshot()
+        responder.take_snapshot()
         with without_crictl(lab):
-            assert "cri-tools" in desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot).stderr
-            assert_previews_find_the_tools(desk, "--tools", uploads)
-            with desk.outage("run"):
-                desk.runbook("run", desk.plan, "--yes")
-            assert desk.era() == "kept"
-            desk.runbook("finish", "--yes")
-        desk.judge("run")
+            assert "cri-tools" in responder.runbook("init", *responder.hosts(), "--snapshot", responder.snapshot).stderr
+            assert_previews_find_the_tools(responder, "--tools", uploads)
+            with responder.outage("run"):
+                responder.runbook("run", responder.plan, "--yes")
+            assert responder.era() == "kept"
+            responder.runbook("finish", "--yes")
+        responder.judge("run")

@@ -8,9 +8,9 @@ import pytest
 
 from tests.lab.kit import BUMP
 from tests.real import members
-from tests.real.desk import RUN, RealDesk
 from tests.real.judge import eventually, servers_not_ready
 from tests.real.kubespray import sh
+from tests.real.responder import RUN, RealResponder
 from tests.real.writer import Writer
 
 pytestmark = [pytest.mark.real, pytest.mark.nodes(1, workers=1)]
@@ -19,97 +19,101 @@ START = 180.0
 """Seconds for a control plane to start. A kubelet looks for new manifests every 20."""
 
 
-def kill_after(desk: RealDesk, step: str) -> None:
+def kill_after(responder: RealResponder, step: str) -> None:
     """The run waits for the test between two steps, so no command of it is left on a host."""
-    desk.kill_at(("run", desk.plan, "--yes"), lambda line: (line.get("step"), line.get("to")) == (step, "DONE"))
+    responder.kill_at(
+        ("run", responder.plan, "--yes"), lambda line: (line.get("step"), line.get("to")) == (step, "DONE")
+    )
 
 
-def revive_and_write(desk: RealDesk) -> Writer:
+def revive_and_write(responder: RealResponder) -> Writer:
     """Copy the missing manifests back from the run's directory, as a colleague without runbook would."""
-    saved = f"{RUN}/{desk.lines()[0]['run']}/manifests"
+    saved = f"{RUN}/{responder.lines()[0]['run']}/manifests"
     copy_missing = f'for file in *.yaml; do [ -e "{MANIFESTS}/$file" ] || cp "$file" {MANIFESTS}; done'
-    for host in desk.lab.nodes:
-        sh(desk.lab, host, f"cd {saved} && {copy_missing}")
-    eventually("each API server is ready", lambda: servers_not_ready(desk.lab), within=START)
-    with Writer(desk.lab) as writer:
+    for host in responder.lab.nodes:
+        sh(responder.lab, host, f"cd {saved} && {copy_missing}")
+    eventually("each API server is ready", lambda: servers_not_ready(responder.lab), within=START)
+    with Writer(responder.lab) as writer:
         writer.wait_for(5)
     return writer
 
 
-def refusal(desk: RealDesk, verb: str, code: int | None) -> dict:
+def refusal(responder: RealResponder, verb: str, code: int | None) -> dict:
     """Type the command without a terminal and without consent. It must leave the control plane alone."""
-    before = containers(desk)
-    result = json.loads(desk.runbook(verb, "--output", "json", code=code).stdout.splitlines()[-1])
-    assert containers(desk) == before
+    before = containers(responder)
+    result = json.loads(responder.runbook(verb, "--output", "json", code=code).stdout.splitlines()[-1])
+    assert containers(responder) == before
     return result
 
 
-def containers(desk: RealDesk) -> list[str]:
+def containers(responder: RealResponder) -> list[str]:
     ask = ["crictl", "ps", "-q", "--name", "^(etcd|kube-apiserver)$"]
-    return sorted(word for host in desk.lab.nodes for word in desk.lab.exec(host.name, ask, check=True).stdout.split())
+    return sorted(
+        word for host in responder.lab.nodes for word in responder.lab.exec(host.name, ask, check=True).stdout.split()
+    )
 
 
-def revision_of_etcd(desk: RealDesk) -> int:
-    return members.status(desk.lab, desk.lab.nodes[0]).revision
+def revision_of_etcd(responder: RealResponder) -> int:
+    return members.status(responder.lab, responder.lab.nodes[0]).revision
 
 
-def unnamed(desk: RealDesk, writer: Writer, result: str) -> set[str]:
+def unnamed(responder: RealResponder, writer: Writer, result: str) -> set[str]:
     """The writes that are in none of the lists to which the result refers."""
-    lists = [path.read_text() for path in desk.home.glob("state/runs/*/*.txt") if str(path) in result]
+    lists = [path.read_text() for path in responder.home.glob("state/runs/*/*.txt") if str(path) in result]
     return {name for name in writer.acknowledged if not any(name in text for text in lists)}
 
 
-def test_resume_over_revived_old_data(desk: RealDesk) -> None:
+def test_resume_over_revived_old_data(responder: RealResponder) -> None:
     """`resume` halts until it has consent. The writes are then named and kept, so a rollback brings them back."""
-    before = desk.left()
-    desk.take_snapshot()
-    desk.init()
-    kill_after(desk, "StopEtcd")
-    writer = revive_and_write(desk)
-    assert desk.era() == "lost"
+    before = responder.left()
+    responder.take_snapshot()
+    responder.init()
+    kill_after(responder, "StopEtcd")
+    writer = revive_and_write(responder)
+    assert responder.era() == "lost"
 
-    assert refusal(desk, "resume", code=4)["reference"] == "more-at-stake"
+    assert refusal(responder, "resume", code=4)["reference"] == "more-at-stake"
     assert not writer.lost()
 
-    shown = revision_of_etcd(desk)
-    with desk.outage("resume"):
-        result = desk.runbook("resume", "--yes").stdout
-    desk.judge("resume")
-    assert desk.era() == "kept"
-    assert revision_of_etcd(desk) > shown
+    shown = revision_of_etcd(responder)
+    with responder.outage("resume"):
+        result = responder.runbook("resume", "--yes").stdout
+    responder.judge("resume")
+    assert responder.era() == "kept"
+    assert revision_of_etcd(responder) > shown
     assert writer.lost() == set(writer.acknowledged)
-    assert not unnamed(desk, writer, result)
+    assert not unnamed(responder, writer, result)
 
-    with desk.outage("rollback"):
-        desk.runbook("rollback", "--discard-writes")
-    desk.judge("rollback")
+    with responder.outage("rollback"):
+        responder.runbook("rollback", "--discard-writes")
+    responder.judge("rollback")
     assert not writer.lost()
-    desk.runbook("finish", "--yes")
-    assert desk.left() == before
+    responder.runbook("finish", "--yes")
+    assert responder.left() == before
 
 
-def test_rollback_over_revived_restored_data(desk: RealDesk) -> None:
+def test_rollback_over_revived_restored_data(responder: RealResponder) -> None:
     """The journal knows of no API server on the restored data. Yet `rollback` needs consent, and lowers no revision."""
-    before = desk.left()
-    snapshot_revision = desk.take_snapshot()
-    desk.init()
-    kill_after(desk, "StartEtcd")
-    writer = revive_and_write(desk)
-    assert desk.era() == "kept"
-    assert revision_of_etcd(desk) > snapshot_revision + BUMP // 2
+    before = responder.left()
+    snapshot_revision = responder.take_snapshot()
+    responder.init()
+    kill_after(responder, "StartEtcd")
+    writer = revive_and_write(responder)
+    assert responder.era() == "kept"
+    assert revision_of_etcd(responder) > snapshot_revision + BUMP // 2
 
-    refused = refusal(desk, "rollback", code=None)
+    refused = refusal(responder, "rollback", code=None)
     assert refused["exit_code"] in (2, 4)
     assert any("--discard-writes" in command for command in refused["next"])
     assert not writer.lost()
 
-    shown = revision_of_etcd(desk)
-    with desk.outage("rollback"):
-        result = desk.runbook("rollback", "--discard-writes").stdout
-    desk.judge("rollback")
-    assert desk.era() == "lost", "the old data, with what came after the snapshot"
-    assert revision_of_etcd(desk) > shown
+    shown = revision_of_etcd(responder)
+    with responder.outage("rollback"):
+        result = responder.runbook("rollback", "--discard-writes").stdout
+    responder.judge("rollback")
+    assert responder.era() == "lost", "the old data, with what came after the snapshot"
+    assert revision_of_etcd(responder) > shown
     assert writer.lost() == set(writer.acknowledged)
-    assert not unnamed(desk, writer, result)
-    desk.runbook("finish", "--yes")
-    assert desk.left() == before
+    assert not unnamed(responder, writer, result)
+    responder.runbook("finish", "--yes")
+    assert responder.left() == before

@@ -8,8 +8,8 @@ import pytest
 
 from tests.real import encryption, workloads
 from tests.real.api import is_ready, unique
-from tests.real.desk import RealDesk
 from tests.real.judge import eventually, new_pods
+from tests.real.responder import RealResponder
 from tests.real.writer import Writer
 from tests.support.ledger import Ledger
 
@@ -23,8 +23,8 @@ def not_running(ledger: Ledger) -> str:
     return "" if ready == ["db", "web", "web"] else f"ready are {ready}"
 
 
-def test_a_namespace_is_undeleted(desk: RealDesk) -> None:
-    lab, api = desk.lab, desk.api
+def test_a_namespace_is_undeleted(responder: RealResponder) -> None:
+    lab, api = responder.lab, responder.api
     encryption.use_keys(lab, *encryption.keys(lab))
     new_pods(lab, api)  # API servers refuse much in their first seconds
     ledger = Ledger(api.kubectl, unique("ledger")).open()
@@ -37,10 +37,15 @@ def test_a_namespace_is_undeleted(desk: RealDesk) -> None:
         writer.wait_for(10)
         workloads.delete_namespace(api, ledger.name)
         began = time.monotonic()
-        desk.runbook(
-            "undelete", f"namespace/{ledger.name}", "--host", f"root@{lab.nodes[0].ip}", *desk.hosts()[-4:], "--yes"
+        responder.runbook(
+            "undelete",
+            f"namespace/{ledger.name}",
+            "--host",
+            f"root@{lab.nodes[0].ip}",
+            *responder.hosts()[-4:],
+            "--yes",
         )
-        desk.figures["undelete"] = time.monotonic() - began
+        responder.figures["undelete"] = time.monotonic() - began
         assert available(ledger) == [2, 1], "the command ends once the workloads run"
         writer.wait_for(10)
     assert ledger.state() == before
@@ -48,9 +53,9 @@ def test_a_namespace_is_undeleted(desk: RealDesk) -> None:
     assert ledger.get(f"pv/{ledger.name}")["spec"]["claimRef"]["uid"] == ledger.get("pvc/data-db-0")["metadata"]["uid"]
     assert (writer.unanswered, writer.lost()) == (set(), set())
 
-    desk.runbook("rollback")
+    responder.runbook("rollback")
     assert not ledger.get(f"namespace/{ledger.name}")
-    desk.runbook("finish", "--yes")
+    responder.runbook("finish", "--yes")
     api.kubectl("delete", f"pv/{ledger.name}", f"crd/{ledger.books}")
 
 

@@ -12,15 +12,15 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
-from tests import seeds
 from tests.real import members
 from tests.real.api import Json, unique
 from tests.real.census import census, differences
-from tests.real.desk import RUN, RealDesk
 from tests.real.judge import eventually
 from tests.real.lab import NAME
 from tests.real.quick_api import QuickApi
+from tests.real.responder import RUN, RealResponder
 from tests.real.tenants import GROUP, Tenant, definition
+from tests.support import seeds
 
 pytestmark = pytest.mark.real
 Census = dict[str, list[Json]]
@@ -50,9 +50,9 @@ def api() -> Iterator[QuickApi]:
 
 
 @pytest.fixture
-def desk(api: QuickApi, tmp_path: Path) -> Iterator[RealDesk]:
+def responder(api: QuickApi, tmp_path: Path) -> Iterator[RealResponder]:
     """Any cluster that is up will do. Nobody waits for the end of a tenant."""
-    made = RealDesk(api.lab, tmp_path)
+    made = RealResponder(api.lab, tmp_path)
     try:
         yield made
         if made.lab.exec("m1", ["test", "-e", f"{RUN}.lock"]).returncode == 0:
@@ -84,13 +84,13 @@ def at_rest(tenant: Tenant) -> tuple[Census, set[str]]:
     return taken[-1], former
 
 
-def diagnose(desk: RealDesk, tenant: Tenant) -> None:
+def diagnose(responder: RealResponder, tenant: Tenant) -> None:
     """Print and store what the end of the tenant takes away."""
-    print(f"RUNBOOK_SEED={seeds.SEED}; the journals, before.json and after.json are in {desk.home}")
-    for run in desk.home.glob("state/runs/*"):
-        print(desk.lab.exec("m1", ["sh", "-c", f'grep -H . {RUN}/"$0"/*refusals', run.name]).stdout)
+    print(f"RUNBOOK_SEED={seeds.SEED}; the journals, before.json and after.json are in {responder.home}")
+    for run in responder.home.glob("state/runs/*"):
+        print(responder.lab.exec("m1", ["sh", "-c", f'grep -H . {RUN}/"$0"/*refusals', run.name]).stdout)
     with contextlib.suppress(LabError):
-        (desk.home / "after.json").write_text(json.dumps(census(tenant.api), indent=1))
+        (responder.home / "after.json").write_text(json.dumps(census(tenant.api), indent=1))
         print(tenant.api.get(f"/api/v1/namespaces/{tenant.name}").get("status"))
         print(tenant("get", "all,controllerrevisions,pvc,pv,events"))
 
@@ -114,30 +114,30 @@ def deletion(tenant: Tenant) -> list[str]:
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_seeded_undelete(desk: RealDesk, api: QuickApi, seed: int) -> None:
+def test_seeded_undelete(responder: RealResponder, api: QuickApi, seed: int) -> None:
     tenant = Tenant(api, unique(f"seed{seed}"), seeds.chance(f"undelete {seed}"), seed)
     print(f"{tenant.name} has {[one.name for one in tenant.workloads]}")
     with contextlib.ExitStack() as on_failure:
-        on_failure.callback(diagnose, desk, tenant)
+        on_failure.callback(diagnose, responder, tenant)
         tenant.build()
-        delete_and_undelete(desk, tenant)
+        delete_and_undelete(responder, tenant)
         on_failure.pop_all()
 
 
-def delete_and_undelete(desk: RealDesk, tenant: Tenant) -> None:
-    lab, chance = desk.lab, tenant.chance
+def delete_and_undelete(responder: RealResponder, tenant: Tenant) -> None:
+    lab, chance = responder.lab, tenant.chance
     before, former = at_rest(tenant)
-    (desk.home / "before.json").write_text(json.dumps(before, indent=1))
+    (responder.home / "before.json").write_text(json.dumps(before, indent=1))
     names = deletion(tenant)
-    command = ("undelete", *names, "-n", tenant.name, "--host", f"root@{lab.nodes[0].ip}", *desk.hosts()[-4:])
+    command = ("undelete", *names, "-n", tenant.name, "--host", f"root@{lab.nodes[0].ip}", *responder.hosts()[-4:])
     between = chance.choice(["", "", "compaction", "anew", "anew compaction", "rollback compaction", "rollback"])
     print(f"deleted {names}; in between: {between or 'nothing'}")
     if "rollback" in between:
-        desk.runbook(*command, "--yes")
-        desk.runbook("rollback", "--yes")
+        responder.runbook(*command, "--yes")
+        responder.runbook("rollback", "--yes")
         eventually("its pods are gone", tenant.left)
     elif "compaction" in between:
-        desk.runbook(*command, code=2)
+        responder.runbook(*command, code=2)
     if "anew" in between:
         tenant.apply(
             *([] if names[1:] else [tenant.thing("Namespace", tenant.name)]),
@@ -150,9 +150,9 @@ def delete_and_undelete(desk: RealDesk, tenant: Tenant) -> None:
             "kv/compaction",
             {"revision": members.status(lab, lab.nodes[0]).revision, "physical": True},
         )
-    desk.runbook(*command, "--yes")
+    responder.runbook(*command, "--yes")
 
-    data = [line.get("data", {}) for line in desk.lines()]
+    data = [line.get("data", {}) for line in responder.lines()]
     named = {name for one in data for name in one.get("not_back", ())}
     made_anew = {f"secret/{tenant.name}/db", *([] if names[1:] else [f"namespace/{tenant.name}"])}
     assert named == (made_anew if "anew" in between else set())
@@ -167,9 +167,11 @@ def delete_and_undelete(desk: RealDesk, tenant: Tenant) -> None:
 
     eventually("the cluster is as it was", unnamed, within=8, every=1)
     assert [one["port"] for one in tenant.apply(tenant.service(80), server_side=True)["spec"]["ports"]] == [80]
-    desk.runbook("finish", desk.lines()[0]["run"], "--yes")
-    copies = list(desk.home.glob("state/deleted/*"))
+    responder.runbook("finish", responder.lines()[0]["run"], "--yes")
+    copies = list(responder.home.glob("state/deleted/*"))
     assert len(copies) == (1 if "anew" in between else 0)
     for copy in copies:
-        shown = desk.runbook("snapshot", "extract", copy, f"secret/{tenant.name}/db", "--show-secrets", "--output=json")
+        shown = responder.runbook(
+            "snapshot", "extract", copy, f"secret/{tenant.name}/db", "--show-secrets", "--output=json"
+        )
         assert json.loads(shown.stdout)["items"][0]["data"] == {"password": "b2xk"}

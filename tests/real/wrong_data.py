@@ -10,17 +10,17 @@ import pytest
 
 from tests.real import customs, members
 from tests.real.cluster import is_serving
-from tests.real.desk import RealDesk
 from tests.real.judge import NOTES, eventually, servers_not_ready
 from tests.real.repairs import assert_whole, loop
+from tests.real.responder import RealResponder
 from tests.real.writer import Writer
 
 pytestmark = [pytest.mark.real, pytest.mark.never_restored]
 
 
-def list_only_itself(desk: RealDesk) -> None:
+def list_only_itself(responder: RealResponder) -> None:
     """Give the first node the etcd.yaml of `kubeadm init` or `upgrade` again, if a replacement has changed it."""
-    lab, first, file = desk.lab, desk.lab.nodes[0], f"{customs.MANIFESTS}/etcd.yaml"
+    lab, first, file = responder.lab, responder.lab.nodes[0], f"{customs.MANIFESTS}/etcd.yaml"
     alone = f"--initial-cluster={first.name}=https://{first.ip}:2380"
     edit = f'/--initial-cluster-state/d; s|--initial-cluster=[^" ]*|{alone}|'
     lab.exec(first.name, ["sh", "-ec", 'sed "$0" "$1" > /root/new; mv /root/new "$1"', edit, file], check=True)
@@ -29,19 +29,19 @@ def list_only_itself(desk: RealDesk) -> None:
     eventually("the API servers are ready", lambda: servers_not_ready(lab))
 
 
-def start_empty(desk: RealDesk) -> None:
+def start_empty(responder: RealResponder) -> None:
     """Wipe the first node, whose manifest lists only itself, and wait until it leads a cluster of its own."""
-    lab, first = desk.lab, desk.lab.nodes[0]
+    lab, first = responder.lab, responder.lab.nodes[0]
     members.kill(lab, first, members.WIPE)
     members.outgrow(lab, first, term=0, entries=0)
     assert "/registry/secrets/default/known" not in members.created(lab)
 
 
-def follow(desk: RealDesk, *triage: str) -> list[str]:
+def follow(responder: RealResponder, *triage: str) -> list[str]:
     """Type triage, then the commands of its way, until it recommends nothing. Return the ways."""
     ways: list[str] = []
     while len(ways) < 5:
-        report = json.loads(desk.runbook(*triage, "--output=json").stdout)
+        report = json.loads(responder.runbook(*triage, "--output=json").stdout)
         if report["recommended"] == "nothing":
             break
         ways.append(report["recommended"])
@@ -50,71 +50,73 @@ def follow(desk: RealDesk, *triage: str) -> list[str]:
             if [program, *words[:1]] == ["runbook", "triage"]:
                 triage = tuple(words)
             elif [program, *words[:1]] == ["runbook", "run"]:
-                desk.runbook(*words, "--yes")
+                responder.runbook(*words, "--yes")
             else:
-                desk.paste(command)
-    desk.over = datetime.datetime.now(datetime.UTC)
+                responder.paste(command)
+    responder.over = datetime.datetime.now(datetime.UTC)
     NOTES.append(f"ways: {', '.join(ways)}")
     return ways
 
 
-def test_one_host_named(desk: RealDesk) -> None:
+def test_one_host_named(responder: RealResponder) -> None:
     """The first node is wiped. The responder names only that host, and an old snapshot."""
-    lab, (first, second, third) = desk.lab, desk.lab.nodes
+    lab, (first, second, third) = responder.lab, responder.lab.nodes
     customs.customise(lab)
-    list_only_itself(desk)
-    desk.take_snapshot()
-    named = ("--host", f"root@{first.ip}", *map(str, desk.hosts()[-4:]), "--snapshot", str(desk.snapshot))
+    list_only_itself(responder)
+    responder.take_snapshot()
+    named = ("--host", f"root@{first.ip}", *map(str, responder.hosts()[-4:]), "--snapshot", str(responder.snapshot))
     with Writer(lab, third) as writer:
         writer.wait_for(20)
         if members.status(lab, first).leads:  # a new leader expects nothing of it, and would send it all data again
             members.ask(lab, first, "maintenance/transfer-leadership", {"targetID": members.status(lab, second).member})
         with members.apart(lab, first):
-            start_empty(desk)
+            start_empty(responder)
             writer.wait_for(20)
-        ways = follow(desk, "triage", *named, "-o", str(desk.home / "plans"))
+        ways = follow(responder, "triage", *named, "-o", str(responder.home / "plans"))
         writer.wait_for(10)
     assert "snapshot" not in ways
     assert len({members.status(lab, host).cluster for host in lab.nodes}) == 1
-    assert desk.era() == "lost", "what came after the snapshot is still there"
+    assert responder.era() == "lost", "what came after the snapshot is still there"
     customs.assert_customised(lab)
-    assert_whole(desk, writer)
+    assert_whole(responder, writer)
 
 
-def test_fenced_first(desk: RealDesk) -> None:
+def test_fenced_first(responder: RealResponder) -> None:
     """Two disks are wiped, and the third host's certificates have expired. The first run ends the empty cluster."""
-    lab, (first, second, third) = desk.lab, desk.lab.nodes
+    lab, (first, second, third) = responder.lab, responder.lab.nodes
     customs.customise(lab)
-    list_only_itself(desk)
+    list_only_itself(responder)
     # The namespace `default` exists in an empty cluster too.
     with Writer(lab, third) as before, Writer(lab, into="default") as anywhere:
         before.wait_for(40)
-        desk.seen = desk.revision_shown()
+        responder.seen = responder.revision_shown()
         members.kill(lab, second, members.WIPE)
         before.wait_for(10)
         members.expire(lab, third)
-        start_empty(desk)
-        let_the_admin_in(desk)
+        start_empty(responder)
+        let_the_admin_in(responder)
         anywhere.wait_for(5)
-        report = json.loads(desk.runbook("triage", *desk.hosts(), "-o", desk.home / "plans", "--output=json").stdout)
-        desk.runbook("run", report["ways"][0]["plan"], "--yes")
+        report = json.loads(
+            responder.runbook("triage", *responder.hosts(), "-o", responder.home / "plans", "--output=json").stdout
+        )
+        responder.runbook("run", report["ways"][0]["plan"], "--yes")
         until_then = set(anywhere.acknowledged)
         assert not is_serving(lab, first)
         assert not customs.fifth_pod(lab, first), "it would keep the virtual IP"
         lab.crash(first.name)
         lab.boot(first.name)
-        loop(desk)
+        loop(responder)
         anywhere.wait_for(20)
     assert anywhere.lost(), "the empty cluster did take writes"
     assert anywhere.lost() <= until_then
     NOTES.append(f"{len(anywhere.lost())} writes to the empty cluster are lost, none after the first run")
     customs.assert_customised(lab)
-    assert_whole(desk, before)
+    assert_whole(responder, before)
 
 
-def let_the_admin_in(desk: RealDesk) -> None:
+def let_the_admin_in(responder: RealResponder) -> None:
     """Restart the API server on the empty etcd, and give the writer its rights there, which kubeadm had bound."""
-    lab, first = desk.lab, desk.lab.nodes[0]
+    lab, first = responder.lab, responder.lab.nodes[0]
     lab.exec(first.name, ["sh", "-c", members.KILL.replace("^etcd$", "^kube-apiserver$")], check=True)
     kubectl = ["kubectl", "--kubeconfig=/etc/kubernetes/super-admin.conf", f"--server=https://{first.ip}:6443"]
     bind = ["create", "clusterrolebinding", "admins", "--clusterrole=cluster-admin", "--group=kubeadm:cluster-admins"]

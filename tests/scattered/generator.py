@@ -13,8 +13,8 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
-from tests import seeds
 from tests.scattered.pool import CLONES, HOUR, OURS, ROLLED_BACK_AFTER, Pool, State, copy_disk
+from tests.support import seeds
 from tests.support.cron_backups import tar
 
 NAMED = "named"
@@ -151,12 +151,12 @@ class _Generator:
         self.hosts = list(pool.peers)
         self.line = list(pool.states["first"])
         self.is_tidy = seed % 5 == 0  # one history, and no file that was copied or made by hand
-        life = self.one_of("", "", "new-ca") if self.is_tidy else self.one_of("", "", "", "", *OURS[1:])
-        if life == "rolled-back":
+        simulation = self.one_of("", "", "new-ca") if self.is_tidy else self.one_of("", "", "", "", *OURS[1:])
+        if simulation == "rolled-back":
             self.line += pool.states["bumped"][:ROLLED_BACK_AFTER]
-        if life:
-            self.line += pool.states[life][: self.chance.randint(1, 10)]
-        self.scene.has_new_ca = life == "new-ca"
+        if simulation:
+            self.line += pool.states[simulation][: self.chance.randint(1, 10)]
+        self.scene.has_new_ca = simulation == "new-ca"
         self.empty = pool.states["empty"][: self.one_of(0, 0, 0, 1, 2, 5, 7)]
         self.scene.given = self.one_of("", NAMED)
         if len(self.hosts) > 1 and self.sometimes():

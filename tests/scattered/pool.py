@@ -24,8 +24,7 @@ from runbook.drill import programs
 from runbook.drill.sandbox import sandbox
 from runbook.model.generation import REVISION_MARGIN, round_up_bump
 from runbook.stores.files import LocalStore
-from tests import seeds
-from tests.support import cluster_data
+from tests.support import cluster_data, seeds
 from tests.support.backup_plan import backup
 from tests.support.cron_backups import authority
 from tests.support.following import LocalMember

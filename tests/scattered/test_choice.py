@@ -8,9 +8,9 @@ from runbook.etcd_files.format import content
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import copy_from_content
-from tests import seeds
 from tests.scattered import pool, without_lab
 from tests.scattered.generator import DATA, Placed, Scene, scatter
+from tests.support import seeds
 from tests.support.following import Site
 from tests.support.store import Shelf
 

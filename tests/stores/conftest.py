@@ -17,7 +17,7 @@ from runbook.stores.base import Store
 from runbook.stores.files import LocalStore
 from runbook.stores.objects import ObjectStorage
 from tests.stores.servers import KINDS, Server, closed_port, isolate, running
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 
 def case(kind: str, *values: object) -> object:

@@ -25,7 +25,7 @@ from tests.stores.servers import KINDS, Server
 from tests.stores.signing import Refused
 from tests.stores.wire import wire
 from tests.support.golden import golden
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.stores
 ENDS = pytest.mark.parametrize(

@@ -20,13 +20,13 @@ from tests.support.healthy_cluster import (
     PLAN,
     Change,
     certificates_text,
+    change_answer,
     disk_line,
-    four,
+    fixed_answer,
+    four_manifests,
     framed,
     member_json,
-    says,
     status_json,
-    where,
 )
 
 BLOCKS, WARNS, HELD = Severity.BLOCKS, Severity.WARNS, Severity.LOCKED_BY_OTHER_RUN
@@ -42,11 +42,11 @@ def files(edit: Callable[[dict[str, str | None]], object], on: str = "m2") -> Ch
     """Another content of the manifests directory."""
 
     def answer(target: Target, _: Result) -> Result:
-        found = four(target.node)
+        found = four_manifests(target.node)
         edit(found)
         return Result(0, framed(found))
 
-    return where(manifest_files.READ_SCRIPT, answer, on)
+    return change_answer(manifest_files.READ_SCRIPT, answer, on)
 
 
 def etcd_yaml(old: str, new: str) -> Change:
@@ -63,7 +63,7 @@ def etcd_yaml(old: str, new: str) -> Change:
 def answers_at(*urls: str, member: str = "m4", on: str = "m2") -> Change:
     """An etcd answers at these URLs; ``member`` of the plan, or another one."""
     status = json.dumps(json.loads(status_json(PLAN, [member])))
-    return where(outside_members.ASK_SCRIPT, says("".join(f"{url} {status}\n" for url in urls)), on)
+    return change_answer(outside_members.ASK_SCRIPT, fixed_answer("".join(f"{url} {status}\n" for url in urls)), on)
 
 
 def api_yaml(old: str, new: str) -> Change:
@@ -76,14 +76,14 @@ def api_yaml(old: str, new: str) -> Change:
 
 
 def certs(changes: Mapping[str, str], on: str = "m2") -> Change:
-    return where(
+    return change_answer(
         certificate_files.READ_SCRIPT, lambda target, _: Result(0, certificates_text(target.node, changes)), on
     )
 
 
 def etcdctl_says(err: str, on: str = "m2") -> list[Change]:
     """Etcdctl asks the member or the whole cluster, and fails."""
-    return [where(lambda w: w[-4:-2] in STATUS_AND_LIST, says("", 1, err), on)]
+    return [change_answer(lambda w: w[-4:-2] in STATUS_AND_LIST, fixed_answer("", 1, err), on)]
 
 
 STATUS_AND_LIST = (("endpoint", "status"), ("member", "list"))
@@ -92,30 +92,30 @@ STATUS_AND_LIST = (("endpoint", "status"), ("member", "list"))
 def stranger(living: bool) -> list[Change]:
     """A member that is in nobody's plan."""
     extra = {"ID": 99, "name": "m4", "peerURLs": ["https://10.0.1.13:2380"], "clientURLs": ["https://10.0.1.13:2379"]}
-    changes = [where(lambda w: "member" in w, says(member_json(PLAN, extra=[extra])), on="")]
+    changes = [change_answer(lambda w: "member" in w, fixed_answer(member_json(PLAN, extra=[extra])), on="")]
     if living:
         names = ("m1", "m2", "m3", "m4")
-        changes.append(where("--cluster", says(status_json(PLAN, names)), on=""))
+        changes.append(change_answer("--cluster", fixed_answer(status_json(PLAN, names)), on=""))
     return changes
 
 
 def no_etcd() -> Change:
-    dead = says("", 1, "Error: context deadline exceeded")
-    return where(lambda w: "member" in w or ("endpoint" in w and "status" in w), dead, on="")
+    dead = fixed_answer("", 1, "Error: context deadline exceeded")
+    return change_answer(lambda w: "member" in w or ("endpoint" in w and "status" in w), dead, on="")
 
 
 def lock(text: str) -> Change:
-    return where(READ_LOCK_SCRIPT, says(f"now 1000\nlife 958.5\nlock {text}\n"))
+    return change_answer(READ_LOCK_SCRIPT, fixed_answer(f"now 1000\nlife 958.5\nlock {text}\n"))
 
 
 def room(text: str, on: str = "m2") -> Change:
     """Give the workspace and the data directory these figures, one line for each."""
     said = "".join(map(disk_line, text.splitlines())) + disk_line()  # the manifests
-    return where(disks.READ_DISKS_SCRIPT, says(said), on=on)
+    return change_answer(disks.READ_DISKS_SCRIPT, fixed_answer(said), on=on)
 
 
 def look(text: str) -> Change:
-    return where(data_directory.DIRECTORIES_SCRIPT, says(f"path /var/lib/etcd\n{text}"))
+    return change_answer(data_directory.DIRECTORIES_SCRIPT, fixed_answer(f"path /var/lib/etcd\n{text}"))
 
 
 def rename(item: Any, name: str, address: str) -> None:

@@ -23,7 +23,15 @@ from runbook.model.own_step import OwnStep
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import manifest_files
-from tests.support.healthy_cluster import PLAN, certificate, certificates_text, four, framed, plain, sample
+from tests.support.healthy_cluster import (
+    PLAN,
+    certificate,
+    certificates_text,
+    four_manifests,
+    framed,
+    plain_argv,
+    sample,
+)
 
 ANSWER = {"out", "err", "code", "sample", "replace", "append", "json", "add"}
 
@@ -49,7 +57,7 @@ class Case:
                 self.asked.add((host, key))
                 healthy = _answer(differences["answers"][key], healthy)
             if manifest_files.READ_SCRIPT.name in names and "manifests" in differences:
-                files = four(target.node)
+                files = four_manifests(target.node)
                 edited = {name: _file(files, name, edit) for name, edit in differences["manifests"].items()}
                 healthy = Result(0, framed({name: text for name, text in (files | edited).items() if text is not None}))
             if certificate_files.READ_SCRIPT.name in names and "certificates" in differences:
@@ -101,7 +109,7 @@ def _listed(value: str | list[str]) -> list[str]:
 
 def command_names(command: Command) -> set[str]:
     """Return the names of a command in a case."""
-    words = plain(command)
+    words = plain_argv(command)
     if words[:2] == ("sh", "-c"):
         name = words[2].name if isinstance(words[2], Script) else "script"
         return {name, *(f"{name} {word}" for word in (*words[4:5], words[-1]))}

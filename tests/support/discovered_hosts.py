@@ -27,19 +27,19 @@ from runbook.survey.facts import HostFacts
 from runbook.survey.facts.setup import HostSetup
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from tests.support.healthy_cluster import (
-    BOUND,
     LIVING,
     NODES,
     PLAN,
+    RUN_INPUTS,
     SNAPSHOT_FIGURES,
     certificates_text,
-    four,
+    four_manifests,
     framed,
     healthy,
     kubeadm_json,
     member_json,
     nodes_json,
-    plain,
+    plain_argv,
     status_json,
 )
 
@@ -96,7 +96,7 @@ class Machine:
 
     def __post_init__(self) -> None:
         if not self.files and self.name in IPS:
-            self.files = four(self.node)
+            self.files = four_manifests(self.node)
 
     @property
     def ip(self) -> str:
@@ -111,14 +111,14 @@ class Machine:
         return Node(self.name, self.ip, (f"https://{self.ip}:2380",), (f"https://{self.ip}:2379",))
 
     def answer(self, command: Command) -> Result:
-        words = plain(command)
+        words = plain_argv(command)
         if not self.up:
             return Result(None, err="no answer within 10 s; check that the host is up")
         if self.says is not None:
             return Result(0, self.says)
         if words[0].endswith(("etcdctl", "etcdutl")):
             return self._etcd(words)
-        usual = healthy(Target(PLAN, BOUND, self.node), command)
+        usual = healthy(Target(PLAN, RUN_INPUTS, self.node), command)
         if words[0] == "sh":
             said = self.surveyed.get(getattr(words[2], "name", ""))
             return Result(0, said) if said else replace(usual, out=self._script(words[2], words[4:], usual.out))
@@ -228,7 +228,7 @@ def setup_of(answer, paths: Paths | None = None) -> HostSetup:
     """The first facts of a host that answers so."""
     node = Node("cp1", "cp1", (), (), paths=paths or Paths())
     hosts = Machines({node.name: SimpleNamespace(answer=answer)})
-    facts = collect(hosts, [Visit(Target(PLAN, BOUND, node))], (setup.SETUP, setup.UNITS))
+    facts = collect(hosts, [Visit(Target(PLAN, RUN_INPUTS, node))], (setup.SETUP, setup.UNITS))
     assert not facts.not_checked
     return facts.hosts[0].setup
 
@@ -253,7 +253,7 @@ def written(machines: Sequence[Machine], source: SnapshotCandidate | None = None
 
 def edited(name: str, file: str, *changes: tuple[str, str]) -> dict[str, str | None]:
     """A machine's manifests with one of them changed."""
-    found = four(PLAN.node(name))
+    found = four_manifests(PLAN.node(name))
     text = found[file] or ""
     for old, new in changes:
         assert old in text, old

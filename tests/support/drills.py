@@ -19,8 +19,8 @@ from runbook.drill.record import DrillRecord, Json
 from runbook.drill.sandbox import Sandbox, sandbox
 from runbook.sources.opening.flaws import Use
 from runbook.sources.opening.opener import open_snapshot
-from tests.patience import PATIENT
 from tests.support.events import check_events
+from tests.support.patience import PATIENT
 from tests.support.snapshot_file import snapshot
 from tests.support.store import SAMPLE, Shelf
 

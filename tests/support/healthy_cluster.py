@@ -105,7 +105,7 @@ PLAN = RestorePlan(
     timeouts=Timeouts(nodes_ready=1, quorum=1, command=1),
     verify=Verify(secrets=("default/known",), rbac=("clusterrole/cluster-admin", "role/kube-system/x")),
 )
-BOUND = RunInputs(run=RUN, sha256="$SHA256")
+RUN_INPUTS = RunInputs(run=RUN, sha256="$SHA256")
 LIVING = 4711
 NOW = 1_800_000_000
 """The host's time in those answers that are not compared with the responder's clock."""
@@ -157,7 +157,7 @@ def framed(files: Mapping[str, str | None]) -> str:
     )
 
 
-def four(node: Node) -> dict[str, str | None]:
+def four_manifests(node: Node) -> dict[str, str | None]:
     names = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
     return {f"{name}.yaml": manifest(node, name) for name in names}
 
@@ -340,7 +340,7 @@ def _container(target: Target, name: str) -> dict[str, object]:
 
 def healthy(target: Target, command: Command) -> Result:
     """What a healthy host says to any question."""
-    words = plain(command)
+    words = plain_argv(command)
     if words[:3] == ("sh", "-c", IS_BLANK_SCRIPT):
         return Result(1)
     if words[:2] == ("sh", "-c"):
@@ -431,7 +431,7 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
     if text == tools.WHERE_SCRIPT:
         return TOOLS_FOUND
     if text == manifest_files.READ_SCRIPT:
-        return framed(four(target.node))
+        return framed(four_manifests(target.node))
     if text == listeners.LISTENERS_SCRIPT:
         return listening(target.node)
     if text == certificate_files.READ_SCRIPT:
@@ -604,7 +604,7 @@ class FakeHosts:
 
     def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
         self.asked.append(asks)
-        targets = {p.name: Target(self.plan, BOUND, p) for p in plan_hosts(self.plan)}
+        targets = {p.name: Target(self.plan, RUN_INPUTS, p) for p in plan_hosts(self.plan)}
         return {host: tuple(self._answer(targets[host], c) for c in commands) for host, commands in asks.items()}
 
     def _answer(self, target: Target, command: Command) -> Result:
@@ -672,7 +672,7 @@ def findings(
     *changes: Change,
     group: str = "preflight",
     plan: Plan = PLAN,
-    inputs: RunInputs = BOUND,
+    inputs: RunInputs = RUN_INPUTS,
     silent: Sequence[str] = (),
     hosts: FakeHosts | None = None,
     fetching: Fetching | None = None,
@@ -686,12 +686,12 @@ def findings(
         return inspect(LISTS[group], plan, inputs, fake, targets, FakeClock())
 
 
-def bad(found: Sequence[Finding]) -> list[Finding]:
+def not_ok(found: Sequence[Finding]) -> list[Finding]:
     """Those that are not ok, without the warning that a healthy cluster needs no restore."""
     return [f for f in found if f.severity is not Severity.OK and f.check != "RestoreNeeded"]
 
 
-def plain(command: Command) -> tuple[str, ...]:
+def plain_argv(command: Command) -> tuple[str, ...]:
     """A command's words; of a question to any etcdctl, or to an API server, those that the program is given."""
     return unwrapped(command.unmasked_argv())
 
@@ -716,13 +716,13 @@ def unwrapped(words: Sequence[str]) -> tuple[str, ...]:
     return tuple(words)
 
 
-def where(
+def change_answer(
     matches: Callable[[tuple[str, ...]], bool] | str, answer: Callable[[Target, Result], Result], on: str = "m2"
 ) -> Change:
     """Replaces the answer to one question on one host ("" for all); a str matches a script or a word of the command."""
 
     def change(target: Target, command: Command, result: Result) -> Result:
-        words = plain(command)
+        words = plain_argv(command)
         if isinstance(matches, str):
             hit = words[2] == matches if words[:2] == ("sh", "-c") else matches in words
         else:
@@ -732,12 +732,12 @@ def where(
     return change
 
 
-def says(out: str = "", code: int = 0, err: str = "") -> Callable[[Target, Result], Result]:
+def fixed_answer(out: str = "", code: int = 0, err: str = "") -> Callable[[Target, Result], Result]:
     """A fixed answer."""
     return lambda _n, _r: Result(code, out, err)
 
 
-def bumped(plan: Plan, bump: int) -> Plan:
+def with_bump(plan: Plan, bump: int) -> Plan:
     return replace(plan, cluster=Cluster(bump_revision=bump, mark_compacted=bool(bump)))
 
 

@@ -11,12 +11,12 @@ from typing import Any
 import yaml
 
 from tests.lab.conftest import eventually
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 
 WORKSPACE = "/var/lib/etcd-runbook/snapshots"
 
 
-class Keeper(Desk):
+class Keeper(LabResponder):
     """A responder with a backup plan."""
 
     @property

@@ -21,8 +21,8 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, RestorePlan, Snapshot, Ssh, Timeouts
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim
-from tests.patience import PATIENT
 from tests.support.check_lists import all_checks
+from tests.support.patience import PATIENT
 
 RUN = "checks-20260409t140000z-0a1b"
 Told = set[tuple[str, str, str]]

@@ -13,9 +13,9 @@ from tests.support.lab_backups import Keeper
 
 
 @contextlib.contextmanager
-def following(desk: Keeper) -> Iterator[subprocess.Popen[str]]:
+def following(responder: Keeper) -> Iterator[subprocess.Popen[str]]:
     """Ends with SIGKILL."""
-    process = desk.popen("snapshot", "follow", desk.backup)
+    process = responder.popen("snapshot", "follow", responder.backup)
     try:
         yield process
     finally:
@@ -23,16 +23,16 @@ def following(desk: Keeper) -> Iterator[subprocess.Popen[str]]:
         print(process.communicate()[1])
 
 
-def metric(desk: Keeper, name: str) -> float:
-    return METRICS.read(METRICS.file(desk.home, "test")).get(name, 0)
+def metric(responder: Keeper, name: str) -> float:
+    return METRICS.read(METRICS.file(responder.home, "test")).get(name, 0)
 
 
-def shipped(desk: Keeper, host: str) -> None:
-    revision = desk.revision(host)
-    eventually("the store has the revision", lambda: metric(desk, "revision") >= revision)
+def shipped(responder: Keeper, host: str) -> None:
+    revision = responder.revision(host)
+    eventually("the store has the revision", lambda: metric(responder, "revision") >= revision)
 
 
-def _put(desk: Keeper, host: str) -> str:
+def _put(responder: Keeper, host: str) -> str:
     with contextlib.suppress(LabError):
-        return desk.etcdctl(host, "put", "era", "kept")
+        return responder.etcdctl(host, "put", "era", "kept")
     return ""

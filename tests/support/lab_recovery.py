@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import Any
 
 from runbook.lab import Lab
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 
 NAMESPACE, VALUE = "/registry/namespaces/payments", "never-to-be-shown"
 
 
-def notes(desk: Desk) -> dict[str, Any]:
-    return {note["id"]: note["data"] for note in desk.lines()[0]["recovered"]["notes"]}
+def notes(responder: LabResponder) -> dict[str, Any]:
+    return {note["id"]: note["data"] for note in responder.lines()[0]["recovered"]["notes"]}
 
 
 def kill_etcd(lab: Lab, host: str, then: str = ":") -> None:

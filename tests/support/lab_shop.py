@@ -21,21 +21,21 @@ SHOP = """
 """
 
 
-def get(desk: Responder, name: str) -> dict:
-    return json.loads(kubectl(desk.lab, "get", "-nshop", name, "-ojson", "--ignore-not-found") or "{}")
+def get(responder: Responder, name: str) -> dict:
+    return json.loads(kubectl(responder.lab, "get", "-nshop", name, "-ojson", "--ignore-not-found") or "{}")
 
 
-def open_shop(desk: Responder) -> None:
-    kubectl(desk.lab, "delete", "namespace/shop", "pv/shop", "--ignore-not-found")
-    kubectl(desk.lab, "create", "-nshop", "--validate=false", "-f-", input=f"---{SHOP}")
+def open_shop(responder: Responder) -> None:
+    kubectl(responder.lab, "delete", "namespace/shop", "pv/shop", "--ignore-not-found")
+    kubectl(responder.lab, "create", "-nshop", "--validate=false", "-f-", input=f"---{SHOP}")
     owner = {
         "apiVersion": "apps/v1",
         "kind": "Deployment",
         "name": "web",
-        "uid": get(desk, "deploy/web")["metadata"]["uid"],
+        "uid": get(responder, "deploy/web")["metadata"]["uid"],
     }
     kubectl(
-        desk.lab,
+        responder.lab,
         "patch",
         "-nshop",
         "secret/db",
@@ -45,18 +45,20 @@ def open_shop(desk: Responder) -> None:
     )
 
 
-def delete(desk: Responder) -> None:
-    kubectl(desk.lab, "delete", "namespace", "shop")
+def delete(responder: Responder) -> None:
+    kubectl(responder.lab, "delete", "namespace", "shop")
 
 
-def compact(desk: Responder) -> None:
-    desk.put("era", "kept")
-    desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
+def compact(responder: Responder) -> None:
+    responder.put("era", "kept")
+    responder.etcdctl("m1", "compact", "--physical", str(responder.revision("m1")))
 
 
-def assert_back(desk: Responder) -> None:
-    secret = get(desk, "secret/db")
+def assert_back(responder: Responder) -> None:
+    secret = get(responder, "secret/db")
     assert secret["data"] == {"password": "c2VjcmV0"}
-    assert [one["uid"] for one in secret["metadata"]["ownerReferences"]] == [get(desk, "deploy/web")["metadata"]["uid"]]
+    assert [one["uid"] for one in secret["metadata"]["ownerReferences"]] == [
+        get(responder, "deploy/web")["metadata"]["uid"]
+    ]
     free = {"persistentVolumeReclaimPolicy": "Retain", "claimRef": {"namespace": "shop", "name": "data"}}
-    assert get(desk, "pv/shop")["spec"] == free
+    assert get(responder, "pv/shop")["spec"] == free

@@ -33,32 +33,32 @@ class Shipper(Keeper):
 
 
 @contextmanager
-def place(kind: str, desk: Shipper) -> Iterator[dict[str, str]]:
+def place(kind: str, responder: Shipper) -> Iterator[dict[str, str]]:
     """A store of that kind, as a backup plan says it."""
-    desk.env = {}
+    responder.env = {}
     if kind == "file":
-        desk.store.mkdir(mode=0o700)
-        yield {"url": f"file://{desk.store}"}
+        responder.store.mkdir(mode=0o700)
+        yield {"url": f"file://{responder.store}"}
     elif kind == "host":
-        desk.lab.exec("m3", ["mkdir", "-m", "700", NODE_DIRECTORY], check=True)
+        responder.lab.exec("m3", ["mkdir", "-m", "700", NODE_DIRECTORY], check=True)
         yield {"url": f"host://m3{NODE_DIRECTORY}"}
-        desk.lab.exec("m3", ["rm", "-rf", NODE_DIRECTORY], check=True)
+        responder.lab.exec("m3", ["rm", "-rf", NODE_DIRECTORY], check=True)
     else:
-        yield from served(kind, desk)
+        yield from served(kind, responder)
 
 
-def served(kind: str, desk: Shipper) -> Iterator[dict[str, str]]:
+def served(kind: str, responder: Shipper) -> Iterator[dict[str, str]]:
     """One in a bucket of a real server."""
-    KINDS[kind](desk.home)  # installs its program, which the lab's network cannot download
-    argv = [sys.executable, "-m", "tests.stores.servers", kind, str(desk.home / "server")]
-    server = desk.lab.popen_operator(argv, stdout=subprocess.PIPE)
+    KINDS[kind](responder.home)  # installs its program, which the lab's network cannot download
+    argv = [sys.executable, "-m", "tests.stores.servers", kind, str(responder.home / "server")]
+    server = responder.lab.popen_operator(argv, stdout=subprocess.PIPE)
     try:
         assert server.stdout
         for line in iter(server.stdout.readline, b""):
             word, _, rest = line.decode().strip().partition(" ")
             if word == "export":
                 name, _, value = rest.partition("=")
-                desk.env[name] = value.strip("'")
+                responder.env[name] = value.strip("'")
             else:
                 found: dict[str, dict[str, str]] = yaml.safe_load(rest)
                 break

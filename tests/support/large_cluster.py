@@ -42,18 +42,18 @@ def expire(lab) -> None:
         on(lab, host.name, f"{script} && crictl ps -q | xargs crictl stop")
 
 
-def content(desk, host: str) -> str:
+def content(responder, host: str) -> str:
     """A hash of all keys and values from `production_data`, as etcd serves them."""
     digest = hashlib.sha256()
     for tens in range(20):
-        part = desk.etcdctl(host, "get", f"{PREFIX}team-{tens:02d}", "--prefix")
+        part = responder.etcdctl(host, "get", f"{PREFIX}team-{tens:02d}", "--prefix")
         assert part
         digest.update(part.encode())
     return digest.hexdigest()
 
 
-def triage(desk, *more: str, code: int | None = 0) -> tuple[dict, int]:
+def triage(responder, *more: str, code: int | None = 0) -> tuple[dict, int]:
     """The report, and the bytes that it took."""
-    before = moved(desk.lab)
-    report = json.loads(desk.runbook(*triage_words(desk.lab, *more), code=code).stdout)
-    return report, moved(desk.lab) - before
+    before = moved(responder.lab)
+    report = json.loads(responder.runbook(*triage_words(responder.lab, *more), code=code).stdout)
+    return report, moved(responder.lab) - before

@@ -23,8 +23,8 @@ from runbook.model.step import RunInputs
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line, scan
 from runbook.view.report import document, html
-from tests.fake.hosts import FakeHosts, Fuse
-from tests.fake.sessions import RUN, SHA256, Life, plan
+from tests.fake.hosts import FakeHosts, FaultInjector
+from tests.fake.sessions import RUN, SHA256, Simulation, plan
 from tests.support.journal_chain import a_key, chained
 from tests.support.patching import everywhere
 
@@ -101,34 +101,37 @@ def timed(lines: Sequence[Line], typed: Mapping[str, float]) -> Iterator[Line]:
         yield {**line, **added, "at": now.isoformat(timespec="microseconds").replace("+00:00", "Z")}
 
 
-def told(life: Life, **typed: float) -> Told:
+def told(simulation: Simulation, **typed: float) -> Told:
     """The run's journal, with times, chain and signatures."""
-    plain = json.loads(json.dumps([dict(line) for line in life.lines]).replace(RUN, CALLED))
+    plain = json.loads(json.dumps([dict(line) for line in simulation.lines]).replace(RUN, CALLED))
     whole = ({k: v for k, v in line.items() if k not in ("seq", "prev")} for line in timed(plain, typed))
     lines, _, fault = scan(chained(a_key(), *whole))
     if fault:
         raise AssertionError(fault)
-    return Told(lines, life.plan)
+    return Told(lines, simulation.plan)
 
 
-def begun() -> Life:
-    life = Life(plan(3))
-    life.lines.append({"seq": 1, "at": "", "epoch": 0, "event": "run", **HEADER})
-    return life
+def begun() -> Simulation:
+    simulation = Simulation(plan(3))
+    simulation.lines.append({"seq": 1, "at": "", "epoch": 0, "event": "run", **HEADER})
+    return simulation
 
 
 def undisturbed() -> Told:
-    life = begun()
-    life.session("forward")
-    return told(life)
+    simulation = begun()
+    simulation.session("forward")
+    return told(simulation)
 
 
-def halted() -> Life:
+def halted() -> Simulation:
     """A run that stopped in the outage, because a host did not answer."""
     for at in range(230, 2000, 20):
-        life = begun()
-        if life.session("forward", Fuse(at, "silent")).startswith("Halted") and replay(life.lines).in_outage:
-            return life
+        simulation = begun()
+        if (
+            simulation.session("forward", FaultInjector(at, "silent")).startswith("Halted")
+            and replay(simulation.lines).in_outage
+        ):
+            return simulation
     raise AssertionError("no run halted in the outage")
 
 
@@ -137,24 +140,24 @@ def still_halted() -> Told:
 
 
 def resumed() -> Told:
-    life = halted()
-    life.session("forward")
-    return told(life, resume=260)
+    simulation = halted()
+    simulation.session("forward")
+    return told(simulation, resume=260)
 
 
 def rolled_back() -> Told:
     """A run that was complete, and was rolled back an hour later."""
-    life = begun()
-    life.session("forward")
-    life.session("backward")
-    return told(life, rollback=3900)
+    simulation = begun()
+    simulation.session("forward")
+    simulation.session("backward")
+    return told(simulation, rollback=3900)
 
 
 def refused() -> Told:
     """A run that a check refused, because a host does not answer."""
-    life = begun()
-    life.session("forward", silent=["m3"])
-    return told(life)
+    simulation = begun()
+    simulation.session("forward", silent=["m3"])
+    return told(simulation)
 
 
 ALL: dict[str, Callable[[], Told]] = {

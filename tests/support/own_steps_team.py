@@ -11,9 +11,9 @@ from runbook.hosts.local_command import run_locally
 from runbook.model.step import Command, Result
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.operate.operation import EtcdOperation
-from tests.fake.desk import PLAN, Desk
 from tests.fake.hosts import FakeHosts
 from tests.fake.own_steps import Ledger
+from tests.fake.responder import PLAN, FakeResponder
 from tests.fake.takeover import reachable_by_address
 from tests.fake.world import World
 
@@ -29,7 +29,7 @@ def pause(at: str) -> dict[str, str]:
     return {"name": "ask", "at": at, "pause": "Ask the {team}."}
 
 
-class Team(Desk):
+class Team(FakeResponder):
     """``note`` is known on this machine too."""
 
     def __post_init__(self) -> None:
@@ -72,7 +72,7 @@ class Team(Desk):
         return json.loads(self.type("adopt", "--host", "10.0.1.10", "--output", "json").out)
 
     def connect_to(self, targets, claim):
-        return FakeHosts(self.world, targets, claim.epoch, self.fuse)
+        return FakeHosts(self.world, targets, claim.epoch, self.injector)
 
     @property
     def ran(self) -> list[str]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from runbook.cluster.key_listing import LIST_SCRIPT
-from tests.support.healthy_cluster import listing, says, where
+from tests.support.healthy_cluster import change_answer, fixed_answer, listing
 
 
 def accident(lines: list[str]) -> None:
@@ -14,7 +14,7 @@ def accident(lines: list[str]) -> None:
 
 
 CASES = {
-    "accident": where(LIST_SCRIPT, says(listing(accident)), on="m1"),
-    "unchanged": where(LIST_SCRIPT, says(listing()), on="m1"),
-    "dead": where(LIST_SCRIPT, says("plain\nfailed context deadline exceeded\n"), on=""),
+    "accident": change_answer(LIST_SCRIPT, fixed_answer(listing(accident)), on="m1"),
+    "unchanged": change_answer(LIST_SCRIPT, fixed_answer(listing()), on="m1"),
+    "dead": change_answer(LIST_SCRIPT, fixed_answer("plain\nfailed context deadline exceeded\n"), on=""),
 }

@@ -18,16 +18,18 @@ def moment(line: Line) -> Moment:
     return (line["step"],) if (line["event"], line.get("to")) == ("step", "DONE") else ()
 
 
-def killed_at_a_new_moment(desk: Responder, words: tuple[str | Path, ...], seen: Moments, after: int = 0) -> Moment:
+def killed_at_a_new_moment(
+    responder: Responder, words: tuple[str | Path, ...], seen: Moments, after: int = 0
+) -> Moment:
     """Return the moment, or () if there was no new one, and the run is killed before its verification."""
 
     def is_new(line: Line) -> bool:
         return seen.is_new(moment(line)) or line.get("step") in ("VerifyRepair", "VerifyUndelete")
 
     if words[0] == "run":
-        seen.draw(desk, Path(words[1]))
-    found = moment(desk.kill_at(words, is_new, after=after))
+        seen.draw(responder, Path(words[1]))
+    found = moment(responder.kill_at(words, is_new, after=after))
     seen.tried.add(found)
     print("killed after", found)
-    assert desk.get("m1", "era") == "kept"  # a linearizable read needs the quorum
+    assert responder.get("m1", "era") == "kept"  # a linearizable read needs the quorum
     return found

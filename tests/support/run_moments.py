@@ -4,30 +4,30 @@ from __future__ import annotations
 
 from functools import cache
 
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import Life, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import Simulation, plan
 from tests.fake.world import FakeHost
 
 
-class Marks(Fuse):
+class Marks(FaultInjector):
     """Notes the moment at which each step's first command was announced, on this host or on any."""
 
-    def __init__(self, life: Life, host: str = "") -> None:
+    def __init__(self, simulation: Simulation, host: str = "") -> None:
         super().__init__()
-        self.life, self.on_host = life, host
+        self.simulation, self.on_host = simulation, host
         self.at_step: dict[str, int] = {}
 
-    def burn(self, host: FakeHost | None = None) -> bool:
-        line = self.life.lines[-1]
+    def pass_moment(self, host: FakeHost | None = None) -> bool:
+        line = self.simulation.lines[-1]
         if line["event"] == "begin" and self.on_host in ("", line["host"]):
             self.at_step.setdefault(line["step"], self.count)
-        return super().burn(host)
+        return super().pass_moment(host)
 
 
 @cache
 def moments(host: str = "") -> dict[str, int]:
     """By step, of an undisturbed run."""
-    life = Life(plan())
-    marks = Marks(life, host)
-    life.session("forward", marks)
+    simulation = Simulation(plan())
+    marks = Marks(simulation, host)
+    simulation.session("forward", marks)
     return marks.at_step

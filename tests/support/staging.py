@@ -1,4 +1,4 @@
-"""The staged snapshot on the fake hosts of a desk."""
+"""The staged snapshot on the fake hosts of a ``FakeResponder``."""
 
 from __future__ import annotations
 
@@ -9,13 +9,15 @@ from runbook.model.step import Effect
 from runbook.runs.directory import all_runs
 
 
-def staged_on(desk):
+def staged_on(responder):
     """By host, the path of the newest run's copy."""
-    paths = {host: f"{host.node.paths.workspace}/{all_runs()[0].id}/snapshot.db" for host in desk.world.hosts.values()}
+    paths = {
+        host: f"{host.node.paths.workspace}/{all_runs()[0].id}/snapshot.db" for host in responder.world.hosts.values()
+    }
     return {host.name: path for host, path in paths.items() if host.exists(path)}
 
 
-def interrupt_staging(desk, lacking=""):
+def interrupt_staging(responder, lacking=""):
     """Start a run, and press Ctrl-C when the uploads have ended, except on the host ``lacking``."""
     carry_out = Executor.run_actions
 
@@ -26,4 +28,4 @@ def interrupt_staging(desk, lacking=""):
         raise KeyboardInterrupt
 
     with mock.patch.object(Executor, "run_actions", interrupted):
-        desk.restore(code=130)
+        responder.restore(code=130)

@@ -9,8 +9,8 @@ def login(lab):
     return (*hosts, "--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
 
 
-def triage(desk):
+def triage(responder):
     """These layouts never had the keys that `forget_setup` deletes, so that must not count as a recent accident."""
     time.sleep(1)
-    options = ("--since=1s", "-o", desk.home / "ways", "--output=json")
-    return json.loads(desk.runbook("triage", *login(desk.lab), *options).stdout)
+    options = ("--since=1s", "-o", responder.home / "ways", "--output=json")
+    return json.loads(responder.runbook("triage", *login(responder.lab), *options).stdout)

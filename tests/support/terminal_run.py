@@ -12,8 +12,8 @@ import termios
 import time
 from collections.abc import Iterator
 
-from tests.lab.kit import Desk
-from tests.patience import patient
+from tests.lab.kit import LabResponder
+from tests.support.patience import patient
 
 QUESTION = r"\n\r*\n[^\n]* test [^\n]*: \Z"
 """After an empty line, a prompt with the plan's name, where the output stops."""
@@ -35,12 +35,12 @@ class Terminal:
 
 
 @contextlib.contextmanager
-def typed_run(desk: Desk, code: int = 0) -> Iterator[Terminal]:
+def typed_run(responder: LabResponder, code: int = 0) -> Iterator[Terminal]:
     ours, theirs = os.openpty()
     termios.tcsetwinsize(theirs, (40, 160))
-    env = {**os.environ, "RUNBOOK_STATE_DIR": str(desk.home / "state"), "TERM": "xterm"}
+    env = {**os.environ, "RUNBOOK_STATE_DIR": str(responder.home / "state"), "TERM": "xterm"}
     env.pop("NO_COLOR", None)
-    argv = [sys.executable, "-m", "runbook", "run", str(desk.plan)]
+    argv = [sys.executable, "-m", "runbook", "run", str(responder.plan)]
     with subprocess.Popen(argv, env=env, stdin=theirs, stdout=theirs, stderr=theirs) as process:
         try:
             yield Terminal(ours)

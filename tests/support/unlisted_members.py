@@ -9,7 +9,7 @@ from runbook.cluster.ports import REACH_SCRIPT
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Result
-from tests.support.healthy_cluster import PLAN, Change, findings, says, where
+from tests.support.healthy_cluster import PLAN, Change, change_answer, findings, fixed_answer
 
 PEER, CLIENT = "https://10.0.1.13:2380", "https://10.0.1.13:2379"
 M4 = {"id": 4, "peerURLs": [PEER], "name": "m4", "clientURLs": ["https://m4.internal:3379"]}
@@ -17,11 +17,11 @@ LISTENS = "0 10.0.1.13 2380 \n"
 
 
 def data(*members: object) -> Change:
-    return where(member_database.NAMED, says("".join(f"{json.dumps(m)}\n" for m in members)))
+    return change_answer(member_database.NAMED, fixed_answer("".join(f"{json.dumps(m)}\n" for m in members)))
 
 
 def knocks(text: str) -> Change:
-    return where(REACH_SCRIPT, lambda n, r: Result(0, r.out + text))
+    return change_answer(REACH_SCRIPT, lambda n, r: Result(0, r.out + text))
 
 
 def told(*changes: Change, check: str = "Peers", plan: Plan = PLAN) -> list[Finding]:

@@ -4,6 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from tests.support.healthy_cluster import BOUND
+from tests.support.healthy_cluster import RUN_INPUTS
 
-UPLOADS = replace(BOUND, crictl_sha256="ab" * 32)
+UPLOADS = replace(RUN_INPUTS, crictl_sha256="ab" * 32)

@@ -22,22 +22,22 @@ from runbook.operate.operation import EtcdOperation
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.runs.run_history import RunHistory
-from tests.fake.desk import Desk
 from tests.fake.machine import FakeHost
+from tests.fake.responder import FakeResponder
 from tests.support import healthy_cluster as healthy
 from tests.support.patching import everywhere
 
-TARGETS = [Target(healthy.PLAN, healthy.BOUND, node) for node in healthy.NODES]
+TARGETS = [Target(healthy.PLAN, healthy.RUN_INPUTS, node) for node in healthy.NODES]
 AGEING = (Bump, RestoreNeeded, DataInPlace)
 REAL = SimpleNamespace(inspect=inspect)
-"""A desk replaces that function in every module."""
+"""A ``FakeResponder`` replaces that function in every module."""
 
 
 @dataclass
 class WaitingCluster:
     """The person says yes ``agrees`` times, and ``meanwhile`` happens during each of these prompts."""
 
-    desk: Desk
+    responder: FakeResponder
     serves: bool = True
     directory: str = "1.1"
     """The inode and birth of each member's data; "" if there is none."""
@@ -62,28 +62,28 @@ class WaitingCluster:
     prompts: list[str] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        desk = self.desk
-        self.source = desk.home / "s.db"
+        responder = self.responder
+        self.source = responder.home / "s.db"
         self.source.write_text("s")
-        desk.plan_path.write_text(desk.plan_path.read_text().replace("/s.db", str(self.source)))
-        desk.world.new_objects = 20
-        everywhere(desk.patch, "runbook.operate.consent.checking.inspect", self._inspect)
+        responder.plan_path.write_text(responder.plan_path.read_text().replace("/s.db", str(self.source)))
+        responder.world.new_objects = 20
+        everywhere(responder.patch, "runbook.operate.consent.checking.inspect", self._inspect)
 
-        desk.patch.setattr(prompt, "uptime", lambda: self.uptime)
+        responder.patch.setattr(prompt, "uptime", lambda: self.uptime)
         list_keys = FakeHost._list_keys
 
         def unless_down(host, args, out, err):
             return (yield from list_keys(host, args, out, err)) if self.serves else 1
 
-        desk.patch.setattr(FakeHost, "_list_keys", unless_down)
+        responder.patch.setattr(FakeHost, "_list_keys", unless_down)
 
     def give_a_terminal(self) -> None:
-        everywhere(self.desk.patch, "runbook.cli.run.build_confirmer", lambda *_, **__: self._answer)
+        everywhere(self.responder.patch, "runbook.cli.run.build_confirmer", lambda *_, **__: self._answer)
         for command in ("resume", "rollback"):
-            self.desk.patch.setattr(f"runbook.cli.{command}.sys", mock.Mock())
+            self.responder.patch.setattr(f"runbook.cli.{command}.sys", mock.Mock())
 
     def write(self) -> None:
-        self.desk.world.new_objects += 50
+        self.responder.world.new_objects += 50
 
     def while_preparing(self, happen: Callable[[], object]) -> None:
         """Let that happen before each preparing step under the lock."""
@@ -94,7 +94,7 @@ class WaitingCluster:
                 happen()
             before(operation, upcoming)
 
-        self.desk.patch.setattr(EtcdOperation, "prepare_for", changing)
+        self.responder.patch.setattr(EtcdOperation, "prepare_for", changing)
 
     def interrupt(self, step: str, *command: str) -> None:
         """Type a command, and press Ctrl-C before that step."""
@@ -106,7 +106,7 @@ class WaitingCluster:
             before(operation, upcoming)
 
         with mock.patch.object(EtcdOperation, "prepare_for", interrupting):
-            self.desk.type(*command, code=130)
+            self.responder.type(*command, code=130)
 
     @property
     def history(self) -> RunHistory:
@@ -127,8 +127,10 @@ class WaitingCluster:
         hosts = healthy.FakeHosts(healthy.PLAN, [self._reply])
         ageing = checks.only(lambda check: check.reads_data or isinstance(check, AGEING))
         self.passes.append({check.id() for check in checks})
-        bound = replace(healthy.BOUND, run=inputs.run)  # its own journal is not that of an earlier run
-        findings = REAL.inspect(ageing, healthy.bumped(healthy.PLAN, 10**6), bound, hosts, TARGETS, healthy.FakeClock())
+        bound = replace(healthy.RUN_INPUTS, run=inputs.run)  # its own journal is not that of an earlier run
+        findings = REAL.inspect(
+            ageing, healthy.with_bump(healthy.PLAN, 10**6), bound, hosts, TARGETS, healthy.FakeClock()
+        )
         if any(isinstance(check, SnapshotWhole) for check in checks):  # the fake's snapshot is no database
             sha256 = hashlib.sha256(self.source.read_bytes()).hexdigest()
             whole = replace(SnapshotWhole().ok("", "whole"), value=sha256)
@@ -137,7 +139,7 @@ class WaitingCluster:
         return findings
 
     def _reply(self, _, command, usual):
-        words = healthy.plain(command)
+        words = healthy.plain_argv(command)
 
         if rollback_requirements.FAULT_SCRIPT in words and self.is_damaged and words[-1] != "true":
             return Result(0, "the database is damaged")
@@ -147,7 +149,9 @@ class WaitingCluster:
             identity = f"directory {self.directory}\nfiles {self.files}\nwritten {self.is_damaged:016}\n"
             return Result(0, usual.out + identity if self.directory else usual.out)
         if key_listing.LIST_SCRIPT in words:
-            rows = [f"configmaps 99 99 default/{self.prefix}-{number}" for number in range(self.desk.world.new_objects)]
+            rows = [
+                f"configmaps 99 99 default/{self.prefix}-{number}" for number in range(self.responder.world.new_objects)
+            ]
             rows.append(f"minions 9 {self.node_revision} m1")
             return Result(0, healthy.listing(lambda lines: lines.extend(rows)) if self.serves else "plain\nfailed\n")
         if "etcdctl" in words and not self.has_etcdctl:

@@ -4,7 +4,7 @@ import html
 import itertools
 import re
 
-from tests.screens import Terminal
+from tests.support.screens import Terminal
 from tests.tutorial.shell import COLUMNS, LINES, REDRAW, UP
 
 WIDTH, HEIGHT, MARGIN = 8.4, 18, 16

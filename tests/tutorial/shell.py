@@ -10,8 +10,8 @@ import subprocess
 import termios
 import time
 
-from tests.patience import patient
-from tests.screens import Terminal
+from tests.support.patience import patient
+from tests.support.screens import Terminal
 
 COLUMNS, LINES = 80, 24
 BASH = ("/bin/bash", "--norc", "--noediting", "-i")

@@ -43,20 +43,21 @@ from runbook.procedures.replay import replay
 from runbook.view import status
 from runbook.view.report.attempts import read_activity
 from tests.fake import sweep
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import BOUND, RUN, Life, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import RUN_INPUTS, RUN, Simulation, plan
 
 sweep.no_checks()
-life = Life(plan())
-life.lines.append({"seq": 1, "at": "2026-04-09T14:00:00+00:00", "epoch": 0, "event": "run", "run": RUN,
-                   "nodes": ["m1", "m2", "m3"], "workers": [], "snapshot_sha256": BOUND.sha256, "preview_digest": "d"})
-life.until("VerifyCluster", "DONE")
-print("killed", replay(life.lines).steps.get("ToyStep"))
-print("resumed", life.session("forward"), replay(life.lines).steps["ToyStep"])
-past = replay(life.lines)
-print("status", status.document(life.lines, past)["hosts"]["m1"])
-print("report", read_activity(life.lines).attempts[-1].step)
-other = Life(plan())
+simulation = Simulation(plan())
+simulation.lines.append({"seq": 1, "at": "2026-04-09T14:00:00+00:00", "epoch": 0, "event": "run", "run": RUN,
+                   "nodes": ["m1", "m2", "m3"], "workers": [],
+                   "snapshot_sha256": RUN_INPUTS.sha256, "preview_digest": "d"})
+simulation.until("VerifyCluster", "DONE")
+print("killed", replay(simulation.lines).steps.get("ToyStep"))
+print("resumed", simulation.session("forward"), replay(simulation.lines).steps["ToyStep"])
+past = replay(simulation.lines)
+print("status", status.document(simulation.lines, past)["hosts"]["m1"])
+print("report", read_activity(simulation.lines).attempts[-1].step)
+other = Simulation(plan())
 other.until("SwapData", "DONE")
 print("rolled back", other.session("backward"))
 """
@@ -85,34 +86,34 @@ def hello():
 TYPED = """
 import json, pathlib, pytest
 from tools import docs
-from tests.fake.desk import Desk
-from tests.fake.hosts import EngineKilled, Fuse
+from tests.fake.responder import FakeResponder
+from tests.fake.hosts import EngineKilled, FaultInjector
 
-desk = Desk(pathlib.Path.cwd(), pytest.MonkeyPatch())
-notes = lambda: sum(path.endswith("/note") for host in desk.world.hosts.values() for path in host.nodes)
-state = lambda: json.loads(desk.type("status", "--output", "json").out)["steps"]["LeaveNote"]
+responder = FakeResponder(pathlib.Path.cwd(), pytest.MonkeyPatch())
+notes = lambda: sum(path.endswith("/note") for host in responder.world.hosts.values() for path in host.nodes)
+state = lambda: json.loads(responder.type("status", "--output", "json").out)["steps"]["LeaveNote"]
 
-class AtTheFirstNote(Fuse):
-    def burn(self, host=None):
+class AtTheFirstNote(FaultInjector):
+    def pass_moment(self, host=None):
         if notes():
             raise EngineKilled
 
 def killed():
-    desk.fuse = AtTheFirstNote()
+    responder.injector = AtTheFirstNote()
     with pytest.raises(EngineKilled):
-        desk.restore()
-    desk.fuse = Fuse()
+        responder.restore()
+    responder.injector = FaultInjector()
     assert state() == "ACTING"
 
-assert "Leave a note" in desk.type("preview", str(desk.plan_path)).out
+assert "Leave a note" in responder.type("preview", str(responder.plan_path)).out
 killed()
-assert "Leave a note" in desk.type("status").out
-desk.type("rollback")
+assert "Leave a note" in responder.type("status").out
+responder.type("rollback")
 assert (state(), notes()) == ("UNDONE", 0)
 killed()
-desk.type("resume")
+responder.type("resume")
 assert (state(), notes()) == ("DONE", 3)
-assert "Leave a note" in desk.type("report").out
+assert "Leave a note" in responder.type("report").out
 assert "Leave a note" in docs.steps()
 print("passed")
 """
@@ -189,7 +190,7 @@ def test_a_step_that_leaves_a_file_behind_fails_its_test(copy: Copy) -> None:
     step, test = examples()
     without = step.partition("    def undo(")[0].replace("    undo_short", "    # undo_short")
     add_after_stage_snapshot(copy, without)
-    program = test.replace("assert life.faults(restored=False) == []", "print(life.faults(restored=False))")
+    program = test.replace("assert simulation.faults(restored=False) == []", "print(simulation.faults(restored=False))")
     left = copy.python("-c", f"{program}\n\ntest_a_note_is_removed_by_a_rollback()")
     assert [fault.rpartition("/")[2] for fault in ast.literal_eval(left)] == ["note"] * 3
 

@@ -25,7 +25,16 @@ from runbook.model.workers import MAX_PARALLEL_WORKERS, WorkersBefore
 from runbook.planfile import load
 from runbook.procedures.etcd.member_probes import probe_same_data_everywhere
 from runbook.runs import journal
-from tests.support.healthy_cluster import BOUND, PLAN, FakeHosts, bad, findings, leases_json, nodes_json, plain
+from tests.support.healthy_cluster import (
+    PLAN,
+    RUN_INPUTS,
+    FakeHosts,
+    findings,
+    leases_json,
+    nodes_json,
+    not_ok,
+    plain_argv,
+)
 
 NAMES = [f"ip-10-0-{number}.eu-central-1.compute.internal" for number in range(5000)]
 LARGEST = replace(PLAN, workers=tuple(map(Worker, NAMES)))
@@ -46,7 +55,7 @@ class Servers(FakeHosts):
         self.pages = {node_listing.FIRST_PAGE: nodes, node_listing.HEARTBEATS: leases}
 
     def _answer(self, n, command):
-        last = plain(command)[-1]
+        last = plain_argv(command)[-1]
         if whole := self.pages.get(last):
             return Result(0, json.dumps({**whole, "metadata": {"continue": n.name}, "items": whole["items"][:20]}))
         for whole in self.pages.values():
@@ -68,8 +77,8 @@ def test_the_checks_pass_with_one_servers_lists_and_a_few_workers(group, lists):
 
 @pytest.mark.slow
 def test_the_last_node_is_awaited_with_few_listings():
-    hosts, inputs = Servers(NAMES[-1:]), replace(BOUND, workers=WorkersBefore(working=tuple(NAMES)))
-    (found,) = bad(findings(group="verify", plan=LARGEST, hosts=hosts, inputs=inputs))
+    hosts, inputs = Servers(NAMES[-1:]), replace(RUN_INPUTS, workers=WorkersBefore(working=tuple(NAMES)))
+    (found,) = not_ok(findings(group="verify", plan=LARGEST, hosts=hosts, inputs=inputs))
     assert (found.severity, NAMES[-1] in found.saw) == ("blocks", True)
     assert len(hosts.listed) <= 2 * 16
 
@@ -97,7 +106,7 @@ def test_workers_are_visited_in_batches_after_the_control_planes(monkeypatch):
     monkeypatch.setattr(remote_command, "ask", ask)
     monkeypatch.setattr(Link, "close", lambda link: connected.discard(link.address.name))
     nodes = [node.name for node in PLAN.nodes]
-    ssh_hosts = SshHosts(connecting.plan_targets(LARGEST, BOUND), Claim(1))
+    ssh_hosts = SshHosts(connecting.plan_targets(LARGEST, RUN_INPUTS), Claim(1))
     assert list(ssh_hosts.ask({name: [Command(("true",))] for name in (*NAMES, *nodes)})) == [*NAMES, *nodes]
     assert (sorted(order[:3]), max(most)) == (nodes, 3 + MAX_PARALLEL_WORKERS)
 
@@ -123,7 +132,7 @@ def test_of_all_pods_only_a_few_lines_travel(tmp_path):
 @pytest.mark.parametrize("absent", [(), ("m3",)])
 @pytest.mark.parametrize("quorum", [120, 600])
 def test_each_member_has_half_the_time_of_a_quorum_for_its_hash(quorum, absent):
-    target = Target(replace(PLAN, timeouts=Timeouts(quorum=quorum)), replace(BOUND, absent=absent), PLAN.nodes[0])
+    target = Target(replace(PLAN, timeouts=Timeouts(quorum=quorum)), replace(RUN_INPUTS, absent=absent), PLAN.nodes[0])
     for command in (
         EtcdHealthy().all_host_commands(target)[0],
         probe_same_data_everywhere(target, brief=True).questions[-1].command,

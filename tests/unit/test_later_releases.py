@@ -24,8 +24,8 @@ from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import Sidecar, new_name
 from tests.compat.files import Laptop, host_copy
 from tests.compat.releases import SECOND
-from tests.fake.desk import Desk
 from tests.fake.hosts import FakeHosts
+from tests.fake.responder import FakeResponder
 from tests.support.script_host import Host, end
 
 TAKEN = Sidecar.from_json(next(SECOND.stored.glob("store/*.age.json")).read_text()).taken_at
@@ -71,11 +71,11 @@ def test_versions_are_compared_as_numbers():
 
 @pytest.mark.slow
 def test_a_new_run_names_the_formats_of_its_journal_and_its_lock(tmp_path, monkeypatch):
-    desk = Desk(tmp_path, monkeypatch)
+    responder = FakeResponder(tmp_path, monkeypatch)
     locks = []
-    desk.fuse.kind, desk.fuse.at = "sleep", 60
-    desk.fuse.meanwhile = lambda: locks.append(desk.world.hosts["m1"].read(HOST_LOCK_PATH))
-    assert desk.restore().read_lines()[0]["format"] == "runbook/journal/v1"
+    responder.injector.kind, responder.injector.at = "sleep", 60
+    responder.injector.meanwhile = lambda: locks.append(responder.world.hosts["m1"].read(HOST_LOCK_PATH))
+    assert responder.restore().read_lines()[0]["format"] == "runbook/journal/v1"
     assert json.loads(locks[0])["format"] == "runbook/lock/v1"
 
 
@@ -139,12 +139,12 @@ def test_a_host_directory_names_its_format_and_a_later_one_is_left_alone(tmp_pat
 
 @pytest.mark.slow
 def test_a_command_stops_at_a_later_host_directory(tmp_path, monkeypatch):
-    desk = Desk(tmp_path, monkeypatch)
-    run = desk.restore()
+    responder = FakeResponder(tmp_path, monkeypatch)
+    run = responder.restore()
     monkeypatch.setattr(
         FakeHosts, "wait_idle_and_claim", lambda _, hosts, wait: dict.fromkeys(hosts, Result(LATER_FORMAT))
     )
-    (result,) = desk.results(desk.type("finish", "--yes", "--output", "json", code=2))
+    (result,) = responder.results(responder.type("finish", "--yes", "--output", "json", code=2))
     assert result["reference"] == "other-version"
     assert not any(line["event"] == "finishing" for line in run.read_lines())
 

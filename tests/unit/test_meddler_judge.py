@@ -4,30 +4,30 @@ from dataclasses import replace
 
 import pytest
 
-from tests.meddler.cases import LAYOUTS, ROUND, Act, Gap, Manner, Operation, case_of
+from tests.meddler.cases import LAYOUTS, ROUND, Interference, InvocationMode, Operation, Opportunity, case_of
 from tests.meddler.judge import judge
-from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA, Command, Record, Served, Sight, Turn, Write
+from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA, ClientView, Command, Observation, Record, Served, Write
 
 CASE = case_of(2)
 WRITE = Write("written", 40, is_accepted=False)
-REVIVED = Sight({"m1": "old"}, frozenset({WRITE.name}), {"m1": Served(40, OLD_ERA)})
-RESTORED = Sight({"m1": "new"}, frozenset(), {"m1": Served(1_000_000_030, SNAPSHOT_ERA)})
+REVIVED = ClientView({"m1": "old"}, frozenset({WRITE.name}), {"m1": Served(40, OLD_ERA)})
+RESTORED = ClientView({"m1": "new"}, frozenset(), {"m1": Served(1_000_000_030, SNAPSHOT_ERA)})
 COMPLETE = Command(("resume", "--yes"), 0, 0, {"state": "complete", "outage_seconds": 5}, "")
 HALTED = replace(COMPLETE, code=4, result={"state": "halted", "means": "the Kubernetes API is down"})
 
 
-def record(command: Command = COMPLETE, sight: Sight = RESTORED, **changes) -> Record:
-    turns = [Turn(None, REVIVED, (WRITE,)), Turn(command, sight)]
+def record(command: Command = COMPLETE, client_view: ClientView = RESTORED, **changes) -> Record:
+    turns = [Observation(None, REVIVED, (WRITE,)), Observation(command, client_view)]
     return replace(Record(turns, loss_reports=WRITE.name), **changes)
 
 
 def test_the_first_round_has_every_choice():
     cases = [case_of(seed) for seed in range(1, ROUND + 1)]
-    assert {case.act for case in cases} == set(Act) - {Act.ALL_BACK_UNUSED}
+    assert {case.act for case in cases} == set(Interference) - {Interference.ALL_BACK_UNUSED}
     assert {case.layout for case in cases} == set(LAYOUTS)
     assert {case.operation for case in cases} == set(Operation)
-    assert {case.moment.gap for case in cases} == set(Gap) - {Gap.KILL_AMID}
-    assert len({(case.verb, case.manner) for case in cases}) == 2 * len(Manner)
+    assert {case.moment.gap for case in cases} == set(Opportunity) - {Opportunity.KILL_AMID}
+    assert len({(case.verb, case.manner) for case in cases}) == 2 * len(InvocationMode)
 
 
 def test_a_loss_with_consent_and_its_name_is_no_fault():
@@ -37,16 +37,16 @@ def test_a_loss_with_consent_and_its_name_is_no_fault():
 @pytest.mark.parametrize(
     ("fault", "wrong"),
     [
-        ("two clusters", record(sight=replace(RESTORED, clusters={"m1": "new", "m2": "old"}))),
+        ("two clusters", record(client_view=replace(RESTORED, clusters={"m1": "new", "m2": "old"}))),
         ("no consent", record(replace(COMPLETE, words=("resume",)))),
         ("no consent", record(replace(COMPLETE, words=("rollback", "--yes")))),
         ("unnamed loss", record(loss_reports="")),
         ("revision", record(falls=["m1 showed the revision 1 after 2"])),
-        ("screen", record(sight=REVIVED)),
+        ("screen", record(client_view=REVIVED)),
         ("screen", record(replace(COMPLETE, result={"state": "rolled-back"}))),
         ("screen", record(HALTED, REVIVED)),
         ("no way out", record(locked_hosts=["m1"])),
-        ("no way out", record(HALTED, Sight())),
+        ("no way out", record(HALTED, ClientView())),
     ],
 )
 def test_the_judge_notices(fault, wrong):

@@ -51,7 +51,7 @@ from tests.compat.releases import (
     WITH_SPARE_KEYS,
     run,
 )
-from tests.fake.desk import Desk
+from tests.fake.responder import FakeResponder
 from tests.support.store import Shelf
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
@@ -436,19 +436,19 @@ def test_the_files_are_small_and_name_no_machine(release):
 
 def test_a_complete_run_with_a_journal_of_the_first_release_is_finished(tmp_path, monkeypatch):
     """The run is on the fake hosts, so its journal is rewritten here. tests/compat does this with the real 0.1.0."""
-    desk = Desk(tmp_path, monkeypatch)
-    run, raw, prev = desk.restore(), b"", journal.FIRST_PREV
+    responder = FakeResponder(tmp_path, monkeypatch)
+    run, raw, prev = responder.restore(), b"", journal.FIRST_PREV
     for line in run.read_lines():
         line = {key: value for key, value in line.items() if key not in ("format", "public_key", "sum", "sig")}
         text = json.dumps(line | {"prev": prev} | ({"version": "0.1.0"} if "version" in line else {})).encode()
         raw, prev = raw + text + b"\n", journal.line_sha256(text)
     run.journal_path.write_bytes(raw)
     (run.path / "engine.key").unlink()
-    (refused,) = desk.results(desk.type("finish", "--yes", "--output", "json", code=4))
+    (refused,) = responder.results(responder.type("finish", "--yes", "--output", "json", code=4))
     assert refused["reference"] == "journal-incomplete", "the hosts still have the signed journal"
-    for host in desk.world.hosts.values():
+    for host in responder.world.hosts.values():
         host.put(f"/var/lib/etcd-runbook/{run.id}/journal.jsonl", raw.decode(), synced=True)
-    desk.type("finish", "--yes")
+    responder.type("finish", "--yes")
     history = replay_run(run)
     assert (history.closed, history.is_unsigned, history.closed_without) == (True, True, {})
-    assert not any(host.read(f"/var/lib/etcd-runbook/{run.id}/plan.yaml") for host in desk.world.hosts.values())
+    assert not any(host.read(f"/var/lib/etcd-runbook/{run.id}/plan.yaml") for host in responder.world.hosts.values())

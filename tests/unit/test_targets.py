@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests import targets
+from tests.support import targets
 
 HOME = Path(targets.__file__).parent
 SUITE = """
@@ -52,8 +52,21 @@ def test_a_table_also_names_the_tests_of_a_class():
 def test_each_test_runs_once_and_a_skip_needs_a_known_reason(tmp_path, monkeypatch, target, ci, outcomes):
     monkeypatch.setenv("CI", ci)
     (tmp_path / "test_suite.py").write_text(SUITE)
-    (tmp_path / "conftest.py").write_text("import tests.targets\ntests.targets.can_boot_labs = lambda: True\n")
-    argv = [sys.executable, "-m", "pytest", "-v", "-c", "/dev/null", "-p", "tests.targets", "-p", "no:cacheprovider"]
+    (tmp_path / "conftest.py").write_text(
+        "import tests.support.targets\ntests.support.targets.can_boot_labs = lambda: True\n"
+    )
+    argv = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "-v",
+        "-c",
+        "/dev/null",
+        "-p",
+        "tests.support.targets",
+        "-p",
+        "no:cacheprovider",
+    ]
     done = subprocess.run([*argv, "--target", target, tmp_path], cwd=HOME.parent, capture_output=True, text=True)
     seen = dict(re.findall(r"::test_(\S+) (PASSED|FAILED|SKIPPED)", done.stdout))
     assert seen == outcomes, done.stdout

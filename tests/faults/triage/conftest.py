@@ -25,15 +25,15 @@ def up(tmp_path: Path) -> Iterator[Up]:
     name = f"triage{os.getpid()}"
 
     def boot(*, small: bool = False, **options: Any) -> Responder:
-        desk = Responder(Lab.up(name, wait=180, **options), tmp_path)
+        responder = Responder(Lab.up(name, wait=180, **options), tmp_path)
         if not small:
-            enlarged(desk.lab)
-        desk.lab.fill()
-        desk.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
-        desk.put("era", "old")
-        desk.lab.snapshot(desk.snapshot)
-        desk.put("era", "kept")
-        return desk
+            enlarged(responder.lab)
+        responder.lab.fill()
+        responder.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
+        responder.put("era", "old")
+        responder.lab.snapshot(responder.snapshot)
+        responder.put("era", "kept")
+        return responder
 
     yield boot
     Lab(name).down()

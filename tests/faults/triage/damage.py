@@ -18,48 +18,48 @@ from runbook.lab.errors import LabError
 from runbook.lab.fill import connect_etcd
 from runbook.lab.units import ETCD_SETTINGS
 from tests.lab.conftest import eventually
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 
 SCRIPT = load(__file__, "damage")
 PKI, NAMESPACE = "/etc/kubernetes/pki", "/registry/namespaces/payments"
 
 
-def do(desk: Desk, *lines: str) -> None:
+def do(responder: LabResponder, *lines: str) -> None:
     for action, *hosts in map(str.split, lines):
         for host in hosts or ["m1"]:
             if action in ACTIONS:
-                ACTIONS[action](desk, host)
+                ACTIONS[action](responder, host)
             elif action in ("crash", "boot", "plug", "unplug"):
-                getattr(desk.lab, action)(host)
+                getattr(responder.lab, action)(host)
             else:
-                desk.lab.exec(host, ["sh", "-c", SCRIPT, "damage", action], check=True)
+                responder.lab.exec(host, ["sh", "-c", SCRIPT, "damage", action], check=True)
 
 
-def takes_writes(desk: Desk, host: str) -> None:
+def takes_writes(responder: LabResponder, host: str) -> None:
     eventually(
-        f"{host} takes writes", lambda: desk.etcdctl(host, "--command-timeout=5s", "put", "probe", host), every=1
+        f"{host} takes writes", lambda: responder.etcdctl(host, "--command-timeout=5s", "put", "probe", host), every=1
     )
 
 
-def kill_leader(desk: Desk, host: str) -> None:
-    everyone = json.loads(desk.etcdctl(host, "endpoint", "status", "--cluster", "-w", "json"))
+def kill_leader(responder: LabResponder, host: str) -> None:
+    everyone = json.loads(responder.etcdctl(host, "endpoint", "status", "--cluster", "-w", "json"))
     (url,) = (e["Endpoint"] for e in everyone if e["Status"]["leader"] == e["Status"]["header"]["member_id"])
-    (leader,) = (node.name for node in desk.lab.nodes if node.ip in url)
-    do(desk, f"kill {leader}")
-    desk.lab.wait_healthy(120)
+    (leader,) = (node.name for node in responder.lab.nodes if node.ip in url)
+    do(responder, f"kill {leader}")
+    responder.lab.wait_healthy(120)
 
 
-def start_empty(desk: Desk, host: str) -> None:
-    do(desk, f"start {host}")
-    takes_writes(desk, host)
-    assert not desk.get(host, "era")
+def start_empty(responder: LabResponder, host: str) -> None:
+    do(responder, f"start {host}")
+    takes_writes(responder, host)
+    assert not responder.get(host, "era")
 
 
-def expire(names: tuple[str, ...], desk: Desk, host: str) -> None:
+def expire(names: tuple[str, ...], responder: LabResponder, host: str) -> None:
     """Sign the same certificates again, valid until yesterday."""
 
     def read(name: str) -> bytes:
-        return desk.lab.exec_bytes(host, ["cat", f"{PKI}/{name}"]).stdout
+        return responder.lab.exec_bytes(host, ["cat", f"{PKI}/{name}"]).stdout
 
     signer = read("etcd/ca.key" if "etcd" in names[0] else "ca.key")
     key, end = serialization.load_pem_private_key(signer, None), datetime.now(UTC) - timedelta(days=1)
@@ -69,183 +69,191 @@ def expire(names: tuple[str, ...], desk: Desk, host: str) -> None:
         valid = (end - timedelta(days=365), end)
         new = x509.CertificateBuilder(old.issuer, old.subject, old.public_key(), 1, *valid, list(old.extensions))
         pem = new.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
-        desk.lab.exec(host, ["tee", f"{PKI}/{name}"], pem, check=True)
+        responder.lab.exec(host, ["tee", f"{PKI}/{name}"], pem, check=True)
 
 
-def exceed_quota(desk: Desk, host: str) -> None:
-    do(desk, f"stop {host}", f"small-quota {host}", f"start {host}")
-    takes_writes(desk, host)
+def exceed_quota(responder: LabResponder, host: str) -> None:
+    do(responder, f"stop {host}", f"small-quota {host}", f"start {host}")
+    takes_writes(responder, host)
     with contextlib.suppress(LabError):
         for _ in range(100):
-            desk.put("ballast", "x" * 120_000)
-    assert "NOSPACE" in desk.etcdctl(host, "alarm", "list")
+            responder.put("ballast", "x" * 120_000)
+    assert "NOSPACE" in responder.etcdctl(host, "alarm", "list")
 
 
-def raise_alarm(alarm: str, desk: Desk, host: str) -> None:
+def raise_alarm(alarm: str, responder: LabResponder, host: str) -> None:
     """The alarm is real. A call of etcd's API stands in for the fault that would raise it."""
 
     def call() -> None:
-        with contextlib.closing(connect_etcd(desk.lab, desk.lab.host(host))) as etcd:
+        with contextlib.closing(connect_etcd(responder.lab, responder.lab.host(host))) as etcd:
             member = etcd.call("/v3/maintenance/status", {})["header"]["member_id"]
             etcd.call("/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": member, "alarm": alarm})
 
-    desk.lab.in_operator(call)
+    responder.lab.in_operator(call)
 
 
-def delete_namespace(desk: Desk, host: str) -> None:
-    if not desk.lab.host(host).api:
-        host = desk.lab.api_hosts[0].name
-    desk.lab.exec(host, ["kubectl", "--kubeconfig=/etc/kubernetes/admin.conf", "delete", "ns", "payments"], check=True)
-    desk.put("after", "the deletion")
+def delete_namespace(responder: LabResponder, host: str) -> None:
+    if not responder.lab.host(host).api:
+        host = responder.lab.api_hosts[0].name
+    responder.lab.exec(
+        host, ["kubectl", "--kubeconfig=/etc/kubernetes/admin.conf", "delete", "ns", "payments"], check=True
+    )
+    responder.put("after", "the deletion")
 
 
-def delete_node(desk: Desk, host: str) -> None:
+def delete_node(responder: LabResponder, host: str) -> None:
     words = ["kubectl", "--kubeconfig=/etc/kubernetes/admin.conf", "--request-timeout=10s", "delete", "node", host]
 
     def deletes(through: str) -> bool:
         with contextlib.suppress(LabError):
-            return not desk.lab.exec(through, [*words, "--ignore-not-found", "--wait=false"]).returncode
+            return not responder.lab.exec(through, [*words, "--ignore-not-found", "--wait=false"]).returncode
         return False
 
-    eventually(f"the Node {host} is deleted", lambda: any(deletes(one.name) for one in desk.lab.api_hosts), every=1)
+    eventually(
+        f"the Node {host} is deleted", lambda: any(deletes(one.name) for one in responder.lab.api_hosts), every=1
+    )
 
 
-def delete_two_namespaces(desk: Desk, host: str) -> None:
+def delete_two_namespaces(responder: LabResponder, host: str) -> None:
     words = ["kubectl", "--kubeconfig=/etc/kubernetes/admin.conf", "delete", "ns", "payments", "team-01"]
-    desk.lab.exec(host, words, check=True)
+    responder.lab.exec(host, words, check=True)
 
 
-def delete_config_maps(desk: Desk, host: str) -> None:
-    desk.etcdctl(host, "del", "--prefix", "/registry/configmaps/kube-system/")
+def delete_config_maps(responder: LabResponder, host: str) -> None:
+    responder.etcdctl(host, "del", "--prefix", "/registry/configmaps/kube-system/")
 
 
-def logged(desk: Desk, host: str, text: str) -> None:
+def logged(responder: LabResponder, host: str, text: str) -> None:
     """Wait until an etcd has ended with this text in its log."""
     log = 'crictl ps -a -q --state exited --name "^etcd$" | head -n 1 | xargs -r crictl logs 2>&1'
-    if desk.lab.spec["units"]:
+    if responder.lab.spec["units"]:
         log = "journalctl -u etcd -n 200"
-    eventually(f"etcd logs {text}", lambda: text in desk.lab.exec(host, ["sh", "-c", log]).stdout, every=1)
+    eventually(f"etcd logs {text}", lambda: text in responder.lab.exec(host, ["sh", "-c", log]).stdout, every=1)
 
 
-def settle(desk: Desk, host: str) -> None:
+def settle(responder: LabResponder, host: str) -> None:
     """Taking a snapshot commits the database."""
-    desk.etcdctl(host, "snapshot", "save", "/root/saved.db")
+    responder.etcdctl(host, "snapshot", "save", "/root/saved.db")
 
 
-def snapshot_often(desk: Desk, host: str) -> None:
+def snapshot_often(responder: LabResponder, host: str) -> None:
     """Until its first snapshot, etcd 3.5 starts without knowing its peers, and so compares no hashes with them."""
-    do(desk, f"stop {host}", f"frequent-snapshots {host}", f"start {host}")
-    takes_writes(desk, host)
+    do(responder, f"stop {host}", f"frequent-snapshots {host}", f"start {host}")
+    takes_writes(responder, host)
 
 
-def lose_database_writes(desk: Desk, host: str) -> None:
-    snapshot_often(desk, host)
-    desk.put("era", "lost")
-    settle(desk, host)
+def lose_database_writes(responder: LabResponder, host: str) -> None:
+    snapshot_often(responder, host)
+    responder.put("era", "lost")
+    settle(responder, host)
     for _ in range(25):
-        desk.put("era", "kept")
-    do(desk, f"stop {host}")
-    desk.lab.exec(host, ["sh", "-c", "head -c -32 /root/saved.db > /var/lib/etcd/member/snap/db"], check=True)
-    do(desk, f"start {host}")
-    logged(desk, host, "failed to recover v3 backend")
+        responder.put("era", "kept")
+    do(responder, f"stop {host}")
+    responder.lab.exec(host, ["sh", "-c", "head -c -32 /root/saved.db > /var/lib/etcd/member/snap/db"], check=True)
+    do(responder, f"start {host}")
+    logged(responder, host, "failed to recover v3 backend")
 
 
-def diverge(desk: Desk, host: str) -> None:
+def diverge(responder: LabResponder, host: str) -> None:
     """Change a value in the database of a running member, which then leads."""
-    desk.put("balance", "GOODVALUE")
+    responder.put("balance", "GOODVALUE")
     for number in range(6):  # each commit copies the last page, so the value must be on an earlier one
-        desk.put(f"filler-{number}", "x" * 4000)
-    assert desk.get(host, "balance") == "GOODVALUE"
-    settle(desk, host)
-    do(desk, f"wrong-value {host}")
-    desk.put("probe", "x")  # until the next write, etcd answers from a copy of its buffer
-    assert desk.get(host, "balance") == "EVILVALUE"
-    _lead(desk, host)
+        responder.put(f"filler-{number}", "x" * 4000)
+    assert responder.get(host, "balance") == "GOODVALUE"
+    settle(responder, host)
+    do(responder, f"wrong-value {host}")
+    responder.put("probe", "x")  # until the next write, etcd answers from a copy of its buffer
+    assert responder.get(host, "balance") == "EVILVALUE"
+    _lead(responder, host)
 
 
-def _lead(desk: Desk, host: str) -> None:
-    member = json.loads(desk.etcdctl(host, "endpoint", "status", "-w", "json"))[0]["Status"]["header"]["member_id"]
-    for node in desk.lab.nodes:
+def _lead(responder: LabResponder, host: str) -> None:
+    member = json.loads(responder.etcdctl(host, "endpoint", "status", "-w", "json"))[0]["Status"]["header"]["member_id"]
+    for node in responder.lab.nodes:
         with contextlib.suppress(LabError):  # only the leader obeys
-            desk.etcdctl(node.name, "move-leader", f"{member:x}")
+            responder.etcdctl(node.name, "move-leader", f"{member:x}")
 
 
-def refused(desk: Desk, host: str) -> None:
-    do(desk, f"kill {host}")
-    logged(desk, host, "found data inconsistency with peers")
+def refused(responder: LabResponder, host: str) -> None:
+    do(responder, f"kill {host}")
+    logged(responder, host, "found data inconsistency with peers")
 
 
-def expire_kubelet(desk: Desk, host: str) -> None:
+def expire_kubelet(responder: LabResponder, host: str) -> None:
     pem = "/var/lib/kubelet/pki/kubelet-client-current.pem"
     expired = f'old=$(certificate_in {pem}); signed_again "$old" {PKI}/ca.crt "$(public_key "$old")" -1'
     again = f"{CERTIFICATES}\n{expired} && openssl pkey -in {pem}"
-    desk.lab.exec(host, ["sh", "-c", f"{{ {again}; }} > /root/pem && cat /root/pem > {pem}"], check=True)
+    responder.lab.exec(host, ["sh", "-c", f"{{ {again}; }} > /root/pem && cat /root/pem > {pem}"], check=True)
 
 
-def _change_members(desk: Desk, host: str, *words: str) -> None:
+def _change_members(responder: LabResponder, host: str, *words: str) -> None:
     """Etcd refuses a change until its members have been connected for five seconds."""
-    eventually(f"member {words[0]}", lambda: desk.etcdctl(host, "member", *words), every=1)
+    eventually(f"member {words[0]}", lambda: responder.etcdctl(host, "member", *words), every=1)
 
 
-def _other(desk: Desk, host: str) -> str:
-    return next(node.name for node in desk.lab.nodes if node.name != host)
+def _other(responder: LabResponder, host: str) -> str:
+    return next(node.name for node in responder.lab.nodes if node.name != host)
 
 
-def remove_member(desk: Desk, host: str) -> None:
-    (line,) = (line for line in desk.etcdctl(host, "member", "list").splitlines() if f" {host}," in line)
-    _change_members(desk, _other(desk, host), "remove", line.partition(",")[0])
+def remove_member(responder: LabResponder, host: str) -> None:
+    (line,) = (line for line in responder.etcdctl(host, "member", "list").splitlines() if f" {host}," in line)
+    _change_members(responder, _other(responder, host), "remove", line.partition(",")[0])
 
 
-def remove_leader_and_die(desk: Desk, host: str) -> None:
+def remove_leader_and_die(responder: LabResponder, host: str) -> None:
     """Another member is killed in the election, and so usually before the next entry, which would record the commit."""
-    other = _other(desk, host)
-    _lead(desk, host)
-    do(desk, f"stop-kubelet {other}")
-    remove_member(desk, host)
-    do(desk, f"stop {other}")
+    other = _other(responder, host)
+    _lead(responder, host)
+    do(responder, f"stop-kubelet {other}")
+    remove_member(responder, host)
+    do(responder, f"stop {other}")
 
 
-def add_again(desk: Desk, host: str, *options: str) -> None:
-    remove_member(desk, host)
-    _change_members(desk, _other(desk, host), "add", host, f"--peer-urls={desk.lab.host(host).url(2380)}", *options)
+def add_again(responder: LabResponder, host: str, *options: str) -> None:
+    remove_member(responder, host)
+    _change_members(
+        responder, _other(responder, host), "add", host, f"--peer-urls={responder.lab.host(host).url(2380)}", *options
+    )
 
 
-def add_stranger(desk: Desk, host: str, options: tuple[str, ...] = ()) -> None:
+def add_stranger(responder: LabResponder, host: str, options: tuple[str, ...] = ()) -> None:
     """Add a member at an address of the lab that no host has."""
-    _change_members(desk, host, "add", "m9", "--peer-urls=https://10.0.1.50:2380", *options)
+    _change_members(responder, host, "add", "m9", "--peer-urls=https://10.0.1.50:2380", *options)
 
 
-def stay_learner(desk: Desk, host: str) -> None:
-    add_again(desk, host, "--learner")
-    do(desk, f"stop {host}", f"wipe {host}")
-    everyone = ",".join(f"{node.name}={node.url(2380)}" for node in desk.lab.nodes)
-    desk.lab.exec(host, ["sh", "-c", SCRIPT, "damage", "join", everyone], check=True)
-    do(desk, f"start {host}")
-    eventually(f"{host} follows", lambda: desk.etcdctl(host, "get", "era", "--consistency=s"), every=1)
+def stay_learner(responder: LabResponder, host: str) -> None:
+    add_again(responder, host, "--learner")
+    do(responder, f"stop {host}", f"wipe {host}")
+    everyone = ",".join(f"{node.name}={node.url(2380)}" for node in responder.lab.nodes)
+    responder.lab.exec(host, ["sh", "-c", SCRIPT, "damage", "join", everyone], check=True)
+    do(responder, f"start {host}")
+    eventually(f"{host} follows", lambda: responder.etcdctl(host, "get", "era", "--consistency=s"), every=1)
 
 
-def set_back(desk: Desk, host: str) -> None:
+def set_back(responder: LabResponder, host: str) -> None:
     """As when a virtual machine returns to its own snapshot: the member forgets entries that it has acknowledged."""
-    do(desk, f"stop {host}", f"copy-member {host}", f"start {host}")
-    takes_writes(desk, host)
-    do(desk, f"stop {host}", f"copy-back {host}", f"start {host}")
+    do(responder, f"stop {host}", f"copy-member {host}", f"start {host}")
+    takes_writes(responder, host)
+    do(responder, f"stop {host}", f"copy-back {host}", f"start {host}")
 
 
-def copy_files(paths: tuple[str, ...], desk: Desk, host: str) -> None:
+def copy_files(paths: tuple[str, ...], responder: LabResponder, host: str) -> None:
     """Overwrite files with those of another host. The action ``own-files`` puts them back."""
-    desk.lab.exec(host, ["tar", "--ignore-failed-read", "-cf", "/root/own.tar", *paths], check=True)
-    theirs = desk.lab.exec_bytes(_other(desk, host), ["tar", "--exclude=*.tmp", "-cf", "-", *paths]).stdout
-    desk.lab.exec(host, ["tar", "-xf", "-", "-C", "/"], theirs, check=True)
+    responder.lab.exec(host, ["tar", "--ignore-failed-read", "-cf", "/root/own.tar", *paths], check=True)
+    theirs = responder.lab.exec_bytes(_other(responder, host), ["tar", "--exclude=*.tmp", "-cf", "-", *paths]).stdout
+    responder.lab.exec(host, ["tar", "-xf", "-", "-C", "/"], theirs, check=True)
 
 
-def copy_settings(desk: Desk, host: str) -> None:
-    do(desk, f"end-pod {host}")
-    copy_files((ETCD_SETTINGS if desk.lab.spec["units"] else "/etc/kubernetes/manifests/etcd.yaml",), desk, host)
+def copy_settings(responder: LabResponder, host: str) -> None:
+    do(responder, f"end-pod {host}")
+    copy_files(
+        (ETCD_SETTINGS if responder.lab.spec["units"] else "/etc/kubernetes/manifests/etcd.yaml",), responder, host
+    )
 
 
 _OF_MEMBERS = (remove_member, remove_leader_and_die, add_again, stay_learner, set_back)
 _PLAIN = (kill_leader, start_empty, exceed_quota, delete_namespace, delete_two_namespaces, delete_config_maps)
-ACTIONS: dict[str, Callable[[Desk, str], object]] = {
+ACTIONS: dict[str, Callable[[LabResponder, str], object]] = {
     **{f.__name__: f for f in (*_PLAIN, settle, snapshot_often, lose_database_writes, diverge, refused)},
     **{f.__name__: f for f in (*_OF_MEMBERS, expire_kubelet, copy_settings, delete_node)},
     "copy_certificates": partial(copy_files, (f"{PKI}/etcd",)),
@@ -257,5 +265,5 @@ ACTIONS: dict[str, Callable[[Desk, str], object]] = {
     "space_alarm": partial(raise_alarm, "NOSPACE"),
     "expire_etcd": partial(expire, ("etcd/server.crt", "etcd/peer.crt")),
     "expire_client": partial(expire, ("apiserver-etcd-client.crt",)),
-    "compact": lambda desk, host: desk.etcdctl(host, "compact", "--physical", str(desk.revision(host))),
+    "compact": lambda responder, host: responder.etcdctl(host, "compact", "--physical", str(responder.revision(host))),
 }

@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Any
 
 from tests.faults.triage.damage import NAMESPACE, takes_writes
-from tests.lab.kit import Desk
+from tests.lab.kit import LabResponder
 
 
-class Responder(Desk):
+class Responder(LabResponder):
     def logins(self, user: str = "root", hosts: str = "") -> list[str]:
         """The options that name the hosts."""
         lab = self.lab

@@ -9,12 +9,14 @@ from tests.support.triage_reports import SCHEMA
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 
 
-def triage(desk, *more, code=0):
+def triage(responder, *more, code=0):
     """Return the answer, which the saved facts must give too."""
     words = ("triage", "--output=json", "--exit-code")
-    found = json.loads(desk.runbook(*words, *desk.logins(), "-o", desk.home / "plans", *more, code=code).stdout)
+    found = json.loads(
+        responder.runbook(*words, *responder.logins(), "-o", responder.home / "plans", *more, code=code).stdout
+    )
     SCHEMA.validate(found)
-    again = json.loads(desk.runbook(*words, "--facts", found["facts"], code=code).stdout)
+    again = json.loads(responder.runbook(*words, "--facts", found["facts"], code=code).stdout)
     assert (again["recommended"], again["problems"]) == (found["recommended"], found["problems"])
     return found
 
@@ -24,26 +26,28 @@ def roots(found):
 
 
 def test_the_only_etcd_yaml_is_broken_and_then_gone(up):
-    desk = up(nodes=1)
+    responder = up(nodes=1)
     for line, cause in ((f"echo '  : [' >> {MANIFEST}", "manifest-refused"), (f"rm {MANIFEST}", "manifest-missing")):
-        desk.lab.exec("m1", ["sh", "-c", line], check=True)
-        eventually("etcd has ended", lambda: not desk.lab.exec("m1", ["ss", "-Hltn", "sport = :2379"]).stdout)
-        found = triage(desk, code=9)
+        responder.lab.exec("m1", ["sh", "-c", line], check=True)
+        eventually("etcd has ended", lambda: not responder.lab.exec("m1", ["ss", "-Hltn", "sport = :2379"]).stdout)
+        found = triage(responder, code=9)
         assert (found["recommended"], found["do_not_restore"], roots(found)) == ("investigate", True, {cause})
         assert MANIFEST in found["problems"][0]["evidence"]
 
 
 def test_a_member_is_replaced_beside_dead_workers_and_a_dead_endpoint(up):
-    desk = up(workers=2)
-    workers = [f"--host=root@{desk.lab.host(name).ip}" for name in ("w1", "w2")]
-    assert triage(desk, *workers)["problems"] == []
-    do(desk, "stop m3", "wipe m3", "crash w2")
-    desk.lab.exec("w1", ["systemctl", "stop", "kubelet"], check=True)
+    responder = up(workers=2)
+    workers = [f"--host=root@{responder.lab.host(name).ip}" for name in ("w1", "w2")]
+    assert triage(responder, *workers)["problems"] == []
+    do(responder, "stop m3", "wipe m3", "crash w2")
+    responder.lab.exec("w1", ["systemctl", "stop", "kubelet"], check=True)
     for host in ("m1", "m2", "m3"):
         files = ("/etc/kubernetes/admin.conf", "/etc/kubernetes/kubelet.conf")
-        desk.lab.exec(host, ["sed", "-i", "-E", "s#https://[0-9.]+:6443#https://10.0.1.10:8443#", *files], check=True)
-    found = triage(desk, *workers, code=9)
+        responder.lab.exec(
+            host, ["sed", "-i", "-E", "s#https://[0-9.]+:6443#https://10.0.1.10:8443#", *files], check=True
+        )
+    found = triage(responder, *workers, code=9)
     assert found["recommended"] == "replace-member"
-    assert ("service-stopped", desk.lab.host("w1").ip) in [(one["id"], one["host"]) for one in found["problems"]]
-    desk.follow(found["ways"][0])
-    assert [m["serves"] for m in desk.triage()["members"]] == [True] * 3
+    assert ("service-stopped", responder.lab.host("w1").ip) in [(one["id"], one["host"]) for one in found["problems"]]
+    responder.follow(found["ways"][0])
+    assert [m["serves"] for m in responder.triage()["members"]] == [True] * 3

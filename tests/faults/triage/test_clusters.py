@@ -18,22 +18,22 @@ TABLE = yaml.safe_load(Path(__file__).with_name("clusters.yaml").read_text())
 def test_the_answer_is_right_and_its_commands_work(name: str, up: Up) -> None:
     row = TABLE["clusters"][name]
     assert row["source"] in TABLE["sources"]
-    desk = up(nodes=row.get("nodes", 3), small=row.get("small", False))
-    do(desk, *row["do"])
+    responder = up(nodes=row.get("nodes", 3), small=row.get("small", False))
+    do(responder, *row["do"])
 
-    snapshot = ("--snapshot", desk.snapshot) if row.get("snapshot") else ()
-    found = desk.triage(*snapshot, "-o", "my plans")
+    snapshot = ("--snapshot", responder.snapshot) if row.get("snapshot") else ()
+    found = responder.triage(*snapshot, "-o", "my plans")
 
     assert found["recommended"] == row["answer"]
     assert row.get("names", "") in found["ways"][row.get("choice", row["answer"])]["why"]
     assert all(found["ways"][other]["open"] for other in row.get("also", ()))
-    do(desk, *row.get("person", ()))
-    desk.follow(found["ways"][row["answer"]])
+    do(responder, *row.get("person", ()))
+    responder.follow(found["ways"][row["answer"]])
     if "choice" in row:
-        do(desk, *row.get("meanwhile", ()))
-        assert row["answer"] == "survivor" or desk.triage(*snapshot)["ways"]["point-in-time"]["source"]
-        desk.follow(found["ways"][row["choice"]])
+        do(responder, *row.get("meanwhile", ()))
+        assert row["answer"] == "survivor" or responder.triage(*snapshot)["ways"]["point-in-time"]["source"]
+        responder.follow(found["ways"][row["choice"]])
     if row.get("choice") == "undelete":  # unlike a restore, it keeps the later write
-        assert desk.etcdctl("m1", "del", "after").strip() == "1"
-    desk.assert_whole(row.get("era", "old" if row["answer"] == "snapshot" else "kept"))
-    eventually("nothing is left to do", lambda: desk.triage()["recommended"] == "nothing", within=30, every=10)
+        assert responder.etcdctl("m1", "del", "after").strip() == "1"
+    responder.assert_whole(row.get("era", "old" if row["answer"] == "snapshot" else "kept"))
+    eventually("nothing is left to do", lambda: responder.triage()["recommended"] == "nothing", within=30, every=10)

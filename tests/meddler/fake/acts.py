@@ -7,7 +7,7 @@ import hashlib
 from collections.abc import Callable, Iterator, Sequence
 
 from tests.fake.machine import MANIFEST, STATIC_PODS, FakeHost
-from tests.meddler.cases import Act, Manner
+from tests.meddler.cases import Interference, InvocationMode
 from tests.meddler.fake.scene import FakeScene
 
 API_SERVER = "kube-apiserver.yaml"
@@ -65,18 +65,18 @@ def rewrite_manifest(scene: FakeScene) -> None:
 
 
 def adopt(scene: FakeScene) -> None:
-    scene.type(scene.colleague, ["adopt", str(scene.plan)], Manner.JOB)
+    scene.type(scene.colleague, ["adopt", str(scene.plan)], InvocationMode.JOB)
 
 
 def adopt_and_complete(scene: FakeScene) -> None:
     adopt(scene)
     # Directly after the locks, no host has a journal to adopt.
-    if scene.type(scene.colleague, ["resume", str(scene.plan)], Manner.YES).code == 0:
+    if scene.type(scene.colleague, ["resume", str(scene.plan)], InvocationMode.YES).code == 0:
         scene.write(is_accepted=False)
 
 
 def start_another_run(scene: FakeScene) -> None:
-    scene.type(scene.colleague, ["run", str(scene.plan)], Manner.YES)
+    scene.type(scene.colleague, ["run", str(scene.plan)], InvocationMode.YES)
 
 
 def _write(scene: FakeScene) -> None:
@@ -116,15 +116,15 @@ def _by_hand(scene: FakeScene) -> Iterator[None]:
     del world.violations[earlier:]
 
 
-ACTS: dict[Act, Callable[[FakeScene], None]] = {
-    Act.ALL_BACK: bring_all_back,
-    Act.ALL_BACK_UNUSED: bring_all_back_unused,
-    Act.ONE_HOST_BACK: bring_one_host_back,
-    Act.API_SERVERS_BACK: bring_api_servers_back,
-    Act.BACK_AND_GONE: bring_all_back_and_park_them,
-    Act.REBOOT: reboot,
-    Act.REWRITE: rewrite_manifest,
-    Act.ADOPT: adopt,
-    Act.ADOPT_AND_COMPLETE: adopt_and_complete,
-    Act.OTHER_RUN: start_another_run,
+ACTS: dict[Interference, Callable[[FakeScene], None]] = {
+    Interference.ALL_BACK: bring_all_back,
+    Interference.ALL_BACK_UNUSED: bring_all_back_unused,
+    Interference.ONE_HOST_BACK: bring_one_host_back,
+    Interference.API_SERVERS_BACK: bring_api_servers_back,
+    Interference.BACK_AND_GONE: bring_all_back_and_park_them,
+    Interference.REBOOT: reboot,
+    Interference.REWRITE: rewrite_manifest,
+    Interference.ADOPT: adopt,
+    Interference.ADOPT_AND_COMPLETE: adopt_and_complete,
+    Interference.OTHER_RUN: start_another_run,
 }

@@ -12,22 +12,22 @@ import pytest
 
 from runbook.runs.directory import all_runs
 from runbook.runs.journal import Journal
-from tests.fake.desk import Desk
 from tests.fake.hosts import EngineKilled, FakeHosts
 from tests.fake.machine import FakeHost
+from tests.fake.responder import FakeResponder
 from tests.fake.takeover import reachable_by_address
-from tests.meddler.cases import Case, Gap, Manner, Moment
+from tests.meddler.cases import Case, InvocationMode, Moment, Opportunity
 from tests.meddler.machine import result_in
-from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA, Command, Record, Served, Sight, Turn, Write
+from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA, ClientView, Command, Observation, Record, Served, Write
 from tests.support.patching import everywhere
 
 
 class FakeScene:
     def __init__(self, case: Case, home: Path, patch: pytest.MonkeyPatch) -> None:
         self.case = case
-        self.desk = Desk(home, patch)
-        self.world = self.desk.world
-        self.plan = self.desk.plan_path
+        self.responder = FakeResponder(home, patch)
+        self.world = self.responder.world
+        self.plan = self.responder.plan_path
         self.responder = home / "responder"
         self.colleague = home / "colleague"
         self.record = Record()
@@ -43,15 +43,15 @@ class FakeScene:
         with mock.patch.dict("os.environ", RUNBOOK_STATE_DIR=str(self.responder)):
             return all_runs()[0].id
 
-    def type(self, machine: Path, words: Sequence[str], manner: Manner) -> Command:
-        words = (*words, "--yes") if manner is Manner.YES else tuple(words)
+    def type(self, machine: Path, words: Sequence[str], manner: InvocationMode) -> Command:
+        words = (*words, "--yes") if manner is InvocationMode.YES else tuple(words)
         questions: list[str] = []
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("RUNBOOK_STATE_DIR", str(machine))
-            if manner is Manner.PERSON:
+            if manner is InvocationMode.PERSON:
                 _give_a_terminal(patch, questions.append)
             try:
-                typed = self.desk.type(*words, "--output=json", code=None)
+                typed = self.responder.type(*words, "--output=json", code=None)
             except EngineKilled:
                 self._await_commands()
                 return self.note(Command(words, -signal.SIGKILL, 0, {}, ""))
@@ -63,18 +63,18 @@ class FakeScene:
 
         def append_or_stop(journal: Journal, event, fields=None, *, step: str = "", host: str = ""):
             if trigger.fires_before(event, (fields or {}).get("to", ""), step, host):
-                if moment.gap is not Gap.BETWEEN:
+                if moment.gap is not Opportunity.BETWEEN:
                     raise EngineKilled
                 self.note(Command((*words, "--yes"), None, 0, {}, ""))
                 meddle()
-            elif trigger.has_fired and moment.gap is not Gap.BETWEEN:
+            elif trigger.has_fired and moment.gap is not Opportunity.BETWEEN:
                 raise EngineKilled  # a dead process writes nothing more
             return append(journal, event, fields, step=step, host=host)
 
         with mock.patch.object(Journal, "append", append_or_stop):
-            self.type(self.responder, words, Manner.YES)
+            self.type(self.responder, words, InvocationMode.YES)
         assert trigger.has_fired, self.record.commands[-1].shown[-2000:]
-        if moment.gap is not Gap.BETWEEN:
+        if moment.gap is not Opportunity.BETWEEN:
             meddle()
 
     def write(self, *, is_accepted: bool) -> None:
@@ -89,17 +89,19 @@ class FakeScene:
                 self.world.client_writes[member.lineage()] += 1
         self.world.new_objects += 1
         self._origins[name] = self.world.origin(data)
-        self.record.turns.append(Turn(None, self._look(), (Write(name, self.world.revision(data), is_accepted),)))
+        self.record.turns.append(
+            Observation(None, self._look(), (Write(name, self.world.revision(data), is_accepted),))
+        )
 
     def note(self, command: Command | None) -> Command | None:
-        self.record.turns.append(Turn(command, self._look()))
+        self.record.turns.append(Observation(command, self._look()))
         return command
 
-    def _look(self) -> Sight:
+    def _look(self) -> ClientView:
         world = self.world
         answering = [host for host in world.members if world.answers(host)]
         origins = {world.origin(host.lineage()) for host in answering}
-        return Sight(
+        return ClientView(
             clusters={host.name: str(world.ids(host.lineage())[0]) for host in answering},
             names=frozenset(name for name, origin in self._origins.items() if origin in origins),
             api_servers={host.name: self._served_by(host) for host in self._serving_hosts()},
@@ -119,7 +121,7 @@ class FakeScene:
                 job.step()
 
     def _connect(self, targets, claim) -> FakeHosts:
-        return FakeHosts(self.world, targets, claim.epoch, self.desk.fuse)
+        return FakeHosts(self.world, targets, claim.epoch, self.responder.injector)
 
 
 class _Trigger:
@@ -134,9 +136,9 @@ class _Trigger:
         if self.has_fired:
             return False
         ends_step = (event, step, state) == ("step", self.moment.place, "DONE")
-        if self.moment.gap is Gap.KILL_AMID:
+        if self.moment.gap is Opportunity.KILL_AMID:
             self.has_fired = (event, step, host) == ("begin", self.moment.place, "m3")
-        elif self.moment.gap is Gap.KILL_WITHIN:
+        elif self.moment.gap is Opportunity.KILL_WITHIN:
             self.has_fired = ends_step
         else:
             self.has_fired = self._is_done

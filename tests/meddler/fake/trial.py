@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from runbook.model.transport import HOST_LOCK_PATH
-from tests.meddler.cases import Act, Case, Manner, Operation
+from tests.meddler.cases import Case, Interference, InvocationMode, Operation
 from tests.meddler.fake.acts import meddle
 from tests.meddler.fake.scene import FakeScene
 from tests.meddler.judge import Verdict, judge
@@ -31,7 +31,7 @@ def trial(case: Case, home: Path) -> Verdict:
 
 def _is_harmless(case: Case, violation: str) -> bool:
     """The swap is what stops an API server that appears directly before it. Without etcd, that one serves nothing."""
-    appears_before_swap = case.act is Act.REWRITE and case.moment.place == "StopEtcd"
+    appears_before_swap = case.act is Interference.REWRITE and case.moment.place == "StopEtcd"
     return appears_before_swap and "data moved under a running ['kube-apiserver']" in violation
 
 
@@ -41,7 +41,7 @@ def _prepare(scene: FakeScene) -> list[str]:
     scene.write(is_accepted=True)
     if scene.case.operation is Operation.RESTORE:
         return restore
-    restored = scene.type(scene.responder, restore, Manner.YES)
+    restored = scene.type(scene.responder, restore, InvocationMode.YES)
     assert restored.code == 0, restored.shown[-2000:]
     scene.write(is_accepted=True)
     return ["rollback", scene.own_run(), "--discard-writes"]

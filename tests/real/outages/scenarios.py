@@ -7,9 +7,9 @@ import json
 
 import pytest
 
-from tests.real.desk import RealDesk
 from tests.real.judge import NOTES
 from tests.real.outages.outage import Outage, caused, outages
+from tests.real.responder import RealResponder
 from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
@@ -18,21 +18,21 @@ CASES = [pytest.param(one, id=one.name, marks=pytest.mark.nodes(one.nodes)) for 
 
 
 @pytest.mark.parametrize("outage", CASES)
-def test_outage(desk: RealDesk, outage: Outage, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_outage(responder: RealResponder, outage: Outage, monkeypatch: pytest.MonkeyPatch) -> None:
     """A worker is named only if the fault is on it."""
     monkeypatch.setenv("COLUMNS", "80")
-    lab, plans = desk.lab, desk.home / "plans"
+    lab, plans = responder.lab, responder.home / "plans"
     workers = [f"--host=root@{host.ip}" for host in lab.hosts if host.worker and host.name in outage.hosts]
     with caused(lab, outage):
-        screen = desk.runbook("triage", *desk.hosts(), *workers, "-o", plans).stdout
-        checked = {plan.name: desk.runbook("preview", "--check", plan, code=None) for plan in plans.glob("*.yaml")}
+        screen = responder.runbook("triage", *responder.hosts(), *workers, "-o", plans).stdout
+        checked = {plan.name: responder.runbook("preview", "--check", plan, code=None) for plan in plans.glob("*.yaml")}
         if outage.kubectl_works:
             admin = ["kubectl", "--kubeconfig=/etc/kubernetes/admin.conf", "--cache-dir=", "--request-timeout=30s"]
             lab.exec(
                 "m1", [*admin, "annotate", "--overwrite", "namespace/default", f"outage={outage.name}"], check=True
             )
     (facts,) = plans.glob("facts*.json")
-    report = json.loads(desk.runbook("triage", "--facts", facts, "--output=json").stdout)
+    report = json.loads(responder.runbook("triage", "--facts", facts, "--output=json").stdout)
     way = report["recommended"]
     blocked = {f"{option['id']}.yaml" for option in report["ways"] if option["blocked_by"]}
     NOTES.append(f"way: {way}")
@@ -45,11 +45,13 @@ def test_outage(desk: RealDesk, outage: Outage, monkeypatch: pytest.MonkeyPatch)
 
 @pytest.mark.parametrize("writers", [0, 8], ids=["idle", "loaded"])
 @pytest.mark.parametrize("nodes", [pytest.param(count, marks=pytest.mark.nodes(count)) for count in (3, 1)])
-def test_good_day(desk: RealDesk, nodes: int, writers: int) -> None:
+def test_good_day(responder: RealResponder, nodes: int, writers: int) -> None:
     with contextlib.ExitStack() as load:
         for _ in range(writers):
-            load.enter_context(Writer(desk.lab))
-        reports = [json.loads(desk.runbook("triage", *desk.hosts(), "--output=json").stdout) for _ in range(25)]
+            load.enter_context(Writer(responder.lab))
+        reports = [
+            json.loads(responder.runbook("triage", *responder.hosts(), "--output=json").stdout) for _ in range(25)
+        ]
     assert {len(report["members"]) for report in reports} == {nodes}
     problems = [problem for report in reports for problem in report["problems"]]
     NOTES.append(f"problems: {sorted({problem['id'] for problem in problems})}")

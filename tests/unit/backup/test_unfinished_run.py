@@ -93,14 +93,14 @@ def test_the_lock_comes_first_if_no_member_answers(tmp_path):
 
 def test_a_cluster_is_whole_again_once_its_outage_is_undone():
     no_checks()
-    life = sessions.Life(sessions.plan(1))
-    life.until("SwapData")
-    assert is_part_way(life.lines)
-    assert life.session("backward") == "rolled-back"
-    undone = [number for number, line in enumerate(life.lines) if line.get("to") == "UNDONE"]
-    serves = next(number for number in undone if life.lines[number]["step"] == "StopApiServers")
-    assert is_part_way(life.lines[:serves])
-    assert not is_part_way(life.lines[: serves + 1])
+    simulation = sessions.Simulation(sessions.plan(1))
+    simulation.until("SwapData")
+    assert is_part_way(simulation.lines)
+    assert simulation.session("backward") == "rolled-back"
+    undone = [number for number, line in enumerate(simulation.lines) if line.get("to") == "UNDONE"]
+    serves = next(number for number in undone if simulation.lines[number]["step"] == "StopApiServers")
+    assert is_part_way(simulation.lines[:serves])
+    assert not is_part_way(simulation.lines[: serves + 1])
 
 
 def test_a_run_whose_state_is_unknown_rules_out_a_snapshot(tmp_path):

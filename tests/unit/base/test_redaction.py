@@ -23,9 +23,9 @@ from runbook.model.finding import Finding, Severity
 from runbook.planfile.writer import Commented, format_document
 from runbook.runs.journal import without_secrets
 from runbook.sources.opening import flaws
-from tests.examples import examples
-from tests.patience import patient
+from tests.support.examples import examples
 from tests.support.golden import golden
+from tests.support.patience import patient
 
 B64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 WORD = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"

@@ -43,22 +43,22 @@ from tests.support.discovered_hosts import IPS
 from tests.support.encrypted_snapshots import HELD
 from tests.support.foreign_programs import ARM64
 from tests.support.healthy_cluster import (
-    BOUND,
     NODES,
     PLAN,
+    RUN_INPUTS,
     Change,
     FakeClock,
     FakeHosts,
     b64,
     certificate,
-    four,
+    change_answer,
+    fixed_answer,
+    four_manifests,
     framed,
     manifest,
     member_json,
-    plain,
-    says,
+    plain_argv,
     status_json,
-    where,
 )
 from tests.support.kubeadm_host import KubeadmHost
 from tests.support.repair_faults import FAULTS as REPAIR_FAULTS
@@ -91,9 +91,9 @@ class Fault:
     """What each host says to the first of the check's ``host_commands``, in their order."""
     answer: Callable[[Target, Command], Result | None] = lambda *_: None
     """Answers in the place of the healthy host, unless it returns None."""
-    inputs: RunInputs = BOUND
+    inputs: RunInputs = RUN_INPUTS
 
-    def findings(self, check: Check, plan: Plan = PLAN, inputs: RunInputs = BOUND) -> list[Finding]:
+    def findings(self, check: Check, plan: Plan = PLAN, inputs: RunInputs = RUN_INPUTS) -> list[Finding]:
         """Run the check alone, and ignore what this plan and these inputs name."""
         plan = replace(self.plan, ignore_checks=plan.ignore_checks)
         inputs = replace(self.inputs, absent=inputs.absent).ignoring(inputs.ignored_checks)
@@ -117,7 +117,7 @@ class FaultyHosts(FakeHosts):
 
 
 @dataclass
-class Bench:
+class FaultSetup:
     """Where a fault keeps its files and its patches."""
 
     directory: Path
@@ -128,7 +128,7 @@ class Bench:
 class Row:
     saw: str
     """Words of the finding, which show that this fault has caused it."""
-    build: Callable[[Bench], Fault]
+    build: Callable[[FaultSetup], Fault]
 
 
 def of_case(path: Path) -> Fault:
@@ -142,10 +142,10 @@ def on_m2(plan: Plan, **differences: Mapping) -> Fault:
 
 def edited_unit(edit: units.Edit, plan: Plan = units.PLAN) -> Fault:
     def answer(target: Target, command: Command) -> Result | None:
-        if not {scripts.READ, scripts.AS_REPAIRED} & set(plain(command)):
+        if not {scripts.READ, scripts.AS_REPAIRED} & set(plain_argv(command)):
             return None
         etcd = kubespray(target.name, IPS[target.name])
-        pods = {name: text for name, text in four(target.node).items() if name != "etcd.yaml"}
+        pods = {name: text for name, text in four_manifests(target.node).items() if name != "etcd.yaml"}
         return Result(0, (edit(etcd) if target.name == "m2" else etcd).answer() + framed(pods))
 
     return Fault(plan, answer=answer)
@@ -155,28 +155,28 @@ def changed_unit(change: tuple[str, str], plan: Plan = units.PLAN) -> Fault:
     return edited_unit(lambda etcd: etcd.changed(*change), plan)
 
 
-def unlisted_api_server(_: Bench) -> Fault:
-    lease = where(api_leases.PREFIX, says(f"{api_leases.PREFIX}10.0.1.99\n"), on="")
+def unlisted_api_server(_: FaultSetup) -> Fault:
+    lease = change_answer(api_leases.PREFIX, fixed_answer(f"{api_leases.PREFIX}10.0.1.99\n"), on="")
     return replace(edited_unit(lambda etcd: etcd), changes=[lease])
 
 
-def snapshot_of_newer_etcd(bench: Bench) -> Fault:
+def snapshot_of_newer_etcd(bench: FaultSetup) -> Fault:
     plan = planned(bench.directory, [(2, cluster_data.CONFIG, b"v")], cluster={b"clusterVersion": b"3.7.0"})
     return Fault(plan, [no_etcd(), etcd_yaml("3.5.24-0", "3.6.5-0")])
 
 
-def backup_of_another_cluster(bench: Bench) -> Fault:
+def backup_of_another_cluster(bench: FaultSetup) -> Fault:
     plan = fresh_hosts(bench)
     plan = replace(PLAN, snapshot=replace(plan.snapshot, by_date="etcd.db", bundle=None))
     return Fault(plan, replies=[Result(0, bundles.OTHERS["pki/ca.crt"].decode())])
 
 
-def upload_for_arm(bench: Bench) -> Fault:
+def upload_for_arm(bench: FaultSetup) -> Fault:
     (bench.directory / "etcdctl").write_bytes(ARM64 + bytes(99))
     return Fault(replace(PLAN, tools=Tools(upload=bench.directory)))
 
 
-def after_upload(change: Change, bench: Bench) -> Fault:
+def after_upload(change: Change, bench: FaultSetup) -> Fault:
     return Fault(replace(PLAN, tools=Tools(upload=bench.directory)), [change], inputs=UPLOADS)
 
 
@@ -198,13 +198,13 @@ def changed_status(entries: str, edits: Mapping[str, object]) -> Fault:
 
 def answering(words: Mapping[str, Result]) -> Callable[[Target, Command], Result | None]:
     """Answer each command that has one of these words, or runs one of these scripts."""
-    return lambda _, command: next((words[word] for word in plain(command) if word in words), None)
+    return lambda _, command: next((words[word] for word in plain_argv(command) if word in words), None)
 
 
 def move(addresses: str) -> Fault:
     """m1 moves to 10.0.2.10. It has these addresses, and an etcd answers at its old one."""
-    old_manifests = where(manifest_files.READ_SCRIPT, says(framed(four(NODES[0]))), on="m1")
-    machine = where(machine_facts.READ_MACHINE_SCRIPT, lambda *_: moving.machine(addresses), on="m1")
+    old_manifests = change_answer(manifest_files.READ_SCRIPT, fixed_answer(framed(four_manifests(NODES[0]))), on="m1")
+    machine = change_answer(machine_facts.READ_MACHINE_SCRIPT, lambda *_: moving.machine(addresses), on="m1")
     return Fault(moving.plan(), [old_manifests, machine], answer=answering({NAMING_FILES_SCRIPT: YES}))
 
 
@@ -213,12 +213,12 @@ def on_a_cluster_in_use(entries: str, *changes: Change) -> Fault:
     return Fault(repair(entries), changes, answer=answering(signs))
 
 
-def unlisted_peer(_: Bench) -> Fault:
+def unlisted_peer(_: FaultSetup) -> Fault:
     case, _plan = read(CASES / "peers/running-member.yaml")
     return Fault(moving.plan(nodes=1), [Case(hosts={"m1": case.hosts["m2"]}).change])
 
 
-def newcomer_without_its_address(bench: Bench) -> Fault:
+def newcomer_without_its_address(bench: FaultSetup) -> Fault:
     hosts = {f"m{number}": KubeadmHost(bench.directory, number, blank=number == 3) for number in (1, 2, 3)}
 
     def answer(target: Target, command: Command) -> Result:
@@ -229,19 +229,19 @@ def newcomer_without_its_address(bench: Bench) -> Fault:
     return Fault(repair("add: m3"), answer=answer)
 
 
-def former_manifest(change: tuple[str, str], bench: Bench) -> Fault:
+def former_manifest(change: tuple[str, str], bench: FaultSetup) -> Fault:
     machine = former.Machine(bench.directory)
     machine.edit("now", "etcd", former.TYPO)
     machine.edit("former", "etcd", change)
     target = machine.target()
 
     def answer(_: Target, command: Command) -> Result:
-        return NO if "etcdctl" in plain(command) else machine.answer(command)
+        return NO if "etcdctl" in plain_argv(command) else machine.answer(command)
 
     return Fault(target.plan, answer=answer, inputs=target.inputs)
 
 
-def with_data(bench: Bench, plan: Plan, log: wal.Files) -> Fault:
+def with_data(bench: FaultSetup, plan: Plan, log: wal.Files) -> Fault:
     """Every host has this log, and a database with a Secret. They are real files, which the real scripts read."""
     data = bench.directory / "etcd"
     for name in ("wal", "snap"):
@@ -258,7 +258,7 @@ def with_data(bench: Bench, plan: Plan, log: wal.Files) -> Fault:
     return Fault(replace(plan, nodes=nodes), answer=answer)
 
 
-def hole_in_the_log(bench: Bench) -> Fault:
+def hole_in_the_log(bench: FaultSetup) -> Fault:
     log = wal.begun()
     for index in range(2, 9):
         log.entry(index, 2, wal.put("/key", "v" * 1000)).state(2, 0, index)
@@ -267,14 +267,14 @@ def hole_in_the_log(bench: Bench) -> Fault:
     return replace(with_data(bench, repair("restart: m1", 1), log), changes=[no_etcd()])
 
 
-def former_member_with_a_write(bench: Bench) -> Fault:
+def former_member_with_a_write(bench: FaultSetup) -> Fault:
     fault = with_data(bench, repair("add: m3"), wal.begun().state(1, 0, 1))
     two_members = Result(0, member_json(repair("restart: m1", 2)))
     no_key = Result(0, json.dumps({"header": {"revision": 4711}}))
     return Fault(fault.plan, replies=[YES], answer=answering({"member": two_members, "get": no_key}))
 
 
-def fresh_hosts(bench: Bench, endpoint: str = "10.0.1.10:6443", files: dict[str, bytes] | None = None) -> Plan:
+def fresh_hosts(bench: FaultSetup, endpoint: str = "10.0.1.10:6443", files: dict[str, bytes] | None = None) -> Plan:
     path = bench.directory / "etcd.db"
     path.touch(0o600)
     path.write_bytes(bundles.DATA)
@@ -289,7 +289,7 @@ def undeleting(*replies: Result) -> Fault:
     return Fault(plan, replies=replies, answer=lambda *_: replies[-1])
 
 
-def workload_without_pods(_: Bench) -> Fault:
+def workload_without_pods(_: FaultSetup) -> Fault:
     (item,) = parcel.read_items(deleted.packed({**deleted.WEB, "status": {"availableReplicas": 2}}))
     now = {**deleted.WEB, "spec": {"replicas": 2}, "status": {"observedGeneration": 1, "availableReplicas": 0}}
     listing = f"item\t{json.dumps(vars(item))}\ncreated\t{item.script_name}\t{item.uid}\nwhole\t{json.dumps(now)}\n"
@@ -302,8 +302,8 @@ STRANGER_ON_A_PORT = Case(hosts={"m2": REPAIR_FAULTS["port"][1]}).change
 FULL_DISK = {disks.READ_DISKS_SCRIPT.name: {"replace": {"2000000": "1"}}}
 FENCED = {manifest_files.READ_SCRIPT.name: {"append": f"fenced {b64('etcd.yaml')} \n"}}
 M3_IS_DOWN = (
-    where("--cluster", lambda target, _: Result(1, status_json(target.plan, ["m1", "m2"])), on=""),
-    where("etcdctl", lambda *_: NO, on="m3"),
+    change_answer("--cluster", lambda target, _: Result(1, status_json(target.plan, ["m1", "m2"])), on=""),
+    change_answer("etcdctl", lambda *_: NO, on="m3"),
 )
 ALARM = {"0/Status/errors": ["memberID:1 alarm:NOSPACE "]}
 
@@ -318,7 +318,9 @@ IGNORABLE = {
     "new-addresses": Row("does not have its new address", lambda _: move("10.0.1.10")),
     "tool-architecture": Row("is for linux-arm64", upload_for_arm),
     "listeners-after-upload": Row("used by nc", partial(after_upload, STRANGER_ON_A_PORT)),
-    "runtime-after-upload": Row("no socket", partial(after_upload, where("crictl", says(code=1, err="no socket")))),
+    "runtime-after-upload": Row(
+        "no socket", partial(after_upload, change_answer("crictl", fixed_answer(code=1, err="no socket")))
+    ),
     "member-certificates": Row("peer.crt", lambda _: on_m2(repair("replace: m2"), **REPAIR_FAULTS["expired"][1])),
     "newcomer-fits": Row("quota", lambda _: on_m2(repair("replace: m2"), **REPAIR_FAULTS["quota"][1])),
     "repair-files": Row(

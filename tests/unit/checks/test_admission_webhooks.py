@@ -17,7 +17,7 @@ from runbook.procedures.etcd.fresh.steps import REMOVE_NODES
 from runbook.view.preview import consent
 from runbook.view.progress.sentences import describe_findings
 from tests.support.admission_webhooks import FAILURE, SUSPEND, webhook
-from tests.support.healthy_cluster import BOUND, PLAN, bad
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, not_ok
 from tests.support.snapshot_content import planned
 
 FRESH = FreshHosts("api:6443", "api:6443", (), ("lost",))
@@ -37,7 +37,7 @@ def endpoint_slice(ready):
 def warnings(tmp_path, objects, fresh=None):
     history = [(n, f"/registry/{key}".encode(), json.dumps(objects[key]).encode()) for n, key in enumerate(objects, 2)]
     plan = replace(planned(tmp_path, history), fresh_hosts=fresh)
-    return bad(list(AdmissionWebhooks().judge_content(plan, read(plan.snapshot.path), {}, 0)))
+    return not_ok(list(AdmissionWebhooks().judge_content(plan, read(plan.snapshot.path), {}, 0)))
 
 
 @pytest.mark.parametrize(
@@ -62,7 +62,7 @@ def test_a_webhook_that_may_refuse_writes(tmp_path, objects, on_old_hosts, on_ne
 def test_the_command_is_whole_in_the_question_and_without_one(tmp_path) -> None:
     found, small = warnings(tmp_path, webhook()), Screen(60, 10)
     progress = "\n".join(row for line in describe_findings(found, brief=True) for row in small.wrap(line))
-    for shown in (consent.render(PLAN, BOUND, found, screen=small), progress):
+    for shown in (consent.render(PLAN, RUN_INPUTS, found, screen=small), progress):
         command = shown.replace("\\\n", "").partition("kubectl")[2].splitlines()[0].removesuffix(";")
         assert ["kubectl", *shlex.split(command)] == shlex.split(SUSPEND)
 

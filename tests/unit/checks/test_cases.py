@@ -15,7 +15,7 @@ from runbook.model.step import Command, Target
 from tests.support.check_cases import hosts_of, read, timeless
 from tests.support.check_lists import all_checks
 from tests.support.golden import golden
-from tests.support.healthy_cluster import BOUND, PLAN, bad, findings, healthy
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, findings, healthy, not_ok
 
 CASES_DIR = Path(__file__).parent / "cases"
 CASES = sorted(CASES_DIR.glob("*/*.yaml"))
@@ -94,7 +94,7 @@ def verified(path: Path) -> list[Finding]:
     for finding in mine:
         assert case.expected(finding), f"{path}: {finding}"
         assert finding.do, f"{path}: the finding does not say what to do"
-    others = bad(everything)
+    others = not_ok(everything)
     assert {of_check(f.check) for f in others} <= {reference, *case.also}, f"{path}: {others}"
     return mine
 
@@ -124,7 +124,7 @@ def test_the_example_in_contributing_md(tmp_path: Path) -> None:
 def test_all_hosts_are_reported_at_once(name: str) -> None:
     case, plan = read(CASES_DIR / f"{name}.yaml")
     case.hosts = {node.name: case.hosts["m2"] for node in plan.nodes}
-    found = bad(findings(case.change, plan=plan))
+    found = not_ok(findings(case.change, plan=plan))
     assert [f.host for f in found if of_check(f.check) == name.partition("/")[0]] == ["m1", "m2", "m3"]
 
 
@@ -139,4 +139,4 @@ def test_a_command_that_no_check_sends_is_named(tmp_path: Path) -> None:
 @pytest.mark.parametrize("words", [("lsmod", "-x"), ("sh", "-c", Script("TOY", "lsmod"))])
 def test_a_question_without_a_healthy_answer_says_where_to_add_it(words: tuple[str, ...]) -> None:
     with pytest.raises(AssertionError, match=r"(lsmod -x|TOY); .*healthy_cluster\.py"):
-        healthy(Target(PLAN, BOUND, PLAN.nodes[0]), Command(words, changes=False))
+        healthy(Target(PLAN, RUN_INPUTS, PLAN.nodes[0]), Command(words, changes=False))

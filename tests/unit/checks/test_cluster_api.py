@@ -8,7 +8,7 @@ from runbook.checks.preflight.cluster_api import ClusterApiRestore
 from runbook.checks.surveyed import SurveyAnswers
 from runbook.etcd_files.format.content import read
 from runbook.view.preview import consent
-from tests.support.healthy_cluster import BOUND
+from tests.support.healthy_cluster import RUN_INPUTS
 from tests.support.snapshot_content import planned
 
 PAUSE = """kubectl patch clusters.cluster.x-k8s.io/prod --namespace=eu --type=merge -p '{"spec":{"paused":true}}'"""
@@ -20,5 +20,5 @@ def test_the_snapshots_cluster_is_named_before_the_prompt(tmp_path):
     node = json.dumps({"apiVersion": "v1", "kind": "Node", "metadata": meta})
     plan = planned(tmp_path, [(2, b"/registry/minions/m1", node.encode())])
     answers = SurveyAnswers({}, {CONTROL_PLANE_NODES.field: {}}, read(plan.snapshot.path))
-    found = list(ClusterApiRestore().judge(plan, BOUND, answers))
-    assert PAUSE in consent.render(plan, BOUND, found, screen=Screen(120, 24))
+    found = list(ClusterApiRestore().judge(plan, RUN_INPUTS, answers))
+    assert PAUSE in consent.render(plan, RUN_INPUTS, found, screen=Screen(120, 24))

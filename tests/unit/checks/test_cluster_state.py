@@ -20,7 +20,7 @@ from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import manifest_files
 from tests.support.cluster_data import CONFIG, OTHER_UID, Keys, empty, real, snapshot_of, without
-from tests.support.healthy_cluster import LIVING, PLAN, Change, findings, four, framed, healthy
+from tests.support.healthy_cluster import LIVING, PLAN, Change, findings, four_manifests, framed, healthy
 
 END = 1_800_000_000
 
@@ -74,7 +74,7 @@ def test_the_prefix_is_the_api_servers(tmp_path: Path) -> None:
     def prefixed(target: Target, command: Command, result: Result) -> Result:
         if manifest_files.READ_SCRIPT not in command.unmasked_argv():
             return result
-        files = four(target.node)
+        files = four_manifests(target.node)
         api = str(files["kube-apiserver.yaml"]).replace(
             "    - --etcd-servers", "    - --etcd-prefix=/k8s/\n    - --etcd-servers"
         )

@@ -23,7 +23,7 @@ from runbook.model.step import Result, Target
 from runbook.survey.collecting import Visit
 from tests.support.broken_clusters import no_etcd, tail
 from tests.support.check_facts import surveyed
-from tests.support.healthy_cluster import BOUND, NODES, PLAN, Change, says, status_json, where
+from tests.support.healthy_cluster import NODES, PLAN, RUN_INPUTS, Change, change_answer, fixed_answer, status_json
 from tests.support.healthy_findings import of
 from tests.support.snapshot_file import keyspace, snapshot, text
 
@@ -62,10 +62,12 @@ def plan(tmp_path: Path) -> Plan:
 
 def serves(objects: dict[str, tuple[int, int]], revision: int = 99) -> Change:
     rows = [name.replace(" ", f" {create} {mod} ", 1) for name, (create, mod) in objects.items()]
-    return where(key_listing.LIST_SCRIPT, says("\n".join(["plain", *rows, f"page {revision} 1 end 1 x"])), on="m1")
+    return change_answer(
+        key_listing.LIST_SCRIPT, fixed_answer("\n".join(["plain", *rows, f"page {revision} 1 end 1 x"])), on="m1"
+    )
 
 
-DEAD = where(key_listing.LIST_SCRIPT, says("plain\nfailed no answer\n"), on="")
+DEAD = change_answer(key_listing.LIST_SCRIPT, fixed_answer("plain\nfailed no answer\n"), on="")
 
 
 def named(plan: Plan, *changes: Change) -> dict[str, list[str]]:
@@ -123,7 +125,9 @@ def test_the_revision_at_stake_is_not_that_of_another_cluster(plan: Plan) -> Non
     def is_foreign(member, _):
         return "empty" if member.revision == 5000 else ""
 
-    other = where(key_listing.LIST_SCRIPT, says("plain\nnamespaces 3 3 default\npage 5000 2 end 1 x"), on="m2")
+    other = change_answer(
+        key_listing.LIST_SCRIPT, fixed_answer("plain\nnamespaces 3 3 default\npage 5000 2 end 1 x"), on="m2"
+    )
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(running_keys, "find_mismatch", is_foreign)
         figures, *_ = of("WhatIsLost", plan, serves(UNCHANGED), other)
@@ -173,7 +177,7 @@ def test_no_bump_is_advised_if_the_disks_show_the_revision(
 ) -> None:
     account = RecoveryReport("m3", LAST)
     account.add_note("disk", "a disk", name="m2", revision=on_disk)
-    empty = where(tail("endpoint", "status", "-w", "json"), says(status_json(PLAN, revision=7)), on="")
+    empty = change_answer(tail("endpoint", "status", "-w", "json"), fixed_answer(status_json(PLAN, revision=7)), on="")
     (found,) = of("Bump", built(plan, account, **how), empty if wiped else no_etcd())
     assert found.severity is severity
 
@@ -184,7 +188,7 @@ def test_the_room_for_a_rollback_is_measured_where_its_copies_go(tmp_path: Path,
     """The data directory is another file system than its parent."""
     (tmp_path / "etcd").symlink_to("/dev/pts")
     node = replace(NODES[0], paths=Paths(data_dir=str(tmp_path / "etcd"), workspace=str(tmp_path)))
-    target = Target(replace(PLAN, strategy=strategy, nodes=(node,)), BOUND, node)
+    target = Target(replace(PLAN, strategy=strategy, nodes=(node,)), RUN_INPUTS, node)
     (ask,) = next(DISKS.collect(Visit(target))).values()
     room = DISKS.of(surveyed(target.plan, {"m1": [run_locally(ask)]}, DISKS))[node]
     devices = [room[path].number for path in (data_directories.hidden_dirs_parent(target), node.paths.workspace)]

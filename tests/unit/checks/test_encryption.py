@@ -21,10 +21,10 @@ from runbook.model.finding import Severity
 from runbook.model.step import Result, Target
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.collecting import CollectorJob, Visit
-from tests.examples import examples
 from tests.support.encrypted_snapshots import ENC, HELD, encrypted
+from tests.support.examples import examples
 from tests.support.golden import golden
-from tests.support.healthy_cluster import BOUND, PLAN, Change, framed, manifest, says, where
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, Change, change_answer, fixed_answer, framed, manifest
 from tests.support.snapshot_content import POD, of, planned
 from tests.support.snapshot_file import History
 
@@ -69,9 +69,9 @@ def with_config(names: str) -> list[Change]:
         return Result(0, "\n".join(lines) + "\n")
 
     return [
-        where(manifest_files.READ_SCRIPT, manifests_of, on=""),
-        where(encryption.KEY_NAMES_SCRIPT, says(good), on=""),
-        where(encryption.KEY_NAMES_SCRIPT, says(names)),
+        change_answer(manifest_files.READ_SCRIPT, manifests_of, on=""),
+        change_answer(encryption.KEY_NAMES_SCRIPT, fixed_answer(good), on=""),
+        change_answer(encryption.KEY_NAMES_SCRIPT, fixed_answer(names)),
     ]
 
 
@@ -129,7 +129,7 @@ def taken(tmp_path: Path, config: str, edit: Callable[[str], str] = lambda text:
     (there / "config.yaml").write_text(config)
     text = edit(encrypted(manifest(PLAN.nodes[0], "kube-apiserver")).replace("/srv/enc", str(there)))
     read = Result(0, framed({"kube-apiserver.yaml": text}))
-    job = CollectorJob(encryption.ENCRYPTION, Visit(Target(PLAN, BOUND, PLAN.nodes[0])))
+    job = CollectorJob(encryption.ENCRYPTION, Visit(Target(PLAN, RUN_INPUTS, PLAN.nodes[0])))
     job.advance({"config": read})
     if not job.questions:
         return Result(0)
@@ -194,8 +194,10 @@ def test_an_abstract_socket(tmp_path: Path) -> None:
     assert f"dead /@{name}" in taken(tmp_path, config).out.splitlines()
 
 
-NO_API = where("get", says(code=1, err="connection refused"), on="")
-UNHEALTHY = where("/readyz?verbose", says(code=1, err="[+]ping ok\n[-]kms-providers failed: reason withheld\n"))
+NO_API = change_answer("get", fixed_answer(code=1, err="connection refused"), on="")
+UNHEALTHY = change_answer(
+    "/readyz?verbose", fixed_answer(code=1, err="[+]ping ok\n[-]kms-providers failed: reason withheld\n")
+)
 
 
 @pytest.mark.parametrize(

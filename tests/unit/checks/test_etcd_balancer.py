@@ -10,7 +10,7 @@ from runbook.model.finding import Severity
 from runbook.model.step import Result, Target
 from runbook.operate.nodes.changed_manifests import Manifest, find_problems
 from tests.support.broken_clusters import api_yaml
-from tests.support.healthy_cluster import BOUND, NODES, PLAN, FakeHosts, findings, four, where
+from tests.support.healthy_cluster import NODES, PLAN, RUN_INPUTS, FakeHosts, change_answer, findings, four_manifests
 
 BALANCER = "10.0.1.100:12379"
 ALIVE, DEAD, UNKNOWN = "member {url} {name}", "refused {url} -", ""
@@ -36,8 +36,8 @@ def test_an_open_port(address: str, member_reply: str, behind: str | None, sever
 
     all_findings = findings(
         api_yaml("--etcd-servers=https://127.0.0.1:2379", f"--etcd-servers=https://{address}"),
-        where(REACH_SCRIPT, lambda _, result: Result(0, f"{result.out}0 {address.replace(':', ' ')} \n")),
-        where(member_behind.ASK, reply, on=""),
+        change_answer(REACH_SCRIPT, lambda _, result: Result(0, f"{result.out}0 {address.replace(':', ' ')} \n")),
+        change_answer(member_behind.ASK, reply, on=""),
     )
     (finding,) = [finding for finding in all_findings if (finding.check, finding.host) == ("ApiServerManifest", "m2")]
     assert finding.severity is severity
@@ -46,11 +46,11 @@ def test_an_open_port(address: str, member_reply: str, behind: str | None, sever
 
 @pytest.mark.parametrize(("knock", "is_new", "blocks"), [(0, False, False), (1, False, True), (0, True, True)])
 def test_an_accepted_manifest_may_keep_its_balancer(knock: int, is_new: bool, blocks: bool) -> None:
-    saved = {name: (text or "").encode() for name, text in four(NODES[0]).items()}
+    saved = {name: (text or "").encode() for name, text in four_manifests(NODES[0]).items()}
     api = saved["kube-apiserver.yaml"].replace(b"127.0.0.1:2379", BALANCER.encode())
     current = saved | {"kube-apiserver.yaml": api}
     manifests = [Manifest("m1", name, text, saved[name] if is_new else text) for name, text in current.items()]
     hosts = FakeHosts(
-        PLAN, [where(REACH_SCRIPT, lambda *_: Result(0, f"{knock} {BALANCER.replace(':', ' ')} \n"), on="")]
+        PLAN, [change_answer(REACH_SCRIPT, lambda *_: Result(0, f"{knock} {BALANCER.replace(':', ' ')} \n"), on="")]
     )
-    assert bool(find_problems(PLAN, Target(PLAN, BOUND, NODES[0]), manifests, hosts)) is blocks
+    assert bool(find_problems(PLAN, Target(PLAN, RUN_INPUTS, NODES[0]), manifests, hosts)) is blocks

@@ -11,7 +11,7 @@ from runbook.checks.fresh_hosts.endpoint import EndpointServed
 from runbook.model.plan import FreshHosts
 from runbook.model.step import Result
 from runbook.supervisors.kubeadm import control_plane
-from tests.support.healthy_cluster import BOUND, PLAN
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS
 from tests.support.stored_bundles import bundle
 
 OPEN, REFUSED, SILENT = "0 x 1", "1 x 1 bash: connect: Connection refused", "124 x 1"
@@ -38,5 +38,5 @@ def test_who_will_serve_the_port(endpoint, pod, knock, severity) -> None:
     fresh = FreshHosts(endpoint, "10.0.0.1:6443", control_plane.parse_control_plane(files).files)
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, bundle=files), fresh_hosts=fresh)
     resolved = "api.internal 10.0.1.11" if endpoint.startswith("api") else ""
-    found = EndpointServed().judge(plan, BOUND, {"m1": (Result(0, resolved), Result(0, knock))})
+    found = EndpointServed().judge(plan, RUN_INPUTS, {"m1": (Result(0, resolved), Result(0, knock))})
     assert [f.severity for f in found] == [severity]

@@ -19,14 +19,14 @@ from runbook.model.plan import Plan
 from runbook.model.step import Result, RunInputs, Target
 from runbook.procedures.registry import known_checks
 from runbook.runs.directory import all_runs
-from tests.fake.desk import Desk, Typed
+from tests.fake.responder import CommandOutput, FakeResponder
 from tests.support import repair_plans
 from tests.support.golden import golden
-from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, says, where
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, FakeHosts, change_answer, fixed_answer
 from tests.support.manifest_edits import edit
 from tests.support.patching import everywhere
 from tests.unit.checks import faults
-from tests.unit.checks.faults import CASES, Bench
+from tests.unit.checks.faults import CASES, FaultSetup
 
 CAN_BLOCK = {check.reference(): check for check in known_checks().values() if check.severity is not Severity.WARNS}
 PREDICTIONS = [reference for reference, check in CAN_BLOCK.items() if check.if_ignored]
@@ -57,19 +57,19 @@ def crash(check: Check) -> Fault:
 
 
 def blocks_with(fault: Fault, saw: str = "", *, ignorable: bool) -> bool:
-    blocking = [finding for finding in fault(PLAN, BOUND) if finding.is_blocking]
+    blocking = [finding for finding in fault(PLAN, RUN_INPUTS) if finding.is_blocking]
     assert not [finding for finding in blocking if "the check itself failed" in finding.saw]
     has_words = any(saw in finding.saw for finding in blocking)
     return has_words and all(finding.is_ignorable == ignorable for finding in blocking)
 
 
-def find_fault(desk: Desk, reference: str, *, ignorable: bool) -> Fault:
+def find_fault(responder: FakeResponder, reference: str, *, ignorable: bool) -> Fault:
     """Take the check's row in ``faults.py``, or else one of its cases."""
     check = CAN_BLOCK[reference]
     if reference in FORCED:
         return crash(check)
     if row := (faults.IGNORABLE if ignorable else faults.GUARDED).get(reference):
-        fault = partial(row.build(Bench(desk.home, desk.patch)).findings, check)
+        fault = partial(row.build(FaultSetup(responder.home, responder.patch)).findings, check)
         assert blocks_with(fault, row.saw, ignorable=ignorable), fault()
         return fault
     for case in map(fault_of_case, sorted(CASES.glob(f"{reference}/*.yaml"))):
@@ -79,8 +79,8 @@ def find_fault(desk: Desk, reference: str, *, ignorable: bool) -> Fault:
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    return Desk(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
+    return FakeResponder(tmp_path, monkeypatch)
 
 
 @pytest.fixture
@@ -90,36 +90,36 @@ def no_digests(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(f"runbook.{name}", lambda *_, **__: "0" * 64)
 
 
-def cause(desk: Desk, fault: Fault, *groups: str) -> None:
+def cause(responder: FakeResponder, fault: Fault, *groups: str) -> None:
     def inspect_with_fault(checks: CheckList, plan: Plan, inputs: RunInputs, *_, **__) -> list[Finding]:
         return fault(plan, inputs) if checks.name in (groups or ("preflight",)) else []
 
-    everywhere(desk.patch, "runbook.checks.runner.inspect", inspect_with_fault)
+    everywhere(responder.patch, "runbook.checks.runner.inspect", inspect_with_fault)
 
 
-def fill_disk(desk: Desk, *groups: str) -> None:
-    cause(desk, fault_of_case(CASES / "disk-space/too-small.yaml"), *groups)
+def fill_disk(responder: FakeResponder, *groups: str) -> None:
+    cause(responder, fault_of_case(CASES / "disk-space/too-small.yaml"), *groups)
 
 
-def follow(desk: Desk, refusal: Typed, code: int = 0) -> Typed:
+def follow(responder: FakeResponder, refusal: CommandOutput, code: int = 0) -> CommandOutput:
     """Type the refusal's last command, which is the one that ignores."""
     words = shlex.split(refusal.next[-1], comments=True)
     assert "--ignore-check" in words
-    return desk.type(*words[1:], code=code)
+    return responder.type(*words[1:], code=code)
 
 
-def document(desk: Desk, *words: str, code: int = 0):
-    return json.loads(desk.type(*words, "--output", "json", code=code).out)
+def document(responder: FakeResponder, *words: str, code: int = 0):
+    return json.loads(responder.type(*words, "--output", "json", code=code).out)
 
 
-def ignored_in_status(desk: Desk) -> set[str]:
-    warnings = document(desk, "status", all_runs()[0].id)["open_warnings"]
+def ignored_in_status(responder: FakeResponder) -> set[str]:
+    warnings = document(responder, "status", all_runs()[0].id)["open_warnings"]
     return {warning["reference"] for warning in warnings if warning.get("ignored")}
 
 
-def ignore_in_plan(desk: Desk, reference: str, reason: str = "thin volumes") -> None:
-    text = desk.plan_path.read_text().partition("  ignoreChecks")[0]
-    desk.plan_path.write_text(f'{text}  ignoreChecks: [{{check: {reference}, reason: "{reason}"}}]\n')
+def ignore_in_plan(responder: FakeResponder, reference: str, reason: str = "thin volumes") -> None:
+    text = responder.plan_path.read_text().partition("  ignoreChecks")[0]
+    responder.plan_path.write_text(f'{text}  ignoreChecks: [{{check: {reference}, reason: "{reason}"}}]\n')
 
 
 def test_each_check_that_can_block_declares_whether_it_can_be_ignored() -> None:
@@ -136,27 +136,27 @@ def test_every_fault_is_used() -> None:
 @pytest.mark.slow
 @pytest.mark.usefixtures("no_digests")
 @pytest.mark.parametrize("reference", PREDICTIONS)
-def test_the_printed_command_passes_a_prediction(desk: Desk, reference: str) -> None:
-    cause(desk, find_fault(desk, reference, ignorable=True))
-    refusal = desk.type("run", str(desk.plan_path), "--yes", "--pause-at", "before-outage", code=3)
+def test_the_printed_command_passes_a_prediction(responder: FakeResponder, reference: str) -> None:
+    cause(responder, find_fault(responder, reference, ignorable=True))
+    refusal = responder.type("run", str(responder.plan_path), "--yes", "--pause-at", "before-outage", code=3)
     assert str(CAN_BLOCK[reference].if_ignored).rpartition("'")[2] in refusal.next[-1]  # a note has no quotes
-    assert "Reference: paused" in " ".join(follow(desk, refusal, code=4).err.split())
-    (ignored,) = ignored_in_status(desk)
+    assert "Reference: paused" in " ".join(follow(responder, refusal, code=4).err.split())
+    (ignored,) = ignored_in_status(responder)
     assert ignored in (reference, *CAN_BLOCK[reference].predicting_codes)
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("no_digests")
 @pytest.mark.parametrize("reference", GUARDS)
-def test_a_guard_refuses_with_its_way_out(desk: Desk, reference: str) -> None:
+def test_a_guard_refuses_with_its_way_out(responder: FakeResponder, reference: str) -> None:
     check = CAN_BLOCK[reference]
-    fault = find_fault(desk, reference, ignorable=False)
-    blocking = [finding for finding in fault(PLAN, BOUND.ignoring(list(CAN_BLOCK))) if finding.is_blocking]
+    fault = find_fault(responder, reference, ignorable=False)
+    blocking = [finding for finding in fault(PLAN, RUN_INPUTS.ignoring(list(CAN_BLOCK))) if finding.is_blocking]
     assert blocking
     assert all(finding.do and finding.ignoring_fields() == {"ignorable": False} for finding in blocking)
-    cause(desk, fault)
-    words = ("run", str(desk.plan_path), "--yes", "--ignore-check", reference, "--output", "json")
-    (result,) = desk.results(desk.type(*words, code=3 if check.if_ignored else 2))
+    cause(responder, fault)
+    words = ("run", str(responder.plan_path), "--yes", "--ignore-check", reference, "--output", "json")
+    (result,) = responder.results(responder.type(*words, code=3 if check.if_ignored else 2))
     assert (blocking[0].do if check.if_ignored else check.advice) in result["error"]
     assert "cannot be ignored" in result["error"]
 
@@ -170,7 +170,7 @@ def test_which_cases_can_be_ignored_if_a_check_does_both() -> None:
     lines = []
     for reference in sorted({*PREDICTIONS} & {*GUARDS}):
         for path in sorted(CASES.glob(f"{reference}/*.yaml")):
-            results = fault_of_case(path)(PLAN, BOUND.ignoring([reference]))
+            results = fault_of_case(path)(PLAN, RUN_INPUTS.ignoring([reference]))
             if any(finding.ignored for finding in results) and not any(finding.is_blocking for finding in results):
                 lines.append(f"{reference}/{path.stem}")
     golden(*lines)
@@ -178,7 +178,7 @@ def test_which_cases_can_be_ignored_if_a_check_does_both() -> None:
 
 @pytest.mark.parametrize(("reference", "passes"), [("disk-space", True), ("etcd-flags", False), ("members", False)])
 def test_a_crashed_check_can_be_ignored_unless_it_guards(reference: str, passes: bool) -> None:
-    (finding,) = crash(CAN_BLOCK[reference])(PLAN, BOUND.ignoring([reference]))
+    (finding,) = crash(CAN_BLOCK[reference])(PLAN, RUN_INPUTS.ignoring([reference]))
     assert (finding.ignored, finding.is_blocking) == (passes, not passes)
 
 
@@ -194,128 +194,128 @@ def test_an_ignored_finding_does_not_hide_that_its_host_fell_silent() -> None:
 
     hosts = FakeHosts(PLAN, [lambda target, _, healthy: Result(None) if target.name == "m2" else healthy])
     checks = CheckList("two", (Guess(), CAN_BLOCK["other-jobs"]))
-    targets = [Target(PLAN, BOUND, node) for node in PLAN.nodes]
-    results = inspect(checks, PLAN, BOUND.ignoring(["guess"]), hosts, targets, FakeClock())
+    targets = [Target(PLAN, RUN_INPUTS, node) for node in PLAN.nodes]
+    results = inspect(checks, PLAN, RUN_INPUTS.ignoring(["guess"]), hosts, targets, FakeClock())
     assert [(finding.host, finding.silent) for finding in results if finding.is_blocking] == [("m2", True)]
 
 
 @pytest.mark.parametrize("reference", ["all", "DiskSpace", "locks", "nodes-ready", "revert-destroys-data"])
-def test_an_id_that_cannot_be_ignored(desk: Desk, reference: str) -> None:
-    plan = str(desk.plan_path)
-    error = document(desk, "preview", plan, "--ignore-check", reference, code=2)
+def test_an_id_that_cannot_be_ignored(responder: FakeResponder, reference: str) -> None:
+    plan = str(responder.plan_path)
+    error = document(responder, "preview", plan, "--ignore-check", reference, code=2)
     assert error["reference"] == "ignore-check"
     golden(error["error"])
-    ignore_in_plan(desk, reference)
-    (problem,) = document(desk, "validate", plan, code=2)["errors"]
+    ignore_in_plan(responder, reference)
+    (problem,) = document(responder, "validate", plan, code=2)["errors"]
     assert (problem["path"], problem["line"]) == ("spec.ignoreChecks[0].check", 11)
-    desk.type("run", plan, "--yes", code=2)
+    responder.type("run", plan, "--yes", code=2)
     assert not all_runs()
 
 
-def test_an_entry_needs_a_reason(desk: Desk) -> None:
-    ignore_in_plan(desk, "disk-space", " ")
-    (problem,) = document(desk, "validate", str(desk.plan_path), code=2)["errors"]
+def test_an_entry_needs_a_reason(responder: FakeResponder) -> None:
+    ignore_in_plan(responder, "disk-space", " ")
+    (problem,) = document(responder, "validate", str(responder.plan_path), code=2)["errors"]
     assert problem["path"] == "spec.ignoreChecks[0].reason"
 
 
-def test_the_digest_covers_the_ids(desk: Desk) -> None:
+def test_the_digest_covers_the_ids(responder: FakeResponder) -> None:
     def digest(*options: str) -> str:
-        return str(document(desk, "preview", str(desk.plan_path), *options)["digest"])
+        return str(document(responder, "preview", str(responder.plan_path), *options)["digest"])
 
     plain = digest()
     both = digest(*IGNORE_ROOM, "--ignore-check", "quota")
-    desk.type("run", str(desk.plan_path), "--approve", plain, *IGNORE_ROOM, code=2)
-    desk.type("run", str(desk.plan_path), "--approve", both, "--ignore-check", "quota", *IGNORE_ROOM)
-    ignore_in_plan(desk, "disk-space")
+    responder.type("run", str(responder.plan_path), "--approve", plain, *IGNORE_ROOM, code=2)
+    responder.type("run", str(responder.plan_path), "--approve", both, "--ignore-check", "quota", *IGNORE_ROOM)
+    ignore_in_plan(responder, "disk-space")
     assert digest() != plain
 
 
-def test_the_dry_run_offers_the_option_and_names_a_needless_entry(desk: Desk) -> None:
-    dry_run = ("preview", "--check", str(desk.plan_path))
-    fill_disk(desk)
-    assert [row["ignorable"] for row in document(desk, *dry_run, code=3)["findings"] if row["do"]] == [True]
-    assert "ignored [disk-space]" in follow(desk, desk.type(*dry_run, code=3)).out
-    ignore_in_plan(desk, "quota")
-    passed = document(desk, *dry_run, *IGNORE_ROOM)
+def test_the_dry_run_offers_the_option_and_names_a_needless_entry(responder: FakeResponder) -> None:
+    dry_run = ("preview", "--check", str(responder.plan_path))
+    fill_disk(responder)
+    assert [row["ignorable"] for row in document(responder, *dry_run, code=3)["findings"] if row["do"]] == [True]
+    assert "ignored [disk-space]" in follow(responder, responder.type(*dry_run, code=3)).out
+    ignore_in_plan(responder, "quota")
+    passed = document(responder, *dry_run, *IGNORE_ROOM)
     warnings = {row["reference"]: row.get("ignored") for row in passed["findings"] if row["severity"] == "warns"}
     assert warnings == {"disk-space": True, "quota": None}
-    assert passed["next"] == [f"runbook run {desk.quoted} --ignore-check disk-space"]
+    assert passed["next"] == [f"runbook run {responder.quoted} --ignore-check disk-space"]
 
 
-def test_no_command_is_offered_that_a_guard_would_refuse(desk: Desk) -> None:
-    desk.findings["preflight"] = [CAN_BLOCK[name].blocks("m2", "bad", "mend it") for name in ("quota", "members")]
-    assert "--ignore-check" not in desk.type("run", str(desk.plan_path), "--yes", code=3).err
+def test_no_command_is_offered_that_a_guard_would_refuse(responder: FakeResponder) -> None:
+    responder.findings["preflight"] = [CAN_BLOCK[name].blocks("m2", "bad", "mend it") for name in ("quota", "members")]
+    assert "--ignore-check" not in responder.type("run", str(responder.plan_path), "--yes", code=3).err
 
 
-def test_the_prompt_the_result_and_the_reports_have_the_entry_and_its_reason(desk: Desk) -> None:
+def test_the_prompt_the_result_and_the_reports_have_the_entry_and_its_reason(responder: FakeResponder) -> None:
     texts: list[str] = []
-    desk.patch.setattr("runbook.cli.run.build_confirmer", lambda *_, **__: texts.append)
-    fill_disk(desk)
-    ignore_in_plan(desk, "disk-space")
-    result = desk.type("run", str(desk.plan_path))
+    responder.patch.setattr("runbook.cli.run.build_confirmer", lambda *_, **__: texts.append)
+    fill_disk(responder)
+    ignore_in_plan(responder, "disk-space")
+    result = responder.type("run", str(responder.plan_path))
     texts += [
         result.out.rpartition("Warnings:")[2],
-        desk.type("report").out,
-        desk.type("report", "--output", "html").out,
+        responder.type("report").out,
+        responder.type("report", "--output", "html").out,
     ]
     assert len(texts) == 4
     assert "DiskSpace" not in texts[2]
     assert all("ignored" in text and "thin volumes" in text for text in texts)
-    assert any(row.get("ignored") for row in document(desk, "report")["findings"])
+    assert any(row.get("ignored") for row in document(responder, "report")["findings"])
 
 
 @pytest.mark.slow
-def test_what_resume_ignores_holds_for_the_rollback(desk: Desk) -> None:
-    desk.restore("--pause-at", "before-outage", code=4)
-    fill_disk(desk, "preflight", "return")
-    desk.type("resume", "--ignore-check", "locks", code=2)
-    desk.type("resume", *IGNORE_ROOM, "--output", "json")
-    desk.type("rollback", "--discard-writes")
-    assert ignored_in_status(desk) == {"disk-space"}
+def test_what_resume_ignores_holds_for_the_rollback(responder: FakeResponder) -> None:
+    responder.restore("--pause-at", "before-outage", code=4)
+    fill_disk(responder, "preflight", "return")
+    responder.type("resume", "--ignore-check", "locks", code=2)
+    responder.type("resume", *IGNORE_ROOM, "--output", "json")
+    responder.type("rollback", "--discard-writes")
+    assert ignored_in_status(responder) == {"disk-space"}
 
 
 @pytest.mark.slow
-def test_a_resume_that_was_refused_leads_to_a_new_run(desk: Desk) -> None:
-    desk.restore("--pause-at", "before-outage", "--ignore-check", "quota", code=4)
-    cause(desk, fault_of_case(CASES / "services-start/wrong-flag.yaml"))
-    (result,) = desk.results(desk.type("resume", "--output", "json", code=3))
+def test_a_resume_that_was_refused_leads_to_a_new_run(responder: FakeResponder) -> None:
+    responder.restore("--pause-at", "before-outage", "--ignore-check", "quota", code=4)
+    cause(responder, fault_of_case(CASES / "services-start/wrong-flag.yaml"))
+    (result,) = responder.results(responder.type("resume", "--output", "json", code=3))
     options = "--ignore-check quota --pause-at before-outage --ignore-check services-start"
-    assert result["next"][-1] == f"runbook run {desk.quoted} {options}"
+    assert result["next"][-1] == f"runbook run {responder.quoted} {options}"
 
 
 @pytest.mark.slow
-def test_the_printed_command_passes_a_check_of_a_late_rollback(desk: Desk) -> None:
-    desk.restore()
-    fill_disk(desk, "return")
-    desk.type("rollback", "--discard-writes", "--ignore-check", "members", code=2)
-    assert "ignored [disk-space]" in follow(desk, desk.type("rollback", "--discard-writes", code=3)).out
+def test_the_printed_command_passes_a_check_of_a_late_rollback(responder: FakeResponder) -> None:
+    responder.restore()
+    fill_disk(responder, "return")
+    responder.type("rollback", "--discard-writes", "--ignore-check", "members", code=2)
+    assert "ignored [disk-space]" in follow(responder, responder.type("rollback", "--discard-writes", code=3)).out
 
 
 @pytest.mark.slow
-def test_the_printed_command_passes_a_check_of_a_node_that_catches_up(desk: Desk) -> None:
-    desk.restore("--without", "m2")
-    fill_disk(desk)
-    follow(desk, desk.type("resume", code=4))
-    assert ignored_in_status(desk) == {"disk-space"}
+def test_the_printed_command_passes_a_check_of_a_node_that_catches_up(responder: FakeResponder) -> None:
+    responder.restore("--without", "m2")
+    fill_disk(responder)
+    follow(responder, responder.type("resume", code=4))
+    assert ignored_in_status(responder) == {"disk-space"}
 
 
 @pytest.mark.slow
-def test_the_printed_command_passes_a_check_of_a_changed_manifest(desk: Desk) -> None:
-    desk.restore()
-    edit(desk.world.hosts["m2"], "kube-scheduler.yaml")
+def test_the_printed_command_passes_a_check_of_a_changed_manifest(responder: FakeResponder) -> None:
+    responder.restore()
+    edit(responder.world.hosts["m2"], "kube-scheduler.yaml")
     finding = CAN_BLOCK["pod-names"].predicts("m2", "a label is missing", "add it")
-    desk.patch.setattr("runbook.operate.nodes.changed_manifests.find_problems", lambda *_: [finding])
-    follow(desk, desk.type("rollback", "--discard-writes", "--accept-manifest", "m2", code=4))
-    assert ignored_in_status(desk) == {"pod-names"}
+    responder.patch.setattr("runbook.operate.nodes.changed_manifests.find_problems", lambda *_: [finding])
+    follow(responder, responder.type("rollback", "--discard-writes", "--accept-manifest", "m2", code=4))
+    assert ignored_in_status(responder) == {"pod-names"}
 
 
 @pytest.mark.slow
-def test_a_host_whose_disk_cannot_be_examined_can_be_left_out(desk: Desk) -> None:
-    cause(desk, fault_of_case(CASES / "data-disk/timeout.yaml"))
-    words = ("run", str(desk.plan_path), "--yes", "--pause-at", "before-outage")
-    assert "--without m2" in " ".join(desk.type(*words, code=3).err.split())
-    desk.silent.add("m2")
-    assert "Reference: paused" in " ".join(desk.type(*words, "--without", "m2", code=4).err.split())
+def test_a_host_whose_disk_cannot_be_examined_can_be_left_out(responder: FakeResponder) -> None:
+    cause(responder, fault_of_case(CASES / "data-disk/timeout.yaml"))
+    words = ("run", str(responder.plan_path), "--yes", "--pause-at", "before-outage")
+    assert "--without m2" in " ".join(responder.type(*words, code=3).err.split())
+    responder.silent.add("m2")
+    assert "Reference: paused" in " ".join(responder.type(*words, "--without", "m2", code=4).err.split())
 
 
 @pytest.mark.parametrize(
@@ -328,7 +328,7 @@ def test_a_host_whose_disk_cannot_be_examined_can_be_left_out(desk: Desk) -> Non
     ids=["all disks", "has the snapshot", "under repair"],
 )
 def test_leaving_out_is_not_advised_for_a_disk_that_the_run_needs(plan: Plan, hosts: str) -> None:
-    fault = faults.Fault(plan, [where(data_location.LOOK, says(code=124), on=hosts)])
+    fault = faults.Fault(plan, [change_answer(data_location.LOOK, fixed_answer(code=124), on=hosts)])
     (finding,) = (finding for finding in fault.findings(CAN_BLOCK["data-disk"]) if finding.host == "m2")
     assert finding.is_blocking
     assert "umount -l" in finding.do

@@ -14,7 +14,16 @@ from runbook.planfile import load as planfile
 from runbook.procedures.registry import procedure_for_plan
 from runbook.view.preview.collect import outline_run
 from tests.support.check_facts import surveyed
-from tests.support.healthy_cluster import NODES, PLAN, four, framed, leases_json, member_json, nodes_json, status_json
+from tests.support.healthy_cluster import (
+    NODES,
+    PLAN,
+    four_manifests,
+    framed,
+    leases_json,
+    member_json,
+    nodes_json,
+    status_json,
+)
 from tests.support.moved_nodes import machine, plan
 
 YES, NO = Result(0), Result(1)
@@ -79,7 +88,7 @@ def test_every_check_and_step_of_a_repair_takes_a_worker(entries: str, layout: s
 )
 def test_the_host_has_its_address_and_no_twin(how, has: str, twin: bool, files: str, wanted: set[str]) -> None:
     status = Result(0, status_json(PLAN, ["m1"])) if twin else NO
-    answers = (Result(0, framed(four(NODES[0]))), machine(has), status, Result(0, files))
+    answers = (Result(0, framed(four_manifests(NODES[0]))), machine(has), status, Result(0, files))
     assert severities(NewAddresses(), plan(**how), *answers) == wanted
 
 
@@ -126,7 +135,7 @@ def test_a_host_signs_only_with_its_ca_and_the_right_time(clock: int, trial: Res
 @pytest.mark.parametrize(("code", "wanted"), [(124, "ok"), (0, "blocks")])
 def test_a_copy_does_not_take_workers_that_reach_the_original(code: int, wanted: str) -> None:
     made = plan("readdress: m1, oldAddress: 10.0.1.10", "workers: [w1]", 1)
-    own = (Result(0, framed(four(NODES[0]))), machine("10.0.2.10"), NO, YES)
+    own = (Result(0, framed(four_manifests(NODES[0]))), machine("10.0.2.10"), NO, YES)
     answers = {"m1": own, "w1": (Result(0, f"{code} 10.0.1.10 6443"),)}
     assert [one.severity for one in judged(NewAddresses(), made, answers)] == [wanted]
 

@@ -24,7 +24,16 @@ from runbook.survey.facts.machine import MachineFacts
 from tests.support import deleted_shop, repair_plans
 from tests.support.check_lists import LISTS
 from tests.support.guard_table import GROUPS, _repair_plans
-from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, bad, plain, says, where
+from tests.support.healthy_cluster import (
+    PLAN,
+    RUN_INPUTS,
+    FakeClock,
+    FakeHosts,
+    change_answer,
+    fixed_answer,
+    not_ok,
+    plain_argv,
+)
 from tests.support.stored_bundles import bundle
 
 
@@ -44,12 +53,12 @@ class Hosts(FakeHosts):
 def asked_twice(plan, checks):
     """A question stays the same with another time limit, or in another wrapper."""
     hosts = Hosts(plan)
-    _Pass(hosts, plan, BOUND, [Target(plan, BOUND, p) for p in plan_hosts(plan)]).run(
+    _Pass(hosts, plan, RUN_INPUTS, [Target(plan, RUN_INPUTS, p) for p in plan_hosts(plan)]).run(
         [c for c in checks if c.applies(plan)]
     )
     assert hosts.asked
     counts = Counter(
-        (host, *(getattr(w, "name", w) for w in plain(c) if not w.startswith(("--dial-", "--command-"))))
+        (host, *(getattr(w, "name", w) for w in plain_argv(c) if not w.startswith(("--dial-", "--command-"))))
         for host, c in hosts.sent()
     )
     return [question for question, count in counts.items() if count > 1]
@@ -79,8 +88,10 @@ def test_no_two_facts_share_a_field():
 
 def checked(names, hosts, known=None, group="preflight"):
     checks, plan = LISTS[group].only(lambda check: check.id() in names.split()), hosts.plan
-    return bad(
-        inspect(checks, plan, BOUND, hosts, [Target(plan, BOUND, n) for n in plan.nodes], FakeClock(), known=known)
+    return not_ok(
+        inspect(
+            checks, plan, RUN_INPUTS, hosts, [Target(plan, RUN_INPUTS, n) for n in plan.nodes], FakeClock(), known=known
+        )
     )
 
 
@@ -99,22 +110,22 @@ def test_facts_count_only_for_the_host_as_the_plan_has_it(urls, blocked):
     assert [found.host for found in checked("KubeletActive", Hosts(PLAN), Facts((stopped,)))] == blocked
 
 
-@pytest.mark.parametrize("answer", [says("?"), says(code=124), says(code=None)])
+@pytest.mark.parametrize("answer", [fixed_answer("?"), fixed_answer(code=124), fixed_answer(code=None)])
 def test_an_unknown_fact_blocks(answer):
-    hosts = Hosts(repair_plans.plan("renewCertificates: m2"), [where(machine.READ_MACHINE_SCRIPT, answer)])
+    hosts = Hosts(repair_plans.plan("renewCertificates: m2"), [change_answer(machine.READ_MACHINE_SCRIPT, answer)])
     assert [(found.host, found.severity) for found in checked("Renewal", hosts, group="repair")] == [("m2", "blocks")]
 
 
 def test_what_follows_from_a_late_answer_is_collected_anew():
     late = [Result(124)]
-    hosts = Hosts(PLAN, [where(manifest_files.READ_SCRIPT, lambda _, well: late.pop() if late else well)])
+    hosts = Hosts(PLAN, [change_answer(manifest_files.READ_SCRIPT, lambda _, well: late.pop() if late else well)])
     assert checked("Manifests Certificates ServicesStart", hosts) == []
     assert not late
 
 
 def test_a_check_that_polls_gets_fresh_facts():
     plan, down = repair_plans.plan("clearAlarm: NOSPACE"), [Result(1)] * 2
-    hosts = Hosts(plan, [where("status", lambda _, well: down.pop() if down else well, on="m1")])
+    hosts = Hosts(plan, [change_answer("status", lambda _, well: down.pop() if down else well, on="m1")])
     assert checked("Repaired", hosts, group="repaired") == []
     assert not down
 

@@ -31,15 +31,15 @@ from tests.support.healthy_cluster import (
     NODES,
     PLAN,
     Change,
-    bad,
-    bumped,
     certificate,
+    change_answer,
     findings,
+    fixed_answer,
     framed,
     manifest,
-    says,
+    not_ok,
     status_json,
-    where,
+    with_bump,
 )
 from tools import docs
 
@@ -48,14 +48,14 @@ BLOCKS, WARNS = Severity.BLOCKS, Severity.WARNS
 
 def unreachable(text: str) -> Change:
     """What m2 says of m3's peer port."""
-    return where(REACH_SCRIPT, says(f"0 10.0.1.10 2380 \n{text}\n"))
+    return change_answer(REACH_SCRIPT, fixed_answer(f"0 10.0.1.10 2380 \n{text}\n"))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("plan", [PLAN, THERE, replace(PLAN, owner="etcd:etcd")], ids=["local", "on a node", "owner"])
 def test_all_are_silent_on_healthy_hosts(plan: Plan) -> None:
     found = findings(plan=plan)
-    assert bad(found) == []
+    assert not_ok(found) == []
     assert {f.check for f in found} == {c.id() for c in all_checks("preflight") if c.applies(plan)}
 
 
@@ -77,9 +77,9 @@ def test_a_lost_manifest_does_not_make_an_external_etcd() -> None:
     servers = ",".join(node.client_urls[0] for node in NODES)
 
     def refused(api: str) -> bool:
-        signs = where(distribution.SIGNS_SCRIPT, says("pod kube-apiserver\n"))
-        files = where(manifest_files.READ_SCRIPT, says(framed({"kube-apiserver.yaml": api})))
-        return any(f.check == "Distribution" for f in bad(findings(signs, files)))
+        signs = change_answer(distribution.SIGNS_SCRIPT, fixed_answer("pod kube-apiserver\n"))
+        files = change_answer(manifest_files.READ_SCRIPT, fixed_answer(framed({"kube-apiserver.yaml": api})))
+        return any(f.check == "Distribution" for f in not_ok(findings(signs, files)))
 
     assert not refused(own)
     assert not refused(own.replace("servers=https://127.0.0.1:2379", "servers\n    - https://127.0.0.1:2379"))
@@ -99,7 +99,7 @@ def refusing(name: str, on: str) -> Change:
         refused = f"1 {pair}bash: connect: Connection refused"
         return Result(0, "".join(f"{refused if pair in row else row}\n" for row in result.out.splitlines()))
 
-    return where(REACH_SCRIPT, answer, on)
+    return change_answer(REACH_SCRIPT, answer, on)
 
 
 ALL_REFUSED = [refusing(name, on="") for name in ("m1", "m2", "m3")]
@@ -107,10 +107,10 @@ ALL_REFUSED = [refusing(name, on="") for name in ("m1", "m2", "m3")]
 
 def test_a_refused_port_is_an_answer_and_a_dead_hosts_is_not_asked_for() -> None:
     dead = peer_ports(no_etcd(), *ALL_REFUSED)
-    assert bad(dead) == []
+    assert not_ok(dead) == []
     assert "m1, m3" in dead[1].saw
     golden(dead[1].saw)
-    assert bad(peer_ports(unreachable("124 10.0.1.12 2380 "), silent=["m3"])) == []
+    assert not_ok(peer_ports(unreachable("124 10.0.1.12 2380 "), silent=["m3"])) == []
 
 
 @pytest.mark.slow
@@ -120,15 +120,19 @@ def test_a_refused_port_is_an_answer_and_a_dead_hosts_is_not_asked_for() -> None
         ([no_etcd(), refusing("m3", on="m2"), refusing("m3", on="m3")], {"m2"}),
         ([no_etcd(), refusing("m3", on="m1"), refusing("m3", on="m2")], {"m1", "m2"}),
         (
-            [no_etcd(), *ALL_REFUSED, where(tail("status", "-w", "json"), says(status_json(PLAN, ["m3"])), "m3")],
+            [
+                no_etcd(),
+                *ALL_REFUSED,
+                change_answer(tail("status", "-w", "json"), fixed_answer(status_json(PLAN, ["m3"])), "m3"),
+            ],
             {"m1", "m2"},
         ),
-        ([no_etcd(), *ALL_REFUSED, where(REACH_SCRIPT, says("none\n"), "m3")], set()),
+        ([no_etcd(), *ALL_REFUSED, change_answer(REACH_SCRIPT, fixed_answer("none\n"), "m3")], set()),
     ],
     ids=["m1 gets through", "m3 itself gets through", "its etcd answers m3", "m3 has no bash"],
 )
 def test_a_port_that_is_refused_though_an_etcd_lives_behind_it(changes: list[Change], blocked: set[str]) -> None:
-    told = bad(peer_ports(*changes))
+    told = not_ok(peer_ports(*changes))
     assert {f.host for f in told} == blocked
     assert all(f"m3 at 10.0.1.12:2380 ({peers.REFUSED})" in f.saw for f in told)
 
@@ -146,16 +150,16 @@ def test_a_plan_may_name_a_certificate_of_a_client() -> None:
         paths = Paths(etcd_cert=f"{stem}.crt", etcd_key=f"{stem}.key")
         plan = replace(PLAN, nodes=tuple(replace(node, paths=paths) for node in PLAN.nodes))
         client = certificate("DNS:client", usage="client")
-        assert bad(findings(certs({stem + ".crt": client}, on=""), plan=plan)) == []
+        assert not_ok(findings(certs({stem + ".crt": client}, on=""), plan=plan)) == []
         own = certs({stem + ".crt": client, "/server.crt": certificate("DNS:other")}, on="")
-        found = bad(findings(own, plan=plan))
+        found = not_ok(findings(own, plan=plan))
         assert {f.check for f in found} == {"Certificates"}, "etcd's own certificate is still looked at"
 
 
 def test_half_a_pair_is_not_a_certificate_of_a_client() -> None:
     paths = Paths(etcd_cert="/etc/kubernetes/pki/etcd/healthcheck-client.crt")
     plan = replace(PLAN, nodes=tuple(replace(node, paths=paths) for node in PLAN.nodes))
-    assert "EtcdManifest" in {f.check for f in bad(findings(plan=plan)) if f.severity is BLOCKS}
+    assert "EtcdManifest" in {f.check for f in not_ok(findings(plan=plan)) if f.severity is BLOCKS}
 
 
 @pytest.mark.slow
@@ -171,17 +175,19 @@ def test_a_dead_cluster_is_no_fault_of_the_commands() -> None:
         changes = [
             no_etcd(),
             *etcdctl_says(said, on=""),
-            where(client_access.TRY_CERTIFICATES_SCRIPT, says("silent /x "), on=""),
+            change_answer(client_access.TRY_CERTIFICATES_SCRIPT, fixed_answer("silent /x "), on=""),
         ]
-        found = bad(findings(*changes))
+        found = not_ok(findings(*changes))
         assert not {"StepCommands", "ClientCertificate"} & {f.check for f in found}, said
 
 
 def test_an_etcd_that_refuses_the_certificates_is_no_dead_cluster() -> None:
-    refused = says(
+    refused = fixed_answer(
         "", 1, '{"error":"... tls: failed to verify certificate: x509: certificate signed by unknown authority\\""}'
     )
-    found = bad(findings(where(lambda w: "member" in w or ("endpoint" in w and "status" in w), refused, on="")))
+    found = not_ok(
+        findings(change_answer(lambda w: "member" in w or ("endpoint" in w and "status" in w), refused, on=""))
+    )
     members = [f for f in found if f.check == "Members"]
     assert [(f.host, f.severity) for f in members] == [("", WARNS)]
     assert "m1: tls: failed to verify certificate" in members[0].saw
@@ -189,10 +195,10 @@ def test_an_etcd_that_refuses_the_certificates_is_no_dead_cluster() -> None:
 
 def test_an_etcd_that_began_anew_does_not_prove_the_bump() -> None:
     """After its data was lost, the kubelet starts an empty one: clients may have seen far higher revisions."""
-    status = where(tail("endpoint", "status", "-w", "json"), says(status_json(PLAN, revision=7)), on="")
+    status = change_answer(tail("endpoint", "status", "-w", "json"), fixed_answer(status_json(PLAN, revision=7)), on="")
     [found] = [f for f in findings(status) if f.check == "Bump"]
     assert found.severity is WARNS
     golden(found.saw)
     bump = int(found.do.rpartition(" ")[2])
-    [found] = [f for f in findings(status, plan=bumped(PLAN, bump)) if f.check == "Bump"]
+    [found] = [f for f in findings(status, plan=with_bump(PLAN, bump)) if f.check == "Bump"]
     assert found.severity is Severity.OK

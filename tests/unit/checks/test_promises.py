@@ -30,22 +30,22 @@ from tests.support.check_lists import all_checks
 from tests.support.encrypted_snapshots import encrypted
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
-    BOUND,
     DB,
     NODES,
     PLAN,
     RUN,
+    RUN_INPUTS,
     SSH,
     FakeClock,
     FakeHosts,
-    bad,
+    change_answer,
     findings,
+    fixed_answer,
     framed,
     healthy,
     manifest,
-    says,
+    not_ok,
     status_json,
-    where,
 )
 
 BLOCKS, WARNS = Severity.BLOCKS, Severity.WARNS
@@ -74,7 +74,7 @@ def test_a_damaged_snapshot_is_refused(tmp_path: Path, damage: Callable[[bytes],
     file = tmp_path / "s.db"
     file.write_bytes(damage(DB.read_bytes()))
     file.chmod(0o600)
-    found = [f for f in bad(findings(plan=local(file))) if f.check == "SnapshotWhole"]
+    found = [f for f in not_ok(findings(plan=local(file))) if f.check == "SnapshotWhole"]
     assert [(f.severity, f.host) for f in found] == [(BLOCKS, "")]
     golden(found[0].saw)
     assert found[0].do
@@ -82,22 +82,22 @@ def test_a_damaged_snapshot_is_refused(tmp_path: Path, damage: Callable[[bytes],
 
 @pytest.mark.slow
 def test_a_snapshot_that_is_another_than_planned_missing_or_changed(tmp_path: Path) -> None:
-    assert "SHA-256" in bad(findings(plan=local(DB, sha256="0" * 64)))[0].saw
-    golden(bad(findings(plan=local(tmp_path / "none.db")))[0].saw)
-    inputs = replace(BOUND, sha256="0" * 64)
-    (changed,) = bad(findings(inputs=inputs))
+    assert "SHA-256" in not_ok(findings(plan=local(DB, sha256="0" * 64)))[0].saw
+    golden(not_ok(findings(plan=local(tmp_path / "none.db")))[0].saw)
+    inputs = replace(RUN_INPUTS, sha256="0" * 64)
+    (changed,) = not_ok(findings(inputs=inputs))
     assert "0" * 64 in changed.saw
     golden(changed.saw)
     part = tmp_path / "s.db.part"
     part.write_bytes(DB.read_bytes())
-    assert ".part" in next(f for f in bad(findings(plan=local(part))) if f.check == "SnapshotWhole").saw
+    assert ".part" in next(f for f in not_ok(findings(plan=local(part))) if f.check == "SnapshotWhole").saw
 
 
 def test_a_world_readable_snapshot_is_warned_of(tmp_path: Path) -> None:
     file = tmp_path / "s.db"
     file.write_bytes(DB.read_bytes())
     file.chmod(0o644)
-    (told,) = bad(findings(plan=local(file)))
+    (told,) = not_ok(findings(plan=local(file)))
     assert (told.check, told.severity) == ("SnapshotWhole", WARNS)
 
 
@@ -105,7 +105,7 @@ def test_a_world_readable_snapshot_is_warned_of(tmp_path: Path) -> None:
 
 
 def test_only_the_connection_check_tells_of_a_host_that_does_not_answer() -> None:
-    found = bad(findings(silent=["m3"]))
+    found = not_ok(findings(silent=["m3"]))
     assert [(f.check, f.host, f.severity) for f in found] == [("Reachable", "m3", BLOCKS)]
     assert "no route to host" in found[0].saw
 
@@ -116,8 +116,8 @@ def test_an_unknown_host_key_is_told_with_what_to_type() -> None:
     unknown = Result(
         None, trouble=HostFailure("no entry", HostFailureCause.KEY_UNKNOWN, compare=scan, fix=f"{scan} >> known")
     )
-    hosts = FakeHosts(plan, [where("id", lambda _n, _r: unknown, on="m1")])
-    (told,) = [f for f in bad(findings(plan=plan, hosts=hosts)) if f.host == "m1"]
+    hosts = FakeHosts(plan, [change_answer("id", lambda _n, _r: unknown, on="m1")])
+    (told,) = [f for f in not_ok(findings(plan=plan, hosts=hosts)) if f.host == "m1"]
     assert f"{scan} >> known" in told.do
 
 
@@ -129,7 +129,7 @@ def test_a_slow_round_trip_is_no_wrong_clock() -> None:
         answers = SurveyAnswers(
             {}, {"machine": {NODES[0]: MachineFacts(clock=clock_offset(1000 + seconds, 1000, 1000 + took))}}
         )
-        return [f.severity.value for f in check.judge(PLAN, BOUND, answers)]
+        return [f.severity.value for f in check.judge(PLAN, RUN_INPUTS, answers)]
 
     assert off(3, 3.5) == ["ok"]
     assert off(5, 3.5) == ["warns"]
@@ -153,7 +153,7 @@ def test_two_needs_on_one_file_system_are_added_up(tmp_path: Path) -> None:
     same, apart = "1 4096 2621440 {0} 9 9999\n" * 2, "1 4096 2621440 {0} 9 9999\n2 4096 2621440 {0} 9 9999\n"
 
     def short(text: str, blocks: int) -> bool:
-        return any(f.check == "DiskSpace" for f in bad(findings(room(text.format(blocks)), plan=plan)))
+        return any(f.check == "DiskSpace" for f in not_ok(findings(room(text.format(blocks)), plan=plan)))
 
     assert not short(same, free)
     assert short(same, free - 1)
@@ -164,13 +164,17 @@ def test_two_needs_on_one_file_system_are_added_up(tmp_path: Path) -> None:
 def test_a_rollback_needs_room_for_what_it_discards() -> None:
     """On the first host it saves that as a snapshot; with the disk full in the outage nothing could be started."""
     generation = Generation(1, OLD_DATA, previous_status="complete", token="t", source_host="m2", sha256="a" * 64)
-    plan, inputs = generation.adapt_plan(PLAN, RUN), replace(BOUND, generation=generation)
-    staged = where(lambda w: w[0] == "stat", says(f"{GIB}\n"), on="m2")
+    plan, inputs = generation.adapt_plan(PLAN, RUN), replace(RUN_INPUTS, generation=generation)
+    staged = change_answer(lambda w: w[0] == "stat", fixed_answer(f"{GIB}\n"), on="m2")
     wanted = {"m1": 3 * GIB, "m2": GIB, "m3": 2 * GIB}  # the copy (m2 has made it), the data, what m1 discards
 
     def short(blocks: int, discarded: int) -> set[str]:
         free = room(f"1 4096 2621440 {blocks} 9 9999\n" * 2, on="")
-        answers = (free, staged, where(disk_space.DISCARDED_SIZE_SCRIPT, says(f"{discarded}\n"), on="m1"))
+        answers = (
+            free,
+            staged,
+            change_answer(disk_space.DISCARDED_SIZE_SCRIPT, fixed_answer(f"{discarded}\n"), on="m1"),
+        )
         found = findings(*answers, group="return", plan=plan, inputs=inputs)
         return {f.host for f in found if f.check == "DiskSpace" and f.severity is BLOCKS}
 
@@ -190,35 +194,35 @@ echo --initial-cluster-token --initial-advertise-peer-urls --skip-hash-check --b
 @pytest.mark.slow
 def test_tools_that_are_brought_along(tmp_path: Path) -> None:
     plan = replace(PLAN, tools=Tools(upload=tmp_path))
-    found = [f for f in bad(findings(plan=plan)) if f.check == "EtcdTools"]
+    found = [f for f in not_ok(findings(plan=plan)) if f.check == "EtcdTools"]
     assert [f.severity for f in found] == [BLOCKS]
     assert f"{tmp_path}/etcdctl" in found[0].saw
     for name in ("etcdctl", "etcdutl"):
         tool = tmp_path / name
         tool.write_text(TOOL)
         tool.chmod(0o755)
-    assert bad(findings(plan=plan)) == []
+    assert not_ok(findings(plan=plan)) == []
     (tmp_path / "etcdutl").write_bytes(b"\x7fELF of another machine")
-    (told,) = [f for f in bad(findings(plan=plan)) if f.check == "EtcdTools"]
+    (told,) = [f for f in not_ok(findings(plan=plan)) if f.check == "EtcdTools"]
     assert told.severity is WARNS
     golden(told.saw)
 
 
 def test_hosts_without_etcdctl_are_warned_of_where_it_is_brought_along(tmp_path: Path) -> None:
     plan = replace(PLAN, tools=Tools(upload=tmp_path))
-    gone = where(lambda w: w[0] == "etcdctl", says("", 127, "not found"), on="")
-    told = {f.check: f.severity for f in bad(findings(gone, plan=plan)) if f.check in ("Members", "Bump")}
+    gone = change_answer(lambda w: w[0] == "etcdctl", fixed_answer("", 127, "not found"), on="")
+    told = {f.check: f.severity for f in not_ok(findings(gone, plan=plan)) if f.check in ("Members", "Bump")}
     assert told == {"Members": WARNS, "Bump": WARNS}
 
 
 def test_this_runs_own_lock_and_leftovers_are_no_matter() -> None:
     mine = json.dumps({"run": RUN, "holder": "ada@desk", "since": "x"})
-    assert bad(findings(lock(mine), look(f"directory 1\nmember 1\nhidden .{RUN}.old\n"))) == []
+    assert not_ok(findings(lock(mine), look(f"directory 1\nmember 1\nhidden .{RUN}.old\n"))) == []
 
 
 def test_a_mount_point_and_a_link_as_data_directory_are_fine() -> None:
     found = findings(look("link /data/etcd\ndirectory 1\nmounted\nmember 1\n"))
-    assert bad(found) == []
+    assert not_ok(found) == []
     (told,) = [f for f in found if f.check == "DataDirectory" and f.host == "m2"]
     assert "/data/etcd" in told.saw
     golden(told.saw)
@@ -245,7 +249,7 @@ def test_the_preview_knows_every_further_question() -> None:
     api = manifest(NODES[1], "kube-apiserver").replace("https://127.0.0.1:2379", "https://etcd2.internal:2379")
     found = {"etcd.yaml": etcd, "kube-apiserver.yaml": encrypted(api)}
     plan = replace(PLAN, readdress=(Move("m2", "10.0.1.21"),))
-    target, followed = Target(plan, BOUND, NODES[1]), set()
+    target, followed = Target(plan, RUN_INPUTS, NODES[1]), set()
     changed = {manifest_files.read_all(target): Result(0, framed(found)), member_list_question(target): Result(1)}
     changed[running_keys.key_listing_question(target)] = Result(0, "plain\npage {}\n")
 
@@ -260,7 +264,7 @@ def test_the_preview_knows_every_further_question() -> None:
 
     for check in (check for check in all_checks("preflight") if check.id() != "Signing"):
         trips = []
-        inspect(CheckList("", (check,)), plan, BOUND, SimpleNamespace(ask=ask), [target], FakeClock())
+        inspect(CheckList("", (check,)), plan, RUN_INPUTS, SimpleNamespace(ask=ask), [target], FakeClock())
         assert {c.argv[:3] for trip in trips for c in trip} <= {c.argv[:3] for c in check.all_host_commands(target)}
         if trips[1:]:
             followed.add(check.id())
@@ -280,7 +284,7 @@ def test_no_plan_text_stands_in_a_shell_text() -> None:
         for check in all_checks(group):
             if check.id() == "OwnChecks":
                 continue  # the one place where the plan's text is a shell command
-            for command in check.all_host_commands(Target(plan, BOUND, node)):
+            for command in check.all_host_commands(Target(plan, RUN_INPUTS, node)):
                 words = command.unmasked_argv()
                 if words[:2] == ("sh", "-c"):
                     assert "touch" not in words[2]
@@ -297,11 +301,11 @@ def test_a_wal_directory_of_its_own_that_plan_and_manifest_agree_on() -> None:
 
     paths = replace(NODES[0].paths, wal_dir="/var/lib/etcd-wal/m")
     plan = replace(PLAN, nodes=tuple(replace(node, paths=paths) for node in NODES))
-    assert bad(findings(files(edit, on=""), plan=plan)) == []
+    assert not_ok(findings(files(edit, on=""), plan=plan)) == []
     inside = replace(
         plan, nodes=tuple(replace(node, paths=replace(paths, wal_dir="/var/lib/etcd/member/w")) for node in NODES)
     )
-    told = [f for f in bad(findings(files(edit, on=""), plan=inside)) if f.check == "DataDirectory"]
+    told = [f for f in not_ok(findings(files(edit, on=""), plan=inside)) if f.check == "DataDirectory"]
     assert len(told) == 3
     assert all("/var/lib/etcd/member/w " in f.saw for f in told)
     golden(*(f.saw for f in told))
@@ -310,5 +314,7 @@ def test_a_wal_directory_of_its_own_that_plan_and_manifest_agree_on() -> None:
 def test_a_cluster_with_an_alarm_is_not_called_healthy() -> None:
     alarmed = json.loads(status_json(PLAN, ["m2"]))
     alarmed[0]["Status"]["errors"] = ["memberID:7 alarm:CORRUPT "]
-    (found,) = [f for f in findings(where("status", says(json.dumps(alarmed)))) if f.check == "RestoreNeeded"]
+    (found,) = [
+        f for f in findings(change_answer("status", fixed_answer(json.dumps(alarmed)))) if f.check == "RestoreNeeded"
+    ]
     assert (found.severity, "CORRUPT" in found.saw) == (Severity.OK, True)

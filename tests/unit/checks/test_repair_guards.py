@@ -16,7 +16,7 @@ from runbook.lab.pki import SERVER, Authority
 from runbook.model.step import Result, Target
 from tests.support.check_cases import Case
 from tests.support.check_lists import LISTS
-from tests.support.healthy_cluster import BOUND, NODES, FakeClock, FakeHosts, bad, four, healthy
+from tests.support.healthy_cluster import NODES, RUN_INPUTS, FakeClock, FakeHosts, four_manifests, healthy, not_ok
 from tests.support.repair_faults import FAULTS, STARTS
 from tests.support.repair_plans import plan
 
@@ -25,9 +25,9 @@ VERBS = f"{STARTS} remove renewCertificates prepareRestore fence".split()
 
 def found(entries: str, checks: set[str], *changes) -> list:
     made = plan(entries)
-    targets = [Target(made, BOUND, node) for node in made.nodes]
+    targets = [Target(made, RUN_INPUTS, node) for node in made.nodes]
     asked = LISTS["repair"].only(lambda check: check.id() in checks)
-    return bad(inspect(asked, made, BOUND, FakeHosts(made, changes), targets, FakeClock()))
+    return not_ok(inspect(asked, made, RUN_INPUTS, FakeHosts(made, changes), targets, FakeClock()))
 
 
 def blocks(entries: str, fault: str) -> bool:
@@ -53,7 +53,7 @@ def test_a_fault_blocks_only_the_repairs_that_it_concerns(fault: str) -> None:
 
 @pytest.mark.parametrize(("name", "ignorable"), [("m2", [True]), ("other", [True, False])])
 def test_a_refused_variable_can_be_ignored_and_hides_no_guard(monkeypatch, name: str, ignorable: list[bool]) -> None:
-    manifest = four(NODES[1])["etcd.yaml"].replace("--name=m2", f"--name={name}")
+    manifest = four_manifests(NODES[1])["etcd.yaml"].replace("--name=m2", f"--name={name}")
     manifest = manifest.replace("    image: ", "    env: [{name: ETCD_MAX_REQUEST_BYTES, value: 10k}]\n    image: ")
 
     def read_settings(target, command):

@@ -26,13 +26,13 @@ def test_only_predictions_are_ignored(monkeypatch: pytest.MonkeyPatch, edits, ig
     usual = healthy.healthy
 
     def answer(target: Target, command: Command) -> Result:
-        if {scripts.READ, scripts.AS_REPAIRED} & set(healthy.plain(command)):
+        if {scripts.READ, scripts.AS_REPAIRED} & set(healthy.plain_argv(command)):
             return Result(0, etcd.answer())
         return usual(target, command)
 
     monkeypatch.setattr(healthy, "healthy", answer)
-    inputs = healthy.BOUND.ignoring(["repair-unit"])
+    inputs = healthy.RUN_INPUTS.ignoring(["repair-unit"])
     targets = [Target(PLAN, inputs, node) for node in PLAN.nodes]
     checks = CheckList("alone", (RepairUnit(),))
     findings = inspect(checks, PLAN, inputs, healthy.FakeHosts(PLAN, []), targets, healthy.FakeClock())
-    assert [finding.ignored for finding in healthy.bad(findings)] == ignored
+    assert [finding.ignored for finding in healthy.not_ok(findings)] == ignored

@@ -11,7 +11,7 @@ from runbook.checks.preflight.restored_controllers import RestoredControllers
 from runbook.etcd_files.format.content import read
 from runbook.etcd_files.objects.decoding import decode
 from runbook.view.preview import consent
-from tests.support.healthy_cluster import BOUND, PLAN, bad
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, not_ok
 from tests.support.snapshot_content import planned
 from tests.support.snapshot_file import text
 
@@ -29,7 +29,7 @@ def stored(kind="Deployment", name="main", labels=(), image="app", replicas=1) -
 
 def warnings(tmp_path, value: bytes, key="deployments/ops/main"):
     plan = planned(tmp_path, [(2, f"/registry/{key}".encode(), value)])
-    return bad(list(RestoredControllers().judge_content(plan, read(plan.snapshot.path), {}, 0)))
+    return not_ok(list(RestoredControllers().judge_content(plan, read(plan.snapshot.path), {}, 0)))
 
 
 @pytest.mark.parametrize(
@@ -59,7 +59,7 @@ def test_a_controller_is_known_in_both_encodings(tmp_path, workload, tool) -> No
 
 def test_the_prompt_has_the_warning(tmp_path) -> None:
     findings = warnings(tmp_path, stored(labels={PART_OF: "argocd"}))
-    assert "ops/main" in consent.render(PLAN, BOUND, findings, screen=Screen(80, 24))
+    assert "ops/main" in consent.render(PLAN, RUN_INPUTS, findings, screen=Screen(80, 24))
 
 
 def test_encrypted_workloads_are_a_doubt(tmp_path) -> None:

@@ -8,7 +8,7 @@ import pytest
 from runbook.model.finding import Severity
 from runbook.model.plan import Snapshot
 from tests.support.broken_clusters import room
-from tests.support.healthy_cluster import PLAN, findings, says, where
+from tests.support.healthy_cluster import PLAN, change_answer, findings, fixed_answer
 
 GIB, MIB = 1 << 30, 1 << 20
 FREE_BLOCKS = (2 * GIB + 128 * MIB + 512 * MIB + 16 * MIB) // 4096
@@ -24,7 +24,7 @@ def test_the_snapshots_size_counts_against_the_room_for_a_rollback(tmp_path: Pat
     if is_on_host:
         snapshot = Snapshot("host://m2/opt/etcd.db", Path("/opt/etcd.db"), node="m2")
     disks = room(f"1 4096 2621440 {FREE_BLOCKS} 9 9999\n" * 2, on="")
-    size_on_host = where(lambda words: words[0] == "stat", says(f"{GIB}\n"), on="m2")
+    size_on_host = change_answer(lambda words: words[0] == "stat", fixed_answer(f"{GIB}\n"), on="m2")
 
     all_findings = findings(disks, size_on_host, plan=replace(PLAN, snapshot=snapshot))
 

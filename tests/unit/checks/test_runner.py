@@ -17,7 +17,7 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from tests.support.broken_clusters import lock
 from tests.support.golden import golden
-from tests.support.healthy_cluster import BOUND, PLAN, Change, FakeClock, FakeHosts, findings, where
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, Change, FakeClock, FakeHosts, change_answer, findings
 
 READ = Command(("id", "-u"), 5, changes=False)
 
@@ -53,12 +53,12 @@ class Blind(Quiet, LookingCheck[str], id="Blind"):
 
 
 def survey(*checks: Check, hosts: FakeHosts | None = None) -> list[Finding]:
-    targets = [Target(PLAN, BOUND, p) for p in PLAN.nodes]
-    return inspect(CheckList("toys", checks), PLAN, BOUND, hosts or FakeHosts(PLAN), targets, FakeClock())
+    targets = [Target(PLAN, RUN_INPUTS, p) for p in PLAN.nodes]
+    return inspect(CheckList("toys", checks), PLAN, RUN_INPUTS, hosts or FakeHosts(PLAN), targets, FakeClock())
 
 
 def test_an_answer_that_got_lost_blocks_once_for_its_host() -> None:
-    lost = where("id", lambda _n, _r: Result(None, err="connection reset"))
+    lost = change_answer("id", lambda _n, _r: Result(None, err="connection reset"))
     found = survey(Quiet(), Second(), hosts=FakeHosts(PLAN, [lost]))
     blocked = [f for f in found if f.severity is Severity.BLOCKS]
     assert [(f.check, f.host) for f in blocked] == [("Quiet", "m2")]
@@ -106,7 +106,7 @@ class Waiting(Strict, id="Waiting"):
 def late(times: int) -> Change:
     """m2's answer does not come in time, so many times."""
     left = [Result(124)] * times
-    return where("id", lambda _n, r: left.pop() if left else r)
+    return change_answer("id", lambda _n, r: left.pop() if left else r)
 
 
 def test_a_question_that_timed_out_is_asked_again_before_it_blocks() -> None:
@@ -139,8 +139,8 @@ def test_a_check_that_may_still_pass_is_repeated_even_after_a_slow_first_pass(fa
         clock.sleep(60)
         return left.pop() if left else result
 
-    hosts, targets = FakeHosts(PLAN, [where("id", slowly)]), [Target(PLAN, BOUND, p) for p in PLAN.nodes]
-    found = inspect(CheckList("toys", (Waiting(),)), PLAN, BOUND, hosts, targets, clock)
+    hosts, targets = FakeHosts(PLAN, [change_answer("id", slowly)]), [Target(PLAN, RUN_INPUTS, p) for p in PLAN.nodes]
+    found = inspect(CheckList("toys", (Waiting(),)), PLAN, RUN_INPUTS, hosts, targets, clock)
     assert [f.severity for f in found if f.host == "m2"] == [severity]
     assert len(hosts.asked) == 2
 
@@ -238,8 +238,10 @@ class Opening(Quiet, id="Opening"):
 def test_who_waits_is_told_each_stage_before_it_is_asked() -> None:
     """Whoever did not answer at the first is named at the next, and is not waited for again."""
     told: list[str] = []
-    hosts = FakeHosts(PLAN, [where("id", lambda _n, _r: Result(None, err="no route"))])
-    targets = [Target(PLAN, BOUND, p) for p in PLAN.nodes]
-    inspect(CheckList("toys", (Opening(), Quiet(), Second())), PLAN, BOUND, hosts, targets, FakeClock(), told.append)
+    hosts = FakeHosts(PLAN, [change_answer("id", lambda _n, _r: Result(None, err="no route"))])
+    targets = [Target(PLAN, RUN_INPUTS, p) for p in PLAN.nodes]
+    inspect(
+        CheckList("toys", (Opening(), Quiet(), Second())), PLAN, RUN_INPUTS, hosts, targets, FakeClock(), told.append
+    )
     assert ["m1, m2, m3" in line for line in told] == [True, False]
     golden(*told)

@@ -40,17 +40,17 @@ from runbook.model.plan import Snapshot
 from runbook.model.step import Command, Result
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
-from tests.patience import patient
 from tests.support.check_scripts import sh
 from tests.support.golden import golden
-from tests.support.healthy_cluster import DB, NODES, PLAN, four, hash_json, status_json
+from tests.support.healthy_cluster import DB, NODES, PLAN, four_manifests, hash_json, status_json
 from tests.support.kubeconfigs import kubeconfig
+from tests.support.patience import patient
 
 pytestmark = pytest.mark.slow
 
 
 def test_manifests_are_read_whole_with_odd_names(tmp_path: Path) -> None:
-    for name, text in four(NODES[1]).items():
+    for name, text in four_manifests(NODES[1]).items():
         (tmp_path / name).write_text(text or "")
     odd = "a b\n-rf $(touch owned)'\".yaml"
     (tmp_path / odd).write_text("x")
@@ -62,8 +62,8 @@ def test_manifests_are_read_whole_with_odd_names(tmp_path: Path) -> None:
     result = sh(manifest_files.READ_SCRIPT, tmp_path)
     assert result.ok
     found = manifest_files.parse_files(result.out)
-    assert set(found) == {*four(NODES[1]), odd, "-n", "dir", "dangling", "link.yaml"}
-    assert found["etcd.yaml"].text == four(NODES[1])["etcd.yaml"]
+    assert set(found) == {*four_manifests(NODES[1]), odd, "-n", "dir", "dangling", "link.yaml"}
+    assert found["etcd.yaml"].text == four_manifests(NODES[1])["etcd.yaml"]
     assert found["link.yaml"].pod == found["etcd.yaml"].pod
     assert {n: f.kind for n, f in found.items() if f.kind != "file"} == {
         "dir": "directory",

@@ -15,7 +15,16 @@ from runbook.cluster import member_database, outside_members
 from runbook.model.earlier_look import NAMED_MEMBERS, EarlierLook
 from runbook.model.step import Result
 from tests.support.check_facts import surveyed
-from tests.support.healthy_cluster import BOUND, PLAN, FakeHosts, Fetching, bad, findings, says, where
+from tests.support.healthy_cluster import (
+    PLAN,
+    RUN_INPUTS,
+    FakeHosts,
+    Fetching,
+    change_answer,
+    findings,
+    fixed_answer,
+    not_ok,
+)
 from tests.support.snapshot_content import POD, planned
 from tests.support.snapshot_file import text
 from tests.support.unlisted_members import CLIENT, LISTENS, M4, PEER, data, knocks, told
@@ -37,7 +46,7 @@ def node(label: bytes) -> bytes:
 
 
 def replies(*lines: str):
-    return where(outside_members.LISTS_SCRIPT, says("\n".join(lines)))
+    return change_answer(outside_members.LISTS_SCRIPT, fixed_answer("\n".join(lines)))
 
 
 def lists(address: str):
@@ -92,16 +101,21 @@ def test_a_snapshot_on_a_host_names_its_members_too(tmp_path) -> None:
 
 
 def test_a_list_of_control_planes_that_comes_too_late_is_no_pass() -> None:
-    found = findings(where(CONTROL_PLANES_PATH, says(code=1, err="Client.Timeout exceeded while reading body"), on=""))
+    found = findings(
+        change_answer(
+            CONTROL_PLANES_PATH, fixed_answer(code=1, err="Client.Timeout exceeded while reading body"), on=""
+        )
+    )
     assert not [f for f in found if f.check == "ControlPlaneNodes" and f.severity == "ok"]
-    assert [f for f in bad(found) if "control-plane-nodes" in f.saw]
+    assert [f for f in not_ok(found) if "control-plane-nodes" in f.saw]
 
 
 def test_an_unread_snapshot_blocks_only_where_no_host_remembers_the_members() -> None:
     unread = UnreadSnapshot(Obstacle.UNREADABLE, "no room")
     wiped = {"m1": [Result(1), Result(1), Result(1), Result(0)]}
     assert [
-        (f.severity, f.do) for f in Peers().judge(PLAN, BOUND, surveyed(PLAN, wiped, *Peers.collectors, looked=unread))
+        (f.severity, f.do)
+        for f in Peers().judge(PLAN, RUN_INPUTS, surveyed(PLAN, wiped, *Peers.collectors, looked=unread))
     ] == [("blocks", MAKE_SNAPSHOT_READABLE)]
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, node="m2"))
     found = findings(plan=plan, fetching=Fetching(fails=OSError("no room")))
@@ -113,7 +127,7 @@ def test_an_unread_snapshot_blocks_only_where_no_host_remembers_the_members() ->
 def test_a_later_look_asks_the_members_that_the_first_has_found(tmp_path, group, check, changes, blocks) -> None:
     (silent,) = told(plan=with_members(tmp_path, OURS, OUTSIDE))
     earlier_look = EarlierLook(named_members=json.loads(json.dumps(silent.data[NAMED_MEMBERS])), is_data_unchanged=True)
-    inputs = replace(BOUND, earlier_look=earlier_look, without_snapshot=True)
+    inputs = replace(RUN_INPUTS, earlier_look=earlier_look, without_snapshot=True)
     hosts = FakeHosts(PLAN, changes)
     later = [finding for finding in findings(group=group, inputs=inputs, hosts=hosts) if finding.check == check]
     assert any(finding.is_blocking for finding in later) == blocks
@@ -124,8 +138,10 @@ def test_a_later_look_asks_the_members_that_the_first_has_found(tmp_path, group,
 def test_a_member_that_could_not_be_asked_is_no_pass(tmp_path) -> None:
     (silent,) = told(plan=with_members(tmp_path, OURS, OUTSIDE))
     earlier_look = EarlierLook(named_members=silent.data[NAMED_MEMBERS], is_data_unchanged=True)
-    inputs = replace(BOUND, earlier_look=earlier_look, without_snapshot=True)
+    inputs = replace(RUN_INPUTS, earlier_look=earlier_look, without_snapshot=True)
     found = findings(
-        where(outside_members.LISTS_SCRIPT, says(code=127, err="not found")), group="verify", inputs=inputs
+        change_answer(outside_members.LISTS_SCRIPT, fixed_answer(code=127, err="not found")),
+        group="verify",
+        inputs=inputs,
     )
     assert {finding.severity for finding in found if finding.check == "NoSecondCluster"} == {"warns"}

@@ -12,7 +12,7 @@ from runbook.model.step import RunInputs, Target
 from runbook.planfile import load as planfile
 from tests.support import repair_plans
 from tests.support.check_cases import read
-from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, healthy
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, healthy
 from tests.support.survey_cases import facts_of
 
 CHECK = ServicesStart()
@@ -22,7 +22,7 @@ NO_CREDENTIALS = {"kubelet": {"daemon": {"state": "activating", "failure": "exit
 BAD_CONFIG = {"kubelet": {"config_error": "line 3: a tab"}}
 
 
-def severities(plan, trouble, inputs=BOUND):
+def severities(plan, trouble, inputs=RUN_INPUTS):
     if not CHECK.concerns(plan, plan.node("m3")):
         return []
     found = CHECK.judge_facts(plan, inputs, facts_of({"hosts": {"m3": trouble | {"certificates": None}}}))
@@ -49,7 +49,7 @@ def test_a_repair_is_blocked_only_by_what_it_needs_and_does_not_cure(repair, tro
 
 def test_what_blocks_a_restore_only_warns_before_its_rollback():
     assert severities(PLAN, NO_POLICY) == ["blocks"]
-    assert severities(PLAN, NO_POLICY, RunInputs(generation=replace(BOUND.generation, number=1))) == ["warns"]
+    assert severities(PLAN, NO_POLICY, RunInputs(generation=replace(RUN_INPUTS.generation, number=1))) == ["warns"]
 
 
 @pytest.mark.parametrize("fenced", [False, True])
@@ -63,13 +63,13 @@ def test_a_refused_flag_blocks_once_and_a_doubt_warns(fenced):
 
 def test_the_preview_shows_all_that_is_asked():
     case, _ = read(Path(__file__).parent / "cases" / "services-start" / "wrong-flag.yaml")
-    target, sent = Target(PLAN, BOUND, PLAN.node("m2")), []
+    target, sent = Target(PLAN, RUN_INPUTS, PLAN.node("m2")), []
 
     class Hosts:
         def ask(self, asks):
             sent.extend(asks["m2"])
             return {"m2": [case.change(target, command, healthy(target, command)) for command in asks["m2"]]}
 
-    inspect(CheckList("", (CHECK,)), PLAN, BOUND, Hosts(), [target], FakeClock())
+    inspect(CheckList("", (CHECK,)), PLAN, RUN_INPUTS, Hosts(), [target], FakeClock())
     assert not case.unused
     assert {one.argv[:3] for one in sent} <= {one.argv[:3] for one in CHECK.all_host_commands(target)}

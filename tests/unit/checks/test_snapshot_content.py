@@ -28,7 +28,18 @@ from tests.support.broken_clusters import etcd_yaml, no_etcd
 from tests.support.check_cases import timeless
 from tests.support.cluster_data import CONFIG, empty, objects
 from tests.support.golden import golden
-from tests.support.healthy_cluster import BOUND, MEMBER, PLAN, Change, Fetching, bad, findings, listing, says, where
+from tests.support.healthy_cluster import (
+    MEMBER,
+    PLAN,
+    RUN_INPUTS,
+    Change,
+    Fetching,
+    change_answer,
+    findings,
+    fixed_answer,
+    listing,
+    not_ok,
+)
 from tests.support.snapshot_content import POD, of, planned
 from tests.support.snapshot_file import snapshot
 
@@ -57,11 +68,11 @@ def test_a_snapshot_of_another_etcd(tmp_path: Path) -> None:
     "bucket", [{"cluster": {b"clusterVersion": b"3.6.0"}}, {"meta": {b"storageVersion": b"3.6.0"}}]
 )
 def test_a_snapshot_of_another_version(tmp_path: Path, bucket: dict[str, dict[bytes, bytes]]) -> None:
-    found = bad(of("SnapshotContent", plan=planned(tmp_path, [(2, CONFIG, b"v")], **bucket)))
+    found = not_ok(of("SnapshotContent", plan=planned(tmp_path, [(2, CONFIG, b"v")], **bucket)))
     assert {(f.host, f.severity) for f in found} == {(h, WARNS) for h in ("m1", "m2", "m3")}
     (saw,) = {f.saw for f in found}
     golden(saw)
-    dead = bad(of("SnapshotContent", no_etcd(), plan=planned(tmp_path, [(2, CONFIG, b"v")], **bucket)))
+    dead = not_ok(of("SnapshotContent", no_etcd(), plan=planned(tmp_path, [(2, CONFIG, b"v")], **bucket)))
     assert {f.saw for f in dead} == {f.saw for f in found}  # by the image then
 
 
@@ -94,7 +105,7 @@ def test_a_tree_that_is_damaged_though_the_checksum_is_right(tmp_path: Path) -> 
     at = raw.index(POD) - 2
     raw[at] = 0x12
     plan.snapshot.path.write_bytes(snapshot(bytes(raw)))
-    found = bad(findings(plan=plan))
+    found = not_ok(findings(plan=plan))
     assert [(f.check, f.severity) for f in found] == [("SnapshotContent", BLOCKS)]
 
 
@@ -102,7 +113,7 @@ def test_a_reading_that_fails_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> N
     failed: Future[Content] = Future()
     failed.set_exception(OSError("the reading process died (exit -9)"))
     monkeypatch.setattr(opener, "_content", lambda *_: failed.result())
-    found = bad(findings())
+    found = not_ok(findings())
     assert [(f.check, f.severity) for f in found] == [("SnapshotContent", WARNS)]
     assert "the reading process died (exit -9)" in found[0].saw
 
@@ -111,7 +122,7 @@ def test_of_a_file_that_is_not_whole_one_check_tells(tmp_path: Path) -> None:
     plan = planned(tmp_path, [(2, POD, b"v")])
     raw = plan.snapshot.path.read_bytes()
     plan.snapshot.path.write_bytes(raw[:-1] + bytes([raw[-1] ^ 1]))
-    assert {f.check for f in bad(findings(plan=plan))} == {"SnapshotWhole"}
+    assert {f.check for f in not_ok(findings(plan=plan))} == {"SnapshotWhole"}
 
 
 def test_the_plans_known_objects() -> None:
@@ -152,7 +163,7 @@ def test_at_most_so_many_are_named() -> None:
 
 
 def lists(text: str) -> Change:
-    return where(LIST_SCRIPT, says(text), on="m1")
+    return change_answer(LIST_SCRIPT, fixed_answer(text), on="m1")
 
 
 def test_nothing_was_written_but_leases_and_events() -> None:
@@ -208,7 +219,7 @@ def test_the_same_in_a_packed_list() -> None:
     ids=["no tool", "no etcd", "nothing", "late", "half", "another"],
 )
 def test_what_cannot_be_compared_is_told_with_the_age(text: str) -> None:
-    (told,) = of("WhatIsLost", where(LIST_SCRIPT, says(text), on=""))
+    (told,) = of("WhatIsLost", change_answer(LIST_SCRIPT, fixed_answer(text), on=""))
     assert told.severity is WARNS
     golden(timeless(told.saw))
     assert told.do
@@ -216,7 +227,7 @@ def test_what_cannot_be_compared_is_told_with_the_age(text: str) -> None:
 
 
 def test_a_host_that_is_silent_though_its_etcd_lives() -> None:
-    (told,) = bad([f for f in findings(silent=["m1"]) if f.check == "WhatIsLost"])
+    (told,) = not_ok([f for f in findings(silent=["m1"]) if f.check == "WhatIsLost"])
     assert "https://10.0.1.10:2379" in told.saw
     golden(timeless(told.saw))
 
@@ -230,7 +241,7 @@ def test_a_cluster_that_was_restored_since() -> None:
 
 def test_a_dead_cluster_and_a_fresh_snapshot(tmp_path: Path) -> None:
     fresh = json.dumps({"spec": {"renewTime": f"{time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime())}.000000Z"}})
-    dead = where(LIST_SCRIPT, says("plain\nfailed no\n"), on="")
+    dead = change_answer(LIST_SCRIPT, fixed_answer("plain\nfailed no\n"), on="")
     (told,) = of("WhatIsLost", dead, plan=planned(tmp_path, [(2, LEASE, fresh.encode())]))
     assert told.severity is WARNS, "its title would say that nothing is lost"
     plan = planned(tmp_path, [(2, POD, b"v")])
@@ -358,10 +369,10 @@ def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> Non
 def test_the_token_of_the_present_cluster() -> None:
     default = replace(PLAN, cluster=Cluster(token="etcd-cluster"))
     assert {(f.host, f.severity) for f in of("Token", plan=default)} == {(h, BLOCKS) for h in ("m1", "m2", "m3")}
-    living = replace(PLAN, cluster=Cluster(token=BOUND.run))
+    living = replace(PLAN, cluster=Cluster(token=RUN_INPUTS.run))
     found = of("Token", plan=living)
     assert {(f.host, f.severity) for f in found} == {(h, BLOCKS) for h in ("m1", "m2", "m3")}
-    assert BOUND.run in found[0].saw
+    assert RUN_INPUTS.run in found[0].saw
     golden(found[0].saw)
     new = replace(PLAN, cluster=Cluster(token="new"))
     assert {f.severity for f in of("Token", plan=new)} == {OK}
@@ -382,7 +393,7 @@ def test_missing_revisions_are_named_and_a_raw_copy_with_them_is_refused(tmp_pat
     plan = planned(tmp_path, [(2, CONFIG, b"v"), (3, POD, b"v"), (9, POD, b"v")])
     raw = replace(plan, snapshot=replace(plan.snapshot, allow_missing_trailer=True))
     for source, severity in ((plan, WARNS), (raw, BLOCKS)):
-        (told,) = bad(of("SnapshotContent", plan=source))
+        (told,) = not_ok(of("SnapshotContent", plan=source))
         assert (told.severity, "4 to 8" in told.saw) == (severity, True)
     with pytest.raises(Flawed):
         open_snapshot(plan.snapshot.path, Use.TRUST)

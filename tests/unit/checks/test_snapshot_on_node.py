@@ -22,14 +22,24 @@ from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flaw, Flawed
 from tests.support.broken_clusters import THERE, lock
 from tests.support.golden import golden
-from tests.support.healthy_cluster import BOUND, NODES, PLAN, Change, Fetching, bad, findings, says, where
+from tests.support.healthy_cluster import (
+    NODES,
+    PLAN,
+    RUN_INPUTS,
+    Change,
+    Fetching,
+    change_answer,
+    findings,
+    fixed_answer,
+    not_ok,
+)
 from tests.support.snapshot_file import History, keyspace, snapshot
 
 OK, WARNS, BLOCKS = Severity.OK, Severity.WARNS, Severity.BLOCKS
 POD = b"/registry/pods/a/b"
 SECRET = b"/registry/secrets/default/known"
 KNOWN = Verify(secrets=("default/known",))
-NO_ETCDUTL = where(lambda w: "status" in w and "snapshot" in w, says("", 127, "etcdutl: not found"))
+NO_ETCDUTL = change_answer(lambda w: "status" in w and "snapshot" in w, fixed_answer("", 127, "etcdutl: not found"))
 """As stock kubeadm leaves its hosts: what the snapshot is, only the copy can tell."""
 
 
@@ -41,16 +51,18 @@ def alike(found: Sequence[Finding], *names: str) -> set[tuple[str, str, str, str
             text = text.replace(name, "FILE")
         return text
 
-    return {(f.check, "" if f.check == "SnapshotWhole" else f.host, f.severity.value, said(f.saw)) for f in bad(found)}
+    return {
+        (f.check, "" if f.check == "SnapshotWhole" else f.host, f.severity.value, said(f.saw)) for f in not_ok(found)
+    }
 
 
 def of(found: Sequence[Finding], *checks: str) -> list[tuple[str, str, Severity]]:
-    return [(f.check, f.host, f.severity) for f in bad(found) if not checks or f.check in checks]
+    return [(f.check, f.host, f.severity) for f in not_ok(found) if not checks or f.check in checks]
 
 
 def summed(sha256: str) -> Change:
     """The host finds this sum of its file."""
-    return where(snapshot_integrity.CHECKSUMS_SCRIPT, lambda _n, r: Result(0, r.out.replace("a" * 64, sha256)))
+    return change_answer(snapshot_integrity.CHECKSUMS_SCRIPT, lambda _n, r: Result(0, r.out.replace("a" * 64, sha256)))
 
 
 Buckets = Mapping[str, Mapping[bytes, bytes]]
@@ -91,7 +103,7 @@ def test_the_same_is_said_of_a_file_on_a_host(
 def test_it_is_fetched_as_the_plan_reaches_its_host() -> None:
     source = replace(THERE.snapshot, sha256="a" * 64)
     fetching = Fetching()
-    assert bad(findings(plan=replace(THERE, snapshot=source), fetching=fetching)) == []
+    assert not_ok(findings(plan=replace(THERE, snapshot=source), fetching=fetching)) == []
     assert fetching.hosts == {"cp2.internal"}
     assert {(t.path, t.sha256, t.allow_missing_trailer) for t in fetching.asked} == {("/opt/etcd.db", "a" * 64, False)}
     assert {len(t.wanted) for t in fetching.asked} == {3}
@@ -110,7 +122,7 @@ def test_its_revision_is_known_where_the_host_has_no_etcdutl() -> None:
 def test_what_came_over_is_what_the_host_has() -> None:
     found = findings(plan=THERE, fetching=Fetching(sha256="c" * 64))
     assert of(found) == [("SnapshotWhole", "m2", BLOCKS)]
-    (told,) = bad(found)
+    (told,) = not_ok(found)
     assert all(datum in told.saw for datum in ("/opt/etcd.db", "aaaa", "cccc"))
     golden(told.saw)
 
@@ -122,7 +134,7 @@ def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
     )
     found = findings(NO_ETCDUTL, plan=THERE, fetching=Fetching(fails=damage))
     assert of(found, "SnapshotWhole", "SnapshotContent") == [("SnapshotWhole", "m2", BLOCKS)]
-    assert "its database is damaged" in bad(found)[0].saw
+    assert "its database is damaged" in not_ok(found)[0].saw
 
 
 @pytest.mark.slow
@@ -149,7 +161,7 @@ def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
 def test_what_did_not_come_over_is_told_once(error: Exception, severity: Severity, text: str) -> None:
     found = findings(plan=THERE, fetching=Fetching(fails=error))
     assert of(found) == [("SnapshotContent", "", severity)]
-    (told,) = bad(found)
+    (told,) = not_ok(found)
     assert told.saw.startswith("/opt/etcd.db on m2")
     assert text in told.saw
     assert told.do
@@ -157,7 +169,7 @@ def test_what_did_not_come_over_is_told_once(error: Exception, severity: Severit
 
 def test_a_copy_that_is_cut_short_is_no_raw_copy() -> None:
     """The host tells only that there is no checksum; the file's own head, which came over, how long it was."""
-    cut = where(
+    cut = change_answer(
         snapshot_integrity.CHECKSUMS_SCRIPT, lambda _n, _r: Result(0, f"size 24576\nmagic edda0ced\nwhole {'a' * 64}\n")
     )
     found = findings(
@@ -165,13 +177,13 @@ def test_a_copy_that_is_cut_short_is_no_raw_copy() -> None:
         plan=THERE,
         fetching=Fetching(fails=Flawed("/opt/etcd.db", Flaw("trailer", "it is cut short: it has 24576"))),
     )
-    (told,) = [f for f in bad(found) if f.check == "SnapshotWhole"]
+    (told,) = [f for f in not_ok(found) if f.check == "SnapshotWhole"]
     assert "it is cut short" in told.saw
     assert "allowMissingTrailer" not in told.saw + told.do
 
 
 def test_of_a_file_that_is_not_whole_on_the_host_one_check_tells() -> None:
-    damaged = where(
+    damaged = change_answer(
         snapshot_integrity.CHECKSUMS_SCRIPT, lambda _n, r: Result(0, r.out.replace("trailer bb", "trailer bc"))
     )
     found = findings(
@@ -190,7 +202,7 @@ def test_from_a_host_that_is_not_asked_nothing_is_fetched(
 ) -> None:
     """It would only cost its time once more; and where another run holds a host, nothing else is done there."""
     fetching = Fetching()
-    found = findings(*changes, plan=THERE, inputs=replace(BOUND, absent=absent), silent=silent, fetching=fetching)
+    found = findings(*changes, plan=THERE, inputs=replace(RUN_INPUTS, absent=absent), silent=silent, fetching=fetching)
     assert not fetching.asked
     told = [(f.host, f.severity) for f in found if f.check == "SnapshotContent"]
     assert told == [("", WARNS) for _ in absent]

@@ -8,20 +8,20 @@ from runbook.model.step import Result, Target
 from runbook.model.timeouts import NO_SERVER_ANSWER_EXIT_CODE
 from tests.support.check_cases import command_names
 from tests.support.check_lists import all_checks
-from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, bad, findings, plain
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, FakeHosts, findings, not_ok, plain_argv
 
-TARGETS = [Target(PLAN, BOUND, node) for node in PLAN.nodes]
+TARGETS = [Target(PLAN, RUN_INPUTS, node) for node in PLAN.nodes]
 WAITED = Result(1, err="context deadline exceeded")
 
 
 @pytest.mark.parametrize("check", [c for c in all_checks("preflight") if c.applies(PLAN)], ids=lambda c: c.id())
 def test_each_question_of_each_check(check):
     well = FakeHosts(PLAN)
-    inspect(CheckList("", (check,)), PLAN, BOUND, well, TARGETS, FakeClock())
+    inspect(CheckList("", (check,)), PLAN, RUN_INPUTS, well, TARGETS, FakeClock())
     for slow in (command_names(command) for asks in well.asked for command in asks.get("m1", ())):
         hosts = FakeHosts(PLAN, [lambda _, c, r, slow=slow: Result(124) if command_names(c) & slow else r])
         assert any(
-            f.severity != "ok" for f in inspect(CheckList("", (check,)), PLAN, BOUND, hosts, TARGETS, FakeClock())
+            f.severity != "ok" for f in inspect(CheckList("", (check,)), PLAN, RUN_INPUTS, hosts, TARGETS, FakeClock())
         )
 
 
@@ -30,18 +30,18 @@ def late(change):
 
 
 def test_slow_api_servers_beside_a_quorum_are_one_warning():
-    assert len(late(lambda _, c, r: WAITED if "kubectl" in plain(c) else r)) == 1
+    assert len(late(lambda _, c, r: WAITED if "kubectl" in plain_argv(c) else r)) == 1
 
 
 def test_a_dead_cluster_is_not_called_slow():
-    assert not late(lambda _, c, r: WAITED if c.needs_quorum or "kubectl" in plain(c) else r)
+    assert not late(lambda _, c, r: WAITED if c.needs_quorum or "kubectl" in plain_argv(c) else r)
 
 
 def test_api_servers_without_data_are_asked_once():
     asked = []
 
     def hopeless(n, command, result):
-        if "kubectl" not in plain(command) or not command.parallel:
+        if "kubectl" not in plain_argv(command) or not command.parallel:
             return result
         asked.append(n.name)
         return Result(NO_SERVER_ANSWER_EXIT_CODE, err=WAITED.err)
@@ -52,10 +52,10 @@ def test_api_servers_without_data_are_asked_once():
 
 def test_an_api_server_without_data_does_not_excuse_the_slow_ones():
     answers = {"m1": Result(NO_SERVER_ANSWER_EXIT_CODE, err=WAITED.err), "m2": WAITED, "m3": WAITED}
-    assert late(lambda n, c, r: answers[n.name] if "kubectl" in plain(c) and c.parallel else r)
+    assert late(lambda n, c, r: answers[n.name] if "kubectl" in plain_argv(c) and c.parallel else r)
 
 
 def test_an_answer_at_the_second_attempt_counts():
     answers = [Result(124)]
-    assert not bad(findings(lambda _, c, r: answers.pop() if answers and "uname" in plain(c) else r))
+    assert not not_ok(findings(lambda _, c, r: answers.pop() if answers and "uname" in plain_argv(c) else r))
     assert not answers

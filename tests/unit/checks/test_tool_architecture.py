@@ -11,7 +11,7 @@ from runbook.model.plan import Tools
 from runbook.model.step import Result, Target
 from tests.support.check_facts import OWN, surveyed
 from tests.support.foreign_programs import AMD64, ARM64, MACOS, SCRIPT
-from tests.support.healthy_cluster import BOUND, PLAN, bad, findings, says, where
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, findings, fixed_answer, not_ok
 
 
 @pytest.mark.slow
@@ -22,8 +22,10 @@ from tests.support.healthy_cluster import BOUND, PLAN, bad, findings, says, wher
 )
 def test_an_upload_is_compared_with_each_host(tmp_path, program, refused):
     (tmp_path / "etcdctl").write_bytes(program + bytes(99))
-    found = findings(where("uname", says("aarch64\n"), on="m2"), plan=replace(PLAN, tools=Tools(upload=tmp_path)))
-    own = {f.host: f.severity for f in bad(found) if f.check == ToolArchitecture.id()}
+    found = findings(
+        change_answer("uname", fixed_answer("aarch64\n"), on="m2"), plan=replace(PLAN, tools=Tools(upload=tmp_path))
+    )
+    own = {f.host: f.severity for f in not_ok(found) if f.check == ToolArchitecture.id()}
     assert own == dict.fromkeys(refused, Severity.BLOCKS)
 
 
@@ -31,8 +33,12 @@ def test_the_server_for_a_rollback_is_read_on_the_host(tmp_path):
     (etcd := tmp_path / "etcd").write_bytes(ARM64 + bytes(99))
     etcd.chmod(0o700)
     plan, check = replace(PLAN, tools=Tools(etcd=str(etcd))), ToolArchitecture()
-    question, _ = check.all_host_commands(Target(plan, BOUND, plan.nodes[0]))
+    question, _ = check.all_host_commands(Target(plan, RUN_INPUTS, plan.nodes[0]))
     header = Result(0, subprocess.check_output(question.unmasked_argv(), text=True))
     machines = {"m1": Result(0, "x86_64\n"), "m2": Result(0, "aarch64\n"), "m3": Result(1)}
     answers = surveyed(plan, {host: (machine, header) for host, machine in machines.items()}, OWN, SERVER_HEADER)
-    assert [f.severity for f in check.judge(plan, BOUND, answers)] == [Severity.BLOCKS, Severity.OK, Severity.WARNS]
+    assert [f.severity for f in check.judge(plan, RUN_INPUTS, answers)] == [
+        Severity.BLOCKS,
+        Severity.OK,
+        Severity.WARNS,
+    ]

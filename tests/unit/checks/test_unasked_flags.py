@@ -8,10 +8,10 @@ from runbook.model.plan import FreshHosts
 from runbook.model.step import Target
 from runbook.operate.nodes.changed_manifests import Manifest, find_problems
 from runbook.supervisors.kubeadm import control_plane, fit
-from tests.support.healthy_cluster import BOUND, NODES, PLAN, FakeHosts, four
+from tests.support.healthy_cluster import NODES, PLAN, RUN_INPUTS, FakeHosts, four_manifests
 from tests.support.stored_bundles import bundle
 
-GOOD = four(NODES[0])
+GOOD = four_manifests(NODES[0])
 BAD = GOOD | {"etcd.yaml": GOOD["etcd.yaml"].replace("- --name=m1", "- --name=m1\n    - --quota-backend-bytes=8Gi")}
 
 
@@ -21,7 +21,7 @@ def severities_for_the_flag(findings):
 
 def test_in_an_accepted_manifest():
     manifests = [Manifest("m1", name, BAD[name].encode(), GOOD[name].encode()) for name in GOOD]
-    findings = find_problems(PLAN, Target(PLAN, BOUND, NODES[0]), manifests, FakeHosts(PLAN))
+    findings = find_problems(PLAN, Target(PLAN, RUN_INPUTS, NODES[0]), manifests, FakeHosts(PLAN))
     assert severities_for_the_flag(findings) == ["warns"]
 
 
@@ -32,4 +32,4 @@ def test_on_new_machines():
     answers = SurveyAnswers(
         {}, {}, looked=bundle_check.BundleComparison(fit.BundleFit(faults=(), lacks=(), unproven=()), {})
     )
-    assert severities_for_the_flag(bundle_check.BundleFits().judge(plan, BOUND, answers)) == ["warns"]
+    assert severities_for_the_flag(bundle_check.BundleFits().judge(plan, RUN_INPUTS, answers)) == ["warns"]

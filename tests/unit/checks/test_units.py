@@ -28,7 +28,7 @@ def bad_findings(
     usual = healthy.healthy
 
     def answer(target: Target, command: Command) -> Result:
-        words = healthy.plain(command)
+        words = healthy.plain_argv(command)
         if "/registry/masterleases/" in words:
             return Result(0, f"/registry/masterleases/{IPS['m1']}\n")
         if scripts.READ not in words and healthy.manifest_files.READ_SCRIPT not in words:
@@ -41,11 +41,12 @@ def bad_findings(
         own = kubespray(target.name, IPS[target.name])
         units = (edit(own) if target.name == "m2" else own).answer() if scripts.READ in words else ""
         return Result(
-            0, units + healthy.framed({k: v for k, v in healthy.four(target.node).items() if k != "etcd.yaml"})
+            0,
+            units + healthy.framed({k: v for k, v in healthy.four_manifests(target.node).items() if k != "etcd.yaml"}),
         )
 
     patch.setattr(healthy, "healthy", answer)
-    return healthy.bad(healthy.findings(plan=PLAN, inputs=replace(healthy.BOUND, absent=absent)))
+    return healthy.not_ok(healthy.findings(plan=PLAN, inputs=replace(healthy.RUN_INPUTS, absent=absent)))
 
 
 def objections(*arguments, **options) -> dict[str, str]:

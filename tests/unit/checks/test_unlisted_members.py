@@ -21,18 +21,18 @@ from tests.support.broken_clusters import answers_at, api_yaml, etcd_yaml, files
 from tests.support.container_flags import BOOLEANS_IN_TWO_WORDS, FORMS, SPELLINGS, Pod, command
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
-    BOUND,
     NODES,
     PLAN,
+    RUN_INPUTS,
     Change,
     FakeHosts,
-    bad,
+    change_answer,
     findings,
+    fixed_answer,
     member_json,
-    plain,
-    says,
+    not_ok,
+    plain_argv,
     status_json,
-    where,
 )
 from tests.support.unlisted_members import CLIENT, LISTENS, M4, PEER, data, knocks, told
 
@@ -55,7 +55,7 @@ SOURCES: dict[str, tuple[Change, str]] = {
     "data": (data(M4), "https://m4.internal:3379"),
     "API server": (api_yaml("servers=https://127.0.0.1:2379", f"servers={CLIENT}"), CLIENT),
     "member list": (
-        where(lambda w: "member" in w, says(member_json(PLAN, extra=[LISTED])), on=""),
+        change_answer(lambda w: "member" in w, fixed_answer(member_json(PLAN, extra=[LISTED])), on=""),
         "https://m4.internal:3379",
     ),
 }
@@ -135,7 +135,7 @@ def test_a_peer_port_that_listens_blocks_too(source: str) -> None:
 def test_every_address_is_asked_as_it_is_written() -> None:
     hosts = FakeHosts(PLAN, [data(M4), named("https://10.0.1.13:12380,m4=http://[fd00::13]:2380")])
     findings(hosts=hosts)
-    asked = [plain(c) for asks in hosts.asked for commands in asks.values() for c in commands]
+    asked = [plain_argv(c) for asks in hosts.asked for commands in asks.values() for c in commands]
     (urls,) = [words[4].split() for words in asked if words[2:3] == (outside_members.ASK_SCRIPT,)]
     assert {"https://m4.internal:3379", "https://10.0.1.13:2379", "http://[fd00::13]:2379"} == set(urls)
     (knocked,) = [words[5:] for words in asked if words[2:3] == (REACH_SCRIPT,) and "12380" in words]
@@ -165,7 +165,7 @@ def test_a_planned_host_under_another_port_is_no_stranger(name: str, port: int) 
     [
         ("m4", knocks("0 10.0.1.10 12380 \n")),
         ("m1", answers_at("https://10.0.1.10:12379")),
-        ("m1", where(outside_members.LISTS_SCRIPT, says("list https://10.0.1.10:12380 10.0.1.10\n"))),
+        ("m1", change_answer(outside_members.LISTS_SCRIPT, fixed_answer("list https://10.0.1.10:12380 10.0.1.10\n"))),
     ],
 )
 def test_a_second_etcd_on_a_planned_host_is_a_stranger(name: str, sign_of_life: Change) -> None:
@@ -178,7 +178,7 @@ def servers(urls: str) -> Change:
 
 
 def resolves(*rows: str) -> Change:
-    return where(api_servers.RESOLVE_SCRIPT, says("".join(f"{row}\n" for row in rows)))
+    return change_answer(api_servers.RESOLVE_SCRIPT, fixed_answer("".join(f"{row}\n" for row in rows)))
 
 
 MEMBERS = ",".join(node.client_urls[0] for node in NODES)
@@ -198,7 +198,7 @@ NAMES = tuple(f"etcd{i + 1}.internal 10.0.1.{10 + i}" for i in range(3))
 )
 def test_an_api_server_may_name_all_members_of_the_plan(changes: list[Change]) -> None:
     """They are stopped, restored and started together: a warning, and nothing in the way."""
-    found = bad(findings(*changes))
+    found = not_ok(findings(*changes))
     assert [(f.check, f.host, f.severity) for f in found] == [("ApiServerManifest", "m2", WARNS)], found
 
 
@@ -230,7 +230,7 @@ def test_a_host_may_name_more_than_is_asked() -> None:
     ]
     (more,) = [f for f in told(data(*many)) if f.host == "m2"]
     assert f" {outside_members.MAX_UNPLANNED} " in more.saw
-    (late,) = bad(told(where(member_database.NAMED, says("late\n"))))
+    (late,) = not_ok(told(change_answer(member_database.NAMED, fixed_answer("late\n"))))
     assert f" {unlisted_members.READING_SECONDS} s" in late.saw
     golden(more.saw, late.saw)
 
@@ -250,8 +250,8 @@ def test_a_silent_host_is_not_asked_further() -> None:
 
 def test_a_learner_that_never_started_becomes_no_voter() -> None:
     never = {"ID": 98, "peerURLs": [PEER], "isLearner": True}
-    change = where(lambda w: "member" in w, says(member_json(PLAN, extra=[never])), on="")
-    odd = bad(findings(change))
+    change = change_answer(lambda w: "member" in w, fixed_answer(member_json(PLAN, extra=[never])), on="")
+    odd = not_ok(findings(change))
     assert [f.check for f in odd] == ["Members"]
     golden(odd[0].saw)
 
@@ -261,7 +261,9 @@ def test_a_learner_in_the_plan_that_never_started_is_named() -> None:
     never = json.loads(member_json(PLAN))
     never["members"][2] |= {"name": "", "isLearner": True}
     (found,) = [
-        f for f in told(where("member", says(json.dumps(never)), on=""), check="Members") if f.saw.endswith(": m3")
+        f
+        for f in told(change_answer("member", fixed_answer(json.dumps(never)), on=""), check="Members")
+        if f.saw.endswith(": m3")
     ]
     golden(found.saw)
 
@@ -276,7 +278,7 @@ def listening(old: str, new: str) -> Change:
         assert old in result.out
         return Result(0, result.out.replace(old, new))
 
-    return where(listeners.LISTENERS_SCRIPT, answer)
+    return change_answer(listeners.LISTENERS_SCRIPT, answer)
 
 
 @pytest.mark.parametrize(
@@ -292,10 +294,10 @@ def listening(old: str, new: str) -> Change:
         (listening(f"container etcd {ETCD} 100", f"container etcd {'f' * 64} 7"), BLOCKS),
         (listening('(("kube-apiserver",pid=200', '(("haproxy",pid=7'), BLOCKS),
         # nothing listens: a dead cluster
-        (where(listeners.LISTENERS_SCRIPT, says("")), OK),
+        (change_answer(listeners.LISTENERS_SCRIPT, fixed_answer("")), OK),
         # ss shows no process
         (listening(' users:(("etcd",pid=100,fd=7))', ""), OK),
-        (where(listeners.LISTENERS_SCRIPT, says("listen LISTEN 0 4096 *:2379 *:*\n")), BLOCKS),
+        (change_answer(listeners.LISTENERS_SCRIPT, fixed_answer("listen LISTEN 0 4096 *:2379 *:*\n")), BLOCKS),
     ],
 )  # fmt: skip
 def test_who_listens_is_who_the_steps_stop(change: Change, severity: Severity) -> None:
@@ -306,14 +308,14 @@ def test_who_listens_is_who_the_steps_stop(change: Change, severity: Severity) -
 
 def test_the_ports_are_the_plans() -> None:
     node = replace(NODES[0], client_urls=("https://10.0.1.10:3379",), peer_urls=("https://10.0.1.10:3380",))
-    (question,) = listeners.Listeners().host_commands(Target(PLAN, BOUND, node))
-    assert plain(question)[4:] == ("3379|3380|6443|2381", "etcd", "kube-apiserver")
+    (question,) = listeners.Listeners().host_commands(Target(PLAN, RUN_INPUTS, node))
+    assert plain_argv(question)[4:] == ("3379|3380|6443|2381", "etcd", "kube-apiserver")
 
 
 def other(port: int, group: str) -> Change:
     """A process that is no container of etcd's has one more socket."""
     lines = f'listen LISTEN 0 9 127.0.0.1:{port} 0.0.0.0:* users:(("etcd",pid=7,fd=3))\nprocess 7 ,7 0::{group}\n'
-    return where(listeners.LISTENERS_SCRIPT, lambda _n, r: Result(0, r.out + lines))
+    return change_answer(listeners.LISTENERS_SCRIPT, lambda _n, r: Result(0, r.out + lines))
 
 
 @pytest.mark.parametrize("port", [2379, 2380, 2381])
@@ -344,13 +346,16 @@ def test_a_port_that_etcd_does_not_use_for_its_metrics() -> None:
 
 
 def test_a_runtime_that_fails_is_another_checks() -> None:
-    assert [f.host for f in told(where(listeners.LISTENERS_SCRIPT, says("runtime failed\n")), check="Listeners")] == [
+    assert [
+        f.host
+        for f in told(change_answer(listeners.LISTENERS_SCRIPT, fixed_answer("runtime failed\n")), check="Listeners")
+    ] == [
         "m1",
         "m3",
     ]
 
 
-BACK = replace(BOUND, generation=Generation(1, OLD_DATA, previous_status="complete", token="t", source_host="m1"))
+BACK = replace(RUN_INPUTS, generation=Generation(1, OLD_DATA, previous_status="complete", token="t", source_host="m1"))
 """A rollback that restores; the run's plan is pinned, so nobody can add a node to it any more."""
 
 
@@ -367,8 +372,8 @@ def test_a_member_that_joined_since_the_restore_blocks_a_rollback(source: str) -
 def test_a_rollback_of_one_node_knows_the_members_that_joined_it() -> None:
     """The others joined the restored node anew, as after any restore of a single one: they have the majority."""
     alone = replace(PLAN, nodes=NODES[:1])
-    status = where(lambda w: "--cluster" in w, says(status_json(PLAN)), on="")
-    listed = where(lambda w: "member" in w, says(member_json(PLAN)), on="")
+    status = change_answer(lambda w: "--cluster" in w, fixed_answer(status_json(PLAN)), on="")
+    listed = change_answer(lambda w: "member" in w, fixed_answer(member_json(PLAN)), on="")
     found = findings(status, listed, group="return", plan=alone, inputs=BACK)
     assert {f.check for f in found if f.severity is BLOCKS} >= {"Members"}
     assert not any("spec.nodes" in f.do for f in found)
@@ -396,7 +401,7 @@ def test_a_port_that_only_listens_does_not_bar_the_way_back() -> None:
     ],
 )
 def test_an_ignored_login_hides_no_member_from_a_rollback(ignored: str, is_refused: bool, severity: Severity) -> None:
-    refusal = where(lambda w: "member" in w, lambda *_: Result(1, err="tls: expired certificate"), on="")
+    refusal = change_answer(lambda w: "member" in w, lambda *_: Result(1, err="tls: expired certificate"), on="")
     changes = [data(M4), knocks(LISTENS), *[refusal] * is_refused]
     results = findings(*changes, group="return", inputs=BACK.ignoring([ignored]))
     (finding,) = (f for f in results if f.check == "Peers")

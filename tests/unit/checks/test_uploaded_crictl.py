@@ -12,14 +12,17 @@ from runbook.model.finding import Severity
 from runbook.model.plan import Tools
 from runbook.model.step import Command, Result, Target
 from tests.support import healthy_cluster
-from tests.support.healthy_cluster import PLAN, FakeHosts, bad, findings, says, where
+from tests.support.healthy_cluster import PLAN, FakeHosts, change_answer, findings, fixed_answer, not_ok
 from tests.support.uploaded_crictl import UPLOADS
 
 
 def test_the_run_may_begin(tmp_path: Path) -> None:
     (tmp_path / "crictl").touch(0o755)
-    changes = (where(etcd_tools.MISSING_TOOLS_SCRIPT, says("crictl\n")), where("crictl", says(code=127)))
-    found = bad(findings(*changes, plan=replace(PLAN, tools=Tools(upload=tmp_path)), inputs=UPLOADS))
+    changes = (
+        change_answer(etcd_tools.MISSING_TOOLS_SCRIPT, fixed_answer("crictl\n")),
+        change_answer("crictl", fixed_answer(code=127)),
+    )
+    found = not_ok(findings(*changes, plan=replace(PLAN, tools=Tools(upload=tmp_path)), inputs=UPLOADS))
     assert [(f.check, f.host, f.severity) for f in found] == [("Runtime", "m2", Severity.WARNS)]
 
 
@@ -36,10 +39,10 @@ def test_after_the_upload_a_dead_runtime_and_a_stranger_on_a_port_block(tmp_path
     plan = replace(PLAN, tools=Tools(upload=tmp_path))
     stranger = healthy_cluster.listening(PLAN.nodes[2]).replace("pid=200", "pid=300")
     changes = (
-        where("crictl", says(code=1, err="no socket")),
-        where(listeners.LISTENERS_SCRIPT, says(stranger), on="m3"),
+        change_answer("crictl", fixed_answer(code=1, err="no socket")),
+        change_answer(listeners.LISTENERS_SCRIPT, fixed_answer(stranger), on="m3"),
     )
-    found = bad(findings(group="prepared", plan=plan, inputs=UPLOADS, hosts=Prepared(plan, changes)))
+    found = not_ok(findings(group="prepared", plan=plan, inputs=UPLOADS, hosts=Prepared(plan, changes)))
     assert {(f.check, f.host, f.severity) for f in found} == {
         ("RuntimeAfterUpload", "m2", Severity.BLOCKS),
         ("ListenersAfterUpload", "m3", Severity.BLOCKS),

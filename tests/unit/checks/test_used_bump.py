@@ -22,7 +22,7 @@ from runbook.runs import directory as runs
 from runbook.runs.grown_bump import GROWN
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from tests.support.broken_clusters import no_etcd
-from tests.support.healthy_cluster import BOUND, PLAN, RUN, bumped, findings
+from tests.support.healthy_cluster import PLAN, RUN, RUN_INPUTS, findings, with_bump
 
 OTHER = "other-20250101t000000z-0000"
 BILLION = 10**9
@@ -69,7 +69,7 @@ def bump_finding(plan, *changes):
 
 
 def judged(bump, plan=PLAN):
-    return bump_finding(bumped(plan, bump), no_etcd())
+    return bump_finding(with_bump(plan, bump), no_etcd())
 
 
 def default_bump():
@@ -77,7 +77,7 @@ def default_bump():
 
 
 def change_snapshot(monkeypatch, **fields):
-    content = replace(snapshot_content.read_snapshot_content(PLAN, BOUND), **fields)
+    content = replace(snapshot_content.read_snapshot_content(PLAN, RUN_INPUTS), **fields)
     monkeypatch.setattr(snapshot_content, "read_snapshot_content", lambda *_: content)
 
 
@@ -137,12 +137,12 @@ def test_another_cluster_with_the_same_name_and_addresses_does_not_count(monkeyp
 def test_the_checks_record_what_a_later_run_needs():
     data = {key: value for finding in findings() for key, value in finding.data.items()}
     assert data[SNAPSHOT_REVISION] == SNAPSHOT
-    assert data[CLUSTER_UID] == snapshot_content.read_snapshot_content(PLAN, BOUND).identity.uid
+    assert data[CLUSTER_UID] == snapshot_content.read_snapshot_content(PLAN, RUN_INPUTS).identity.uid
 
 
 @pytest.mark.parametrize("bump", [BILLION, 0])
 def test_the_revision_that_a_run_sees_is_journalled(bump):
-    finding = bump_finding(bumped(PLAN, bump))
+    finding = bump_finding(with_bump(PLAN, bump))
     assert finding.data["seen_revision"] > SNAPSHOT
     assert finding.check in always_recorded_check_ids()
 
@@ -192,7 +192,7 @@ def test_a_number_in_the_plan_is_refused_with_one_that_is_obeyed():
 
 def test_a_number_in_the_plan_is_only_warned_of_if_the_cluster_has_data():
     record_run()
-    assert bump_finding(bumped(PLAN, BILLION)).severity is Severity.WARNS
+    assert bump_finding(with_bump(PLAN, BILLION)).severity is Severity.WARNS
 
 
 @pytest.mark.parametrize(

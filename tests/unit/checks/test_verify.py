@@ -20,22 +20,22 @@ from runbook.model.step import Command, Result, Target
 from tests.support.check_lists import all_checks
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
-    BOUND,
     NODES,
     PLAN,
+    RUN_INPUTS,
     SERVED,
     Change,
     FakeHosts,
-    bad,
-    bumped,
+    change_answer,
     findings,
+    fixed_answer,
     hash_json,
     member_json,
     nodes_json,
+    not_ok,
     pods_json,
-    says,
     status_json,
-    where,
+    with_bump,
 )
 
 BLOCKS, WARNS = Severity.BLOCKS, Severity.WARNS
@@ -48,22 +48,22 @@ def not_ready(items: list[Any]) -> None:
 
 
 def pods(edit: Callable[[list[Any]], object]) -> Change:
-    return where(lambda words: "/pods?" in words[-1], says(pods_json(edit)), on="")
+    return change_answer(lambda words: "/pods?" in words[-1], fixed_answer(pods_json(edit)), on="")
 
 
 def member(edit: Callable[[dict[str, Any]], object]) -> Change:
     value = json.loads(member_json(PLAN, me="m2"))
     edit(value)
-    return where("member", says(json.dumps(value)))
+    return change_answer("member", fixed_answer(json.dumps(value)))
 
 
 def told(*changes: Change, plan: Plan = PLAN) -> list[Any]:
-    return bad(findings(*changes, group="verify", plan=plan))
+    return not_ok(findings(*changes, group="verify", plan=plan))
 
 
 def test_all_are_silent_on_a_healthy_cluster() -> None:
     found = findings(group="verify")
-    assert bad(found) == []
+    assert not_ok(found) == []
     assert {f.check for f in found} == {c.id() for c in all_checks("verify") if c.applies(PLAN)}
 
 
@@ -82,30 +82,32 @@ def test_a_plan_may_do_without() -> None:
 
 def test_an_endpoint_that_does_not_answer_is_one_warning_for_all_hosts() -> None:
     balancer = "https://api.internal:6443"
-    behind_it = where(API_URLS_SCRIPT, says(f"{balancer}\n{balancer}\n"), on="")
+    behind_it = change_answer(API_URLS_SCRIPT, fixed_answer(f"{balancer}\n{balancer}\n"), on="")
     assert told(behind_it) == []
-    found = told(behind_it, where(lambda words: balancer in words, lambda *_: Result(1, err="no route to host"), on=""))
+    found = told(
+        behind_it, change_answer(lambda words: balancer in words, lambda *_: Result(1, err="no route to host"), on="")
+    )
     assert {(f.check, f.severity) for f in found} == {("EndpointAnswers", WARNS)}
     (group,) = group_problems(found)
     assert (group.hosts, balancer in group.observation) == (["m1", "m2", "m3"], True)
 
 
 def test_a_silent_host_is_told_once() -> None:
-    found = bad(findings(group="verify", silent=["m1"]))
+    found = not_ok(findings(group="verify", silent=["m1"]))
     assert [(f.check, f.host) for f in found] == [("StillReachable", "m1")]
 
 
 def test_absent_nodes_are_not_missed() -> None:
-    inputs = replace(BOUND, absent=("m2",))
+    inputs = replace(RUN_INPUTS, absent=("m2",))
     changes = (
-        where("/api/v1/nodes?limit=20", says(nodes_json(edit=not_ready)), on=""),
+        change_answer("/api/v1/nodes?limit=20", fixed_answer(nodes_json(edit=not_ready)), on=""),
         pods(lambda items: items.pop(4)),
-        where("status", says(status_json(PLAN, ["m1", "m3"])), on=""),
-        where(etcd.HASHES_SCRIPT, says(hash_json(PLAN, (7, 7), absent=["m2"])), on=""),
+        change_answer("status", fixed_answer(status_json(PLAN, ["m1", "m3"])), on=""),
+        change_answer(etcd.HASHES_SCRIPT, fixed_answer(hash_json(PLAN, (7, 7), absent=["m2"])), on=""),
     )
     hosts = FakeHosts(PLAN, changes, silent=["m2"])
     found = findings(group="verify", inputs=inputs, hosts=hosts)
-    assert bad(found) == []
+    assert not_ok(found) == []
     golden(*(f.saw for f in found if f.check == "NodesReady"))
     m1 = Target(PLAN, inputs, NODES[0])
     words = [
@@ -131,7 +133,7 @@ def with_addresses(items: list[Any]) -> None:
         pod["status"]["hostIP"] = f"10.0.1.{9 + number}"
 
 
-NO_CRICTL = where("crictl", says("", 1, "no runtime"), on="")
+NO_CRICTL = change_answer("crictl", fixed_answer("", 1, "no runtime"), on="")
 
 
 @pytest.mark.parametrize("names", [("etcd-1", "etcd-2", "etcd-3"), ("m2", "m3", "m1")], ids=["others", "crossed"])
@@ -151,10 +153,10 @@ def test_pods_are_those_of_the_member_s_host(names: tuple[str, str, str], change
 
 def test_an_absent_member_s_node_is_known_by_its_address() -> None:
     plan = renamed("etcd-1", "etcd-2", "etcd-3")
-    changes = [where("/api/v1/nodes?limit=20", says(nodes_json(edit=not_ready)), on="")]
+    changes = [change_answer("/api/v1/nodes?limit=20", fixed_answer(nodes_json(edit=not_ready)), on="")]
     hosts = FakeHosts(plan, changes, silent=["etcd-2"])
-    found = findings(group="verify", plan=plan, inputs=replace(BOUND, absent=("etcd-2",)), hosts=hosts)
-    assert [f for f in bad(found) if f.check == "NodesReady"] == []
+    found = findings(group="verify", plan=plan, inputs=replace(RUN_INPUTS, absent=("etcd-2",)), hosts=hosts)
+    assert [f for f in not_ok(found) if f.check == "NodesReady"] == []
 
 
 def test_an_absent_node_s_log_does_not_explain_why_another_is_not_ready() -> None:
@@ -162,10 +164,10 @@ def test_an_absent_node_s_log_does_not_explain_why_another_is_not_ready() -> Non
         not_ready(items)
         not_ready(items[2:])
 
-    changes = [where("/api/v1/nodes?limit=20", says(nodes_json(edit=worker_too)), on="")]
+    changes = [change_answer("/api/v1/nodes?limit=20", fixed_answer(nodes_json(edit=worker_too)), on="")]
     hosts = FakeHosts(PLAN, changes, silent=["m2"])
-    found = findings(group="verify", inputs=replace(BOUND, absent=("m2",)), hosts=hosts)
-    (late,) = [f for f in bad(found) if f.check == "NodesReady"]
+    found = findings(group="verify", inputs=replace(RUN_INPUTS, absent=("m2",)), hosts=hosts)
+    (late,) = [f for f in not_ok(found) if f.check == "NodesReady"]
     assert "w1" in late.saw
     assert "journalctl" not in late.do, late.do
 
@@ -178,13 +180,13 @@ def test_a_no_is_asked_again_until_it_is_a_yes() -> None:
         count += 1
         return Result(0, nodes_json(edit=not_ready)) if count <= 3 else result
 
-    assert told(where("/api/v1/nodes?limit=20", answer, on="")) == []
+    assert told(change_answer("/api/v1/nodes?limit=20", answer, on="")) == []
     assert count > 3
 
 
 def test_a_no_is_not_asked_for_ever() -> None:
-    hosts = FakeHosts(PLAN, [where("/api/v1/nodes?limit=20", says("", 1, "no"), on="")])
-    assert bad(findings(group="verify", hosts=hosts))
+    hosts = FakeHosts(PLAN, [change_answer("/api/v1/nodes?limit=20", fixed_answer("", 1, "no"), on="")])
+    assert not_ok(findings(group="verify", hosts=hosts))
     assert 3 <= len(hosts.asked) <= 6
 
 
@@ -205,7 +207,7 @@ def test_own_checks_run_where_the_plan_says() -> None:
         ("m3", "there", "ok"),
         ("m3", "everywhere", "ok"),
     ]
-    no = where(lambda w: w[2:3] == ("false; true",), says("", 1, "not yet"), on="m3")
+    no = change_answer(lambda w: w[2:3] == ("false; true",), fixed_answer("", 1, "not yet"), on="m3")
     (there,) = [f for f in told(no, plan=plan) if f.host == "m3"]
     assert (there.severity, there.saw.endswith("1: not yet")) == (BLOCKS, True)
     golden(here.saw, there.saw)
@@ -214,7 +216,7 @@ def test_own_checks_run_where_the_plan_says() -> None:
 def test_no_secret_leaves_its_host() -> None:
     """The question throws the object away on the host: only a word of the script's own comes back."""
     (check,) = [c for c in all_checks("verify") if c.id() == "Secrets"]
-    (command,) = check.host_commands(Target(PLAN, BOUND, NODES[0]))
+    (command,) = check.host_commands(Target(PLAN, RUN_INPUTS, NODES[0]))
     assert command.unmasked_argv()[2] == workloads.OBJECT_EXISTS_SCRIPT
     assert '"$@" > /dev/null' in workloads.OBJECT_EXISTS_SCRIPT
 
@@ -247,7 +249,7 @@ def test_an_api_server_that_still_forbids_everything_is_asked_again() -> None:
 
     own = OwnCheck("answers", "all", "own check", 0.0)
     plan = replace(PLAN, verify=Verify(secrets=("default/known",), checks=(own,)))
-    assert bad(findings(young, group="verify", plan=plan)) == []
+    assert not_ok(findings(young, group="verify", plan=plan)) == []
     assert not any(left.values())
 
 
@@ -274,15 +276,19 @@ def test_a_pod_that_the_kubelet_has_yet_to_probe_is_asked_itself(host, passes, c
 
     changes = [
         pods(unprobed),
-        where(workloads.PROBES_SCRIPT, says(f"http://{host}:2381/readyz\n" if passes else ""), on=""),
+        change_answer(workloads.PROBES_SCRIPT, fixed_answer(f"http://{host}:2381/readyz\n" if passes else ""), on=""),
     ]
     if not crashed:
-        changes.append(where("ps", without_exits, on="m1"))
-    assert [(f.check, f.host) for f in bad(findings(*changes, group="verify"))] == ([] if ready else [("Pods", "m1")])
+        changes.append(change_answer("ps", without_exits, on="m1"))
+    assert [(f.check, f.host) for f in not_ok(findings(*changes, group="verify"))] == (
+        [] if ready else [("Pods", "m1")]
+    )
 
 
 def served(revision: int) -> Change:
-    return where(restored_data.SHORT_LIST, says(json.dumps({"metadata": {"resourceVersion": str(revision)}})))
+    return change_answer(
+        restored_data.SHORT_LIST, fixed_answer(json.dumps({"metadata": {"resourceVersion": str(revision)}}))
+    )
 
 
 @pytest.mark.parametrize("revision", [500, SERVED + 2], ids=["never bumped", "beyond the restored etcd"])
@@ -292,11 +298,11 @@ def test_an_api_server_that_uses_another_etcd_is_not_verified(revision: int) -> 
 
 
 def test_data_that_somebody_has_replaced_is_not_blamed_on_a_flag() -> None:
-    old_etcd = where("--keys-only", says(json.dumps({"header": {"revision": 501}})), on="")
+    old_etcd = change_answer("--keys-only", fixed_answer(json.dumps({"header": {"revision": 501}})), on="")
     (finding,) = [finding for finding in told(served(500), old_etcd) if finding.host == "m2"]
     assert (finding.severity, finding.do) == (BLOCKS, restored_data.DATA_REPLACED)
 
 
 def test_without_a_bump_the_served_data_is_unproven() -> None:
-    (finding,) = told(served(500), plan=bumped(PLAN, 0))
+    (finding,) = told(served(500), plan=with_bump(PLAN, 0))
     assert (finding.check, finding.severity) == ("ServesRestoredData", WARNS)

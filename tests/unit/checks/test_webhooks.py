@@ -8,7 +8,7 @@ import pytest
 
 from runbook.model.finding import Severity
 from runbook.model.webhook import SecretFrom, Webhook
-from tests.support.healthy_cluster import PLAN, bad, findings
+from tests.support.healthy_cluster import PLAN, findings, not_ok
 
 HOOKS = replace(PLAN, notify=(Webhook(SecretFrom("GOOD")), Webhook(SecretFrom("OTHER"))))
 
@@ -19,7 +19,7 @@ HOOKS = replace(PLAN, notify=(Webhook(SecretFrom("GOOD")), Webhook(SecretFrom("O
 def test_a_webhook_without_a_usable_url_is_a_warning(url: str, reference: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("GOOD", "https://hooks.example/secret")
     monkeypatch.setenv("OTHER", url)
-    [found] = bad(findings(plan=HOOKS))
+    [found] = not_ok(findings(plan=HOOKS))
     assert (found.severity, found.host, found.reference) == (Severity.WARNS, "", reference)
     assert "spec.notify[1]" in found.saw
     assert "OTHER" in found.saw
@@ -30,5 +30,5 @@ def test_all_urls_are_there(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("GOOD", "OTHER"):
         monkeypatch.setenv(name, "https://hooks.example/secret")
     found = findings(plan=HOOKS)
-    assert bad(found) == []
+    assert not_ok(found) == []
     assert [f.severity for f in found if f.check == "Webhooks"] == [Severity.OK] * 2

@@ -11,18 +11,28 @@ from runbook.cluster import node_listing
 from runbook.model.finding import ADVICE_FOR_LATER
 from runbook.model.step import Result
 from runbook.model.workers import UNFIT, WORKING, WorkersBefore
-from tests.support.healthy_cluster import BOUND, PLAN, FakeHosts, bad, findings, leases_json, nodes_json, says, where
+from tests.support.healthy_cluster import (
+    PLAN,
+    RUN_INPUTS,
+    FakeHosts,
+    change_answer,
+    findings,
+    fixed_answer,
+    leases_json,
+    nodes_json,
+    not_ok,
+)
 
 UNLISTED = replace(PLAN, workers=())
 BEGAN = "2030-01-02T00:00:00+00:00"
-SILENT = where(node_listing.HEARTBEATS, says(leases_json(w1=5)), on="")
+SILENT = change_answer(node_listing.HEARTBEATS, fixed_answer(leases_json(w1=5)), on="")
 
 
 def not_ready(since):
     def edit(items):
         items[3]["status"]["conditions"] = [{"type": "Ready", "status": "False", "lastTransitionTime": since}]
 
-    return where("/api/v1/nodes?limit=20", says(nodes_json(edit=edit)), on="")
+    return change_answer("/api/v1/nodes?limit=20", fixed_answer(nodes_json(edit=edit)), on="")
 
 
 @pytest.mark.parametrize(
@@ -39,14 +49,15 @@ def not_ready(since):
     ],
 )
 def test_only_a_worker_that_worked_must_come_back(plan, before, after, severity):
-    inputs = replace(BOUND, workers=WorkersBefore(**before, began_at=BEGAN))
-    (found,) = bad(findings(after, group="verify", plan=plan, inputs=inputs))
+    inputs = replace(RUN_INPUTS, workers=WorkersBefore(**before, began_at=BEGAN))
+    (found,) = not_ok(findings(after, group="verify", plan=plan, inputs=inputs))
     assert (found.check, found.severity, "w1" in found.saw) == ("NodesReady", severity, True)
     assert (found.data == ADVICE_FOR_LATER) == (severity == "warns")
 
 
 @pytest.mark.parametrize(
-    ("changes", "working"), [([], ["w1"]), ([where(workers.AFTER_A_PAUSE_SCRIPT, says(leases_json()), "")], [])]
+    ("changes", "working"),
+    [([], ["w1"]), ([change_answer(workers.AFTER_A_PAUSE_SCRIPT, fixed_answer(leases_json()), "")], [])],
 )
 def test_a_node_outside_the_plan_works_if_it_renews_its_lease(changes, working):
     (found,) = [f for f in findings(*changes, group="return", plan=UNLISTED) if f.check == "Workers"]
@@ -55,7 +66,7 @@ def test_a_node_outside_the_plan_works_if_it_renews_its_lease(changes, working):
 
 @pytest.mark.parametrize("answer", [Result(None, err="connection reset"), Result(0, "flock\n")])
 def test_a_worker_that_drops_or_lacks_a_tool_only_warns(answer):
-    (found,) = bad(findings(where(etcd_tools.MISSING_TOOLS_SCRIPT, lambda *_: answer, on="w1.internal")))
+    (found,) = not_ok(findings(change_answer(etcd_tools.MISSING_TOOLS_SCRIPT, lambda *_: answer, on="w1.internal")))
     assert (found.host, found.severity, found.data) == ("w1.internal", "warns", UNFIT)
 
 

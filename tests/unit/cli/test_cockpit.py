@@ -17,47 +17,47 @@ from click.shell_completion import ShellComplete
 from runbook.cli.main import cli
 from runbook.runs.directory import Run
 from tests.bench.cockpit import FULL, ROOT, USUAL, commands, dead, lines, ways_out
-from tests.fake.desk import Desk
+from tests.fake.responder import FakeResponder
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    return Desk(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
+    return FakeResponder(tmp_path, monkeypatch)
 
 
-def test_a_checked_preview_fits_on_a_page(desk: Desk) -> None:
-    assert lines(desk, USUAL, "preview", "--check") <= 50
+def test_a_checked_preview_fits_on_a_page(responder: FakeResponder) -> None:
+    assert lines(responder, USUAL, "preview", "--check") <= 50
 
 
 @pytest.mark.slow
-def test_a_refusal_is_short_and_has_the_way_out(desk: Desk) -> None:
+def test_a_refusal_is_short_and_has_the_way_out(responder: FakeResponder) -> None:
     for found in (FULL, *dead("m3")):
-        assert lines(desk, [found], "run", "--yes", code=3) <= 11
-        assert lines(desk, [*USUAL, found], "run", "--yes", code=3) <= 12, "all warnings share one line"
-    assert ways_out(desk, "--without m3", "m3") == ways_out(desk, "runbook triage", "m2", "m3") == "3 of 3"
+        assert lines(responder, [found], "run", "--yes", code=3) <= 11
+        assert lines(responder, [*USUAL, found], "run", "--yes", code=3) <= 12, "all warnings share one line"
+    assert ways_out(responder, "--without m3", "m3") == ways_out(responder, "runbook triage", "m2", "m3") == "3 of 3"
 
 
-def test_every_command_has_an_example_and_json(desk: Desk) -> None:
+def test_every_command_has_an_example_and_json(responder: FakeResponder) -> None:
     for command in commands():
         assert command.epilog, command.name
         assert isinstance(command, click.Group) or any("--output" in p.opts for p in command.params), command.name
     assert re.findall(r"\d+", cli.help or "") == [*"0123456789", "10", "130"]
-    assert json.loads(desk.type("completion", "zsh", "--output", "json").out)["shell"] == "zsh"
+    assert json.loads(responder.type("completion", "zsh", "--output", "json").out)["shell"] == "zsh"
 
 
-def test_lab_exec_completes_hosts_and_prints_json(desk: Desk) -> None:
+def test_lab_exec_completes_hosts_and_prints_json(responder: FakeResponder) -> None:
     lab = SimpleNamespace(
         hosts=[SimpleNamespace(name=name) for name in ("m1", "w1")], argv=lambda _, words: words, operator_env=dict
     )
-    desk.patch.setattr("runbook.cli.lab.Lab", lambda _: lab)
+    responder.patch.setattr("runbook.cli.lab.Lab", lambda _: lab)
     assert [one.value for one in ShellComplete(cli, {}, "runbook", "").get_completions(["lab", "exec"], "m")] == ["m1"]
-    typed = desk.type("lab", "exec", "--output", "json", "m1", "--", "sh", "-c", "echo hi; exit 9", code=9)
+    typed = responder.type("lab", "exec", "--output", "json", "m1", "--", "sh", "-c", "echo hi; exit 9", code=9)
     assert json.loads(typed.out) == {"host": "m1", "exit_code": 9, "stdout": "hi\n", "stderr": ""}
 
 
-def moving(desk: Desk) -> ExitStack:
+def moving(responder: FakeResponder) -> ExitStack:
     """A run in its outage, with an engine. Closing the stack completes the run and ends the engine."""
-    run, stack = desk.restore(), ExitStack()
+    run, stack = responder.restore(), ExitStack()
     whole = run.journal_path.read_bytes()
     cut = next(i for i, line in enumerate(run.read_lines()) if line.get("step") == "StartEtcd")
     run.journal_path.write_bytes(b"".join(whole.splitlines(keepends=True)[:cut]))
@@ -67,18 +67,18 @@ def moving(desk: Desk) -> ExitStack:
 
 
 @pytest.mark.slow
-def test_status_follows_a_moving_run(desk: Desk) -> None:
-    with moving(desk) as engine:
-        desk.type("status", "--exit-code", code=5)
-        desk.patch.setattr("runbook.view.status_reading.time", SimpleNamespace(sleep=lambda _: engine.close()))
-        typed = desk.type("status", "--follow", "--exit-code", "--output", "json")
+def test_status_follows_a_moving_run(responder: FakeResponder) -> None:
+    with moving(responder) as engine:
+        responder.type("status", "--exit-code", code=5)
+        responder.patch.setattr("runbook.view.status_reading.time", SimpleNamespace(sleep=lambda _: engine.close()))
+        typed = responder.type("status", "--follow", "--exit-code", "--output", "json")
     assert [json.loads(line)["state"] for line in typed.out.splitlines()] == ["outage", "complete"]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("output", ["text", "json"])
-def test_a_followed_status_does_not_repeat_itself(desk: Desk, output: str) -> None:
-    run = desk.restore()
+def test_a_followed_status_does_not_repeat_itself(responder: FakeResponder, output: str) -> None:
+    run = responder.restore()
     journal = run.journal_path.read_bytes().splitlines(keepends=True)
     cuts = [i + 1 for i, line in enumerate(run.read_lines()) if line.get("step") == "StartEtcd"]
     looks = [cuts[0], cuts[1], cuts[-1], len(journal)]
@@ -92,8 +92,8 @@ def test_a_followed_status_does_not_repeat_itself(desk: Desk, output: str) -> No
 
     with ExitStack() as engine:
         engine.enter_context(run.locked())
-        desk.patch.setattr("runbook.view.status_reading.time", SimpleNamespace(sleep=go_on))
-        shown = desk.type("status", "--follow", "--output", output).out
+        responder.patch.setattr("runbook.view.status_reading.time", SimpleNamespace(sleep=go_on))
+        shown = responder.type("status", "--follow", "--output", output).out
     if output == "json":
         assert len(shown.splitlines()) == 4
     else:
@@ -102,17 +102,17 @@ def test_a_followed_status_does_not_repeat_itself(desk: Desk, output: str) -> No
 
 
 @pytest.mark.slow
-def test_a_run_that_completes_while_status_looks_has_not_halted(desk: Desk) -> None:
-    with moving(desk) as engine:
+def test_a_run_that_completes_while_status_looks_has_not_halted(responder: FakeResponder) -> None:
+    with moving(responder) as engine:
 
         def gone(_: Any) -> None:
             engine.close()
 
-        desk.patch.setattr(Run, "find_engine_process", gone)
-        desk.type("status", "--exit-code")
+        responder.patch.setattr(Run, "find_engine_process", gone)
+        responder.type("status", "--exit-code")
 
 
-def test_the_cronjob_names_the_image_with_all_etcd_versions(desk: Desk) -> None:
+def test_the_cronjob_names_the_image_with_all_etcd_versions(responder: FakeResponder) -> None:
     recipe, page = (ROOT / "Containerfile").read_text(), (ROOT / "docs/install.md").read_text()
     assert (
         re.findall(r"^ARG (\w+)$", recipe, re.MULTILINE)
@@ -120,4 +120,4 @@ def test_the_cronjob_names_the_image_with_all_etcd_versions(desk: Desk) -> None:
         == ["ETCD_3_5", "ETCD_3_6", "ETCD_3_7"]
     )
     (image,) = re.findall(r"podman push (\S+)", page)
-    assert image in desk.type("snapshot", "schedule", str(ROOT / "plans/backup.yaml")).out
+    assert image in responder.type("snapshot", "schedule", str(ROOT / "plans/backup.yaml")).out

@@ -26,8 +26,8 @@ from runbook.model.transport import HOST_LOCK_PATH
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
 from runbook.runs.signing import INTEGRITY_FIELDS, SigningKey
-from tests.fake.desk import Desk, Typed
-from tests.fake.hosts import Fuse
+from tests.fake.hosts import FaultInjector
+from tests.fake.responder import CommandOutput, FakeResponder
 from tests.support.errors import next_steps as next_commands
 from tests.support.golden import golden
 from tests.support.journal_chain import chained
@@ -40,23 +40,23 @@ OTHER = '{"run": "other-1", "holder": "eve@laptop", "since": "2026-04-09T14:00:0
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    return Desk(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
+    return FakeResponder(tmp_path, monkeypatch)
 
 
-def error_of(typed: Typed) -> str:
+def error_of(typed: CommandOutput) -> str:
     """The error, without the progress before it and the commands after it."""
     return re.sub(r"crash-\S+", "crash-<ID>", typed.err[typed.err.index("Error: ") :].partition(LABELS[-1])[0])
 
 
-def commands_of(typed: Typed) -> list[str]:
+def commands_of(typed: CommandOutput) -> list[str]:
     """The next commands without their notes."""
     return [line.partition("   # ")[0] for line in typed.next]
 
 
-def lock(desk: Desk, *hosts: str, text: str = OTHER) -> None:
+def lock(responder: FakeResponder, *hosts: str, text: str = OTHER) -> None:
     for host in hosts or ("m1", "m2", "m3"):
-        desk.world.hosts[host].put(HOST_LOCK_PATH, text)
+        responder.world.hosts[host].put(HOST_LOCK_PATH, text)
 
 
 def held(run: runs.Run) -> str:
@@ -66,73 +66,76 @@ def held(run: runs.Run) -> str:
 # Another run holds the hosts.
 
 
-def test_a_run_that_meets_another_says_that_alone(desk: Desk) -> None:
+def test_a_run_that_meets_another_says_that_alone(responder: FakeResponder) -> None:
     """Its outage explains all the rest; nobody may read that the cluster is as it was, or be sent to run again."""
-    lock(desk)
-    desk.findings["preflight"] += [
+    lock(responder)
+    responder.findings["preflight"] += [
         Finding("Locks", h, Severity.LOCKED_BY_OTHER_RUN, f"held by the run other-1 on {h}", "ask")
         for h in ("m1", "m2", "m3")
     ]
-    desk.findings["preflight"] += [
+    responder.findings["preflight"] += [
         Finding("Manifests", "m1", Severity.BLOCKS, "etcd.yaml is missing", "put it back"),
         Finding("DataDirectory", "m1", Severity.WARNS, "data of an earlier run", "runbook finish other-1"),
     ]
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=6)
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=6)
     assert re.search(f"m1, m2, m3: {WHO}", typed.err)
     assert foreign_lock.LOCKED_MEANING in typed.err
     steady_golden(error_of(typed), *typed.next)
     for wrong in ("etcd.yaml is missing", "runbook finish", explanation.UNCHANGED):
         assert wrong not in typed.err
-    assert commands_of(typed)[0] == f"runbook status {desk.quoted} --run other-1"
+    assert commands_of(typed)[0] == f"runbook status {responder.quoted} --run other-1"
     assert "eve@laptop" in typed.next[1]
     assert typed.next[1].startswith("runbook adopt --host root@10.0.1.10 --run other-1 --identity-file ")
-    assert commands_of(typed)[-1] == f"runbook preview --check {desk.quoted}"
+    assert commands_of(typed)[-1] == f"runbook preview --check {responder.quoted}"
 
 
-def test_a_check_before_says_the_same(desk: Desk) -> None:
-    lock(desk, "m2")
-    desk.findings["preflight"] += [
+def test_a_check_before_says_the_same(responder: FakeResponder) -> None:
+    lock(responder, "m2")
+    responder.findings["preflight"] += [
         Finding("Locks", "m2", Severity.LOCKED_BY_OTHER_RUN, "held by the run other-1", "ask"),
         Finding("Manifests", "m1", Severity.BLOCKS, "etcd.yaml is missing", "put it back"),
     ]
-    typed = desk.type("preview", str(desk.plan_path), "--check", code=6)
+    typed = responder.type("preview", str(responder.plan_path), "--check", code=6)
     assert re.search(f"m2: {WHO}", typed.err)
     assert "etcd.yaml is missing" not in typed.out + typed.err
 
 
-def test_a_lock_that_is_taken_just_before_ours(desk: Desk) -> None:
-    lock(desk, "m3")
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=6)
+def test_a_lock_that_is_taken_just_before_ours(responder: FakeResponder) -> None:
+    lock(responder, "m3")
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=6)
     assert re.search(f"m3: {WHO}", typed.err)
     assert '{"run"' not in typed.err
 
 
-def test_a_holder_that_this_machine_knows_is_named_with_its_commands(desk: Desk) -> None:
-    first = desk.restore()
-    lock(desk, text=held(first))
-    desk.findings["preflight"].append(Finding("Locks", "m1", Severity.LOCKED_BY_OTHER_RUN, "held", "ask"))
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=6)
+def test_a_holder_that_this_machine_knows_is_named_with_its_commands(responder: FakeResponder) -> None:
+    first = responder.restore()
+    lock(responder, text=held(first))
+    responder.findings["preflight"].append(Finding("Locks", "m1", Severity.LOCKED_BY_OTHER_RUN, "held", "ask"))
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=6)
     assert typed.next[0] == f"runbook status {first.id}"
     assert any(command.startswith(f"runbook rollback {first.id}") for command in typed.next)
     assert not any("eve@laptop" in command for command in typed.next)
 
 
-def test_a_holder_that_is_at_work_here_is_left_alone(desk: Desk) -> None:
-    first = desk.restore()
-    lock(desk, text=held(first))
-    desk.findings["preflight"].append(Finding("Locks", "m1", Severity.LOCKED_BY_OTHER_RUN, "held", "ask"))
+def test_a_holder_that_is_at_work_here_is_left_alone(responder: FakeResponder) -> None:
+    first = responder.restore()
+    lock(responder, text=held(first))
+    responder.findings["preflight"].append(Finding("Locks", "m1", Severity.LOCKED_BY_OTHER_RUN, "held", "ask"))
     with first.locked():
-        typed = desk.type("run", str(desk.plan_path), "--yes", code=6)
+        typed = responder.type("run", str(responder.plan_path), "--yes", code=6)
     assert typed.next[0].startswith(f"runbook status {first.id}   # ")
     assert not any(word in typed.err for word in (" finish ", " resume ", " rollback "))
 
 
 @pytest.mark.parametrize("words", [("rollback", "--discard-writes"), ("finish", "--yes")])
-def test_an_old_run_under_the_lock_of_a_new_one(desk: Desk, words: tuple[str, ...]) -> None:
+def test_an_old_run_under_the_lock_of_a_new_one(responder: FakeResponder, words: tuple[str, ...]) -> None:
     """Exit 6, with the holder's name and commands, never this run's own; and nothing is touched."""
-    old, new = desk.restore(), desk.restore(code=4)  # the second is halted in its outage: its bump is too small
-    before = {name: host.tree() for name, host in desk.world.hosts.items()}
-    typed = desk.type(words[0], old.id, *words[1:], code=6)
+    old, new = (
+        responder.restore(),
+        responder.restore(code=4),
+    )  # the second is halted in its outage: its bump is too small
+    before = {name: host.tree() for name, host in responder.world.hosts.items()}
+    typed = responder.type(words[0], old.id, *words[1:], code=6)
     assert re.search(
         f"m1, m2, m3: {new.id}, .*{re.escape(runs.user_at_machine())}, .*2026-04-09 14:00:00 UTC", typed.err
     )
@@ -140,25 +143,25 @@ def test_an_old_run_under_the_lock_of_a_new_one(desk: Desk, words: tuple[str, ..
     assert typed.next[0] == f"runbook status {new.id}"
     assert any(command.startswith(f"runbook rollback {new.id}") for command in typed.next)
     assert "{" not in typed.err
-    assert {name: host.tree() for name, host in desk.world.hosts.items()} == before
+    assert {name: host.tree() for name, host in responder.world.hosts.items()} == before
     assert replay_run(old).status == "complete"
     assert not replay_run(old).finishing
 
 
-def test_a_bump_too_small_is_sent_back_first(desk: Desk) -> None:
+def test_a_bump_too_small_is_sent_back_first(responder: FakeResponder) -> None:
     """What is pinned cannot be mended in the middle of a run."""
-    desk.restore()
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=4)
+    responder.restore()
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=4)
     assert typed.next[0].startswith("runbook rollback ")
     assert "bumpRevision" in typed.next[0]
 
 
-def test_a_lock_that_nobody_can_read(desk: Desk) -> None:
-    lock(desk, "m1", text="what is this")
-    desk.findings["preflight"].append(
+def test_a_lock_that_nobody_can_read(responder: FakeResponder) -> None:
+    lock(responder, "m1", text="what is this")
+    responder.findings["preflight"].append(
         Finding("Locks", "m1", Severity.LOCKED_BY_OTHER_RUN, f"{HOST_LOCK_PATH} is there: what is this", "look")
     )
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=6)
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=6)
     assert re.search(f"Error: m1 .*: {HOST_LOCK_PATH} is there: what is this", typed.err)
     assert typed.next[0].startswith("ssh ")
     assert f" root@10.0.1.10 rm {HOST_LOCK_PATH}   # " in typed.next[0]
@@ -167,40 +170,40 @@ def test_a_lock_that_nobody_can_read(desk: Desk) -> None:
 # A run that is refused.
 
 
-def test_a_refused_run_tells_each_thing_once(desk: Desk) -> None:
+def test_a_refused_run_tells_each_thing_once(responder: FakeResponder) -> None:
     for host in ("m1", "m2", "m3"):
-        desk.findings["preflight"].append(
+        responder.findings["preflight"].append(
             Finding("Swap", host, Severity.BLOCKS, "swap is on", f"ssh {host} swapoff -a")
         )
-        desk.findings["preflight"].append(Finding("Old", host, Severity.WARNS, "an old kernel", "upgrade it"))
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
+        responder.findings["preflight"].append(Finding("Old", host, Severity.WARNS, "an old kernel", "upgrade it"))
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=3)
     assert typed.err.count("an old kernel") == 1
     assert "! m1, m2, m3: an old kernel → upgrade it" in typed.err
     assert typed.err.count("swap is on") == 1, "in the error, which has the advice too"
     assert re.search(r"✗ m1, m2, m3: swap is on\n      do: ssh m1 swapoff -a \(.* m2, m3\)", typed.err)
     steady_golden(error_of(typed))
     assert "rolled-back" not in typed.err
-    assert typed.next == [f"runbook preview --check {desk.quoted}", f"runbook run {desk.quoted}"]
+    assert typed.next == [f"runbook preview --check {responder.quoted}", f"runbook run {responder.quoted}"]
 
 
-def test_a_refused_run_is_called_so(desk: Desk) -> None:
-    desk.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", ""))
-    run = desk.restore(code=3)
-    assert run.id not in desk.type("runs").out
-    assert desk.type("runs", "--all").out.splitlines()[1].split()[:2] == [run.id, "refused"]
-    text = desk.type("status", run.id).out
+def test_a_refused_run_is_called_so(responder: FakeResponder) -> None:
+    responder.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", ""))
+    run = responder.restore(code=3)
+    assert run.id not in responder.type("runs").out
+    assert responder.type("runs", "--all").out.splitlines()[1].split()[:2] == [run.id, "refused"]
+    text = responder.type("status", run.id).out
     golden(text.splitlines()[0])
     assert explanation.UNCHANGED in text
-    document = json.loads(desk.type("status", run.id, "--output", "json").out)
+    document = json.loads(responder.type("status", run.id, "--output", "json").out)
     assert (document["state"], document["refused"]) == ("rolled-back", True)
-    typed = desk.type("resume", run.id, code=2)
+    typed = responder.type("resume", run.id, code=2)
     assert "nothing-to-resume" in typed.err
     golden(typed.err.splitlines()[0])
 
 
-def test_a_run_that_failed_while_preparing_says_that_it_tidied_up(desk: Desk) -> None:
-    desk.world.etcdutl_fails = "m3"
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
+def test_a_run_that_failed_while_preparing_says_that_it_tidied_up(responder: FakeResponder) -> None:
+    responder.world.etcdutl_fails = "m3"
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=3)
     golden(lines_with(typed.err, LABELS[0]))
     assert "m3: " in typed.err
     assert MAKE_ROOM in typed.err
@@ -209,293 +212,300 @@ def test_a_run_that_failed_while_preparing_says_that_it_tidied_up(desk: Desk) ->
 # preview --check.
 
 
-def test_the_verdict_comes_first(desk: Desk) -> None:
-    desk.findings["preflight"] += [
+def test_the_verdict_comes_first(responder: FakeResponder) -> None:
+    responder.findings["preflight"] += [
         Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"),
         Finding("Swap", "m2", Severity.BLOCKS, "swap is on", "swapoff -a"),
         Finding("Even", "", Severity.WARNS, "an even number", ""),
     ]
-    typed = desk.type("preview", str(desk.plan_path), "--check", code=3)
+    typed = responder.type("preview", str(responder.plan_path), "--check", code=3)
     lines = typed.out.splitlines()
     assert lines[-1].startswith("digest: ")
     golden(lines_with(typed.out, "PREVIEW: "), typed.err.splitlines()[0])
     verdict = typed.out.partition("PREVIEW: ")[0]
     assert re.search(r"\n1 [a-z ]+ \(m1, m2\), 1 \w+; ", verdict)
-    assert [line.partition("   # ")[0] for line in typed.next] == [f"runbook preview --check {desk.quoted}"]
+    assert [line.partition("   # ")[0] for line in typed.next] == [f"runbook preview --check {responder.quoted}"]
 
 
-def test_a_check_that_finds_nothing_says_what_to_type(desk: Desk) -> None:
-    lines = desk.type("preview", str(desk.plan_path), "--check").out.splitlines()
-    assert Typed(0, "\n".join(lines), "").next == [f"runbook run {desk.quoted}"]
+def test_a_check_that_finds_nothing_says_what_to_type(responder: FakeResponder) -> None:
+    lines = responder.type("preview", str(responder.plan_path), "--check").out.splitlines()
+    assert CommandOutput(0, "\n".join(lines), "").next == [f"runbook run {responder.quoted}"]
 
 
-def test_a_dry_run_is_the_checked_preview(desk: Desk) -> None:
-    plan = str(desk.plan_path)
-    dry = desk.type("run", plan, "--dry-run", "--yes", "--without", "m3")
-    assert dry.out == desk.type("preview", plan, "--check", "--without", "m3").out
+def test_a_dry_run_is_the_checked_preview(responder: FakeResponder) -> None:
+    plan = str(responder.plan_path)
+    dry = responder.type("run", plan, "--dry-run", "--yes", "--without", "m3")
+    assert dry.out == responder.type("preview", plan, "--check", "--without", "m3").out
     assert "runbook preview --check" in dry.err
-    desk.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
-    assert json.loads(desk.type("run", plan, "--dry-run", "--output", "json", code=3).out)["blocking"] == 1
+    responder.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
+    assert json.loads(responder.type("run", plan, "--dry-run", "--output", "json", code=3).out)["blocking"] == 1
     assert not runs.all_runs()
 
 
-def test_a_dry_run_that_cannot_start_prints_one_document(desk: Desk) -> None:
-    assert json.loads(desk.type("run", "missing.yaml", "--dry-run", "--output", "json", code=2).out)["exit_code"] == 2
+def test_a_dry_run_that_cannot_start_prints_one_document(responder: FakeResponder) -> None:
+    assert (
+        json.loads(responder.type("run", "missing.yaml", "--dry-run", "--output", "json", code=2).out)["exit_code"] == 2
+    )
 
 
-def test_other_ways_to_ask_for_a_dry_run_lead_to_it(desk: Desk) -> None:
-    assert "`runbook preview`" in desk.type("dry-run", str(desk.plan_path), code=2).err
-    assert "--check" in desk.type("preview", "--explain", str(desk.plan_path), code=2).err
+def test_other_ways_to_ask_for_a_dry_run_lead_to_it(responder: FakeResponder) -> None:
+    assert "`runbook preview`" in responder.type("dry-run", str(responder.plan_path), code=2).err
+    assert "--check" in responder.type("preview", "--explain", str(responder.plan_path), code=2).err
 
 
-def test_ctrl_c_in_a_snapshot_command_names_the_plan(desk: Desk) -> None:
+def test_ctrl_c_in_a_snapshot_command_names_the_plan(responder: FakeResponder) -> None:
     def pressed(*_: object) -> None:
         raise KeyboardInterrupt
 
-    everywhere(desk.patch, "runbook.backup.arguments.load_backup_plan", pressed)
-    assert commands_of(desk.type("snapshot", "save", "my plan.yaml", code=130)) == [
+    everywhere(responder.patch, "runbook.backup.arguments.load_backup_plan", pressed)
+    assert commands_of(responder.type("snapshot", "save", "my plan.yaml", code=130)) == [
         "runbook snapshot save 'my plan.yaml'"
     ]
 
 
-def test_a_check_tells_the_sum_of_a_snapshot_that_lies_on_a_node(desk: Desk) -> None:
+def test_a_check_tells_the_sum_of_a_snapshot_that_lies_on_a_node(responder: FakeResponder) -> None:
     """It has just been computed there; the digest covers it, unless it was not found out."""
-    desk.plan_path.write_text(desk.plan_path.read_text().replace("file:///s.db", "host://m2/opt/etcd.db"))
+    responder.plan_path.write_text(responder.plan_path.read_text().replace("file:///s.db", "host://m2/opt/etcd.db"))
     known = (RunInputs(sha256="$SHA256"), "NOT READ YET")
-    everywhere(desk.patch, "runbook.operate.planning.run_inputs.inputs_for_checks", lambda _: known)
-    unknown = desk.type("preview", str(desk.plan_path), "--check", "--explain").out
+    everywhere(responder.patch, "runbook.operate.planning.run_inputs.inputs_for_checks", lambda _: known)
+    unknown = responder.type("preview", str(responder.plan_path), "--check", "--explain").out
     golden(lines_with(unknown, "sha256"))
     assert "NOT READ YET" in unknown
     saw = f"/opt/etcd.db: 24 KiB, revision 51, sha256 {'7e' * 32}"
-    desk.findings["preflight"] += [Finding("SnapshotWhole", "m2", Severity.OK, saw, value="7e" * 32)]
-    found = desk.type("preview", str(desk.plan_path), "--check").out
+    responder.findings["preflight"] += [Finding("SnapshotWhole", "m2", Severity.OK, saw, value="7e" * 32)]
+    found = responder.type("preview", str(responder.plan_path), "--check").out
     assert "7e" * 32 in found.partition("HOSTS")[0]
     golden(lines_with(found, "sha256"))
     assert "NOT READ YET" not in found
     assert found.splitlines()[-1] != unknown.splitlines()[-1]
-    desk.findings["preflight"] = [Finding("SnapshotWhole", "m2", Severity.BLOCKS, saw)]
-    golden(lines_with(desk.type("preview", str(desk.plan_path), "--check", "--explain", code=3).out, "sha256"))
+    responder.findings["preflight"] = [Finding("SnapshotWhole", "m2", Severity.BLOCKS, saw)]
+    golden(
+        lines_with(responder.type("preview", str(responder.plan_path), "--check", "--explain", code=3).out, "sha256")
+    )
 
 
-def test_a_sum_that_the_plan_says_is_what_its_digest_speaks_of(desk: Desk) -> None:
+def test_a_sum_that_the_plan_says_is_what_its_digest_speaks_of(responder: FakeResponder) -> None:
     host = f'host://m2/opt/etcd.db", sha256: "{"7e" * 32}'
-    desk.plan_path.write_text(desk.plan_path.read_text().replace("file:///s.db", host))
+    responder.plan_path.write_text(responder.plan_path.read_text().replace("file:///s.db", host))
     known = (RunInputs(sha256="7e" * 32), "NOT READ YET")
-    everywhere(desk.patch, "runbook.operate.planning.run_inputs.inputs_for_checks", lambda _: known)
-    desk.findings["preflight"] += [Finding("SnapshotWhole", "m2", Severity.OK, "/opt/etcd.db", value="7e" * 32)]
-    head = desk.type("preview", str(desk.plan_path), "--check").out.partition("HOSTS")[0]
+    everywhere(responder.patch, "runbook.operate.planning.run_inputs.inputs_for_checks", lambda _: known)
+    responder.findings["preflight"] += [Finding("SnapshotWhole", "m2", Severity.OK, "/opt/etcd.db", value="7e" * 32)]
+    head = responder.type("preview", str(responder.plan_path), "--check").out.partition("HOSTS")[0]
     assert "7e" * 32 in head
     assert "NOT READ YET" not in head
 
 
-def test_a_preview_without_a_check_has_connected_to_nothing(desk: Desk) -> None:
-    golden(lines_with(desk.type("preview", str(desk.plan_path)).out, "PREVIEW: "))
+def test_a_preview_without_a_check_has_connected_to_nothing(responder: FakeResponder) -> None:
+    golden(lines_with(responder.type("preview", str(responder.plan_path)).out, "PREVIEW: "))
 
 
-def test_a_check_for_programs_is_one_document(desk: Desk) -> None:
-    desk.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
-    typed = desk.type("preview", str(desk.plan_path), "--check", "--output", "json", code=3)
+def test_a_check_for_programs_is_one_document(responder: FakeResponder) -> None:
+    responder.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
+    typed = responder.type("preview", str(responder.plan_path), "--check", "--output", "json", code=3)
     document = json.loads(typed.out)
     assert (document["blocking"], document["warnings"], document["exit_code"]) == (1, 0, 3)
-    assert document["next"] == [f"runbook preview --check {desk.quoted}"]
+    assert document["next"] == [f"runbook preview --check {responder.quoted}"]
 
 
 # What this machine lacks.
 
 
 @pytest.mark.parametrize(("name", "key"), [("key", "spec.ssh.identityFile"), ("known", "spec.ssh.knownHostsFile")])
-def test_a_missing_local_file_is_named_by_the_plans_key(desk: Desk, name: str, key: str) -> None:
-    run = desk.restore()
-    (desk.home / name).unlink()
+def test_a_missing_local_file_is_named_by_the_plans_key(responder: FakeResponder, name: str, key: str) -> None:
+    run = responder.restore()
+    (responder.home / name).unlink()
     for words, code in (
-        (("run", str(desk.plan_path), "--yes"), 3),
-        (("preview", str(desk.plan_path), "--check"), 3),
+        (("run", str(responder.plan_path), "--yes"), 3),
+        (("preview", str(responder.plan_path), "--check"), 3),
         (("rollback", run.id, "--discard-writes"), 4),
     ):
-        typed = desk.type(*words, code=code)
+        typed = responder.type(*words, code=code)
         said = typed.out + typed.err
-        assert re.search(f"{key}: .* {re.escape(str(desk.home / name))}: No such file or directory", said)
+        assert re.search(f"{key}: .* {re.escape(str(responder.home / name))}: No such file or directory", said)
         assert (" -i KEYFILE root@10.0.1.10 " if name == "key" else "ssh-keyscan 10.0.1.10 10.0.1.11") in said
     golden(lines_with(said, "root@10.0.1.10", "ssh-keyscan"))
     assert replay_run(run).status == "complete"
     assert len(runs.all_runs()) == 1
 
 
-def test_a_check_that_could_ask_no_host_does_not_say_that_it_did(desk: Desk) -> None:
-    (desk.home / "key").unlink()
-    told = desk.type("preview", str(desk.plan_path), "--check", code=3).out
+def test_a_check_that_could_ask_no_host_does_not_say_that_it_did(responder: FakeResponder) -> None:
+    (responder.home / "key").unlink()
+    told = responder.type("preview", str(responder.plan_path), "--check", code=3).out
     golden(lines_with(told, "PREVIEW: ", "CHECKED"))
     assert f"\n{LOCAL_FILES_TITLE} " in told
     assert "LocalFiles" not in told
 
 
-def test_a_runs_own_plan_is_never_to_be_edited(desk: Desk) -> None:
+def test_a_runs_own_plan_is_never_to_be_edited(responder: FakeResponder) -> None:
     """A run that was given up because its plan was edited cannot be resumed: the mended copy comes by --plan."""
-    run = desk.restore(code=0)
+    run = responder.restore(code=0)
     cut = next(i for i, line in enumerate(run.read_lines()) if line.get("step") == "StartEtcd")
     run.journal_path.write_bytes(b"".join(run.journal_path.read_bytes().splitlines(keepends=True)[:cut]))
-    (desk.home / "known").rename(desk.home / "found")
-    typed = desk.type("resume", run.id, code=4)
-    copy = desk.home / "fake-resumed.yaml"
+    (responder.home / "known").rename(responder.home / "found")
+    typed = responder.type("resume", run.id, code=4)
+    copy = responder.home / "fake-resumed.yaml"
     assert f" {run.plan_path} {copy}, " in typed.err
     assert f" {run.id} --plan {copy}" in typed.err
     steady_golden(typed.err[typed.err.index("Error: ") :])
     copy.write_text(run.plan_path.read_text().replace("knownHostsFile: known", "knownHostsFile: found"))
-    desk.type("resume", run.id, "--plan", str(copy), code=None)
+    responder.type("resume", run.id, "--plan", str(copy), code=None)
     assert "settings" in [line["event"] for line in run.read_lines()]
 
 
-def test_a_complete_run_gets_the_right_path_by_adopt(desk: Desk) -> None:
-    run = desk.restore()
-    (desk.home / "key").unlink()
-    typed = desk.type("rollback", run.id, "--discard-writes", code=4)
-    words = f"runbook adopt --host root@10.0.1.10 --run {run.id} --known-hosts-file {desk.home / 'known'}"
+def test_a_complete_run_gets_the_right_path_by_adopt(responder: FakeResponder) -> None:
+    run = responder.restore()
+    (responder.home / "key").unlink()
+    typed = responder.type("rollback", run.id, "--discard-writes", code=4)
+    words = f"runbook adopt --host root@10.0.1.10 --run {run.id} --known-hosts-file {responder.home / 'known'}"
     assert f"{words} --identity-file FILE" in typed.err
 
 
 # What this machine has lost.
 
 
-def test_a_runs_plan_that_is_not_there_is_brought_back_by_adopt(desk: Desk) -> None:
-    run = desk.restore()
+def test_a_runs_plan_that_is_not_there_is_brought_back_by_adopt(responder: FakeResponder) -> None:
+    run = responder.restore()
     run.plan_path.unlink()
     commands: list[tuple[str, ...]] = [("rollback", run.id, "--discard-writes"), ("finish", run.id, "--yes")]
     for words in commands:
-        typed = desk.type(*words, code=4)
+        typed = responder.type(*words, code=4)
         assert f"{run.plan_path}: No such file or directory" in typed.err
         assert "run-plan-missing" in typed.err
         again = " ".join(["runbook", *(w for w in words if w != "--yes")])
-        assert commands_of(typed)[1:] == [f"cp {desk.quoted} {run.plan_path}", again]
-    assert run.id in desk.type("report", run.id).out
-    assert json.loads(desk.type("report", run.id, "--output", "json").out)["run"] == run.id
-    page = desk.type("report", run.id, "--output", "html").out
+        assert commands_of(typed)[1:] == [f"cp {responder.quoted} {run.plan_path}", again]
+    assert run.id in responder.type("report", run.id).out
+    assert json.loads(responder.type("report", run.id, "--output", "json").out)["run"] == run.id
+    page = responder.type("report", run.id, "--output", "html").out
     assert page.startswith("<!DOCTYPE html>")
     assert f"<td>{run.id}</td>" in page
 
 
-def adopted(desk: Desk, run: runs.Run, host: str = "10.0.1.10") -> str:
-    login = f"--identity-file {desk.home / 'key'} --known-hosts-file {desk.home / 'known'}"
+def adopted(responder: FakeResponder, run: runs.Run, host: str = "10.0.1.10") -> str:
+    login = f"--identity-file {responder.home / 'key'} --known-hosts-file {responder.home / 'known'}"
     return f"runbook adopt --host root@{host} --run {run.id} {login}"
 
 
-def test_a_file_that_is_not_the_approved_plan_is_not_called_so(desk: Desk) -> None:
+def test_a_file_that_is_not_the_approved_plan_is_not_called_so(responder: FakeResponder) -> None:
     """The hosts of a run whose plan is gone are then known by what has become of the file that it was made from."""
-    run = desk.restore()
+    run = responder.restore()
     run.plan_path.unlink()
-    desk.plan_path.write_text(desk.plan_path.read_text() + "# another one\n")
-    known = desk.type("rollback", run.id, "--discard-writes", code=4)
-    assert commands_of(known)[1] == adopted(desk, run)
-    desk.plan_path.write_text(desk.plan_path.read_text().replace("name: fake", "name: other"))
-    unknown = desk.type("rollback", run.id, "--discard-writes", code=4)
+    responder.plan_path.write_text(responder.plan_path.read_text() + "# another one\n")
+    known = responder.type("rollback", run.id, "--discard-writes", code=4)
+    assert commands_of(known)[1] == adopted(responder, run)
+    responder.plan_path.write_text(responder.plan_path.read_text().replace("name: fake", "name: other"))
+    unknown = responder.type("rollback", run.id, "--discard-writes", code=4)
     assert commands_of(unknown)[1] == f"runbook adopt --run {run.id} --host HOST"
     golden(known.next[1], unknown.next[1])
 
 
-def test_an_edited_plan_is_brought_back_and_the_same_command_typed_again(desk: Desk) -> None:
-    run = desk.restore()
+def test_an_edited_plan_is_brought_back_and_the_same_command_typed_again(responder: FakeResponder) -> None:
+    run = responder.restore()
     run.plan_path.write_text(run.plan_path.read_text().replace("10.0.1.12", "10.0.1.13"))
     for words in (("rollback", run.id, "--discard-writes"), ("finish", run.id, "--yes"), ("report", run.id)):
         again = " ".join(["runbook", *(w for w in words if w != "--yes")])
-        typed = desk.type(*words, code=2)
-        assert commands_of(typed) == [f"cp {desk.quoted} {run.plan_path}", again]
+        typed = responder.type(*words, code=2)
+        assert commands_of(typed) == [f"cp {responder.quoted} {run.plan_path}", again]
     golden(typed.next[0])
-    desk.plan_path.unlink()
-    assert commands_of(desk.type("finish", run.id, "--yes", code=2)) == [adopted(desk, run), f"runbook finish {run.id}"]
+    responder.plan_path.unlink()
+    assert commands_of(responder.type("finish", run.id, "--yes", code=2)) == [
+        adopted(responder, run),
+        f"runbook finish {run.id}",
+    ]
 
 
-def test_other_settings_in_an_edited_plan_go_on_by_a_copy(desk: Desk) -> None:
-    run = desk.restore()
+def test_other_settings_in_an_edited_plan_go_on_by_a_copy(responder: FakeResponder) -> None:
+    run = responder.restore()
     cut = next(i for i, line in enumerate(run.read_lines()) if line.get("step") == "StartEtcd")
     run.journal_path.write_bytes(b"".join(run.journal_path.read_bytes().splitlines(keepends=True)[:cut]))
     run.plan_path.write_text(run.plan_path.read_text() + "  timeouts: {quorum: 90s}\n")
-    typed = desk.type("rollback", run.id, "--without", "m3", code=2)
-    copy = desk.home / "fake-edited.yaml"
+    typed = responder.type("rollback", run.id, "--without", "m3", code=2)
+    copy = responder.home / "fake-edited.yaml"
     assert [line.partition("   #")[0] for line in typed.next] == [
         f"cp {run.plan_path} {copy}",
-        f"cp {desk.quoted} {run.plan_path}",
+        f"cp {responder.quoted} {run.plan_path}",
         f"runbook rollback {run.id} --without m3",
         f"runbook resume {run.id} --plan {copy}",
     ]
     copy.write_bytes(run.plan_path.read_bytes())
-    run.plan_path.write_bytes(desk.plan_path.read_bytes())
-    desk.type("resume", run.id, "--plan", str(copy), code=None)
+    run.plan_path.write_bytes(responder.plan_path.read_bytes())
+    responder.type("resume", run.id, "--plan", str(copy), code=None)
     assert "settings" in [line["event"] for line in run.read_lines()]
 
 
-def test_a_journal_that_cannot_be_bound_to_its_plan_is_damaged(desk: Desk) -> None:
-    run = desk.restore()
+def test_a_journal_that_cannot_be_bound_to_its_plan_is_damaged(responder: FakeResponder) -> None:
+    run = responder.restore()
     lines = [json.loads(line) for line in run.journal_path.read_text().splitlines()]
     del lines[0]["plan_base"]
     key = SigningKey.load(run.path)
     assert key is not None
     run.journal_path.write_bytes(chained(key, {k: v for k, v in lines[0].items() if k not in INTEGRITY_FIELDS}))
-    typed = desk.type("rollback", run.id, code=4)
+    typed = responder.type("rollback", run.id, code=4)
     assert "journal.jsonl:1: " in typed.err
     assert "journal-damaged" in typed.err
 
 
 @pytest.mark.parametrize("words", [("status",), ("runs",), ("resume",), ("report",)])
-def test_a_line_that_says_nothing_takes_no_command_down(desk: Desk, words: tuple[str, ...]) -> None:
+def test_a_line_that_says_nothing_takes_no_command_down(responder: FakeResponder, words: tuple[str, ...]) -> None:
     """Its chain is whole, and yet nobody can replay it: named, with exit code 4, and only for that run."""
-    run = desk.restore()
+    run = responder.restore()
     raw = run.journal_path.read_bytes().splitlines()
     last = {**json.loads(raw[-1]), "event": "state", "seq": len(raw) + 1, "to": ...}
     key = SigningKey.load(run.path)
     assert key is not None
     last = {name: value for name, value in last.items() if name not in INTEGRITY_FIELDS}
     run.journal_path.write_bytes(chained(key, last, after=run.journal_path.read_bytes()))
-    typed = desk.type(*words, code=0 if words == ("runs",) else 4)
+    typed = responder.type(*words, code=0 if words == ("runs",) else 4)
     assert f"journal.jsonl:{len(raw) + 1}: " in typed.out + typed.err
     assert words == ("runs",) or "journal-damaged" in typed.err
 
 
-def test_a_run_that_was_killed_before_its_first_line_has_a_name_and_never_began(desk: Desk) -> None:
-    run = desk.restore()
+def test_a_run_that_was_killed_before_its_first_line_has_a_name_and_never_began(responder: FakeResponder) -> None:
+    run = responder.restore()
     run.journal_path.write_bytes(b"")
-    document = json.loads(desk.type("status", run.id, "--output", "json").out)
+    document = json.loads(responder.type("status", run.id, "--output", "json").out)
     assert (document["run"], document["never_began"], document["next"]) == (run.id, True, ["runbook run PLAN"])
-    text = desk.type("status", run.id).out
+    text = responder.type("status", run.id).out
     assert replay_run(run).display_status in text
     assert "runbook resume" not in text
-    steady_golden(desk.type("runs").out.splitlines()[1])
-    assert "run-never-began" in desk.type("resume", run.id, code=2).err
+    steady_golden(responder.type("runs").out.splitlines()[1])
+    assert "run-never-began" in responder.type("resume", run.id, code=2).err
 
 
 # Another machine has taken the run over.
 
 
-def test_a_forgotten_machine_hears_why_and_is_not_sent_to_resume(desk: Desk) -> None:
+def test_a_forgotten_machine_hears_why_and_is_not_sent_to_resume(responder: FakeResponder) -> None:
     """Neither then nor by `status` afterwards: its journal is old, and to go on from it would lose what came after."""
-    run = desk.restore()
+    run = responder.restore()
     cut = next(i for i, line in enumerate(run.read_lines()) if line.get("step") == "StartEtcd")
     run.journal_path.write_bytes(b"".join(run.journal_path.read_bytes().splitlines(keepends=True)[:cut]))
-    for host in desk.world.hosts.values():
+    for host in responder.world.hosts.values():
         host.put(f"/var/lib/etcd-runbook/{run.id}/epoch", "7")
         host.put(f"/var/lib/etcd-runbook/{run.id}/journal.jsonl", run.journal_path.read_text())
-    typed = desk.type("resume", run.id, code=6)
+    typed = responder.type("resume", run.id, code=6)
     assert ": m1, m2, m3: " in error_of(typed)
     golden(error_of(typed).splitlines()[0])
-    adopt = f"runbook adopt --host root@10.0.1.10 --run {run.id} --identity-file {desk.home / 'key'}"
-    for said in (typed, desk.type("status", run.id)):
+    adopt = f"runbook adopt --host root@10.0.1.10 --run {run.id} --identity-file {responder.home / 'key'}"
+    for said in (typed, responder.type("status", run.id)):
         text = said.out + said.err
         steady_golden(*text.splitlines()[-2:])
         assert adopt in text
         assert "runbook resume fake" not in text
         assert all(part in text for part in explanation.TAKEN_OVER)
-    typed = desk.type("finish", run.id, "--yes", code=2)
+    typed = responder.type("finish", run.id, "--yes", code=2)
     assert "run-not-finished" in typed.err
     steady_golden(error_of(typed))
 
 
-def test_a_rollback_whose_consent_nobody_knows_asks_for_it(desk: Desk) -> None:
+def test_a_rollback_whose_consent_nobody_knows_asks_for_it(responder: FakeResponder) -> None:
     """As adopt leaves it, where the hosts' commands tell of a rollback whose journal is lost."""
-    run = desk.restore()
+    run = responder.restore()
     with run.locked() as book:
         book.append("state", {"from": "complete", "to": "rolling-back", "why": "the hosts hold commands of it"})
-    typed = desk.type("resume", run.id, code=2)
+    typed = responder.type("resume", run.id, code=2)
     assert typed.next[0].startswith(f"runbook rollback {run.id} --discard-writes")
     assert "consent-needed" in typed.err
-    desk.type("rollback", run.id, "--discard-writes")
+    responder.type("rollback", run.id, "--discard-writes")
 
 
 # Confirmation.
@@ -511,20 +521,20 @@ class Interrupting(Tty):
         raise KeyboardInterrupt
 
 
-def test_nobody_to_confirm_gets_the_whole_command(desk: Desk) -> None:
-    typed = desk.type("run", str(desk.plan_path), code=2)
-    assert typed.next[0] == f"runbook run {desk.quoted} --yes"
-    assert typed.next[1].startswith(f"runbook run {desk.quoted} --approve DIGEST   # ")
+def test_nobody_to_confirm_gets_the_whole_command(responder: FakeResponder) -> None:
+    typed = responder.type("run", str(responder.plan_path), code=2)
+    assert typed.next[0] == f"runbook run {responder.quoted} --yes"
+    assert typed.next[1].startswith(f"runbook run {responder.quoted} --approve DIGEST   # ")
 
 
 @pytest.mark.parametrize(("stdin", "code"), [(Tty("no\n"), 2), (Interrupting(), 130)])
 def test_not_confirmed_and_interrupted_at_the_question_say_that_nothing_was_changed(
-    desk: Desk, stdin: io.StringIO, code: int, capsys: pytest.CaptureFixture[str]
+    responder: FakeResponder, stdin: io.StringIO, code: int, capsys: pytest.CaptureFixture[str]
 ) -> None:
     from runbook.base.errors import RunbookError
     from runbook.cli.confirm import build_confirmer
 
-    desk.patch.setattr("sys.stdin", stdin)
+    responder.patch.setattr("sys.stdin", stdin)
     with pytest.raises(RunbookError) as caught:
         build_confirmer(False, "runbook finish x")("Remove it?")
     error = caught.value
@@ -533,32 +543,32 @@ def test_not_confirmed_and_interrupted_at_the_question_say_that_nothing_was_chan
     golden(error.message, error.facts)
 
 
-def test_ctrl_c_before_a_run_says_that_nothing_was_changed(desk: Desk) -> None:
+def test_ctrl_c_before_a_run_says_that_nothing_was_changed(responder: FakeResponder) -> None:
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    everywhere(desk.patch, "runbook.operate.planning.run_inputs.offline_inputs", interrupt)
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=130)
+    everywhere(responder.patch, "runbook.operate.planning.run_inputs.offline_inputs", interrupt)
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=130)
     golden(error_of(typed))
 
 
-def test_a_second_ctrl_c_during_the_message_is_no_bug(desk: Desk) -> None:
+def test_a_second_ctrl_c_during_the_message_is_no_bug(responder: FakeResponder) -> None:
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    everywhere(desk.patch, "runbook.operate.planning.run_inputs.offline_inputs", interrupt)
-    desk.patch.setattr("runbook.cli.errors.colourise", interrupt)
-    assert CliRunner().invoke(cli, ["run", str(desk.plan_path), "--yes"]).exit_code == 130
+    everywhere(responder.patch, "runbook.operate.planning.run_inputs.offline_inputs", interrupt)
+    responder.patch.setattr("runbook.cli.errors.colourise", interrupt)
+    assert CliRunner().invoke(cli, ["run", str(responder.plan_path), "--yes"]).exit_code == 130
 
 
 # Part-way.
 
 
-def test_a_silent_host_is_waited_for(desk: Desk) -> None:
+def test_a_silent_host_is_waited_for(responder: FakeResponder) -> None:
     """Halted in the outage: what the others hold, that the run waits, and for whom."""
-    run = desk.restore()
-    desk.silent = {"m2"}
-    typed = desk.type("rollback", run.id, "--discard-writes", code=4)
+    run = responder.restore()
+    responder.silent = {"m2"}
+    typed = responder.type("rollback", run.id, "--discard-writes", code=4)
     assert "m2" in typed.err
     assert next_steps.SILENT_NOW_TEXT in typed.err
     steady_golden(error_of(typed), typed.next[0])
@@ -566,32 +576,32 @@ def test_a_silent_host_is_waited_for(desk: Desk) -> None:
     assert typed.next[1].startswith(f"runbook rollback {run.id} --discard-writes --without m2   # ")
 
 
-def test_a_halt_with_a_silent_host(desk: Desk) -> None:
+def test_a_halt_with_a_silent_host(responder: FakeResponder) -> None:
     for at in range(150, 1500, 40):
-        desk.fuse = Fuse(at, "silent")
-        typed = desk.type("run", str(desk.plan_path), "--yes", code=None)
-        desk.fuse = Fuse()
+        responder.injector = FaultInjector(at, "silent")
+        typed = responder.type("run", str(responder.plan_path), "--yes", code=None)
+        responder.injector = FaultInjector()
         run = runs.all_runs()[0]
         if typed.code == 4 and replay_run(run).in_outage:
             break
-        desk.type("rollback", run.id, "--discard-writes", code=None)
-    lost = next(name for name, host in desk.world.hosts.items() if not host.reachable)
+        responder.type("rollback", run.id, "--discard-writes", code=None)
+    lost = next(name for name, host in responder.world.hosts.items() if not host.reachable)
     assert f" {lost}" in typed.err
     assert next_steps.SILENT_NOW_TEXT in typed.err
     assert lost in typed.next[0].partition("   # ")[2]
-    assert typed.next[1].startswith(f"runbook resume {run.id} --plan {desk.quoted}")
+    assert typed.next[1].startswith(f"runbook resume {run.id} --plan {responder.quoted}")
     lines = typed.err.splitlines()
     told = [line for line in lines if "no answer: the connection was lost" in line]
     assert all(line.count("the connection was lost") == 1 for line in told)
-    text = desk.type("status").out
+    text = responder.type("status").out
     assert re.search(r"^on m.* \d[\d.]* (s|min) \w+: ", text, re.MULTILINE), "how long ago a host was seen"
     assert f" {lost}" in text
     steady_golden(text.splitlines()[1])
 
 
-def test_a_secret_that_is_mistyped(desk: Desk) -> None:
-    desk.plan_path.write_text(desk.plan_path.read_text() + "  verify: {secrets: [default/knwon]}\n")
-    kubectl = type(desk.world.hosts["m1"])._run_kubectl
+def test_a_secret_that_is_mistyped(responder: FakeResponder) -> None:
+    responder.plan_path.write_text(responder.plan_path.read_text() + "  verify: {secrets: [default/knwon]}\n")
+    kubectl = type(responder.world.hosts["m1"])._run_kubectl
 
     def without(self: object, argv: list[str], out: list[str], err: list[str]) -> object:
         if any("knwon" in word for word in argv):
@@ -599,14 +609,15 @@ def test_a_secret_that_is_mistyped(desk: Desk) -> None:
             return iter_code(1)
         return kubectl(self, argv, out, err)  # type: ignore[arg-type]
 
-    for host in desk.world.hosts.values():
+    for host in responder.world.hosts.values():
         host.own_programs["kubectl"] = lambda argv, out, err, host=host: without(host, argv, out, err)  # type: ignore[misc,assignment]
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=4)
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=4)
     run = runs.all_runs()[0]
     assert 'm1, m2, m3: Error from server (NotFound): secrets "knwon" not found' in typed.err
     golden(lines_with(typed.err, LABELS[1]))
     assert any(
-        command.startswith(f"runbook resume {run.id} --plan {desk.quoted}   # ") and "spec.verify.secrets" in command
+        command.startswith(f"runbook resume {run.id} --plan {responder.quoted}   # ")
+        and "spec.verify.secrets" in command
         for command in typed.next
     )
 
@@ -619,8 +630,8 @@ def iter_code(code: int) -> Generator[None, None, int]:
 # After success.
 
 
-def test_what_to_type_after_success_says_what_it_does(desk: Desk) -> None:
-    typed = desk.type("run", str(desk.plan_path), "--yes")
+def test_what_to_type_after_success_says_what_it_does(responder: FakeResponder) -> None:
+    typed = responder.type("run", str(responder.plan_path), "--yes")
     run = runs.all_runs()[0].id
     assert typed.out.splitlines()[0].startswith(f"{run}: complete")
     assert {f"runbook finish {run}", f"runbook rollback {run} --discard-writes"} <= {
@@ -629,124 +640,124 @@ def test_what_to_type_after_success_says_what_it_does(desk: Desk) -> None:
     steady_golden(typed.out.partition(LABELS[-1])[2])
 
 
-def test_a_rollback_without_consent_is_not_sent_to_resume(desk: Desk) -> None:
-    run = desk.restore()
-    typed = desk.type("rollback", code=2)
+def test_a_rollback_without_consent_is_not_sent_to_resume(responder: FakeResponder) -> None:
+    run = responder.restore()
+    typed = responder.type("rollback", code=2)
     assert typed.next[0].startswith(f"runbook rollback {run.id} --discard-writes")
     assert "resume" not in typed.err
     steady_golden(error_of(typed))
 
 
-def test_where_there_is_nothing_to_do_no_host_was_asked_and_it_says_so(desk: Desk) -> None:
-    desk.restore()
-    golden(lines_with(desk.type("resume").out, LABELS[0]))
+def test_where_there_is_nothing_to_do_no_host_was_asked_and_it_says_so(responder: FakeResponder) -> None:
+    responder.restore()
+    golden(lines_with(responder.type("resume").out, LABELS[0]))
 
 
-def test_one_command_has_one_result_line(desk: Desk) -> None:
-    typed = desk.type("run", str(desk.plan_path), "--yes", "--output", "json")
-    assert [r["state"] for r in desk.results(typed)] == ["complete"]
-    typed = desk.type("resume", "--output", "json")
-    assert [r["note"] for r in desk.results(typed)] == [preconditions.NoWork.COMPLETE]
-    typed = desk.type("finish", "--yes", "--output", "json")
-    assert [r["closed"] for r in desk.results(typed)] == [True]
-    typed = desk.type("rollback", runs.all_runs()[0].id, "--output", "json", code=2)
-    assert [r["exit_code"] for r in desk.results(typed)] == [2]
+def test_one_command_has_one_result_line(responder: FakeResponder) -> None:
+    typed = responder.type("run", str(responder.plan_path), "--yes", "--output", "json")
+    assert [r["state"] for r in responder.results(typed)] == ["complete"]
+    typed = responder.type("resume", "--output", "json")
+    assert [r["note"] for r in responder.results(typed)] == [preconditions.NoWork.COMPLETE]
+    typed = responder.type("finish", "--yes", "--output", "json")
+    assert [r["closed"] for r in responder.results(typed)] == [True]
+    typed = responder.type("rollback", runs.all_runs()[0].id, "--output", "json", code=2)
+    assert [r["exit_code"] for r in responder.results(typed)] == [2]
 
 
-def test_programs_get_commands_without_notes(desk: Desk) -> None:
-    desk.restore()
-    assert all("#" not in c for c in json.loads(desk.type("status", "--output", "json").out)["next"])
+def test_programs_get_commands_without_notes(responder: FakeResponder) -> None:
+    responder.restore()
+    assert all("#" not in c for c in json.loads(responder.type("status", "--output", "json").out)["next"])
 
 
-def test_a_plan_with_errors_ends_with_what_to_type(desk: Desk) -> None:
-    desk.plan_path.write_text(desk.plan_path.read_text().replace("peerURLs", "peerURLS", 1))
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=2)
-    assert typed.err.startswith(f"{desk.plan_path}:7:")
+def test_a_plan_with_errors_ends_with_what_to_type(responder: FakeResponder) -> None:
+    responder.plan_path.write_text(responder.plan_path.read_text().replace("peerURLs", "peerURLS", 1))
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=2)
+    assert typed.err.startswith(f"{responder.plan_path}:7:")
     golden(lines_with(typed.err, LABELS[0]))
-    assert [one.partition("   # ")[0] for one in typed.next] == [f"runbook validate {desk.quoted}"]
+    assert [one.partition("   # ")[0] for one in typed.next] == [f"runbook validate {responder.quoted}"]
 
 
 # A fault of the program's own.
 
 
-def test_a_plan_that_is_not_there_is_looked_for(desk: Desk) -> None:
+def test_a_plan_that_is_not_there_is_looked_for(responder: FakeResponder) -> None:
     for name in ("nope.yaml", "no/such/plan.yaml"):
-        for words in (("run", str(desk.home / name), "--yes"), ("preview", str(desk.home / name))):
-            typed = desk.type(*words, code=2)
-            assert [one.partition("   # ")[0] for one in typed.next] == [f"ls -l {desk.home}"]
+        for words in (("run", str(responder.home / name), "--yes"), ("preview", str(responder.home / name))):
+            typed = responder.type(*words, code=2)
+            assert [one.partition("   # ")[0] for one in typed.next] == [f"ls -l {responder.home}"]
 
 
-def test_a_labs_snapshot_into_no_directory_is_a_users_mistake(desk: Desk) -> None:
-    typed = desk.type("lab", "snapshot", str(desk.home / "no/x.db"), code=2)
-    assert f" {desk.home / 'no'} " in typed.err
+def test_a_labs_snapshot_into_no_directory_is_a_users_mistake(responder: FakeResponder) -> None:
+    typed = responder.type("lab", "snapshot", str(responder.home / "no/x.db"), code=2)
+    assert f" {responder.home / 'no'} " in typed.err
     golden(error_of(typed))
 
 
-def test_a_crash_in_a_run_says_where_it_stands(desk: Desk) -> None:
+def test_a_crash_in_a_run_says_where_it_stands(responder: FakeResponder) -> None:
     def crash(*_: object) -> None:
         raise ZeroDivisionError("oh")
 
-    everywhere(desk.patch, "runbook.engine.engine.Engine._enter_phase", crash)
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=1)
+    everywhere(responder.patch, "runbook.engine.engine.Engine._enter_phase", crash)
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=1)
     run = runs.all_runs()[0]
     assert "ZeroDivisionError: oh; " in typed.err
-    assert str(desk.home / "state/crash-") in typed.err
+    assert str(responder.home / "state/crash-") in typed.err
     assert explanation.NOT_STOPPED in typed.err
     assert typed.next[0].startswith(f"runbook resume {run.id}")
 
 
-def test_a_crash_outside_a_run(desk: Desk) -> None:
+def test_a_crash_outside_a_run(responder: FakeResponder) -> None:
     def crash(*_: object) -> None:
         raise ZeroDivisionError("oh")
 
-    everywhere(desk.patch, "runbook.operate.planning.run_inputs.offline_inputs", crash)
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=1)
+    everywhere(responder.patch, "runbook.operate.planning.run_inputs.offline_inputs", crash)
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=1)
     golden(error_of(typed))
     assert typed.next[0].startswith("runbook runs")
 
 
-def test_a_crash_after_a_run_does_not_look_like_a_failed_run(desk: Desk) -> None:
+def test_a_crash_after_a_run_does_not_look_like_a_failed_run(responder: FakeResponder) -> None:
     def crash(*_: object) -> None:
         raise ZeroDivisionError("oh")
 
-    everywhere(desk.patch, "runbook.view.report.aftercare.list_manual_tasks", crash)
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=0)
+    everywhere(responder.patch, "runbook.view.report.aftercare.list_manual_tasks", crash)
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=0)
     run = runs.all_runs()[0]
     assert f"{run.id}: complete" in typed.out
-    assert str(desk.home / "state/crash-") in typed.out
+    assert str(responder.home / "state/crash-") in typed.out
 
 
-def test_the_handlers_of_signals_are_given_back(desk: Desk) -> None:
+def test_the_handlers_of_signals_are_given_back(responder: FakeResponder) -> None:
     before = signal.getsignal(signal.SIGTERM)
-    desk.restore()
+    responder.restore()
     assert signal.getsignal(signal.SIGTERM) is before
 
 
-def test_no_room_for_a_journal(desk: Desk) -> None:
-    (desk.home / "state").write_text("a file where the directory should be")
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=1)
+def test_no_room_for_a_journal(responder: FakeResponder) -> None:
+    (responder.home / "state").write_text("a file where the directory should be")
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=1)
     assert "state-directory-unwritable" in typed.err
-    assert typed.next[0] == f"df -h {desk.home}"
+    assert typed.next[0] == f"df -h {responder.home}"
 
 
-def test_no_run_is_known(desk: Desk) -> None:
-    typed = desk.type("status", code=2)
+def test_no_run_is_known(responder: FakeResponder) -> None:
+    typed = responder.type("status", code=2)
     assert "no-run-known" in typed.err
-    assert desk.type("runs").out.startswith("RUN")
+    assert responder.type("runs").out.startswith("RUN")
 
 
-def test_status_after_the_only_run_was_finished(desk: Desk) -> None:
-    run = desk.restore()
-    desk.type("finish", "--yes")
-    text = desk.type("status").out
+def test_status_after_the_only_run_was_finished(responder: FakeResponder) -> None:
+    run = responder.restore()
+    responder.type("finish", "--yes")
+    text = responder.type("status").out
     assert text.startswith(f"{run.id}: ")
     assert "complete, closed" in text
     (note,) = re.findall(r"^note +(.*)", text, re.MULTILINE)
     golden(note)
-    document = json.loads(desk.type("status", "--output", "json").out)
+    document = json.loads(responder.type("status", "--output", "json").out)
     assert (document["run"], document["closed"], document["all_closed"]) == (run.id, True, 1)
-    assert note not in desk.type("status", run.id).out
-    assert "run-ambiguous" in desk.type("resume", code=2).err
+    assert note not in responder.type("status", run.id).out
+    assert "run-ambiguous" in responder.type("resume", code=2).err
 
 
 # What is judged is judged under the run's own lock.
@@ -756,11 +767,13 @@ def test_status_after_the_only_run_was_finished(desk: Desk) -> None:
     "words",
     [("resume",), ("rollback",), ("rollback", "--discard-writes"), ("resume", "--plan", "x"), ("finish", "--yes")],
 )
-def test_while_the_first_engine_lives_every_other_command_ends_with_6(desk: Desk, words: tuple[str, ...]) -> None:
+def test_while_the_first_engine_lives_every_other_command_ends_with_6(
+    responder: FakeResponder, words: tuple[str, ...]
+) -> None:
     """Before anything else is said: what the journal says now may not be so in a moment."""
-    run = desk.restore()
+    run = responder.restore()
     with run.locked():
-        typed = desk.type(words[0], run.id, *words[1:], code=6)
+        typed = responder.type(words[0], run.id, *words[1:], code=6)
     assert f" {os.getpid()} " in typed.err
     assert "--discard-writes" not in typed.err
 
@@ -772,36 +785,36 @@ def confirmed(meanwhile: Callable[[], object]) -> Callable[[str], None]:
     return confirm
 
 
-def test_finish_removes_nothing_where_the_run_has_moved_since_its_question(desk: Desk) -> None:
+def test_finish_removes_nothing_where_the_run_has_moved_since_its_question(responder: FakeResponder) -> None:
     """A rollback that got stuck, begun in another terminal while this one asked: the old data is all there is."""
     from runbook.base.errors import UsageError
     from runbook.operate import finish as commands
     from runbook.view.progress import json_lines
 
-    run = desk.restore()
+    run = responder.restore()
 
     def meanwhile() -> None:
-        desk.silent = {"m2"}
-        desk.type("rollback", run.id, "--discard-writes", code=4)
-        desk.silent = set()
+        responder.silent = {"m2"}
+        responder.type("rollback", run.id, "--discard-writes", code=4)
+        responder.silent = set()
 
-    before = {name: host.tree() for name, host in desk.world.hosts.items()}
+    before = {name: host.tree() for name, host in responder.world.hosts.items()}
     view = json_lines.JsonView(io.StringIO())
     with pytest.raises(UsageError, match=run.id) as caught:
         commands.finish(run, False, confirmed(meanwhile), view)
     assert caught.value.reference == "run-moved-on"
     assert caught.value.next[0] == f"runbook status {run.id}"
     golden(caught.value.facts)
-    assert {name: host.tree() for name, host in desk.world.hosts.items()} == before
+    assert {name: host.tree() for name, host in responder.world.hosts.items()} == before
     assert not replay_run(run).finishing
 
 
-def test_finish_asks_without_holding_the_run(desk: Desk) -> None:
+def test_finish_asks_without_holding_the_run(responder: FakeResponder) -> None:
     """A question that somebody forgot in a terminal keeps nobody from rolling back."""
     from runbook.operate import finish as commands
     from runbook.view.progress import json_lines
 
-    run, free = desk.restore(), []
+    run, free = responder.restore(), []
     commands.finish(
         run, False, confirmed(lambda: free.append(run.find_engine_process())), json_lines.JsonView(io.StringIO())
     )
@@ -809,106 +822,106 @@ def test_finish_asks_without_holding_the_run(desk: Desk) -> None:
     assert replay_run(run).closed
 
 
-def absent_and_accepted(desk: Desk) -> runs.Run:
+def absent_and_accepted(responder: FakeResponder) -> runs.Run:
     """A run that was complete without m3, accepted and closed; m3 is back."""
-    desk.silent = {"m3"}
-    run = desk.restore("--without", "m3")
-    desk.type("finish", run.id, "--accept", "--yes")
-    desk.silent = set()
+    responder.silent = {"m3"}
+    run = responder.restore("--without", "m3")
+    responder.type("finish", run.id, "--accept", "--yes")
+    responder.silent = set()
     return run
 
 
-def test_a_closed_run_is_not_resumed(desk: Desk) -> None:
+def test_a_closed_run_is_not_resumed(responder: FakeResponder) -> None:
     """m3 was joined afresh, as the advice said: its etcd must not be stopped, nor old data swapped in."""
-    run = absent_and_accepted(desk)
+    run = absent_and_accepted(responder)
     assert replay_run(run).failures_accepted
-    before = {name: host.tree() for name, host in desk.world.hosts.items()}
+    before = {name: host.tree() for name, host in responder.world.hosts.items()}
     for words in (("resume", run.id), ("resume", run.id, "--without", "m3")):
-        golden(desk.type(*words).out.splitlines()[0])
-    assert {name: host.tree() for name, host in desk.world.hosts.items()} == before
+        golden(responder.type(*words).out.splitlines()[0])
+    assert {name: host.tree() for name, host in responder.world.hosts.items()} == before
 
 
-def cannot_remove(desk: Desk, name: str) -> None:
+def cannot_remove(responder: FakeResponder, name: str) -> None:
     """Its disk has become read-only, say."""
 
     def refuse(argv: list[str], out: list[str], err: list[str]) -> Generator[None, None, int]:
         err.append("rm: Input/output error\n")
         return iter_code(1)
 
-    host = desk.world.hosts[name]
+    host = responder.world.hosts[name]
     host.own_programs["rm"] = host.programs["rm"] = refuse
 
 
-def test_a_run_that_is_being_removed_is_not_resumed(desk: Desk) -> None:
+def test_a_run_that_is_being_removed_is_not_resumed(responder: FakeResponder) -> None:
     """`finish --accept` of a run that was not verified, and got half-way: there is no data left to go on with."""
-    desk.findings["verify"].append(Finding("Nodes", "m1", Severity.BLOCKS, "2 of 3 nodes are ready", "wait"))
-    run = desk.restore(code=7)
-    cannot_remove(desk, "m2")
-    desk.type("finish", run.id, "--accept", "--yes", code=4)
-    before = {name: host.tree() for name, host in desk.world.hosts.items()}
-    typed = desk.type("resume", run.id, code=2)
+    responder.findings["verify"].append(Finding("Nodes", "m1", Severity.BLOCKS, "2 of 3 nodes are ready", "wait"))
+    run = responder.restore(code=7)
+    cannot_remove(responder, "m2")
+    responder.type("finish", run.id, "--accept", "--yes", code=4)
+    before = {name: host.tree() for name, host in responder.world.hosts.items()}
+    typed = responder.type("resume", run.id, code=2)
     assert "removal-begun" in typed.err
     assert typed.next[0].startswith(f"runbook finish {run.id}")
-    assert {name: host.tree() for name, host in desk.world.hosts.items()} == before
+    assert {name: host.tree() for name, host in responder.world.hosts.items()} == before
 
 
-def test_a_host_that_is_gone_for_good_keeps_no_run_open(desk: Desk) -> None:
-    run = desk.restore()
-    before = set(desk.world.hosts["m1"].tree())
-    desk.silent = {"m3"}
-    typed = desk.type("finish", run.id, "--yes", code=4)
+def test_a_host_that_is_gone_for_good_keeps_no_run_open(responder: FakeResponder) -> None:
+    run = responder.restore()
+    before = set(responder.world.hosts["m1"].tree())
+    responder.silent = {"m3"}
+    typed = responder.type("finish", run.id, "--yes", code=4)
     assert "m3: " in typed.err
-    assert set(desk.world.hosts["m1"].tree()) == before, "nothing was removed"
+    assert set(responder.world.hosts["m1"].tree()) == before, "nothing was removed"
     assert not replay_run(run).finishing
     assert commands_of(typed)[-1] == f"runbook finish {run.id} --accept"
     golden(typed.next[-1])
     assert "resume" not in typed.err
-    typed = desk.type("finish", run.id, "--accept", "--yes")
+    typed = responder.type("finish", run.id, "--accept", "--yes")
     assert explanation.NO_ROLLBACK in typed.out
     steady_golden(typed.out)
     history = replay_run(run)
     assert history.closed
     assert list(history.closed_without) == ["m3"]
-    document = json.loads(desk.type("status", run.id, "--output", "json").out)
+    document = json.loads(responder.type("status", run.id, "--output", "json").out)
     assert document["hosts"]["m1"] == host_facts.REMOVED
     golden(document["hosts"]["m3"])
-    m3 = desk.world.hosts["m3"]
+    m3 = responder.world.hosts["m3"]
     assert m3.exists(f"/var/lib/etcd-runbook/{run.id}")
     (later,) = [
         step for step in run_commands.advice_for_run(history, run.id) if step.command == f"runbook finish {run.id}"
     ]
     golden(later.note)
-    desk.type("finish", run.id, "--yes", code=4)
-    desk.silent = set()
-    others = {name: host.tree() for name, host in desk.world.hosts.items() if name != "m3"}
-    assert explanation.CLOSED in desk.type("finish", run.id, "--yes").out
+    responder.type("finish", run.id, "--yes", code=4)
+    responder.silent = set()
+    others = {name: host.tree() for name, host in responder.world.hosts.items() if name != "m3"}
+    assert explanation.CLOSED in responder.type("finish", run.id, "--yes").out
     assert not [path for path in m3.nodes if run.id in path]
-    assert {name: host.tree() for name, host in desk.world.hosts.items() if name != "m3"} == others
-    golden(desk.type("finish", run.id).out.splitlines()[0])
+    assert {name: host.tree() for name, host in responder.world.hosts.items() if name != "m3"} == others
+    golden(responder.type("finish", run.id).out.splitlines()[0])
 
 
-def test_a_node_that_was_absent_from_the_beginning_has_nothing_to_be_cleaned_of(desk: Desk) -> None:
-    run = absent_and_accepted(desk)
-    golden(desk.type("finish", run.id).out.splitlines()[0])
+def test_a_node_that_was_absent_from_the_beginning_has_nothing_to_be_cleaned_of(responder: FakeResponder) -> None:
+    run = absent_and_accepted(responder)
+    golden(responder.type("finish", run.id).out.splitlines()[0])
 
 
-def test_a_host_that_answers_and_cannot_be_swept_is_not_accepted(desk: Desk) -> None:
+def test_a_host_that_answers_and_cannot_be_swept_is_not_accepted(responder: FakeResponder) -> None:
     """It can be mended; only silence is taken for good."""
-    run = desk.restore()
-    cannot_remove(desk, "m2")
-    typed = desk.type("finish", run.id, "--accept", "--yes", code=4)
+    run = responder.restore()
+    cannot_remove(responder, "m2")
+    typed = responder.type("finish", run.id, "--accept", "--yes", code=4)
     assert "m2: " in typed.err
     assert not replay_run(run).closed
 
 
-def test_the_lock_that_a_closed_run_left_is_told_with_its_removal(desk: Desk) -> None:
-    run = desk.restore()
-    desk.silent = {"m3"}
-    desk.type("finish", run.id, "--yes", "--accept")
-    desk.silent = set()
-    lock(desk, "m3", text=held(run))
-    desk.findings["preflight"].append(Finding("Locks", "m3", Severity.LOCKED_BY_OTHER_RUN, "held", "ask"))
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=6)
+def test_the_lock_that_a_closed_run_left_is_told_with_its_removal(responder: FakeResponder) -> None:
+    run = responder.restore()
+    responder.silent = {"m3"}
+    responder.type("finish", run.id, "--yes", "--accept")
+    responder.silent = set()
+    lock(responder, "m3", text=held(run))
+    responder.findings["preflight"].append(Finding("Locks", "m3", Severity.LOCKED_BY_OTHER_RUN, "held", "ask"))
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=6)
     assert commands_of(typed)[0].endswith(f" root@10.0.1.12 rm {HOST_LOCK_PATH}")
     golden(typed.next[0].partition("   # ")[2])
 
@@ -931,14 +944,14 @@ def test_a_closed_standard_stream_is_no_files_number(tmp_path: Path) -> None:
         assert int(done.stdout) > 2
 
 
-def test_a_revision_that_etcd_cannot_count_to_is_refused(desk: Desk) -> None:
+def test_a_revision_that_etcd_cannot_count_to_is_refused(responder: FakeResponder) -> None:
     """One more restore above it would begin at a negative revision."""
-    typed = desk.type("rollback", "--discard-writes", "--above", str(2**63 - 1), code=2)
+    typed = responder.type("rollback", "--discard-writes", "--above", str(2**63 - 1), code=2)
     assert "--above" in typed.err
 
 
-def test_a_first_preview_has_no_estimate_and_creates_nothing(desk: Desk) -> None:
-    document = json.loads(desk.type("preview", str(desk.plan_path), "--output", "json").out)
+def test_a_first_preview_has_no_estimate_and_creates_nothing(responder: FakeResponder) -> None:
+    document = json.loads(responder.type("preview", str(responder.plan_path), "--output", "json").out)
     assert document["estimate"] is None
     assert all(step["changes"] for step in document["steps"])
-    assert not (desk.home / "state").exists()
+    assert not (responder.home / "state").exists()

@@ -15,7 +15,7 @@ import pytest
 from runbook.base.errors import UsageError
 from runbook.cli.confirm import build_confirmer
 from runbook.model.finding import Finding, Severity
-from tests.fake.desk import Desk
+from tests.fake.responder import FakeResponder
 
 pytestmark = pytest.mark.slow
 
@@ -25,8 +25,8 @@ ROOT = Path(__file__).parents[3]
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    return Desk(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
+    return FakeResponder(tmp_path, monkeypatch)
 
 
 def events(text: str) -> list[dict[str, Any]]:
@@ -36,67 +36,69 @@ def events(text: str) -> list[dict[str, Any]]:
     return rest
 
 
-def test_a_stream_of_events_names_its_format_and_each_event_has_a_message(desk: Desk) -> None:
-    done = events(desk.type("run", str(desk.plan_path), "--yes", "--output", "json").out)
+def test_a_stream_of_events_names_its_format_and_each_event_has_a_message(responder: FakeResponder) -> None:
+    done = events(responder.type("run", str(responder.plan_path), "--yes", "--output", "json").out)
     assert (done[0]["event"], done[-1]["event"], done[-1]["state"]) == ("start", "result", "complete")
     assert any("OUTAGE BEGINS" in event["message"] for event in done)
     run = done[0]["run"]
-    again = events(desk.type("resume", run, "--output", "json").out)
+    again = events(responder.type("resume", run, "--output", "json").out)
     assert [event["exit_code"] for event in again] == [0]
-    refused = events(desk.type("run", str(desk.plan_path), "--output", "json", code=2).out)
+    refused = events(responder.type("run", str(responder.plan_path), "--output", "json", code=2).out)
     assert [event["reference"] for event in refused] == ["no-terminal"]
 
 
-def test_the_status_has_plain_commands_and_their_notes_apart(desk: Desk) -> None:
-    run = desk.restore()
-    document = json.loads(desk.type("status", run.id, "--output", "json").out)
+def test_the_status_has_plain_commands_and_their_notes_apart(responder: FakeResponder) -> None:
+    run = responder.restore()
+    document = json.loads(responder.type("status", run.id, "--output", "json").out)
     assert len(document["next"]) == len(document["next_notes"]) > 1
     assert not any("#" in command for command in document["next"])
     assert any(document["next_notes"])
 
 
-def test_the_status_as_an_exit_code(desk: Desk) -> None:
-    run = desk.restore()
-    desk.type("status", run.id, "--exit-code", code=0)
+def test_the_status_as_an_exit_code(responder: FakeResponder) -> None:
+    run = responder.restore()
+    responder.type("status", run.id, "--exit-code", code=0)
     lines = run.journal_path.read_bytes().splitlines(keepends=True)
     cut = next(i for i, line in enumerate(run.read_lines()) if line.get("step") == "StartEtcd")
     run.journal_path.write_bytes(b"".join(lines[:cut]))
-    desk.type("status", run.id, "--exit-code", "--follow", code=4)  # nobody works on it, so there is nothing to follow
+    responder.type(
+        "status", run.id, "--exit-code", "--follow", code=4
+    )  # nobody works on it, so there is nothing to follow
 
 
-def test_an_unverified_run_exits_with_7(desk: Desk) -> None:
-    desk.findings["verify"] = [Finding("NodesReady", "m1", Severity.BLOCKS, "m1 is not ready", "wait")]
-    run = desk.restore(code=7)
-    desk.type("status", run.id, "--exit-code", code=7)
+def test_an_unverified_run_exits_with_7(responder: FakeResponder) -> None:
+    responder.findings["verify"] = [Finding("NodesReady", "m1", Severity.BLOCKS, "m1 is not ready", "wait")]
+    run = responder.restore(code=7)
+    responder.type("status", run.id, "--exit-code", code=7)
 
 
-def test_the_report_is_of_the_newest_run_with_an_outage(desk: Desk) -> None:
-    run = desk.restore()
-    desk.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full", "make room")]
-    desk.type("run", str(desk.plan_path), "--yes", code=3)
-    assert run.id in desk.type("report").out
+def test_the_report_is_of_the_newest_run_with_an_outage(responder: FakeResponder) -> None:
+    run = responder.restore()
+    responder.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full", "make room")]
+    responder.type("run", str(responder.plan_path), "--yes", code=3)
+    assert run.id in responder.type("report").out
 
 
 @pytest.mark.parametrize(("kind", "title"), [("restore", "EtcdRestore"), ("backup", "EtcdBackup")])
-def test_the_schema_for_editors(desk: Desk, kind: str, title: str) -> None:
-    schema = json.loads(desk.type("schema", kind).out)
+def test_the_schema_for_editors(responder: FakeResponder, kind: str, title: str) -> None:
+    schema = json.loads(responder.type("schema", kind).out)
     assert schema["properties"]["kind"]["const"] == title
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
-def test_the_completion_script(desk: Desk, shell: str) -> None:
-    assert "_RUNBOOK_COMPLETE" in desk.type("completion", shell).out
+def test_the_completion_script(responder: FakeResponder, shell: str) -> None:
+    assert "_RUNBOOK_COMPLETE" in responder.type("completion", shell).out
 
 
-def test_a_shell_completes_the_id_of_a_run(desk: Desk) -> None:
-    run = desk.restore().id
+def test_a_shell_completes_the_id_of_a_run(responder: FakeResponder) -> None:
+    run = responder.restore().id
     typed = {"COMP_WORDS": f"runbook status {run[:6]}", "COMP_CWORD": "2", "_RUNBOOK_COMPLETE": "bash_complete"}
     env = {**os.environ, **typed}
     done = subprocess.run([sys.executable, "-m", "runbook"], env=env, capture_output=True, text=True, check=False)
     assert run in done.stdout
 
 
-def test_a_shell_completes_the_nodes_of_the_plan(desk: Desk) -> None:
+def test_a_shell_completes_the_nodes_of_the_plan(responder: FakeResponder) -> None:
     words = f"runbook run {ROOT / 'plans/ha.yaml'} --without m"
     typed = {"COMP_WORDS": words, "COMP_CWORD": "4", "_RUNBOOK_COMPLETE": "bash_complete"}
     env = {**os.environ, **typed}

@@ -20,13 +20,13 @@ from runbook.model.step import Result
 from runbook.runs.directory import all_runs
 from runbook.view.preview import consent
 from tests.bench.cockpit import FULL, USUAL, dead
-from tests.fake.desk import Desk
 from tests.fake.hosts import FakeHosts
-from tests.screens import Terminal
+from tests.fake.responder import FakeResponder
 from tests.support import healthy_cluster
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.question_cases import CASES
+from tests.support.screens import Terminal
 from tests.unit.triage import sketches
 
 pytestmark = pytest.mark.slow
@@ -36,19 +36,19 @@ MANY = [Finding(f"Check{n}", "m2", Severity.WARNS, f"{n}: {LONG}", "read the kub
 
 
 class Responder:
-    """A desk with a terminal of one size."""
+    """A responder with a terminal of one size."""
 
-    def __init__(self, desk: Desk, size: tuple[int, int]) -> None:
-        self.desk, self.size = desk, size
+    def __init__(self, responder: FakeResponder, size: tuple[int, int]) -> None:
+        self.responder, self.size = responder, size
 
     def sees(self, *words: str, code: int = 0) -> str:
         """Type a command, and return the last screen. The progress is left out: it has its own screens."""
-        typed = self.desk.type(*words, code=code)
+        typed = self.responder.type(*words, code=code)
         return self.shown(typed.out + "".join(typed.err.partition("Error: ")[1:]) + "$")
 
     def shown(self, text: str) -> str:
         """Return the last screen after this text, and compare it with its record."""
-        text = text.replace(str(self.desk.home), "/home/ops")
+        text = text.replace(str(self.responder.home), "/home/ops")
         too_long = [line.strip() for line in text.splitlines() if len(line) > self.size[0]]
         assert not [line for line in too_long if " " in line and not line.startswith(PROGRAMS)], "prose wraps"
         terminal = Terminal(*self.size)
@@ -61,19 +61,19 @@ class Responder:
 def you(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Responder]:
     """Paths and durations always have the same length, so that the text always wraps at the same words."""
     with tempfile.TemporaryDirectory(dir="/tmp") as home, monkeypatch.context() as patch:
-        desk = Desk(Path(home), patch)
-        desk.plan_path.rename(Path(home) / "plan.yaml")
+        responder = FakeResponder(Path(home), patch)
+        responder.plan_path.rename(Path(home) / "plan.yaml")
         patch.chdir(home)
         patch.setenv("COLUMNS", str(request.param[0]))
         patch.setenv("LINES", str(request.param[1]))
         everywhere(patch, "runbook.base.text.duration", lambda _: "42 s")
-        yield Responder(desk, request.param)
+        yield Responder(responder, request.param)
 
 
 def test_triage_comes_first_if_a_disk_may_have_newer_data(you):
     unknown = Finding("WhatIsLost", "", Severity.WARNS, "cannot find out what has changed", TRIAGE_FIRST)
-    you.desk.findings["preflight"] = [*(f for f in USUAL if f.check != unknown.check), unknown]
-    printed = you.desk.type("preview", "--check", "plan.yaml").out
+    you.responder.findings["preflight"] = [*(f for f in USUAL if f.check != unknown.check), unknown]
+    printed = you.responder.type("preview", "--check", "plan.yaml").out
     first, second = (line for line in printed.splitlines() if line.startswith("  runbook "))
     assert first == "  runbook triage plan.yaml"
     assert second == "  runbook run plan.yaml"
@@ -84,7 +84,7 @@ def test_a_preview_that_passed(you, more):
     lost = Finding(
         "WhatIsLost", "", Severity.WARNS, "386 objects are gone afterwards", "use a newer snapshot", rank=Rank.DATA
     )
-    you.desk.findings["preflight"] = [*more, *(f for f in USUAL if f.check != lost.check), lost]
+    you.responder.findings["preflight"] = [*more, *(f for f in USUAL if f.check != lost.check), lost]
     screen = you.sees("preview", "--check", "plan.yaml")
     assert "PASSED" in screen
     assert "…" not in screen.partition("PASSED")[2]
@@ -94,7 +94,7 @@ def test_a_preview_that_passed(you, more):
 
 @pytest.mark.parametrize("more", [[], [replace(f, severity=Severity.BLOCKS) for f in MANY]], ids=["one", "many"])
 def test_a_preview_that_was_refused(you, more):
-    you.desk.findings["preflight"] = [*USUAL, FULL, *more]
+    you.responder.findings["preflight"] = [*USUAL, FULL, *more]
     screen = you.sees("preview", "--check", "plan.yaml", code=3)
     assert f"Error: {1 + len(more)} " in screen
     assert f"✗ m3: {FULL.saw}\n" in screen
@@ -102,14 +102,14 @@ def test_a_preview_that_was_refused(you, more):
 
 
 def test_a_run_refused_for_a_dead_host(you):
-    you.desk.findings["preflight"] = dead("m3")
+    you.responder.findings["preflight"] = dead("m3")
     screen = you.sees("run", "plan.yaml", "--yes", code=3)
     assert re.search(r"^Error: .*✗ m3: ", screen, re.MULTILINE)
     assert screen.endswith(" --without m3\n$")
 
 
 def test_a_full_disk(you):
-    you.desk.world.etcdutl_fails = "m3"
+    you.responder.world.etcdutl_fails = "m3"
     screen = you.sees("run", "plan.yaml", "--yes", code=3)
     assert screen.startswith("Error: m3: ")
     assert MAKE_ROOM in " ".join(screen.split())
@@ -118,7 +118,7 @@ def test_a_full_disk(you):
 
 
 def test_the_result(you):
-    you.desk.findings["verify"] = MANY[:6]
+    you.responder.findings["verify"] = MANY[:6]
     screen = you.sees("run", "plan.yaml", "--yes")
     run = all_runs()[0].id
     assert f"{run}: complete" in screen
@@ -142,20 +142,20 @@ def on_kubeadm(you: Responder) -> None:
         "old_addresses": [],
     }
     verified = healthy_cluster.findings(change, group="verify")
-    you.desk.findings["preflight"] = healthy_cluster.findings(CASES["accident"], change)
-    you.desk.findings["verify"] = [replace(f, data=add_ons) if f.check == "WorkByHand" else f for f in verified]
-    warned = {f.check for f in you.desk.findings["preflight"] if f.severity is not Severity.OK}
+    you.responder.findings["preflight"] = healthy_cluster.findings(CASES["accident"], change)
+    you.responder.findings["verify"] = [replace(f, data=add_ons) if f.check == "WorkByHand" else f for f in verified]
+    warned = {f.check for f in you.responder.findings["preflight"] if f.severity is not Severity.OK}
     assert warned == {"ApiAddress", "EtcdVersion", "RestoreNeeded", "WhatIsLost"}
 
 
 @pytest.mark.parametrize("you", [(80, 24)], ids=["80x24"], indirect=True)
 def test_a_whole_preview_has_50_lines_and_explain_has_the_rest(you):
     on_kubeadm(you)
-    short = you.desk.type("preview", "--check", "plan.yaml").out
+    short = you.responder.type("preview", "--check", "plan.yaml").out
     golden(short)
     assert Screen(80).count_rows(short.splitlines()) <= 50
     for more in ("--explain", "--output=json"):
-        whole = you.desk.type("preview", "--check", more, "plan.yaml").out
+        whole = you.responder.type("preview", "--check", more, "plan.yaml").out
         assert all(part in whole and part not in short for part in ("disk-space", "10.0.1.100"))
         assert short.split()[-1] in whole
 
@@ -163,9 +163,9 @@ def test_a_whole_preview_has_50_lines_and_explain_has_the_rest(you):
 @pytest.mark.parametrize("you", [(80, 24)], ids=["80x24"], indirect=True)
 def test_a_whole_result_has_24_lines(you):
     on_kubeadm(you)
-    found = you.desk.findings
+    found = you.responder.findings
     found["preflight"] = [f for f in found["preflight"] if "about" not in f.data]
-    said = you.desk.type("run", "plan.yaml", "--yes").out
+    said = you.responder.type("run", "plan.yaml", "--yes").out
     golden(said)
     assert Screen(80).count_rows(said.splitlines()) <= 24
     assert EndpointAnswers.proves in " ".join(said.split())
@@ -173,22 +173,22 @@ def test_a_whole_result_has_24_lines(you):
 
 @pytest.mark.parametrize("you", [(80, 24), (0, 0)], ids=["terminal", "pipe"], indirect=True)
 def test_a_tall_result_says_everything_once(you):
-    you.desk.findings["verify"] = MANY
-    said = " ".join(you.desk.type("run", "plan.yaml", "--yes").out.split())
+    you.responder.findings["verify"] = MANY
+    said = " ".join(you.responder.type("run", "plan.yaml", "--yes").out.split())
     parts = [f"{all_runs()[0].id}: complete", "You lost:", *(f" {f.saw}" for f in MANY)]
     assert [said.count(part) for part in parts] == [1] * len(parts)
     assert said.index("You lost:") > said.index(MANY[-1].saw)
 
 
 def test_a_result_that_is_not_verified(you):
-    you.desk.findings["verify"] = [*MANY, Finding("NodesReady", "", Severity.BLOCKS, "m2 is not Ready")]
+    you.responder.findings["verify"] = [*MANY, Finding("NodesReady", "", Severity.BLOCKS, "m2 is not Ready")]
     terminal = Terminal(*you.size)
-    terminal.write(you.desk.type("run", "plan.yaml", "--yes", code=7).err + "$")
+    terminal.write(you.responder.type("run", "plan.yaml", "--yes", code=7).err + "$")
     assert re.search(r"^Error: .*\nRead above: .* 12 warnings\nYou lost: ", "\n".join(terminal.lines), re.M | re.S)
 
 
 def test_the_result_after_all_data_was_lost(you):
-    you.desk.findings["preflight"] = [
+    you.responder.findings["preflight"] = [
         *(Finding("DataDirectory", host, Severity.WARNS, "no member", data=NO_OLD_DATA) for host in ("m1", "m2", "m3")),
         Finding("Members", "", Severity.WARNS, "no quorum", data=SETTLED_BY_RESTORE),
         Finding("KubeletObeys", "", Severity.WARNS, "no API server"),
@@ -204,10 +204,10 @@ def test_a_halt_in_the_outage_and_its_status(you):
 
     def power_fails(hosts, actions, key, witness):
         if key.startswith("SwapData."):
-            you.desk.world.hosts["m3"].reachable = False
+            you.responder.world.hosts["m3"].reachable = False
         return act(hosts, actions, key, witness)
 
-    you.desk.patch.setattr(FakeHosts, "act", power_fails)
+    you.responder.patch.setattr(FakeHosts, "act", power_fails)
     for words, code in ((("run", "plan.yaml", "--yes"), 4), (("status",), 0)):
         screen = you.sees(*words, code=code)
         run = all_runs()[0].id
@@ -220,7 +220,7 @@ def test_the_question(you):
     plan = healthy_cluster.PLAN
     source = replace(plan.snapshot, source="file:///srv/etcd.db", path=Path("/srv/etcd.db"))
     plan = replace(plan, snapshot=source, file=Path("plan.yaml"))
-    question = consent.render(plan, healthy_cluster.BOUND, healthy_cluster.findings(CASES["accident"]))
+    question = consent.render(plan, healthy_cluster.RUN_INPUTS, healthy_cluster.findings(CASES["accident"]))
     screen = you.shown(f"{question}\n\nType {plan.name} to continue: ")
     assert "390" in screen
     assert "runbook snapshot diff " in screen

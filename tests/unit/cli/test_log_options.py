@@ -20,7 +20,7 @@ from runbook.hosts.remote_command import log_result
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import Command, Result, Upload
 from runbook.view.progress.plain import PlainView
-from tests.fake.desk import Desk
+from tests.fake.responder import FakeResponder
 from tools import docs
 
 TALK = {"run", "resume", "rollback", "finish", "preview", "adopt", "init", "diagnose"}
@@ -29,8 +29,8 @@ TALK |= {f"snapshot {verb}" for verb in ("save", "verify", "push", "fetch", "lis
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    return Desk(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
+    return FakeResponder(tmp_path, monkeypatch)
 
 
 def test_every_command_that_talks_to_hosts_has_both_options() -> None:
@@ -41,11 +41,11 @@ def test_every_command_that_talks_to_hosts_has_both_options() -> None:
 
 
 @pytest.mark.slow
-def test_the_log_of_a_whole_run(desk: Desk) -> None:
-    file = desk.home / "log"
+def test_the_log_of_a_whole_run(responder: FakeResponder) -> None:
+    file = responder.home / "log"
     old = os.umask(0)
     try:
-        typed = desk.type("run", str(desk.plan_path), "--yes", "--verbose", "--log-file", str(file))
+        typed = responder.type("run", str(responder.plan_path), "--yes", "--verbose", "--log-file", str(file))
     finally:
         os.umask(old)
     lines = [json.loads(line) for line in file.read_text().splitlines()]
@@ -57,11 +57,11 @@ def test_the_log_of_a_whole_run(desk: Desk) -> None:
     assert debug_log.logger() is debug_log._SILENT
 
 
-def test_the_error_is_the_last_line(desk: Desk) -> None:
-    desk.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full", "make room")]
-    file = desk.home / "log"
+def test_the_error_is_the_last_line(responder: FakeResponder) -> None:
+    responder.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full", "make room")]
+    file = responder.home / "log"
     file.write_text("kept\n")
-    desk.type("run", str(desk.plan_path), "--yes", "--log-file", str(file), code=3)
+    responder.type("run", str(responder.plan_path), "--yes", "--log-file", str(file), code=3)
     first, *_, last = file.read_text().splitlines()
     assert first == "kept"
     assert json.loads(last)["exit_code"] == 3
@@ -69,8 +69,8 @@ def test_the_error_is_the_last_line(desk: Desk) -> None:
 
 @pytest.mark.parametrize("file", ["/dev/full", "/no/such/directory/log", "/proc/version"])
 @pytest.mark.slow
-def test_a_log_that_cannot_be_written_stops_nothing(desk: Desk, file: str) -> None:
-    assert "complete" in desk.type("run", str(desk.plan_path), "--yes", "--log-file", file).out
+def test_a_log_that_cannot_be_written_stops_nothing(responder: FakeResponder, file: str) -> None:
+    assert "complete" in responder.type("run", str(responder.plan_path), "--yes", "--log-file", file).out
 
 
 def test_commands_are_logged_without_secrets_and_without_long_output() -> None:

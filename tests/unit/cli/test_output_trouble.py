@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from tests.fake.desk import Desk
+from tests.fake.responder import FakeResponder
 
 pytestmark = pytest.mark.slow
 
@@ -21,8 +21,8 @@ PLAN = Path(__file__).parents[3] / "plans/ha.yaml"
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    return Desk(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
+    return FakeResponder(tmp_path, monkeypatch)
 
 
 # Wrong command lines.
@@ -39,18 +39,20 @@ WRONG = {
 
 @pytest.mark.parametrize("case", WRONG)
 @pytest.mark.parametrize("option", [("--output", "json"), ("--output=json",)], ids=["two words", "one word"])
-def test_a_wrong_command_line_is_an_error_like_any_other(desk: Desk, case: str, option: tuple[str, ...]) -> None:
+def test_a_wrong_command_line_is_an_error_like_any_other(
+    responder: FakeResponder, case: str, option: tuple[str, ...]
+) -> None:
     words = WRONG[case]
-    *before, found = [json.loads(line) for line in desk.type(*words, *option, code=2).out.splitlines()]
+    *before, found = [json.loads(line) for line in responder.type(*words, *option, code=2).out.splitlines()]
     assert [line["event"] for line in before] == (["format"] if words[0] in ("run", "resume", "rollback") else [])
     assert (found["event"], found["reference"], found["exit_code"]) == ("result", "wrong-usage", 2)
     assert found["next"][0].endswith(" --help")
-    other = json.loads(desk.type("status", "none", "--output", "json", code=2).out)
+    other = json.loads(responder.type("status", "none", "--output", "json", code=2).out)
     assert set(found) == set(other)
 
 
-def test_people_see_the_usage_and_no_json(desk: Desk) -> None:
-    typed = desk.type("run", "--output", "jsonl", code=2)
+def test_people_see_the_usage_and_no_json(responder: FakeResponder) -> None:
+    typed = responder.type("run", "--output", "jsonl", code=2)
     assert typed.out == ""
     assert typed.err.startswith("Usage: runbook run [OPTIONS] PLAN\n")
     assert re.search(r"^Reference: +wrong-usage$", typed.err, re.MULTILINE)
@@ -139,13 +141,13 @@ def test_a_bug_on_a_full_disk_is_still_shown(tmp_path: Path) -> None:
     assert b"crash-" not in done.stderr
 
 
-def test_a_bug_during_a_run_leaves_a_report_too(desk: Desk) -> None:
+def test_a_bug_during_a_run_leaves_a_report_too(responder: FakeResponder) -> None:
     def broken(_: object) -> None:
         raise RuntimeError("token: hunter22")
 
-    desk.patch.setattr("runbook.engine.engine.Engine.run_forward", broken)
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=1)
-    (report,) = (desk.home / "state").glob("crash-*.log")
+    responder.patch.setattr("runbook.engine.engine.Engine.run_forward", broken)
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=1)
+    (report,) = (responder.home / "state").glob("crash-*.log")
     assert str(report) in typed.err
     assert "RuntimeError" in report.read_text()
     assert "hunter22" not in report.read_text() + typed.err

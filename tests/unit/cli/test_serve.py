@@ -11,12 +11,12 @@ from urllib.request import HTTPCookieProcessor, build_opener
 
 import pytest
 
-from tests.fake.desk import Desk
+from tests.fake.responder import FakeResponder
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    return Desk(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
+    return FakeResponder(tmp_path, monkeypatch)
 
 
 @pytest.mark.parametrize(
@@ -32,21 +32,23 @@ def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
 )
 @pytest.mark.slow
 def test_other_machines_read_the_page_only_over_tls_or_if_somebody_says_so(
-    desk: Desk, options: str, reference: str
+    responder: FakeResponder, options: str, reference: str
 ) -> None:
-    run = desk.restore()
-    assert f"Reference:     {reference}\n" in desk.type("serve", run.id, *options.split(), code=2).err
+    run = responder.restore()
+    assert f"Reference:     {reference}\n" in responder.type("serve", run.id, *options.split(), code=2).err
 
 
-def test_without_a_run_there_is_no_page(desk: Desk) -> None:
-    assert "no-run-known" in desk.type("serve", code=2).err
+def test_without_a_run_there_is_no_page(responder: FakeResponder) -> None:
+    assert "no-run-known" in responder.type("serve", code=2).err
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("end", [signal.SIGINT, signal.SIGTERM])
 @pytest.mark.parametrize("options", ["", "--listen 0.0.0.0 --insecure --name 127.0.0.1"])
-def test_the_printed_url_opens_the_page_and_ctrl_c_ends_it(desk: Desk, end: signal.Signals, options: str) -> None:
-    run = desk.restore()
+def test_the_printed_url_opens_the_page_and_ctrl_c_ends_it(
+    responder: FakeResponder, end: signal.Signals, options: str
+) -> None:
+    run = responder.restore()
     argv = [sys.executable, "-m", "runbook", "serve", "--output", "json", *options.split()]
     with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as served:
         assert served.stdout

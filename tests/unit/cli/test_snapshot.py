@@ -32,7 +32,7 @@ KEY = str(IDENTITY.to_public())
 GOOD = snapshot(keyspace([(n, b"/registry/pods/default/p%d" % n, os.urandom(300)) for n in range(1, 400)]))
 
 
-class Desk:
+class BackupResponder:
     """A directory with a store, a backup plan and an identity in it."""
 
     def __init__(self, home: Path) -> None:
@@ -77,8 +77,8 @@ class Desk:
 
 
 @pytest.fixture
-def desk(tmp_path: Path) -> Desk:
-    return Desk(tmp_path)
+def responder(tmp_path: Path) -> BackupResponder:
+    return BackupResponder(tmp_path)
 
 
 def damage(path: Path) -> None:
@@ -88,93 +88,97 @@ def damage(path: Path) -> None:
 
 
 @pytest.mark.parametrize("command", ["verify", "fetch"])
-def test_what_is_found_damaged_is_no_longer_the_newest_nor_kept_in_a_good_ones_place(desk: Desk, command: str) -> None:
-    old, new = desk.put(days=2), desk.put()
-    damage(desk.store.path / new.name)
-    assert desk.json("list", desk.plan)["newest"] == new.name
-    desk.type(command, f"{desk.store.url}/{new.name}", code=3)
-    listed = desk.json("list", desk.plan)
+def test_what_is_found_damaged_is_no_longer_the_newest_nor_kept_in_a_good_ones_place(
+    responder: BackupResponder, command: str
+) -> None:
+    old, new = responder.put(days=2), responder.put()
+    damage(responder.store.path / new.name)
+    assert responder.json("list", responder.plan)["newest"] == new.name
+    responder.type(command, f"{responder.store.url}/{new.name}", code=3)
+    listed = responder.json("list", responder.plan)
     assert listed["newest"] == old.name
     assert [s["good"] for s in listed["snapshots"]] == [True, False]
-    desk.write(keep={"last": 1, "daily": 0, "weekly": 0, "monthly": 0})
-    pruned = desk.json("prune", desk.plan, "--dry-run")
+    responder.write(keep={"last": 1, "daily": 0, "weekly": 0, "monthly": 0})
+    pruned = responder.json("prune", responder.plan, "--dry-run")
     assert old.name in [v["name"] for v in pruned["kept"]]
-    assert desk.json("verify", f"{desk.store.url}?latest=verified")["name"] == old.name
+    assert responder.json("verify", f"{responder.store.url}?latest=verified")["name"] == old.name
 
 
 @pytest.mark.parametrize(("last", "hours"), [(1, 0), (2, 2)], ids=["the only one", "an old mark"])
-def test_prune_does_not_leave_only_damaged_snapshots(desk: Desk, last: int, hours: int) -> None:
-    old, newer = desk.put(days=5), [desk.put(days=days) for days in range(last)]
+def test_prune_does_not_leave_only_damaged_snapshots(responder: BackupResponder, last: int, hours: int) -> None:
+    old, newer = responder.put(days=5), [responder.put(days=days) for days in range(last)]
     for sidecar in newer:
-        damage(desk.store.path / sidecar.name)
+        damage(responder.store.path / sidecar.name)
         aged = replace(sidecar, verified=rfc3339(datetime.now(UTC) - timedelta(hours=hours)))
-        desk.store.write(sidecar.name + SUFFIX, [aged.to_json().encode()], overwrite=True)
-    desk.write(keep={"last": last, "daily": 0, "weekly": 0, "monthly": 0})
-    progress, _, error = desk.type("prune", desk.plan, "--yes", code=3).stderr.partition("Error: ")
+        responder.store.write(sidecar.name + SUFFIX, [aged.to_json().encode()], overwrite=True)
+    responder.write(keep={"last": last, "daily": 0, "weekly": 0, "monthly": 0})
+    progress, _, error = responder.type("prune", responder.plan, "--yes", code=3).stderr.partition("Error: ")
     assert newer[0].name in progress
     assert newer[0].name in error
-    assert desk.json("list", desk.plan)["newest"] != newer[0].name
-    assert desk.json("prune", desk.plan, "--yes")["removed"] == []
+    assert responder.json("list", responder.plan)["newest"] != newer[0].name
+    assert responder.json("prune", responder.plan, "--yes")["removed"] == []
     for _ in range(last):
-        desk.put()
-    assert old.name in desk.json("prune", desk.plan, "--yes")["removed"]
+        responder.put()
+    assert old.name in responder.json("prune", responder.plan, "--yes")["removed"]
 
 
-def test_a_bad_destination_is_not_blamed_on_the_snapshot(desk: Desk) -> None:
-    told = desk.put()
-    done = desk.type("fetch", desk.store.url, "-o", "missing/etcd.db", "--output=json", code=2)
+def test_a_bad_destination_is_not_blamed_on_the_snapshot(responder: BackupResponder) -> None:
+    told = responder.put()
+    done = responder.type("fetch", responder.store.url, "-o", "missing/etcd.db", "--output=json", code=2)
     assert json.loads(done.stdout)["reference"] == "file-unwritable"
     assert "cannot write missing/etcd.db" in done.stderr
-    assert desk.json("list", desk.plan)["newest"] == told.name
+    assert responder.json("list", responder.plan)["newest"] == told.name
 
 
-def test_the_advice_for_a_stores_url_lists_that_store(desk: Desk) -> None:
-    damage(desk.store.path / desk.put().name)
-    done = desk.type("verify", desk.store.url, "--output=json", code=3)
-    assert json.loads(done.stdout)["next"] == [f"runbook snapshot list {desk.store.url}"]
+def test_the_advice_for_a_stores_url_lists_that_store(responder: BackupResponder) -> None:
+    damage(responder.store.path / responder.put().name)
+    done = responder.type("verify", responder.store.url, "--output=json", code=3)
+    assert json.loads(done.stdout)["next"] == [f"runbook snapshot list {responder.store.url}"]
 
 
-def test_a_wrong_key_says_nothing_of_the_snapshot(desk: Desk) -> None:
-    told = desk.put()
-    other = desk.home / "other.txt"
+def test_a_wrong_key_says_nothing_of_the_snapshot(responder: BackupResponder) -> None:
+    told = responder.put()
+    other = responder.home / "other.txt"
     other.write_text(f"{pyrage.x25519.Identity.generate()}\n")
-    done = desk.type("verify", f"{desk.store.url}/{told.name}", "--identity-file", other, code=3)
+    done = responder.type("verify", f"{responder.store.url}/{told.name}", "--identity-file", other, code=3)
     other.unlink()
     golden(lines_with(done.stderr, "Error: ").replace(told.name, "<NAME>").rpartition(": ")[0])
     assert "export RUNBOOK_AGE_IDENTITY=FILE" in done.stderr
-    assert desk.json("list", desk.plan)["newest"] == told.name
+    assert responder.json("list", responder.plan)["newest"] == told.name
 
 
-def test_what_was_never_verified_is_so_once_it_is_proven(desk: Desk) -> None:
-    told = desk.put()
-    path = desk.store.path / (told.name + SUFFIX)
+def test_what_was_never_verified_is_so_once_it_is_proven(responder: BackupResponder) -> None:
+    told = responder.put()
+    path = responder.store.path / (told.name + SUFFIX)
     path.write_text(json.dumps(json.loads(path.read_text()) | {"verified": ""}))
-    assert desk.json("list", desk.plan)["newest"] is None
-    desk.type("verify", f"{desk.store.url}/{told.name}")
-    assert desk.json("list", desk.plan)["newest"] == told.name
+    assert responder.json("list", responder.plan)["newest"] is None
+    responder.type("verify", f"{responder.store.url}/{told.name}")
+    assert responder.json("list", responder.plan)["newest"] == told.name
 
 
-def test_in_one_place_each_plan_has_its_own_newest(desk: Desk) -> None:
-    mine, other = desk.put(days=30), desk.put(cluster="prod-eu1")
-    listed = desk.json("list", desk.plan)
+def test_in_one_place_each_plan_has_its_own_newest(responder: BackupResponder) -> None:
+    mine, other = responder.put(days=30), responder.put(cluster="prod-eu1")
+    listed = responder.json("list", responder.plan)
     assert listed["newest"] == mine.name
     golden(*listed["warnings"])
     assert other.name in [s["name"] for s in listed["snapshots"]]
-    proof = desk.json("verify", f"{desk.store.url}?latest=verified", "--plan", desk.plan)
+    proof = responder.json("verify", f"{responder.store.url}?latest=verified", "--plan", responder.plan)
     assert proof["name"] == mine.name
-    refused = desk.type("verify", f"{desk.store.url}?latest=verified", code=3)
+    refused = responder.type("verify", f"{responder.store.url}?latest=verified", code=3)
     assert re.search(r" 2 \w+: prod, prod-eu1", refused.stderr)
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM, signal.SIGHUP, signal.SIGINT])
-def test_no_part_of_a_plain_snapshot_stays_whatever_ends_a_fetch(desk: Desk, how: signal.Signals) -> None:
+def test_no_part_of_a_plain_snapshot_stays_whatever_ends_a_fetch(
+    responder: BackupResponder, how: signal.Signals
+) -> None:
     """The store is a pipe's end, so that it stops half-way."""
-    told = desk.put()
-    path = desk.store.path / told.name
+    told = responder.put()
+    path = responder.store.path / told.name
     data = path.read_bytes()
     path.unlink()
     os.mkfifo(path)
-    process = desk.popen("fetch", f"{desk.store.url}/{told.name}")
+    process = responder.popen("fetch", f"{responder.store.url}/{told.name}")
     with path.open("wb") as end:
         end.write(data[: len(data) // 2])
         end.flush()
@@ -185,26 +189,26 @@ def test_no_part_of_a_plain_snapshot_stays_whatever_ends_a_fetch(desk: Desk, how
         process.send_signal(how)
         process.communicate(timeout=20)
     assert process.returncode in (-how, 130)
-    assert desk.left() == []
+    assert responder.left() == []
 
 
-def test_a_fetched_one_has_its_name_only_once_it_is_whole(desk: Desk) -> None:
-    told = desk.put()
-    done = desk.json("fetch", f"{desk.store.url}/{told.name}")
-    plain = desk.home / told.name.removesuffix(".zst.age")
+def test_a_fetched_one_has_its_name_only_once_it_is_whole(responder: BackupResponder) -> None:
+    told = responder.put()
+    done = responder.json("fetch", f"{responder.store.url}/{told.name}")
+    plain = responder.home / told.name.removesuffix(".zst.age")
     assert done["file"] == plain.name
     assert plain.read_bytes() == GOOD
     assert plain.stat().st_mode & 0o777 == 0o600
-    desk.type("fetch", f"{desk.store.url}/{told.name}", code=2)
+    responder.type("fetch", f"{responder.store.url}/{told.name}", code=2)
     plain.unlink()
-    damage(desk.store.path / told.name)
-    desk.type("fetch", f"{desk.store.url}/{told.name}", code=3)
-    assert desk.left() == []
+    damage(responder.store.path / told.name)
+    responder.type("fetch", f"{responder.store.url}/{told.name}", code=3)
+    assert responder.left() == []
 
 
-def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(desk: Desk) -> None:
-    told = desk.put()
-    path = desk.store.path / (told.name + SUFFIX)
+def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(responder: BackupResponder) -> None:
+    told = responder.put()
+    path = responder.store.path / (told.name + SUFFIX)
     path.write_text(json.dumps(json.loads(path.read_text()) | {"verified": "2026-01-01T00:00:00Z"}))
     subprocess.run(["chattr", "+i", str(path)], check=False)
     try:
@@ -214,7 +218,7 @@ def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(desk: Desk) 
     else:
         pytest.skip("no immutable files on this file system")
     try:
-        done = desk.type("verify", f"{desk.store.url}/{told.name}")
+        done = responder.type("verify", f"{responder.store.url}/{told.name}")
     finally:
         subprocess.run(["chattr", "-i", str(path)], check=True)
     warning = next(line for line in done.stderr.splitlines() if told.name + SUFFIX in line).partition(told.name)[0]
@@ -231,27 +235,27 @@ def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(desk: Desk) 
     ],
     ids=["deep", "year-1", "binary", "unclosed"],
 )
-def test_one_odd_sidecar_ends_nothing(desk: Desk, text: str) -> None:
-    good = desk.put()
-    odd = desk.put(days=1)
-    path = desk.store.path / (odd.name + SUFFIX)
+def test_one_odd_sidecar_ends_nothing(responder: BackupResponder, text: str) -> None:
+    good = responder.put()
+    odd = responder.put(days=1)
+    path = responder.store.path / (odd.name + SUFFIX)
     if text.startswith("{"):
         path.write_text(json.dumps(json.loads(path.read_text()) | json.loads(text)))
     else:
         path.write_text(text)
-    listed = desk.json("list", desk.plan)
+    listed = responder.json("list", responder.plan)
     assert listed["newest"] == good.name
     golden(next(s["why"] for s in listed["snapshots"] if s["name"] == odd.name).partition(":")[0])
-    desk.type("prune", desk.plan, "--dry-run")
-    assert desk.json("verify", f"{desk.store.url}?latest=verified")["name"] == good.name
+    responder.type("prune", responder.plan, "--dry-run")
+    assert responder.json("verify", f"{responder.store.url}?latest=verified")["name"] == good.name
 
 
-def test_a_cluster_s_name_in_a_sidecar_cannot_steer_a_terminal(desk: Desk) -> None:
-    told = desk.put()
-    path = desk.store.path / (told.name + SUFFIX)
+def test_a_cluster_s_name_in_a_sidecar_cannot_steer_a_terminal(responder: BackupResponder) -> None:
+    told = responder.put()
+    path = responder.store.path / (told.name + SUFFIX)
     path.write_text(json.dumps(json.loads(path.read_text()) | {"cluster": "\x1b[2Jx"}))
-    assert "\x1b" not in desk.type("list", desk.plan).stdout
-    assert desk.json("list", desk.plan)["newest"] is None
+    assert "\x1b" not in responder.type("list", responder.plan).stdout
+    assert responder.json("list", responder.plan)["newest"] is None
 
 
 @pytest.mark.parametrize(
@@ -264,25 +268,25 @@ def test_a_cluster_s_name_in_a_sidecar_cannot_steer_a_terminal(desk: Desk) -> No
         ("push", "PLAIN", "STORE", "--name", "prod", "--recipient", "AGE-SECRET-KEY-1SECRETKEY"),
     ],
 )
-def test_no_secret_that_was_mistyped_is_repeated(desk: Desk, words: tuple[str, ...]) -> None:
-    plain = desk.home / "state.db"
+def test_no_secret_that_was_mistyped_is_repeated(responder: BackupResponder, words: tuple[str, ...]) -> None:
+    plain = responder.home / "state.db"
     plain.write_bytes(GOOD)
-    given = [str(plain) if w == "PLAIN" else desk.store.url if w == "STORE" else w for w in words]
-    process = desk.popen(*given)
+    given = [str(plain) if w == "PLAIN" else responder.store.url if w == "STORE" else w for w in words]
+    process = responder.popen(*given)
     out, err = process.communicate(timeout=60)
     assert process.returncode in (2, 3)
     assert "SECRETKEY" not in out + err
-    assert os.listdir(desk.store.path) == []
+    assert os.listdir(responder.store.path) == []
 
 
-def test_metrics_tell_of_a_store_that_cannot_even_be_opened(desk: Desk) -> None:
-    metrics = desk.home / "store" / "metrics"
+def test_metrics_tell_of_a_store_that_cannot_even_be_opened(responder: BackupResponder) -> None:
+    metrics = responder.home / "store" / "metrics"
     metrics.mkdir()
-    desk.write(metrics=str(metrics), store={"url": "s3://bucket/x"})
+    responder.write(metrics=str(metrics), store={"url": "s3://bucket/x"})
     os.environ.pop("AWS_PROFILE", None)
     process = subprocess.run(
-        [sys.executable, "-m", "runbook", "snapshot", "save", str(desk.plan)],
-        env={**os.environ, "AWS_PROFILE": "nobody", "HOME": str(desk.home)},
+        [sys.executable, "-m", "runbook", "snapshot", "save", str(responder.plan)],
+        env={**os.environ, "AWS_PROFILE": "nobody", "HOME": str(responder.home)},
         capture_output=True,
         text=True,
         timeout=60,
@@ -293,34 +297,34 @@ def test_metrics_tell_of_a_store_that_cannot_even_be_opened(desk: Desk) -> None:
     assert 'runbook_snapshot_last_run_success{cluster="prod"} 0\n' in text
 
 
-def test_whatever_is_to_be_typed_is_quoted(desk: Desk) -> None:
-    desk.store.path.rmdir()
-    done = desk.type("save", desk.plan, code=3)
-    assert f"runbook snapshot list '{desk.plan}'" in done.stderr
+def test_whatever_is_to_be_typed_is_quoted(responder: BackupResponder) -> None:
+    responder.store.path.rmdir()
+    done = responder.type("save", responder.plan, code=3)
+    assert f"runbook snapshot list '{responder.plan}'" in done.stderr
 
 
-def test_an_orphaned_sidecar_alone_is_asked_about_by_its_name(desk: Desk) -> None:
-    told = desk.put()
-    kept = desk.put()
-    (desk.store.path / told.name).unlink()
-    warned = desk.type("list", desk.plan).stderr
+def test_an_orphaned_sidecar_alone_is_asked_about_by_its_name(responder: BackupResponder) -> None:
+    told = responder.put()
+    kept = responder.put()
+    (responder.store.path / told.name).unlink()
+    warned = responder.type("list", responder.plan).stderr
     assert told.name in warned
     golden(warned.replace(told.name, "<NAME>"))
-    desk.type("prune", desk.plan, code=2)
-    desk.type("prune", desk.plan, "--yes")
-    assert sorted(os.listdir(desk.store.path)) == [kept.name, kept.name + SUFFIX]
+    responder.type("prune", responder.plan, code=2)
+    responder.type("prune", responder.plan, "--yes")
+    assert sorted(os.listdir(responder.store.path)) == [kept.name, kept.name + SUFFIX]
 
 
-def test_what_a_pushed_file_does_not_tell_is_left_open(desk: Desk) -> None:
+def test_what_a_pushed_file_does_not_tell_is_left_open(responder: BackupResponder) -> None:
     """The cluster version that stands in it (3.5.0) is not the version of the member's program (3.5.16)."""
-    made = desk.json("push", SAMPLE, desk.plan)
+    made = responder.json("push", SAMPLE, responder.plan)
     assert (made["etcd"], made["kubernetes"], made["member"]) == ("", "", "")
     assert (made["revision"], made["cluster"]) == (51, "prod")
 
 
-def test_a_push_tries_the_store_before_it_proves_a_file_that_may_be_large(desk: Desk) -> None:
-    desk.store.path.rmdir()
-    done = desk.type("push", SAMPLE, desk.plan, code=3)
-    assert f" -ld {desk.store.path}" in done.stderr
+def test_a_push_tries_the_store_before_it_proves_a_file_that_may_be_large(responder: BackupResponder) -> None:
+    responder.store.path.rmdir()
+    done = responder.type("push", SAMPLE, responder.plan, code=3)
+    assert f" -ld {responder.store.path}" in done.stderr
     golden(done.stderr.splitlines()[0])
-    assert not desk.store.path.exists()
+    assert not responder.store.path.exists()

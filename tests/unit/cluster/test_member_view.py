@@ -9,10 +9,10 @@ import pytest
 
 from runbook.cluster import member_view
 from runbook.model.step import Result, Target
-from tests.fake.sessions import BOUND, plan
+from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support.golden import golden
-from tests.support.healthy_cluster import BOUND as HERE
 from tests.support.healthy_cluster import PLAN, hash_json
+from tests.support.healthy_cluster import RUN_INPUTS as HERE
 
 
 def status(target: Target, *names: str, cluster: int = 0, twice: bool = False) -> Result:
@@ -30,7 +30,7 @@ def status(target: Target, *names: str, cluster: int = 0, twice: bool = False) -
 def test_who_does_not_answer_is_named() -> None:
     """A member that was never started has published no client URL: etcdctl does not ask it, and is content."""
     whole = plan(3)
-    target = Target(whole, BOUND, whole.nodes[0])
+    target = Target(whole, RUN_INPUTS, whole.nodes[0])
     assert member_view.judge_endpoints(target, status(target, "m1", "m2", "m3")) == ""
     one, two = (member_view.judge_endpoints(target, status(target, *names)) for names in (["m1", "m2"], ["m2"]))
     assert one.endswith(" m3")
@@ -41,7 +41,7 @@ def test_who_does_not_answer_is_named() -> None:
 def test_what_is_not_of_the_restored_cluster_is_told_by_its_ids() -> None:
     """As many clusters as hosts, each of one member with the planned id; or one member on two URLs."""
     whole = plan(3)
-    target = Target(whole, BOUND, whole.nodes[0])
+    target = Target(whole, RUN_INPUTS, whole.nodes[0])
     found = [
         member_view.judge_endpoints(target, s)
         for s in (status(target, "m1", cluster=7), status(target, "m1", "m2", twice=True))
@@ -53,7 +53,7 @@ def test_what_is_not_of_the_restored_cluster_is_told_by_its_ids() -> None:
 def test_a_member_may_advertise_several_urls() -> None:
     """Each of them is an endpoint of ``--cluster``; one that answers is enough."""
     whole = plan(3)
-    target = Target(whole, BOUND, whole.nodes[0])
+    target = Target(whole, RUN_INPUTS, whole.nodes[0])
     seen = status(target, "m1", "m2", "m3", twice=True)
     assert member_view.judge_endpoints(target, seen) == ""
     assert member_view.judge_endpoints(target, replace(seen, code=1, err="Failed to get the status of endpoint")) == ""

@@ -18,7 +18,7 @@ from runbook.base.untrusted import ParseError
 from runbook.cluster import certificates, kubernetes
 from runbook.cluster import etcd as parse
 from runbook.supervisors.static_pods import crictl, pod_manifest
-from tests.examples import examples
+from tests.support.examples import examples
 from tests.support.golden import golden
 from tests.support.healthy_cluster import certificate
 

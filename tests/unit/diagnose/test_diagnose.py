@@ -28,10 +28,10 @@ from runbook.diagnose.archive import Archive
 from runbook.diagnose.manifest import ArchiveContents
 from runbook.model.plan import Worker
 from runbook.model.step import Command, Result, RunInputs, Target
-from tests.fake.desk import Desk
+from tests.fake.responder import FakeResponder
 from tests.fake.sessions import plan
 from tests.support.golden import golden
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.slow
 LISTED = {
@@ -71,16 +71,16 @@ def well(name: str, number: int, command: Command) -> Result:
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    made = Desk(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
+    made = FakeResponder(tmp_path, monkeypatch)
     monkeypatch.chdir(tmp_path)
     answering(made, well)
     return made
 
 
-def answering(desk: Desk, answer: Answering) -> Hosts:
+def answering(responder: FakeResponder, answer: Answering) -> Hosts:
     hosts = Hosts(answer)
-    desk.patch.setattr("runbook.diagnose.collect.host_connector", lambda plan, claim: lambda inputs: hosts)
+    responder.patch.setattr("runbook.diagnose.collect.host_connector", lambda plan, claim: lambda inputs: hosts)
     return hosts
 
 
@@ -92,15 +92,15 @@ def unpacked(path: Path) -> dict[str, str]:
         return {m.name: tar.extractfile(m).read().decode() for m in tar.getmembers()}  # type: ignore[union-attr]
 
 
-def diagnosed(desk: Desk, *words: str) -> tuple[dict[str, str], dict[str, Any], str]:
+def diagnosed(responder: FakeResponder, *words: str) -> tuple[dict[str, str], dict[str, Any], str]:
     """The files, the manifest, and what was printed."""
-    typed = desk.type("diagnose", *words, "-o", str(desk.home / "x.tar.zst"))
-    files = {name.removeprefix("x/"): text for name, text in unpacked(desk.home / "x.tar.zst").items()}
+    typed = responder.type("diagnose", *words, "-o", str(responder.home / "x.tar.zst"))
+    files = {name.removeprefix("x/"): text for name, text in unpacked(responder.home / "x.tar.zst").items()}
     return files, json.loads(files["MANIFEST.json"]), typed.out
 
 
-def left_over(desk: Desk) -> list[str]:
-    return [p.name for p in desk.home.iterdir() if "diagnose" in p.name or p.suffix in (".part", ".zst")]
+def left_over(responder: FakeResponder) -> list[str]:
+    return [p.name for p in responder.home.iterdir() if "diagnose" in p.name or p.suffix in (".part", ".zst")]
 
 
 # What is in it.
@@ -116,8 +116,8 @@ def counts(out: str) -> list[str]:
     return [word for word in summary(out).split() if word.isdecimal()][:3]
 
 
-def test_everything_is_in_it_by_names_that_never_change(desk: Desk) -> None:
-    files, manifest, out = diagnosed(desk, str(desk.plan_path))
+def test_everything_is_in_it_by_names_that_never_change(responder: FakeResponder) -> None:
+    files, manifest, out = diagnosed(responder, str(responder.plan_path))
     hosts = {f"hosts/{host}/{topic}.txt" for host in ("m1", "m2", "m3") for topic in LISTED}
     assert set(files) == {*hosts, "plan.yaml", "facts.json", "MANIFEST.json", "README.txt"}
     lines = files["hosts/m2/etcd-members.txt"].splitlines()
@@ -134,70 +134,72 @@ def test_everything_is_in_it_by_names_that_never_change(desk: Desk) -> None:
     assert "Missing:       nothing" in out
 
 
-def test_triage_reads_its_facts_and_knows_of_a_silent_host(desk: Desk) -> None:
-    answering(desk, lambda name, *more: Result(None, err="no route") if name == "m2" else well(name, *more))
-    (desk.home / "facts.json").write_text(diagnosed(desk, str(desk.plan_path))[0]["facts.json"])
-    report = json.loads(desk.type("triage", "--facts", "facts.json", "--output", "json").out)
+def test_triage_reads_its_facts_and_knows_of_a_silent_host(responder: FakeResponder) -> None:
+    answering(responder, lambda name, *more: Result(None, err="no route") if name == "m2" else well(name, *more))
+    (responder.home / "facts.json").write_text(diagnosed(responder, str(responder.plan_path))[0]["facts.json"])
+    report = json.loads(responder.type("triage", "--facts", "facts.json", "--output", "json").out)
     assert ("host-silent", "m2") in [(one["id"], one["host"]) for one in report["problems"]]
     assert report["recommended"] not in ("nothing", "survivor", "snapshot")
 
 
 @pytest.mark.parametrize("option", ["--host", "--jump"])
-def test_a_plan_has_its_own_hosts_and_login(desk: Desk, option: str) -> None:
-    desk.type("diagnose", str(desk.plan_path), option, "cp1.invalid", code=2)
+def test_a_plan_has_its_own_hosts_and_login(responder: FakeResponder, option: str) -> None:
+    responder.type("diagnose", str(responder.plan_path), option, "cp1.invalid", code=2)
 
 
-def test_it_is_private_and_has_a_name_by_itself(desk: Desk) -> None:
+def test_it_is_private_and_has_a_name_by_itself(responder: FakeResponder) -> None:
     old = os.umask(0)
     try:
-        typed = desk.type("diagnose", str(desk.plan_path))
+        typed = responder.type("diagnose", str(responder.plan_path))
     finally:
         os.umask(old)
-    (made,) = desk.home.glob("*.tar.zst")
+    (made,) = responder.home.glob("*.tar.zst")
     assert stat.S_IMODE(made.stat().st_mode) == 0o600
     assert made.name.startswith("fake-diagnose-2")
     assert typed.out.startswith(f"{made.name}: ")
     assert all(name.startswith(f"{made.name.removesuffix('.tar.zst')}/") for name in unpacked(made))
     next_ = f"tar --zstd -xOf {made.name} {made.name.removesuffix('.tar.zst')}/README.txt"
     assert typed.out.splitlines()[-1] == f"  {next_}"
-    assert left_over(desk) == [made.name]
+    assert left_over(responder) == [made.name]
 
 
-def test_a_run_brings_its_journal_and_report(desk: Desk) -> None:
-    run = desk.restore()
-    files, manifest, out = diagnosed(desk, run.id)
+def test_a_run_brings_its_journal_and_report(responder: FakeResponder) -> None:
+    run = responder.restore()
+    files, manifest, out = diagnosed(responder, run.id)
     assert files["run/journal.jsonl"].encode() == run.journal_path.read_bytes(), "nothing in it was to be masked"
     assert files["run/plan.yaml"].encode() == run.plan_path.read_bytes()
-    assert files["run/report.md"] == desk.type("report", run.id).out.removesuffix("\n")
+    assert files["run/report.md"] == responder.type("report", run.id).out.removesuffix("\n")
     assert run.id in files["run/status.txt"]
     assert "run/debug.log" in files
     assert manifest["run"] == run.id
     assert run.id in summary(out)
     assert (
         run.id
-        in questions.list_topics(Target(desk.plan, RunInputs(run.id), desk.plan.nodes[0]))[2].command.unmasked_argv()
+        in questions.list_topics(Target(responder.plan, RunInputs(run.id), responder.plan.nodes[0]))[
+            2
+        ].command.unmasked_argv()
     )
 
 
 @pytest.mark.parametrize("how", ["nothing", "prefix", "plan"])
-def test_the_run_that_is_meant(desk: Desk, how: str) -> None:
-    run = desk.restore()
-    words = {"nothing": [], "prefix": [run.id[:20]], "plan": [str(desk.plan_path)]}[how]
-    files, manifest, _ = diagnosed(desk, *words)
+def test_the_run_that_is_meant(responder: FakeResponder, how: str) -> None:
+    run = responder.restore()
+    words = {"nothing": [], "prefix": [run.id[:20]], "plan": [str(responder.plan_path)]}[how]
+    files, manifest, _ = diagnosed(responder, *words)
     assert manifest["run"] == run.id
     assert ("plan.yaml" in files) == (how == "plan")
 
 
-def test_a_closed_run_of_the_plan_stays_out(desk: Desk) -> None:
-    run = desk.restore()
-    desk.type("finish", run.id, "--yes")
-    assert diagnosed(desk, str(desk.plan_path))[1]["run"] == ""
+def test_a_closed_run_of_the_plan_stays_out(responder: FakeResponder) -> None:
+    run = responder.restore()
+    responder.type("finish", run.id, "--yes")
+    assert diagnosed(responder, str(responder.plan_path))[1]["run"] == ""
 
 
-def test_the_run_that_is_part_way_is_meant_before_one_that_is_not(desk: Desk) -> None:
-    desk.restore()
-    halted = desk.restore(code=4)
-    assert diagnosed(desk)[1]["run"] == halted.id
+def test_the_run_that_is_part_way_is_meant_before_one_that_is_not(responder: FakeResponder) -> None:
+    responder.restore()
+    halted = responder.restore(code=4)
+    assert diagnosed(responder)[1]["run"] == halted.id
 
 
 def test_a_worker_is_asked_what_it_can_tell() -> None:
@@ -212,13 +214,13 @@ def test_a_worker_is_asked_what_it_can_tell() -> None:
 # Hosts that are half dead.
 
 
-def test_hosts_that_do_not_answer_are_named(desk: Desk) -> None:
+def test_hosts_that_do_not_answer_are_named(responder: FakeResponder) -> None:
     def half(name: str, number: int, command: Command) -> Result:
         silent = name == "m2" or (name == "m3" and number > 4)
         return Result(None, err="no route") if silent else well(name, number, command)
 
-    hosts = answering(desk, half)
-    files, manifest, out = diagnosed(desk, str(desk.plan_path))
+    hosts = answering(responder, half)
+    files, manifest, out = diagnosed(responder, str(responder.plan_path))
     assert [name for name in files if "/m2/" in name] == ["hosts/m2/no-answer.txt"]
     assert "no route" in files["hosts/m2/no-answer.txt"]
     assert "Missing:       m2: no route\n" in out
@@ -237,15 +239,15 @@ def test_hosts_that_do_not_answer_are_named(desk: Desk) -> None:
     assert hosts.closed
 
 
-def test_one_question_that_hangs_costs_no_other(desk: Desk) -> None:
+def test_one_question_that_hangs_costs_no_other(responder: FakeResponder) -> None:
     """What stood behind it in the same round trip is asked anew."""
 
     def hangs(name: str, number: int, command: Command) -> Result:
         hung = name == "m1" and scripts.DISK in command.unmasked_argv()[2]
         return Result(None, err="no answer for 17 s") if hung else well(name, number, command)
 
-    answering(desk, hangs)
-    _, manifest, out = diagnosed(desk, str(desk.plan_path))
+    answering(responder, hangs)
+    _, manifest, out = diagnosed(responder, str(responder.plan_path))
     assert [e["file"] for e in manifest["files"] if e["why"]] == ["hosts/m1/disk.txt"]
     assert "Missing:       hosts/m1/disk.txt: no answer for 17 s\n" in out
 
@@ -256,7 +258,7 @@ def await_askers(but: str = "") -> None:
             thread.join()
 
 
-def test_a_host_that_never_comes_back_is_not_waited_for(desk: Desk) -> None:
+def test_a_host_that_never_comes_back_is_not_waited_for(responder: FakeResponder) -> None:
     """The whole has its time, whatever a host does; what was answered before counts."""
     free, only_m3_is_left = threading.Event(), threading.Event()
 
@@ -267,11 +269,11 @@ def test_a_host_that_never_comes_back_is_not_waited_for(desk: Desk) -> None:
             free.wait()
         return well(name, number, command)
 
-    answering(desk, stuck)
-    set_waits(desk.patch, diagnosis=1.0)
-    desk.patch.setattr(ask_hosts, "time", SimpleNamespace(monotonic=lambda: 2.0 * only_m3_is_left.is_set()))
+    answering(responder, stuck)
+    set_waits(responder.patch, diagnosis=1.0)
+    responder.patch.setattr(ask_hosts, "time", SimpleNamespace(monotonic=lambda: 2.0 * only_m3_is_left.is_set()))
     try:
-        files, manifest, out = diagnosed(desk, str(desk.plan_path))
+        files, manifest, out = diagnosed(responder, str(responder.plan_path))
     finally:
         free.set()
     assert "hosts/m3/host.txt" in files
@@ -281,26 +283,26 @@ def test_a_host_that_never_comes_back_is_not_waited_for(desk: Desk) -> None:
     assert manifest["hosts"]["m3"]["why"] in out
 
 
-def test_what_has_come_in_time_is_taken_however_slow_we_are(desk: Desk) -> None:
-    set_waits(desk.patch, diagnosis=3600.0)
+def test_what_has_come_in_time_is_taken_however_slow_we_are(responder: FakeResponder) -> None:
+    set_waits(responder.patch, diagnosis=3600.0)
     slow, skipped = redaction.masked, []
-    desk.patch.setattr(ask_hosts, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + sum(skipped)))
+    responder.patch.setattr(ask_hosts, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + sum(skipped)))
 
     def masked(text: str) -> Any:
         await_askers()
         skipped.append(3600.0)  # all answers are there, and the time is over
         return slow(text)
 
-    desk.patch.setattr(collect, "masked", masked)
-    assert diagnosed(desk, str(desk.plan_path))[2].count("\nMissing:       nothing\n") == 1
+    responder.patch.setattr(collect, "masked", masked)
+    assert diagnosed(responder, str(responder.plan_path))[2].count("\nMissing:       nothing\n") == 1
 
 
-def test_a_host_without_sudo_is_a_host_that_did_not_answer(desk: Desk) -> None:
+def test_a_host_without_sudo_is_a_host_that_did_not_answer(responder: FakeResponder) -> None:
     def no_sudo(name: str, number: int, command: Command) -> Result:
         return Result(1, err="sudo refused, nothing was run") if name == "m1" else well(name, number, command)
 
-    answering(desk, no_sudo)
-    files, manifest, _ = diagnosed(desk, str(desk.plan_path))
+    answering(responder, no_sudo)
+    files, manifest, _ = diagnosed(responder, str(responder.plan_path))
     assert files["hosts/m1/no-answer.txt"] == "sudo refused, nothing was run\n"
     assert manifest["hosts"]["m1"]["answered"] is False
 
@@ -309,40 +311,40 @@ def nobody(name: str, number: int, command: Command) -> Result:
     return Result(None, err="no route")
 
 
-def test_where_nothing_can_be_had_there_is_no_archive(desk: Desk) -> None:
-    answering(desk, nobody)
-    typed = desk.type("diagnose", str(desk.plan_path), code=3)
+def test_where_nothing_can_be_had_there_is_no_archive(responder: FakeResponder) -> None:
+    answering(responder, nobody)
+    typed = responder.type("diagnose", str(responder.plan_path), code=3)
     assert "no-host-answers" in typed.err
     assert "m2: no route" in typed.err
-    assert left_over(desk) == []
+    assert left_over(responder) == []
 
 
-def test_a_run_is_worth_an_archive_even_then(desk: Desk) -> None:
-    run = desk.restore()
-    answering(desk, nobody)
-    files, manifest, out = diagnosed(desk, run.id)
+def test_a_run_is_worth_an_archive_even_then(responder: FakeResponder) -> None:
+    run = responder.restore()
+    answering(responder, nobody)
+    files, manifest, out = diagnosed(responder, run.id)
     assert "0 of 3 hosts" in out
     assert files["run/journal.jsonl"]
     assert not any(host["answered"] for host in manifest["hosts"].values())
 
 
-def test_a_lab_that_is_down_is_like_hosts_that_are(desk: Desk) -> None:
-    run = desk.restore()
+def test_a_lab_that_is_down_is_like_hosts_that_are(responder: FakeResponder) -> None:
+    run = responder.restore()
 
     def down(*_: object) -> None:
         raise UsageError("a lab that is not up", reference="internal-error")
 
-    desk.patch.setattr("runbook.diagnose.collect.host_connector", down)
-    files, _, out = diagnosed(desk, run.id)
+    responder.patch.setattr("runbook.diagnose.collect.host_connector", down)
+    files, _, out = diagnosed(responder, run.id)
     assert "a lab that is not up" in out
     assert files["run/report.md"]
-    desk.type("finish", run.id, "--yes")
-    assert "a lab that is not up" in desk.type("diagnose", str(desk.plan_path), code=2).err
+    responder.type("finish", run.id, "--yes")
+    assert "a lab that is not up" in responder.type("diagnose", str(responder.plan_path), code=2).err
 
 
 @pytest.mark.parametrize("what", ["journal", "plan", "gone"])
-def test_a_damaged_run_is_when_help_is_needed(desk: Desk, what: str) -> None:
-    run = desk.restore()
+def test_a_damaged_run_is_when_help_is_needed(responder: FakeResponder, what: str) -> None:
+    run = responder.restore()
     if what == "journal":
         text = run.journal_path.read_text()
         run.journal_path.write_text(text.replace('"event":"engine"', '"event":"engima"', 1))
@@ -350,7 +352,7 @@ def test_a_damaged_run_is_when_help_is_needed(desk: Desk, what: str) -> None:
         run.plan_path.write_text(run.plan_path.read_text() + "# edited\n")
     else:
         run.plan_path.unlink()
-    files, manifest, out = diagnosed(desk, run.id)
+    files, manifest, out = diagnosed(responder, run.id)
     assert files["run/journal.jsonl"].encode() == run.journal_path.read_bytes()
     assert manifest["doubts"]
     assert manifest["doubts"][0].splitlines()[0][:40] in out
@@ -361,11 +363,12 @@ def test_a_damaged_run_is_when_help_is_needed(desk: Desk, what: str) -> None:
 # Secrets.
 
 
-def test_what_hosts_and_files_hold_is_masked_and_counted(desk: Desk) -> None:
-    desk.plan_path.write_text(
-        desk.plan_path.read_text() + "  verify: {checks: [{name: a, on: local, run: curl -u me:hunter22 https://x}]}\n"
+def test_what_hosts_and_files_hold_is_masked_and_counted(responder: FakeResponder) -> None:
+    responder.plan_path.write_text(
+        responder.plan_path.read_text()
+        + "  verify: {checks: [{name: a, on: local, run: curl -u me:hunter22 https://x}]}\n"
     )
-    run = desk.restore()
+    run = responder.restore()
     with (run.path / "debug.log").open("a") as log:
         log.write('{"event": "x", "password": "hunter22"}\n')
 
@@ -373,8 +376,8 @@ def test_what_hosts_and_files_hold_is_masked_and_counted(desk: Desk) -> None:
         told = f"{PEM}\ntoken: hunter22\n[cut: only the last 9 bytes are kept]\n    hunter22\n  foo: x\nwhole\n"
         return Result(0, f"\n$ something\n{told}", err=f"Bearer hunter22 {name}")
 
-    answering(desk, telling)
-    files, manifest, out = diagnosed(desk, str(desk.plan_path))
+    answering(responder, telling)
+    files, manifest, out = diagnosed(responder, str(responder.plan_path))
     everything = "\n".join(files.values()) + out
     assert "hunter22" not in everything
     assert "theprivatepart" not in everything
@@ -389,12 +392,12 @@ def test_what_hosts_and_files_hold_is_masked_and_counted(desk: Desk) -> None:
     assert f"{3 * len(LISTED)} private key" in out
 
 
-def test_programs_get_a_document(desk: Desk) -> None:
-    answering(desk, lambda name, n, c: nobody(name, n, c) if name == "m3" else well(name, n, c))
-    typed = desk.type("diagnose", str(desk.plan_path), "-o", "a b.tar.zst", "--output", "json")
+def test_programs_get_a_document(responder: FakeResponder) -> None:
+    answering(responder, lambda name, n, c: nobody(name, n, c) if name == "m3" else well(name, n, c))
+    typed = responder.type("diagnose", str(responder.plan_path), "-o", "a b.tar.zst", "--output", "json")
     document = json.loads(typed.out)
     assert document["archive"] == "a b.tar.zst"
-    assert document["bytes"] == (desk.home / "a b.tar.zst").stat().st_size
+    assert document["bytes"] == (responder.home / "a b.tar.zst").stat().st_size
     assert document["hosts"]["m3"] == {"answered": False, "why": "no route"}
     assert document["missing"] == ["m3: no route"]
     assert document["next"] == ["tar --zstd -xOf 'a b.tar.zst' 'a b/README.txt'"]
@@ -404,34 +407,34 @@ def test_programs_get_a_document(desk: Desk) -> None:
 # Where it is put.
 
 
-def test_no_file_loses_its_place(desk: Desk, tmp_path: Path) -> None:
-    hosts = answering(desk, well)
+def test_no_file_loses_its_place(responder: FakeResponder, tmp_path: Path) -> None:
+    hosts = answering(responder, well)
     there = tmp_path / "there"
     there.write_text("mine")
-    typed = desk.type("diagnose", str(desk.plan_path), "-o", str(there), code=2)
+    typed = responder.type("diagnose", str(responder.plan_path), "-o", str(there), code=2)
     assert str(there) in typed.err
     golden(typed.err)
     assert there.read_text() == "mine"
     link = tmp_path / "link"
     link.symlink_to("nowhere")
-    desk.type("diagnose", str(desk.plan_path), "-o", str(link), code=2)
+    responder.type("diagnose", str(responder.plan_path), "-o", str(link), code=2)
     assert sum(hosts.asked.values()) == 0, "it is refused before anybody is asked"
 
 
-def test_nor_one_that_comes_meanwhile(desk: Desk, tmp_path: Path) -> None:
+def test_nor_one_that_comes_meanwhile(responder: FakeResponder, tmp_path: Path) -> None:
     def meanwhile(name: str, number: int, command: Command) -> Result:
         (tmp_path / "late.tar.zst").write_text("mine")
         return well(name, number, command)
 
-    answering(desk, meanwhile)
-    desk.type("diagnose", str(desk.plan_path), "-o", "late.tar.zst", code=2)
+    answering(responder, meanwhile)
+    responder.type("diagnose", str(responder.plan_path), "-o", "late.tar.zst", code=2)
     assert (tmp_path / "late.tar.zst").read_text() == "mine"
-    assert left_over(desk) == ["late.tar.zst"]
+    assert left_over(responder) == ["late.tar.zst"]
 
 
-def test_a_place_that_cannot_be_written_is_told_first(desk: Desk) -> None:
-    hosts = answering(desk, well)
-    typed = desk.type("diagnose", str(desk.plan_path), "-o", "/nowhere/at/all/x.tar.zst", code=2)
+def test_a_place_that_cannot_be_written_is_told_first(responder: FakeResponder) -> None:
+    hosts = answering(responder, well)
+    typed = responder.type("diagnose", str(responder.plan_path), "-o", "/nowhere/at/all/x.tar.zst", code=2)
     assert "No such file or directory" in typed.err
     golden(typed.err)
     assert sum(hosts.asked.values()) == 0
@@ -452,32 +455,34 @@ def test_without_links_it_is_renamed(tmp_path: Path, monkeypatch: pytest.MonkeyP
 @pytest.mark.parametrize(
     ("file", "inside"), [("a.tar.zst", "a"), ("a", "a"), (".tar.zst", "diagnose"), ("a b.zst", "a b"), ("..a", "..a")]
 )
-def test_names_inside_are_relative_whatever_the_file_is_called(desk: Desk, file: str, inside: str) -> None:
-    desk.type("diagnose", str(desk.plan_path), "-o", file)
-    assert {name.partition("/")[0] for name in unpacked(desk.home / file)} == {inside}
+def test_names_inside_are_relative_whatever_the_file_is_called(
+    responder: FakeResponder, file: str, inside: str
+) -> None:
+    responder.type("diagnose", str(responder.plan_path), "-o", file)
+    assert {name.partition("/")[0] for name in unpacked(responder.home / file)} == {inside}
 
 
-def test_a_full_disk_leaves_nothing_behind(desk: Desk) -> None:
-    run = desk.restore()
+def test_a_full_disk_leaves_nothing_behind(responder: FakeResponder) -> None:
+    run = responder.restore()
 
     def full(*_: object, **__: object) -> None:
         raise OSError(28, "No space left on device")
 
-    desk.patch.setattr(tarfile.TarFile, "addfile", full)
-    typed = desk.type("diagnose", run.id, code=1)
+    responder.patch.setattr(tarfile.TarFile, "addfile", full)
+    typed = responder.type("diagnose", run.id, code=1)
     assert "No space left on device" in typed.err
     golden(typed.err.partition(".tar.zst: ")[2])
-    assert left_over(desk) == []
+    assert left_over(responder) == []
 
 
-def test_an_interruption_leaves_nothing_behind(desk: Desk) -> None:
+def test_an_interruption_leaves_nothing_behind(responder: FakeResponder) -> None:
     def interrupted(name: str, number: int, command: Command) -> Result:
         raise KeyboardInterrupt
 
-    hosts = answering(desk, interrupted)
-    typed = desk.type("diagnose", str(desk.plan_path), code=130)
+    hosts = answering(responder, interrupted)
+    typed = responder.type("diagnose", str(responder.plan_path), code=130)
     golden(typed.err)
-    assert left_over(desk) == []
+    assert left_over(responder) == []
     assert hosts.closed
 
 
@@ -494,23 +499,23 @@ def test_an_interruption_leaves_nothing_behind(desk: Desk) -> None:
         (["broken.yml"], "broken.yml:1:"),
     ],
 )
-def test_what_is_typed_wrong_is_told(desk: Desk, words: list[str], says: str) -> None:
-    (desk.home / "broken.yml").write_text("kind: EtcdRestore\n")
-    typed = desk.type("diagnose", *words, code=2)
+def test_what_is_typed_wrong_is_told(responder: FakeResponder, words: list[str], says: str) -> None:
+    (responder.home / "broken.yml").write_text("kind: EtcdRestore\n")
+    typed = responder.type("diagnose", *words, code=2)
     assert says in typed.err
     golden(typed.err.splitlines()[0])
-    assert left_over(desk) == []
+    assert left_over(responder) == []
 
 
-def test_an_unknown_run_among_known_ones_lists_them(desk: Desk) -> None:
-    run = desk.restore()
-    typed = desk.type("diagnose", "nosuch", code=2)
+def test_an_unknown_run_among_known_ones_lists_them(responder: FakeResponder) -> None:
+    run = responder.restore()
+    typed = responder.type("diagnose", "nosuch", code=2)
     assert typed.next == [f"runbook diagnose {run.id}"]
 
 
-def test_a_plan_needs_no_ending(desk: Desk) -> None:
-    shutil.copy(desk.plan_path, desk.home / "plan")
-    assert diagnosed(desk, "plan")[1]["hosts"]["m1"]["answered"]
+def test_a_plan_needs_no_ending(responder: FakeResponder) -> None:
+    shutil.copy(responder.plan_path, responder.home / "plan")
+    assert diagnosed(responder, "plan")[1]["hosts"]["m1"]["answered"]
 
 
 # What costs time.

@@ -26,35 +26,35 @@ from runbook.model.plan import Ssh, StoreLocation
 from runbook.model.step import Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
-from tests.support import init_desk
+from tests.support import init_responder
 from tests.support.cron_backups import write
 from tests.support.discovered_hosts import Machines, cluster
 from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB
-from tests.support.init_desk import ALL, Desk
+from tests.support.init_responder import ALL, InitResponder
 from tests.support.patching import everywhere
 from tests.support.store import PUBLIC, Shelf
 
-desk = init_desk.desk
+responder = init_responder.responder
 
 
-def test_the_plan_is_printed_and_nothing_else(desk: Desk) -> None:
-    done = desk.init(*ALL, "--snapshot", "etcd.db")
+def test_the_plan_is_printed_and_nothing_else(responder: InitResponder) -> None:
+    done = responder.init(*ALL, "--snapshot", "etcd.db")
     plan, warnings = planfile.read(done.stdout.encode(), Path("plan.yaml"))
     assert not warnings
     assert [node.name for node in plan.nodes] == ["m1", "m2", "m3"]
-    assert plan.snapshot.path == desk.home / "etcd.db"
+    assert plan.snapshot.path == responder.home / "etcd.db"
     assert plan.snapshot.sha256 == hashlib.sha256(DB.read_bytes()).hexdigest()
     assert {
         (node.ssh.user, node.ssh.port, node.ssh.identity_file, node.ssh.known_hosts_file) for node in plan.nodes
-    } == {("root", 22, desk.key, desk.known)}
+    } == {("root", 22, responder.key, responder.known)}
     assert "runbook preview --check plan.yaml" in done.stderr
     assert "warning" not in done.stderr
 
 
-def test_an_editor_finds_the_schema(desk: Desk) -> None:
-    text = desk.init(*ALL, "--snapshot", "etcd.db").stdout
+def test_an_editor_finds_the_schema(responder: InitResponder) -> None:
+    text = responder.init(*ALL, "--snapshot", "etcd.db").stdout
     modeline, advice = text.splitlines()[:2]
     command, _, file = advice.partition(": runbook ")[2].partition(" > ")
     assert modeline == f"# yaml-language-server: $schema=./{file}"
@@ -62,30 +62,30 @@ def test_an_editor_finds_the_schema(desk: Desk) -> None:
     assert json.loads(schema)["properties"]["kind"]["const"] == "EtcdRestore"
 
 
-def test_a_backup_plan(desk: Desk) -> None:
-    done = desk.init(*ALL, "--kind", "backup", "-o", "backup.yaml")
-    backup, _ = planfile.load_backup(desk.home / "backup.yaml")
+def test_a_backup_plan(responder: InitResponder) -> None:
+    done = responder.init(*ALL, "--kind", "backup", "-o", "backup.yaml")
+    backup, _ = planfile.load_backup(responder.home / "backup.yaml")
     assert [node.name for node in backup.hosts.nodes] == ["m1", "m2", "m3"]
     assert backup.schedule.etcd_image
-    assert backup.hosts.nodes[0].ssh.identity_file == desk.key
+    assert backup.hosts.nodes[0].ssh.identity_file == responder.key
     assert "runbook snapshot save backup.yaml" in done.stdout
     assert "snapshot.from" not in done.output, "that is a key of restore plans"
-    refused = desk.init(*ALL, "--kind", "backup", "--snapshot", "etcd.db", code=2)
+    refused = responder.init(*ALL, "--kind", "backup", "--snapshot", "etcd.db", code=2)
     assert "options-exclude-each-other" in refused.stderr
     assert "--snapshot" not in refused.stderr.partition("Type next:")[2]
 
 
-def test_tools_for_the_hosts(desk: Desk) -> None:
-    refused = desk.init(*ALL, "--snapshot", "etcd.db", "--tools", "bin", code=2)
+def test_tools_for_the_hosts(responder: InitResponder) -> None:
+    refused = responder.init(*ALL, "--snapshot", "etcd.db", "--tools", "bin", code=2)
     golden(refused.stderr)
-    (desk.home / "bin").mkdir()
+    (responder.home / "bin").mkdir()
     for tool in ("etcdctl", "etcdutl"):
-        (desk.home / "bin" / tool).touch()
-    plan, _ = planfile.read(desk.init(*ALL, "--snapshot", "etcd.db", "--tools", "bin").stdout.encode(), Path("p"))
-    assert str(plan.tools.upload) == str(desk.home / "bin")
+        (responder.home / "bin" / tool).touch()
+    plan, _ = planfile.read(responder.init(*ALL, "--snapshot", "etcd.db", "--tools", "bin").stdout.encode(), Path("p"))
+    assert str(plan.tools.upload) == str(responder.home / "bin")
 
 
-def test_the_usual_known_hosts_need_not_be_named(desk: Desk) -> None:
+def test_the_usual_known_hosts_need_not_be_named(responder: InitResponder) -> None:
     done = CliRunner().invoke(cli, ["init", *ALL, "--snapshot", "etcd.db"])
     assert done.exit_code == 0, done.output
     plan, _ = planfile.read(done.stdout.encode(), Path("plan.yaml"))
@@ -93,13 +93,15 @@ def test_the_usual_known_hosts_need_not_be_named(desk: Desk) -> None:
 
 
 def test_the_configured_login_and_the_options_are_written_into_the_plan(
-    desk: Desk, monkeypatch: pytest.MonkeyPatch
+    responder: InitResponder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("HOME", str(desk.home))
-    (desk.home / ".ssh").mkdir()
-    (desk.home / ".ssh/config").write_text("Host 10.0.1.12\n User ann@example.org\n Port 2222\nHost *\n User ops\n")
+    monkeypatch.setenv("HOME", str(responder.home))
+    (responder.home / ".ssh").mkdir()
+    (responder.home / ".ssh/config").write_text(
+        "Host 10.0.1.12\n User ann@example.org\n Port 2222\nHost *\n User ops\n"
+    )
     hosts = [word.removeprefix("root@") for word in ALL]
-    done = desk.init(*hosts, "--snapshot", "etcd.db", "--connect-timeout", "1m", "--ssh-transport", "openssh")
+    done = responder.init(*hosts, "--snapshot", "etcd.db", "--connect-timeout", "1m", "--ssh-transport", "openssh")
     plan, _ = planfile.read(done.stdout.encode(), Path("plan.yaml"))
     assert [(node.ssh.user, node.ssh.port) for node in plan.nodes] == [
         ("ops", 22),
@@ -107,73 +109,75 @@ def test_the_configured_login_and_the_options_are_written_into_the_plan(
         ("ann@example.org", 2222),
     ]
     assert {(node.ssh.connect_timeout, node.ssh.transport) for node in plan.nodes} == {(60, "openssh")}
-    assert [t.node.ssh.user for t in desk.asked] == [node.ssh.user for node in plan.nodes]
-    assert "--connect-timeout" in desk.init(*ALL, "--connect-timeout", "60", code=2).stderr
+    assert [t.node.ssh.user for t in responder.asked] == [node.ssh.user for node in plan.nodes]
+    assert "--connect-timeout" in responder.init(*ALL, "--connect-timeout", "60", code=2).stderr
 
 
-def test_the_plan_goes_to_a_file_once(desk: Desk) -> None:
-    done = desk.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml")
-    assert planfile.load(desk.out).name == "kubernetes"
+def test_the_plan_goes_to_a_file_once(responder: InitResponder) -> None:
+    done = responder.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml")
+    assert planfile.load(responder.out).name == "kubernetes"
     assert "apiVersion" not in done.stdout
     assert "runbook run plan.yaml" in done.stdout
-    before = desk.out.read_text()
-    desk.asked = []
-    again = desk.init(*ALL, "-o", "plan.yaml", code=2)
+    before = responder.out.read_text()
+    responder.asked = []
+    again = responder.init(*ALL, "-o", "plan.yaml", code=2)
     golden(again.stderr)
     assert next_steps(again.stderr)[0].startswith("runbook init --host root@10.0.1.10 --host")
     assert any("-o plan.yaml --force   # " in step for step in next_steps(again.stderr))
-    assert (desk.asked, desk.out.read_text()) == ([], before)
-    desk.init(*ALL, "-o", "plan.yaml", "--force")
-    assert planfile.load(desk.out).snapshot.source != "file://" + str(desk.home / "etcd.db")
-    assert sorted(p.name for p in desk.home.iterdir()) == ["etcd.db", "key", "known_hosts", "plan.yaml"]
+    assert (responder.asked, responder.out.read_text()) == ([], before)
+    responder.init(*ALL, "-o", "plan.yaml", "--force")
+    assert planfile.load(responder.out).snapshot.source != "file://" + str(responder.home / "etcd.db")
+    assert sorted(p.name for p in responder.home.iterdir()) == ["etcd.db", "key", "known_hosts", "plan.yaml"]
 
 
-def test_a_file_that_comes_meanwhile_is_not_written_over(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
-    meanwhile = desk.connect
+def test_a_file_that_comes_meanwhile_is_not_written_over(
+    responder: InitResponder, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    meanwhile = responder.connect
 
     def connect(targets: Sequence[Target], claim: Claim) -> Machines:
-        desk.out.write_text("another's")
+        responder.out.write_text("another's")
         return meanwhile(targets, claim)
 
     everywhere(monkeypatch, "runbook.hosts.parallel.connect", connect)
-    done = desk.init(*ALL, "-o", "plan.yaml", code=2)
+    done = responder.init(*ALL, "-o", "plan.yaml", code=2)
     golden(done.stderr)
     assert "kind: EtcdRestore" in done.stdout, "the hosts may not answer a second time"
     assert any("-o plan-2.yaml   # " in step for step in next_steps(done.stderr))
-    assert desk.out.read_text() == "another's"
+    assert responder.out.read_text() == "another's"
 
 
-def test_a_plan_that_cannot_be_written_is_printed(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_plan_that_cannot_be_written_is_printed(responder: InitResponder, monkeypatch: pytest.MonkeyPatch) -> None:
     def full(*_: object, **__: object) -> None:
         raise OSError(28, "No space left on device")
 
     monkeypatch.setattr(Path, "replace", full)
-    done = desk.init(*ALL, "-o", "plan.yaml", code=2)
+    done = responder.init(*ALL, "-o", "plan.yaml", code=2)
     assert "No space left on device" in done.stderr
     golden(done.stderr)
     assert "kind: EtcdRestore" in done.stdout
-    assert sorted(p.name for p in desk.home.iterdir()) == ["etcd.db", "key", "known_hosts"]
+    assert sorted(p.name for p in responder.home.iterdir()) == ["etcd.db", "key", "known_hosts"]
 
 
 def test_a_directory_that_may_not_be_written_is_told_before_a_host_is_asked(
-    desk: Desk, monkeypatch: pytest.MonkeyPatch
+    responder: InitResponder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     access = os.access  # root may write everywhere
-    monkeypatch.setattr("os.access", lambda path, mode: Path(path) != desk.home and access(path, mode))
-    told = desk.init(*ALL, "-o", "plan.yaml", code=2).stderr
+    monkeypatch.setattr("os.access", lambda path, mode: Path(path) != responder.home and access(path, mode))
+    told = responder.init(*ALL, "-o", "plan.yaml", code=2).stderr
     golden(told)
-    assert next_steps(told)[0].command == f"ls -ld {desk.home}; df -h {desk.home}"
+    assert next_steps(told)[0].command == f"ls -ld {responder.home}; df -h {responder.home}"
     assert "-o FILE" in told
-    assert desk.asked == []
+    assert responder.asked == []
 
 
-def test_a_strange_file_name_stays_in_its_comment(desk: Desk) -> None:
-    desk.init(*ALL, "-o", "a\nb: c.yaml")
+def test_a_strange_file_name_stays_in_its_comment(responder: InitResponder) -> None:
+    responder.init(*ALL, "-o", "a\nb: c.yaml")
     assert planfile.load(Path("a\nb: c.yaml")).name == "kubernetes"
 
 
-def test_json_has_plan_and_warnings(desk: Desk) -> None:
-    done = desk.init(*ALL[:4], "--output", "json")
+def test_json_has_plan_and_warnings(responder: InitResponder) -> None:
+    done = responder.init(*ALL[:4], "--output", "json")
     document = json.loads(done.stdout)
     assert document["plan"]["spec"]["cluster"].pop("bumpRevision") == 10**9, "a released key"
     assert document["plan"] == yaml.safe_load(document["text"])
@@ -184,41 +188,41 @@ def test_json_has_plan_and_warnings(desk: Desk) -> None:
     golden(*document["warnings"])
 
 
-def test_json_of_a_refusal(desk: Desk) -> None:
-    done = desk.init("--host", "10.0.1.99", "--output", "json", code=3)
+def test_json_of_a_refusal(responder: InitResponder) -> None:
+    done = responder.init("--host", "10.0.1.99", "--output", "json", code=3)
     assert json.loads(done.stdout)["exit_code"] == 3
 
 
 @pytest.mark.parametrize("option", [("--snapshot", "etcd.db"), ("--kind", "backup")])
-def test_a_member_that_is_missing_is_the_next_command(desk: Desk, option: tuple[str, str]) -> None:
-    done = desk.init(*ALL[:4], *option, "-o", "plan.yaml")
+def test_a_member_that_is_missing_is_the_next_command(responder: InitResponder, option: tuple[str, str]) -> None:
+    done = responder.init(*ALL[:4], *option, "-o", "plan.yaml")
     first = next_steps(done.stdout)[0].command
     assert first.startswith("runbook init --host root@10.0.1.10 --host root@10.0.1.11 --host root@10.0.1.12")
     assert (" ".join(option) in first, first.endswith("-o plan.yaml --force")) == (True, True)
     assert ("DANGER" in done.stderr) == ("--snapshot" in option)
 
 
-def test_a_dead_host_may_be_left_out(desk: Desk) -> None:
-    desk.machines[2].up = False
-    for m in desk.machines:
+def test_a_dead_host_may_be_left_out(responder: InitResponder) -> None:
+    responder.machines[2].up = False
+    for m in responder.machines:
         m.living = ("m1", "m2")
-    done = desk.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml")
+    done = responder.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml")
     assert next_steps(done.stdout)[0].command == "runbook preview --check plan.yaml --without m3"
     assert "runbook run plan.yaml --without m3" in done.stdout
     assert "warning: m3 (10.0.1.12) " in done.stderr
     golden(done.stderr)
-    assert [node.name for node in planfile.load(desk.out).nodes] == ["m1", "m2", "m3"]
-    assert "#   runbook preview --check plan.yaml --without m3\n" in desk.out.read_text()
-    assert "#   runbook run plan.yaml --without m3" in desk.out.read_text()
-    desk.machines[1].up = False
-    told = desk.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml", "--force").stdout
+    assert [node.name for node in planfile.load(responder.out).nodes] == ["m1", "m2", "m3"]
+    assert "#   runbook preview --check plan.yaml --without m3\n" in responder.out.read_text()
+    assert "#   runbook run plan.yaml --without m3" in responder.out.read_text()
+    responder.machines[1].up = False
+    told = responder.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml", "--force").stdout
     assert "runbook run plan.yaml" in told
     assert "--without" not in told, "a run goes on without a minority only"
 
 
-def test_without_a_snapshot_the_placeholder_is_valid_and_told(desk: Desk) -> None:
-    desk.machines[1].backups = "file 1775743200 12582912 /opt/backup/etcd.db\n"
-    done = desk.init(*ALL, "-o", "plan.yaml")
+def test_without_a_snapshot_the_placeholder_is_valid_and_told(responder: InitResponder) -> None:
+    responder.machines[1].backups = "file 1775743200 12582912 /opt/backup/etcd.db\n"
+    done = responder.init(*ALL, "-o", "plan.yaml")
     assert "host://m2/opt/backup/etcd.db" in done.stderr
     assert CliRunner().invoke(cli, ["validate", "plan.yaml"]).exit_code == 0
     shown = CliRunner().invoke(cli, ["preview", "plan.yaml"])
@@ -226,17 +230,17 @@ def test_without_a_snapshot_the_placeholder_is_valid_and_told(desk: Desk) -> Non
 
 
 @pytest.mark.parametrize("node", ["m2", "10.0.1.11"])
-def test_a_snapshot_on_a_host_by_its_member_or_its_address(desk: Desk, node: str) -> None:
-    desk.machines[1].dead = 4000
-    desk.machines[1].lies = {"/opt/backup/etcd.db": "0 0 600 root root 483360 regular file"}
-    done = desk.init(*ALL, "--snapshot", f"host://{node}/opt/backup/etcd.db")
+def test_a_snapshot_on_a_host_by_its_member_or_its_address(responder: InitResponder, node: str) -> None:
+    responder.machines[1].dead = 4000
+    responder.machines[1].lies = {"/opt/backup/etcd.db": "0 0 600 root root 483360 regular file"}
+    done = responder.init(*ALL, "--snapshot", f"host://{node}/opt/backup/etcd.db")
     plan, _ = planfile.read(done.stdout.encode(), Path("plan.yaml"))
     assert (plan.snapshot.node, str(plan.snapshot.path)) == ("m2", "/opt/backup/etcd.db")
     assert " 4000 + " in done.stdout
     (unproven,) = [line for line in done.stderr.splitlines() if "/opt/backup/etcd.db" in line]
     golden(unproven)
-    desk.machines[1].dead = None
-    done = desk.init(*ALL, "--snapshot", f"host://{node}/opt/backup/etcd.db")
+    responder.machines[1].dead = None
+    done = responder.init(*ALL, "--snapshot", f"host://{node}/opt/backup/etcd.db")
     assert unproven in done.stderr
 
 
@@ -248,18 +252,18 @@ def test_a_snapshot_on_a_host_by_its_member_or_its_address(desk: Desk, node: str
         ("0 0 600 root root 0 regular empty file", "/nosuch"),
     ],
 )
-def test_a_snapshot_that_is_not_on_that_host(desk: Desk, stat: str, folder: str) -> None:
+def test_a_snapshot_that_is_not_on_that_host(responder: InitResponder, stat: str, folder: str) -> None:
     """No plan is written for it: the restore would only say the same, later."""
-    desk.machines[0].lies = {"/nosuch/x.db": stat}
-    desk.machines[1].backups = "file 1775743200 12582912 /opt/backup/etcd.db\n"
-    done = desk.init(*ALL, "--snapshot", "host://m1/nosuch/x.db", "-o", "plan.yaml", code=2)
+    responder.machines[0].lies = {"/nosuch/x.db": stat}
+    responder.machines[1].backups = "file 1775743200 12582912 /opt/backup/etcd.db\n"
+    done = responder.init(*ALL, "--snapshot", "host://m1/nosuch/x.db", "-o", "plan.yaml", code=2)
     assert "--snapshot host://m1/nosuch/x.db: " in done.stderr
     golden(done.stderr)
     assert ": host://m2/opt/backup/etcd.db" in done.stderr
-    login = f"-i {desk.key} -o UserKnownHostsFile={desk.known}"
+    login = f"-i {responder.key} -o UserKnownHostsFile={responder.known}"
     assert next_steps(done.stderr)[0].command == f"ssh {login} root@10.0.1.10 ls -l {folder}"
     assert "--snapshot host://m2/opt/backup/etcd.db -o plan.yaml" in done.stderr
-    assert not desk.out.exists()
+    assert not responder.out.exists()
 
 
 @pytest.mark.parametrize(
@@ -269,17 +273,17 @@ def test_a_snapshot_that_is_not_on_that_host(desk: Desk, stat: str, folder: str)
         ("etcd.7z", "377abcaf271c0004", "", "/opt/FILE"),
     ],
 )
-def test_a_packed_snapshot_on_a_host(desk: Desk, name: str, first: str, command: str, then: str) -> None:
+def test_a_packed_snapshot_on_a_host(responder: InitResponder, name: str, first: str, command: str, then: str) -> None:
     """The backup is good: it is said how it is unpacked, and what to type then."""
-    desk.machines[0].lies = {f"/opt/{name}": "0 0 600 root root 48360 regular file"}
-    desk.machines[0].kind = f"magic 00000000\nfirst {first}\ntar 0000000000\nbinary 1"
-    done = desk.init(*ALL, "--snapshot", f"host://m1/opt/{name}", "-o", "plan.yaml", code=3)
+    responder.machines[0].lies = {f"/opt/{name}": "0 0 600 root root 48360 regular file"}
+    responder.machines[0].kind = f"magic 00000000\nfirst {first}\ntar 0000000000\nbinary 1"
+    done = responder.init(*ALL, "--snapshot", f"host://m1/opt/{name}", "-o", "plan.yaml", code=3)
     assert f"host://m1/opt/{name}: " in done.stderr
     golden(done.stderr.partition("Type next:")[0])
     next_ = done.stderr.partition("Type next:")[2]
     assert command in next_
     assert f"--snapshot host://m1{then} -o plan.yaml" in next_
-    assert not desk.out.exists()
+    assert not responder.out.exists()
 
 
 @pytest.mark.slow
@@ -292,12 +296,12 @@ def test_a_packed_snapshot_on_a_host(desk: Desk, name: str, first: str, command:
         ("/opt/", "directory", "host://m1/opt?latest=verified"),
     ],
 )
-def test_a_cron_scripts_backup_on_a_host(desk: Desk, path: str, kind: str, url: str) -> None:
-    write(desk.home / "m1/opt", dict.fromkeys(["etcd.db", "etcd.db.gz"], gzip.compress(DB.read_bytes())))
-    desk.machines[0].lies = {path: f"0 0 600 root root 4096 {kind}"}
-    desk.machines[0].kind = "magic 00000000\nfirst 1f8b0800"
-    desk.machines[0].words["hostname"] = "cp1.example.org"
-    done = desk.init(*ALL, "--snapshot", f"host://cp1{path}")
+def test_a_cron_scripts_backup_on_a_host(responder: InitResponder, path: str, kind: str, url: str) -> None:
+    write(responder.home / "m1/opt", dict.fromkeys(["etcd.db", "etcd.db.gz"], gzip.compress(DB.read_bytes())))
+    responder.machines[0].lies = {path: f"0 0 600 root root 4096 {kind}"}
+    responder.machines[0].kind = "magic 00000000\nfirst 1f8b0800"
+    responder.machines[0].words["hostname"] = "cp1.example.org"
+    done = responder.init(*ALL, "--snapshot", f"host://cp1{path}")
     assert planfile.read(done.stdout.encode(), Path("p"))[0].snapshot.source == url
     assert "warning" not in done.stderr
 
@@ -306,39 +310,39 @@ def test_a_cron_scripts_backup_on_a_host(desk: Desk, path: str, kind: str, url: 
     "word",
     ["none.db", "key", "bad/a.db.gz", "bad", "member://m1", "a?until=5", "host://m9/a.db", "host://m1/a/b.gz", "x://y"],
 )
-def test_triage_goes_on_without_a_bad_snapshot(desk: Desk, word: str) -> None:
-    write(desk.home, {"bad/a.db.gz": gzip.compress(DB.read_bytes())[:-50]})
+def test_triage_goes_on_without_a_bad_snapshot(responder: InitResponder, word: str) -> None:
+    write(responder.home, {"bad/a.db.gz": gzip.compress(DB.read_bytes())[:-50]})
     seen, source = ask_hosts(InitRequest(tuple(ALL[1::2]), Ssh(), word, verb="triage"))
     assert (len(seen), source.url, word in source.damage) == (3, "", True)
 
 
-def test_a_file_on_a_host_that_is_no_snapshot(desk: Desk) -> None:
-    desk.machines[0].lies = {"/opt/x.db": "0 0 600 root root 48360 regular file"}
-    desk.machines[0].kind = "magic 61626364\nfirst 6162636465666768\ntar 6161616161\nbinary 0"
-    done = desk.init(*ALL, "--snapshot", "host://m1/opt/x.db", code=3)
+def test_a_file_on_a_host_that_is_no_snapshot(responder: InitResponder) -> None:
+    responder.machines[0].lies = {"/opt/x.db": "0 0 600 root root 48360 regular file"}
+    responder.machines[0].kind = "magic 61626364\nfirst 6162636465666768\ntar 6161616161\nbinary 0"
+    done = responder.init(*ALL, "--snapshot", "host://m1/opt/x.db", code=3)
     golden(done.stderr)
 
 
-def test_a_host_that_cannot_say_whether_the_snapshot_is_there(desk: Desk) -> None:
-    desk.machines[0].lies = {"/mnt/x.db": "stat: Killed"}
-    done = desk.init(*ALL, "--snapshot", "host://m1/mnt/x.db")
+def test_a_host_that_cannot_say_whether_the_snapshot_is_there(responder: InitResponder) -> None:
+    responder.machines[0].lies = {"/mnt/x.db": "stat: Killed"}
+    done = responder.init(*ALL, "--snapshot", "host://m1/mnt/x.db")
     golden(done.stderr)
 
 
-def test_a_raw_database_is_written_and_told(desk: Desk) -> None:
-    raw = desk.home / "db"
+def test_a_raw_database_is_written_and_told(responder: InitResponder) -> None:
+    raw = responder.home / "db"
     raw.write_bytes(DB.read_bytes()[:-32])
     raw.chmod(0o600)
-    done = desk.init(*ALL, "--snapshot", "db")
+    done = responder.init(*ALL, "--snapshot", "db")
     assert "allowMissingTrailer" in done.stderr
     assert not planfile.read(done.stdout.encode(), Path("p"))[0].snapshot.allow_missing_trailer
 
 
-def test_a_snapshot_in_a_store(desk: Desk) -> None:
+def test_a_snapshot_in_a_store(responder: InitResponder) -> None:
     """Its sidecar tells the revision; which one is the latest changes, so that its sum is none for the plan."""
-    shelf = Shelf(desk.home / "store")
+    shelf = Shelf(responder.home / "store")
     told = shelf.put(recipients=(PUBLIC,), now=datetime.now(UTC), revision=4_000)
-    done = desk.init(*ALL, "--snapshot", f"{shelf.url}?latest=verified")
+    done = responder.init(*ALL, "--snapshot", f"{shelf.url}?latest=verified")
     plan, warnings = planfile.read(done.stdout.encode(), Path("p"))
     assert plan.snapshot.store == StoreLocation(shelf.url)
     assert plan.snapshot.sha256 is None
@@ -347,57 +351,57 @@ def test_a_snapshot_in_a_store(desk: Desk) -> None:
     comments = [line for line in done.stdout.splitlines() if told.name in line or PUBLIC in line]
     assert len(comments) == 2
     golden(*(line.replace(told.name, "<NAME>").replace(PUBLIC, "<KEY>") for line in comments))
-    done = desk.init(*ALL, "--snapshot", f"{shelf.url}/{told.name}")
+    done = responder.init(*ALL, "--snapshot", f"{shelf.url}/{told.name}")
     plan, _ = planfile.read(done.stdout.encode(), Path("p"))
     assert (plan.snapshot.sha256, plan.snapshot.source) == (told.sha256, f"{shelf.url}/{told.name}")
 
 
 @pytest.mark.parametrize("url", ["file:///no/store?latest=verified", "host://m2/opt/backup?latest=verified"])
-def test_a_store_that_says_nothing_keeps_nobody_from_a_plan(desk: Desk, url: str) -> None:
-    done = desk.init(*ALL, "--snapshot", url)
+def test_a_store_that_says_nothing_keeps_nobody_from_a_plan(responder: InitResponder, url: str) -> None:
+    done = responder.init(*ALL, "--snapshot", url)
     assert planfile.read(done.stdout.encode(), Path("p"))[0].snapshot.source == url
     assert url in done.stderr
     golden(done.stderr)
 
 
-def test_the_snapshot_tells_its_members(desk: Desk) -> None:
+def test_the_snapshot_tells_its_members(responder: InitResponder) -> None:
     from runbook.discovery.snapshot_argument import RequestedSnapshot, read_snapshot
 
-    members = read_snapshot(RequestedSnapshot(str(desk.home / "etcd.db"))).members
+    members = read_snapshot(RequestedSnapshot(str(responder.home / "etcd.db"))).members
     assert members
     assert all(w.name and w.peer_urls for w in members)
 
 
-def test_users_and_ports_of_single_hosts(desk: Desk) -> None:
+def test_users_and_ports_of_single_hosts(responder: InitResponder) -> None:
     hosts = ["--host", "ops@10.0.1.10", "--host", "ops@10.0.1.11:2222", "--host", "10.0.1.12"]
-    done = desk.init(*hosts, "--jump", "ann@bastion:22")
+    done = responder.init(*hosts, "--jump", "ann@bastion:22")
     nodes = planfile.read(done.stdout.encode(), Path("p"))[0].nodes
     assert [(node.ssh.user, node.ssh.port) for node in nodes] == [("ops", 22), ("ops", 2222), ("root", 22)]
     assert {node.ssh.jump for node in nodes} == {"ann@bastion:22"}
 
 
-def test_a_host_that_stands_there_twice_is_refused(desk: Desk) -> None:
+def test_a_host_that_stands_there_twice_is_refused(responder: InitResponder) -> None:
     """No word of the command line is left out silently: one of the two may be a typing error for another host."""
-    done = desk.init(*ALL, "--host", "ops@10.0.1.10", code=2)
-    assert desk.asked == []
+    done = responder.init(*ALL, "--host", "ops@10.0.1.10", code=2)
+    assert responder.asked == []
     golden(done.stderr)
     assert "--host ops@10.0.1.10" not in done.stderr.partition("Type next:")[2]
 
 
-def test_two_names_of_one_machine_are_refused(desk: Desk) -> None:
-    desk.machines[0].alias = "192.168.0.7"
-    done = desk.init(*ALL, "--host", "root@192.168.0.7", code=2)
+def test_two_names_of_one_machine_are_refused(responder: InitResponder) -> None:
+    responder.machines[0].alias = "192.168.0.7"
+    done = responder.init(*ALL, "--host", "root@192.168.0.7", code=2)
     golden(done.stderr)
     assert "192.168.0.7" not in done.stderr.partition("Type next:")[2]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("shared", ["machine-id", "host-key", "boot", "machine-id host-key boot"])
-def test_hosts_cloned_from_one_template_are_hosts_of_their_own(desk: Desk, shared: str) -> None:
+def test_hosts_cloned_from_one_template_are_hosts_of_their_own(responder: InitResponder, shared: str) -> None:
     """Names and addresses tell them apart; what they share that each should have for itself is a warning."""
-    for machine in desk.machines:
+    for machine in responder.machines:
         machine.words |= dict.fromkeys(shared.split(), "the same")
-    done = desk.init(*ALL)
+    done = responder.init(*ALL)
     plan = planfile.read(done.stdout.encode(), Path("plan.yaml"))[0]
     assert [node.name for node in plan.nodes] == ["m1", "m2", "m3"]
     assert ("machine-id" in done.stderr) == ("machine-id" in shared)
@@ -405,33 +409,33 @@ def test_hosts_cloned_from_one_template_are_hosts_of_their_own(desk: Desk, share
     golden(done.stderr)
 
 
-def test_what_hosts_say_and_no_plan_can_hold(desk: Desk) -> None:
-    desk.machines[1].files = {
-        k: (v or "").replace("--name=m2", "--name=m2=x,y") for k, v in desk.machines[1].files.items()
+def test_what_hosts_say_and_no_plan_can_hold(responder: InitResponder) -> None:
+    responder.machines[1].files = {
+        k: (v or "").replace("--name=m2", "--name=m2=x,y") for k, v in responder.machines[1].files.items()
     }
-    done = desk.init(*ALL, "-o", "plan.yaml", code=3)
+    done = responder.init(*ALL, "-o", "plan.yaml", code=3)
     golden(done.stderr)
     assert "spec.nodes[1].name" in done.stderr
-    assert not desk.out.exists()
-    known = f"--identity-file {desk.key} --known-hosts-file {desk.known} -o plan.yaml --force"
+    assert not responder.out.exists()
+    known = f"--identity-file {responder.key} --known-hosts-file {responder.known} -o plan.yaml --force"
     assert next_steps(done.stderr)[0].startswith(f"runbook init {' '.join(ALL)} {known}   # ")
 
 
 @pytest.mark.parametrize("change", [("host: 10.0.1.11", "host: 10.0.1.99"), ("10.0.1.11:2380", "10.0.1.99:2380")])
 def test_a_plan_that_differs_from_the_answers_is_not_written(
-    desk: Desk, monkeypatch: pytest.MonkeyPatch, change: tuple[str, str]
+    responder: InitResponder, monkeypatch: pytest.MonkeyPatch, change: tuple[str, str]
 ) -> None:
     """The names alone do not make a node: another host or URL would restore another machine."""
     monkeypatch.setattr("runbook.discovery.init.render", lambda *given: render(*given).replace(*change))
-    done = desk.init(*ALL, "-o", "plan.yaml", code=1)
+    done = responder.init(*ALL, "-o", "plan.yaml", code=1)
     assert "Reference:     internal-error" in done.stderr
-    assert not desk.out.exists()
+    assert not responder.out.exists()
 
 
-def test_a_manifest_that_lies_aside_is_put_back_by_the_next_command(desk: Desk) -> None:
-    aside = base64.b64encode((desk.machines[0].files.pop("etcd.yaml") or "").encode()).decode()
-    desk.machines[0].more = ["stray /root/aside/etcd.yaml", f"stray-text {aside}"]
-    told = desk.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml").stdout
+def test_a_manifest_that_lies_aside_is_put_back_by_the_next_command(responder: InitResponder) -> None:
+    aside = base64.b64encode((responder.machines[0].files.pop("etcd.yaml") or "").encode()).decode()
+    responder.machines[0].more = ["stray /root/aside/etcd.yaml", f"stray-text {aside}"]
+    told = responder.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml").stdout
     first = next_steps(told)[0]
     assert " root@10.0.1.10 " in first
     assert (
@@ -462,11 +466,11 @@ def test_a_manifest_that_lies_aside_is_put_back_by_the_next_command(desk: Desk) 
     ],
     ids=lambda args: " ".join(args[-2:]),
 )
-def test_bad_usage(desk: Desk, args: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    (desk.home / "etcd.db.part").touch()
-    (desk.home / "key.pub").write_text("ssh-ed25519 AAAA ann")
+def test_bad_usage(responder: InitResponder, args: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    (responder.home / "etcd.db.part").touch()
+    (responder.home / "key.pub").write_text("ssh-ed25519 AAAA ann")
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
-    files = [] if "--identity-file" in args else ["--identity-file", str(desk.key)]
+    files = [] if "--identity-file" in args else ["--identity-file", str(responder.key)]
     done = CliRunner().invoke(cli, ["init", *args, *files])
     assert done.exit_code == 2, done.output
     golden(done.stderr.partition("\nReference:")[0])
@@ -494,70 +498,74 @@ def test_bad_usage(desk: Desk, args: list[str], monkeypatch: pytest.MonkeyPatch)
         ),
     ],
 )
-def test_bad_usage_ends_with_what_it_means_and_what_to_type(desk: Desk, args: list[str], next_: str) -> None:
-    files = [] if "--identity-file" in args else ["--identity-file", str(desk.key)]
-    words = [w.replace("{home}", str(desk.home)) for w in args]
+def test_bad_usage_ends_with_what_it_means_and_what_to_type(
+    responder: InitResponder, args: list[str], next_: str
+) -> None:
+    files = [] if "--identity-file" in args else ["--identity-file", str(responder.key)]
+    words = [w.replace("{home}", str(responder.home)) for w in args]
     told = CliRunner().invoke(cli, ["init", *words, *files]).stderr
     golden(told.partition("Type next:")[0])
     typed = next_steps(told)[0].command
-    assert typed == next_.format(home=desk.home, all=" ".join(ALL))
+    assert typed == next_.format(home=responder.home, all=" ".join(ALL))
 
 
-def test_a_host_is_required(desk: Desk) -> None:
-    assert "Missing option '--host'" in desk.init(code=2).stderr  # click's words
+def test_a_host_is_required(responder: InitResponder) -> None:
+    assert "Missing option '--host'" in responder.init(code=2).stderr  # click's words
 
 
-def test_a_public_key_may_have_its_other_half_in_an_agent(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_public_key_may_have_its_other_half_in_an_agent(
+    responder: InitResponder, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("SSH_AUTH_SOCK", "/run/agent")
-    desk.key = desk.home / "key.pub"
-    desk.key.write_text("ssh-ed25519 AAAA ann")
-    desk.init(*ALL, "--snapshot", "etcd.db")
+    responder.key = responder.home / "key.pub"
+    responder.key.write_text("ssh-ed25519 AAAA ann")
+    responder.init(*ALL, "--snapshot", "etcd.db")
 
 
-def test_a_snapshot_that_is_damaged_is_refused(desk: Desk) -> None:
+def test_a_snapshot_that_is_damaged_is_refused(responder: InitResponder) -> None:
     whole = DB.read_bytes()
-    (desk.home / "etcd.db").write_bytes(whole[:5000] + b"!" + whole[5001:])
-    golden(desk.init(*ALL, "--snapshot", "etcd.db", code=3).stderr)
+    (responder.home / "etcd.db").write_bytes(whole[:5000] + b"!" + whole[5001:])
+    golden(responder.init(*ALL, "--snapshot", "etcd.db", code=3).stderr)
 
 
-def test_no_host_answers(desk: Desk) -> None:
-    done = desk.init("--host", "10.0.1.99", code=3)
+def test_no_host_answers(responder: InitResponder) -> None:
+    done = responder.init("--host", "10.0.1.99", code=3)
     golden(done.stderr)
     assert "Type next:" in done.stderr
     assert done.stdout == ""
 
 
-def test_no_host_answers_and_the_snapshot_is_on_one_of_them(desk: Desk) -> None:
+def test_no_host_answers_and_the_snapshot_is_on_one_of_them(responder: InitResponder) -> None:
     """Nobody knows then what they are called: that none answers is what is wrong."""
     snapshot = ("--snapshot", "host://m2/opt/etcd.db")
-    for machine in desk.machines:
+    for machine in responder.machines:
         machine.up = False
-    done = desk.init(*ALL, *snapshot, code=3)
+    done = responder.init(*ALL, *snapshot, code=3)
     assert "no answer within 10 s" in done.stderr
     golden(done.stderr)
-    desk.machines[0].up = True
-    done = desk.init(*ALL, *snapshot, code=2)
+    responder.machines[0].up = True
+    done = responder.init(*ALL, *snapshot, code=2)
     assert ": 10.0.1.11, 10.0.1.12" in done.stderr
     golden(done.stderr)
 
 
-def test_a_problem_that_no_restore_cures_is_a_warning(desk: Desk) -> None:
+def test_a_problem_that_no_restore_cures_is_a_warning(responder: InitResponder) -> None:
     settings = "file /var/lib/kubelet/config.yaml\ntext a2luZDogWAo="  # kind: X
-    desk.machines = cluster(m2={"surveyed": {"survey.KUBELET_SETTINGS": settings}})
-    desk.init(*ALL, "--snapshot", "etcd.db", "-o", str(desk.out))
-    assert "staticPodPath in /var/lib/kubelet/config.yaml on 10.0.1.11" in desk.out.read_text()
+    responder.machines = cluster(m2={"surveyed": {"survey.KUBELET_SETTINGS": settings}})
+    responder.init(*ALL, "--snapshot", "etcd.db", "-o", str(responder.out))
+    assert "staticPodPath in /var/lib/kubelet/config.yaml on 10.0.1.11" in responder.out.read_text()
 
 
-def test_kubesprays_default_name_becomes_a_label(desk: Desk) -> None:
-    for machine in desk.machines:
+def test_kubesprays_default_name_becomes_a_label(responder: InitResponder) -> None:
+    for machine in responder.machines:
         machine.words["cluster"] = "cluster.local"
-    assert planfile.read(desk.init(*ALL).stdout.encode(), Path("p"))[0].name == "cluster-local"
+    assert planfile.read(responder.init(*ALL).stdout.encode(), Path("p"))[0].name == "cluster-local"
 
 
-def test_a_wait_for_the_hosts_is_not_silent(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_wait_for_the_hosts_is_not_silent(responder: InitResponder, monkeypatch: pytest.MonkeyPatch) -> None:
     def connect_after_a_notice(targets: Sequence[Target], claim: Claim) -> Machines:
         assert is_telling.wait(10)
-        return desk.connect(targets, claim)
+        return responder.connect(targets, claim)
 
     def no_progress() -> str:
         is_telling.set()
@@ -567,6 +575,6 @@ def test_a_wait_for_the_hosts_is_not_silent(desk: Desk, monkeypatch: pytest.Monk
     monkeypatch.setattr("runbook.view.progress.waiting.WAITS", replace(WAITS, first_notice=0.0))
     monkeypatch.setattr("runbook.stores.copying.progress.describe_current", no_progress)
     monkeypatch.setattr("runbook.discovery.init.connect", connect_after_a_notice)
-    done = desk.init(*ALL, "--snapshot", "etcd.db")
+    done = responder.init(*ALL, "--snapshot", "etcd.db")
     assert re.search(r", \d+ s\n", done.stderr)
     assert planfile.read(done.stdout.encode(), Path("plan.yaml"))

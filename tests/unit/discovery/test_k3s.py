@@ -16,7 +16,7 @@ from runbook.cluster import distributions, k3s_server
 from runbook.survey.discovering import setup
 from tests.support.discovered_hosts import Machine, cluster, drafted
 from tests.support.golden import golden
-from tests.support.healthy_cluster import NODES, four
+from tests.support.healthy_cluster import NODES, four_manifests
 
 SECRET = "hunter2"
 K3S, RKE2 = "var/lib/rancher/k3s/server", "var/lib/rancher/rke2/server"
@@ -144,7 +144,7 @@ def test_the_static_pods_of_rke2_are_not_taken_for_kubeadms(tmp_path: Path) -> N
     files = {
         "etc/rancher/rke2/config.yaml": "",
         f"{RKE2}/db/etcd/member/x": "",
-        f"{pods}/etcd.yaml": four(NODES[0])["etcd.yaml"] or "",
+        f"{pods}/etcd.yaml": four_manifests(NODES[0])["etcd.yaml"] or "",
         "proc/7/comm": "kubelet\n",
         "proc/7/cmdline": f"kubelet\0--pod-manifest-path=ROOT/{pods}\0",
     }

@@ -9,9 +9,9 @@ from runbook.hosts import this_machine
 from runbook.planfile import load as planfile
 from runbook.survey import virtual_ips
 from runbook.survey.collectors import machine
-from tests.support import init_desk
+from tests.support import init_responder
 
-desk = init_desk.desk
+responder = init_responder.responder
 VIP = "10.0.1.100"
 POD = """apiVersion: v1
 kind: Pod
@@ -21,15 +21,15 @@ spec: {containers: [{name: kube-vip, image: kube-vip, env: [{name: address, valu
 
 
 @pytest.fixture
-def m1(desk, monkeypatch):
+def m1(responder, monkeypatch):
     monkeypatch.setattr(this_machine, "resolve", lambda name: {VIP} if name == "api.example" else set())
-    desk.machines[0].surveyed = {virtual_ips.RESOLVE_SCRIPT.name: f"inside.example {VIP}\n"}
-    return desk.machines[0]
+    responder.machines[0].surveyed = {virtual_ips.RESOLVE_SCRIPT.name: f"inside.example {VIP}\n"}
+    return responder.machines[0]
 
 
-def planned_host(desk, typed):
-    desk.machines[0].alias = typed
-    done = desk.init("--host", typed, "--snapshot", "etcd.db")
+def planned_host(responder, typed):
+    responder.machines[0].alias = typed
+    done = responder.init("--host", typed, "--snapshot", "etcd.db")
     return planfile.read(done.stdout.encode(), Path("plan.yaml"))[0].nodes[0].host
 
 
@@ -43,21 +43,21 @@ def planned_host(desk, typed):
         ("192.0.2.7", VIP, "192.0.2.7"),
     ],
 )
-def test_the_address_of_kube_vip(desk, m1, typed, held, planned):
+def test_the_address_of_kube_vip(responder, m1, typed, held, planned):
     m1.files["kube-vip.yaml"] = POD.replace("ADDRESS", held)
-    assert planned_host(desk, typed) == planned
+    assert planned_host(responder, typed) == planned
 
 
-def test_an_own_address_that_takes_no_login_yet(desk, m1):
+def test_an_own_address_that_takes_no_login_yet(responder, m1):
     m1.more = [f"keepalived {VIP}"]
     m1.words = {"address": "192.0.2.7"}
-    assert planned_host(desk, VIP) == "192.0.2.7"
+    assert planned_host(responder, VIP) == "192.0.2.7"
 
 
-def test_an_own_address_that_is_another_machine_from_here(desk, m1):
+def test_an_own_address_that_is_another_machine_from_here(responder, m1):
     m1.more = [f"keepalived {VIP}"]
     m1.words = {"address": "10.0.1.11"}
-    assert planned_host(desk, VIP) == VIP
+    assert planned_host(responder, VIP) == VIP
 
 
 def test_only_the_virtual_ips_of_keepalived_are_read(tmp_path):

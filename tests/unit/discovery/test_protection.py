@@ -12,7 +12,7 @@ from runbook.model.plan import StoreLocation
 from runbook.planfile import load as planfile
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from tests.support.errors import next_steps
-from tests.support.init_desk import ALL, Desk
+from tests.support.init_responder import ALL, InitResponder
 from tests.support.objects import answer, typed
 from tests.support.store import PUBLIC
 
@@ -20,24 +20,24 @@ ENDPOINT = "http://127.0.0.1:9"
 
 
 @pytest.fixture
-def desk(tmp_path, monkeypatch):
+def responder(tmp_path, monkeypatch):
     variables = {"ENDPOINT_URL": ENDPOINT, "REGION": "eu", "ACCESS_KEY_ID": "dummy", "SECRET_ACCESS_KEY": "hunter2"}
     for name, value in variables.items():
         monkeypatch.setenv(f"AWS_{name}", value)
     monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
-    return Desk(tmp_path, monkeypatch)
+    return InitResponder(tmp_path, monkeypatch)
 
 
-def init(desk, *words, code=0):
-    return desk.init(*ALL, "--kind=backup", "-o", "backup.yaml", "--force", *words, code=code)
+def init(responder, *words, code=0):
+    return responder.init(*ALL, "--kind=backup", "-o", "backup.yaml", "--force", *words, code=code)
 
 
 def plan():
     return planfile.load_backup(Path("backup.yaml"))[0]
 
 
-def test_a_store_is_enough_for_everything(desk):
-    said, key = init(desk, "--store", "s3://backups/prod"), desk.home / "backup.key"
+def test_a_store_is_enough_for_everything(responder):
+    said, key = init(responder, "--store", "s3://backups/prod"), responder.home / "backup.key"
     backup, secret = plan(), key.read_text().split()[-1]
     assert backup.store == StoreLocation("s3://backups/prod", ENDPOINT, "eu")
     assert (backup.recipients, key.stat().st_mode & 0o777) == ((age_keys.public_key_of(key),), 0o600)
@@ -55,20 +55,20 @@ def test_a_store_is_enough_for_everything(desk):
     assert [word for word in (secret, "hunter2") if word in everything] == []
 
 
-def test_an_existing_key_is_kept(desk):
-    init(desk, "--store", "store", "--key", "keys/a")
+def test_an_existing_key_is_kept(responder):
+    init(responder, "--store", "store", "--key", "keys/a")
     first = plan().recipients
-    init(desk, "--store", "store", "--key", "keys/a", "--recipient", PUBLIC)
+    init(responder, "--store", "store", "--key", "keys/a", "--recipient", PUBLIC)
     assert plan().recipients == (PUBLIC, *first)
 
 
-def test_a_public_key_alone_leaves_no_private_key_here(desk):
-    assert "spec.drill" in init(desk, "--store", "store", "--recipient", PUBLIC).stderr
+def test_a_public_key_alone_leaves_no_private_key_here(responder):
+    assert "spec.drill" in init(responder, "--store", "store", "--recipient", PUBLIC).stderr
     assert (plan().drill, Path("backup.key").exists()) == (None, False)
 
 
-def test_a_store_on_a_node_has_no_follower(desk):
-    init(desk, "--store", "host://m1/opt/backup")
+def test_a_store_on_a_node_has_no_follower(responder):
+    init(responder, "--store", "host://m1/opt/backup")
     assert len(answer("schedule", "backup.yaml", "-o", "units")["files"]) == 2
 
 
@@ -84,14 +84,14 @@ def test_a_store_on_a_node_has_no_follower(desk):
         "--store etcd.db/below",
     ],
 )
-def test_bad_options_leave_nothing(desk, words):
-    before = set(desk.home.iterdir())
-    init(desk, *words.split(), code=2)
-    assert set(desk.home.iterdir()) == before
+def test_bad_options_leave_nothing(responder, words):
+    before = set(responder.home.iterdir())
+    init(responder, *words.split(), code=2)
+    assert set(responder.home.iterdir()) == before
 
 
-def test_the_cronjob_gets_no_key_and_says_how_to_store_a_bundle(desk):
-    init(desk, "--store", "s3://backups/prod")
+def test_the_cronjob_gets_no_key_and_says_how_to_store_a_bundle(responder):
+    init(responder, "--store", "s3://backups/prod")
     file = Path("backup.yaml")
     file.write_text(file.read_text().replace("  schedule:\n", "  schedule:\n    image: example.com/runbook:1\n"))
     done = typed("schedule", file)
@@ -99,23 +99,23 @@ def test_the_cronjob_gets_no_key_and_says_how_to_store_a_bundle(desk):
     assert [word for word in ("ca.key", "backup.key") if word in done.stdout] == []
 
 
-def test_a_restore_plan_records_the_endpoint_too(desk, monkeypatch):
+def test_a_restore_plan_records_the_endpoint_too(responder, monkeypatch):
     monkeypatch.setattr("runbook.discovery.stored_snapshot.look_up", lambda url, **_: SnapshotCandidate(url))
-    text = desk.init(*ALL, "--snapshot", "s3://backups/prod?latest=verified").stdout
+    text = responder.init(*ALL, "--snapshot", "s3://backups/prod?latest=verified").stdout
     assert planfile.read(text.encode(), Path("p"))[0].snapshot.store == StoreLocation(
         "s3://backups/prod", ENDPOINT, "eu"
     )
 
 
-def test_the_private_key_is_not_put_among_the_snapshots(desk):
-    assert "--key" in init(desk, "--store", "store", "--key", "store/k", code=2).stderr
+def test_the_private_key_is_not_put_among_the_snapshots(responder):
+    assert "--key" in init(responder, "--store", "store", "--key", "store/k", code=2).stderr
     assert not Path("store").exists()
 
 
 @pytest.mark.parametrize(("program", "count"), [("/bin/sh", 0), ("/nowhere/runbook", 1), ("/tmp/nowhere/runbook", 2)])
-def test_units_that_would_not_start_or_not_survive_a_boot_are_warned_of(desk, monkeypatch, program, count):
+def test_units_that_would_not_start_or_not_survive_a_boot_are_warned_of(responder, monkeypatch, program, count):
     monkeypatch.setattr("runbook.base.one_file.path", lambda: Path(program))
-    init(desk, "--store", "store")
+    init(responder, "--store", "store")
     assert sum(program in one for one in answer("schedule", "backup.yaml", "-o", "units")["warnings"]) == count
 
 
@@ -129,59 +129,59 @@ def staged_files():
 
 
 @pytest.mark.parametrize("key", ["backup.key", "prod/keys/backup.key", "#a [b]*.key "])
-def test_git_does_not_take_the_key(desk, key):
+def test_git_does_not_take_the_key(responder, key):
     git("init", "-q")
     Path(".gitignore").write_text("*.db")
     Path("etcd.db").touch()
-    said = init(desk, "--store", "store", "--key", key)
+    said = init(responder, "--store", "store", "--key", key)
     assert {key, "etcd.db", "backup.yaml"}.intersection(staged_files()) == {"backup.yaml"}
-    assert str((desk.home / key).with_name(".gitignore")) in said.stderr
-    assert ".gitignore" not in init(desk, "--store", "store", "--key", key).stderr
+    assert str((responder.home / key).with_name(".gitignore")) in said.stderr
+    assert ".gitignore" not in init(responder, "--store", "store", "--key", key).stderr
 
 
-def test_the_metrics_stay_out_of_the_work_tree(desk):
+def test_the_metrics_stay_out_of_the_work_tree(responder):
     git("init", "-q")
-    init(desk, "--store", "s3://backups/prod")
+    init(responder, "--store", "s3://backups/prod")
     assert plan().metrics.is_dir()
-    assert not plan().metrics.is_relative_to(desk.home)
+    assert not plan().metrics.is_relative_to(responder.home)
 
 
-def test_a_key_outside_a_work_tree_gets_no_ignore_file(desk):
-    init(desk, "--store", "store")
+def test_a_key_outside_a_work_tree_gets_no_ignore_file(responder):
+    init(responder, "--store", "store")
     assert not Path(".gitignore").exists()
 
 
-def test_a_key_that_git_ignores_gets_no_ignore_file(desk):
+def test_a_key_that_git_ignores_gets_no_ignore_file(responder):
     git("init", "-q")
     Path(".gitignore").write_text("*.key\n")
-    init(desk, "--store", "store", "--key", "prod/backup.key")
+    init(responder, "--store", "store", "--key", "prod/backup.key")
     assert not Path("prod/.gitignore").exists()
 
 
-def test_a_key_that_git_has_already_is_named(desk):
-    init(desk, "--store", "store")
+def test_a_key_that_git_has_already_is_named(responder):
+    init(responder, "--store", "store")
     git("init", "-q")
     assert "backup.key" in staged_files()
-    warnings = json.loads(init(desk, "--store", "store", "--output", "json").stdout)["warnings"]
+    warnings = json.loads(init(responder, "--store", "store", "--output", "json").stdout)["warnings"]
     assert any("rm --cached" in warning for warning in warnings)
 
 
-def test_the_key_is_ignored_once_if_git_cannot_be_asked(desk):
+def test_the_key_is_ignored_once_if_git_cannot_be_asked(responder):
     Path(".git").write_text("gitdir: /nowhere\n")
-    assert "could not be asked" not in init(desk, "--store", "store").stderr
-    assert "Git could not be asked" in init(desk, "--store", "store").stderr
+    assert "could not be asked" not in init(responder, "--store", "store").stderr
+    assert "Git could not be asked" in init(responder, "--store", "store").stderr
     assert Path(".gitignore").read_text() == "/backup.key\n"
 
 
-def test_no_key_is_created_where_git_would_take_it(desk):
+def test_no_key_is_created_where_git_would_take_it(responder):
     git("init", "-q")
     Path(".gitignore").mkdir()
-    assert "file-unwritable" in init(desk, "--store", "store", code=2).stderr
+    assert "file-unwritable" in init(responder, "--store", "store", code=2).stderr
     assert not Path("backup.key").exists()
 
 
-def test_an_existing_key_that_cannot_be_ignored_is_only_named(desk):
-    init(desk, "--store", "store")
+def test_an_existing_key_that_cannot_be_ignored_is_only_named(responder):
+    init(responder, "--store", "store")
     git("init", "-q")
     Path(".gitignore").mkdir()
-    assert "Git does not ignore" in init(desk, "--store", "store").stderr
+    assert "Git does not ignore" in init(responder, "--store", "store").stderr

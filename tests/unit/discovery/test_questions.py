@@ -19,10 +19,10 @@ from runbook.survey.discovering import data, setup
 from runbook.survey.facts.setup import FileStat, HostSetup
 from tests.support.discovered_hosts import Machine, seen_of, setup_of
 from tests.support.golden import golden
-from tests.support.healthy_cluster import DB, NODES, four
+from tests.support.healthy_cluster import DB, NODES, four_manifests
 from tests.support.local_copies import arguments
 
-ETCD = four(NODES[0])["etcd.yaml"] or ""
+ETCD = four_manifests(NODES[0])["etcd.yaml"] or ""
 
 
 @pytest.fixture

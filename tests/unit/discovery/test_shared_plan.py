@@ -9,19 +9,19 @@ from click.testing import CliRunner
 
 from runbook.cli.main import cli
 from runbook.planfile import load as planfile
-from tests.support.init_desk import ALL, Desk
+from tests.support.init_responder import ALL, InitResponder
 
 ENDPOINT = "http://127.0.0.1:9"
 
 
 @pytest.fixture
-def desk(tmp_path, monkeypatch):
+def responder(tmp_path, monkeypatch):
     monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
-    return Desk(tmp_path, monkeypatch)
+    return InitResponder(tmp_path, monkeypatch)
 
 
-def write_backup_plan(desk, *words, hosts=ALL):
-    desk.init(*hosts, "--kind=backup", "-o", "backup.yaml", *(words or ["--store=store"]))
+def write_backup_plan(responder, *words, hosts=ALL):
+    responder.init(*hosts, "--kind=backup", "-o", "backup.yaml", *(words or ["--store=store"]))
 
 
 def init(*words, code=0):
@@ -30,8 +30,8 @@ def init(*words, code=0):
     return done
 
 
-def test_it_has_the_backup_plans_name_hosts_and_store(desk):
-    write_backup_plan(desk, "--store=s3://backups/prod", f"--endpoint={ENDPOINT}", "--region=eu")
+def test_it_has_the_backup_plans_name_hosts_and_store(responder):
+    write_backup_plan(responder, "--store=s3://backups/prod", f"--endpoint={ENDPOINT}", "--region=eu")
     init()
     backup, _ = planfile.load_backup(Path("backup.yaml"))
     plan = planfile.load(Path("restore.yaml"))
@@ -40,22 +40,24 @@ def test_it_has_the_backup_plans_name_hosts_and_store(desk):
     assert yaml.safe_load(Path("restore.yaml").read_text())["spec"]["snapshot"]["from"] == "s3://backups/prod?latest"
 
 
-def test_init_logs_in_like_the_backups_but_the_plan_names_no_person(desk):
-    write_backup_plan(desk, hosts=["--host=alice@10.0.1.10", "--host=alice@10.0.1.11", "--host=bob@10.0.1.12:2222"])
+def test_init_logs_in_like_the_backups_but_the_plan_names_no_person(responder):
+    write_backup_plan(
+        responder, hosts=["--host=alice@10.0.1.10", "--host=alice@10.0.1.11", "--host=bob@10.0.1.12:2222"]
+    )
     (warning,) = [text for text in json.loads(init("--output=json").stdout)["warnings"] if "User bob" in text]
-    logins = [target.node.ssh for target in desk.asked]
+    logins = [target.node.ssh for target in responder.asked]
     assert [(ssh.user, ssh.identity_file, ssh.known_hosts_file) for ssh in logins] == [
-        (user, desk.key, desk.known) for user in ("alice", "alice", "bob")
+        (user, responder.key, responder.known) for user in ("alice", "alice", "bob")
     ]
-    assert str(desk.key) in warning
+    assert str(responder.key) in warning
     nodes = planfile.load(Path("restore.yaml")).nodes
     assert [(node.ssh.user_is_default, node.ssh.port) for node in nodes] == [(True, 22), (True, 22), (True, 2222)]
-    assert [file for file in (desk.key, desk.known) if str(file) in Path("restore.yaml").read_text()] == []
+    assert [file for file in (responder.key, responder.known) if str(file) in Path("restore.yaml").read_text()] == []
 
 
-def test_nothing_of_the_day_is_written(desk):
-    write_backup_plan(desk)
-    for machine in desk.machines:
+def test_nothing_of_the_day_is_written(responder):
+    write_backup_plan(responder)
+    for machine in responder.machines:
         machine.etcd = machine.api = machine.db = False  # any other plan gets a bump from the clock
     init()
     spec = yaml.safe_load(Path("restore.yaml").read_text())["spec"]
@@ -63,18 +65,18 @@ def test_nothing_of_the_day_is_written(desk):
     assert (spec["snapshot"]["sha256"], spec["verify"]["secrets"]) == ("", [])
 
 
-def test_typed_hosts_are_added_and_replace_a_planned_login(desk):
-    write_backup_plan(desk, hosts=ALL[:4])
+def test_typed_hosts_are_added_and_replace_a_planned_login(responder):
+    write_backup_plan(responder, hosts=ALL[:4])
     init("--host=ops@10.0.1.11", "--host=ops@10.0.1.12")
-    assert [target.node.ssh.user for target in desk.asked] == ["root", "ops", "ops"]
+    assert [target.node.ssh.user for target in responder.asked] == ["root", "ops", "ops"]
     assert len(planfile.load(Path("restore.yaml")).nodes) == 3
 
 
-def test_another_kind_of_plan_is_refused(desk):
-    desk.init(*ALL, "--snapshot=etcd.db", "-o", "backup.yaml")
+def test_another_kind_of_plan_is_refused(responder):
+    responder.init(*ALL, "--snapshot=etcd.db", "-o", "backup.yaml")
     assert "EtcdBackup" in init(code=2).stderr
 
 
-def test_new_machines_take_no_backup_plan(desk):
-    write_backup_plan(desk)
+def test_new_machines_take_no_backup_plan(responder):
+    write_backup_plan(responder)
     init("--fresh-hosts", code=2)

@@ -13,7 +13,7 @@ from runbook.cluster import certificates
 from runbook.stores.cluster_names import distinct_name
 from runbook.view import units
 from tests.support.healthy_cluster import certificate
-from tests.support.init_desk import ALL, Desk
+from tests.support.init_responder import ALL, InitResponder
 from tests.support.objects import answer
 from tests.support.store import Shelf
 
@@ -21,63 +21,63 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-def desk(tmp_path, monkeypatch):
+def responder(tmp_path, monkeypatch):
     monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
     monkeypatch.setattr(units, "SYSTEM_UNIT_DIRECTORY", tmp_path / "system")
     units.SYSTEM_UNIT_DIRECTORY.mkdir()
-    return Desk(tmp_path, monkeypatch)
+    return InitResponder(tmp_path, monkeypatch)
 
 
-def with_ca(desk, name):
+def with_ca(responder, name):
     pem = certificate(by=name)
-    for machine in desk.machines:
+    for machine in responder.machines:
         machine.pki = {"etcd/ca.crt": pem}
     return certificates.parse_certificate(pem).fingerprint
 
 
-def name(desk, *words):
-    return yaml.safe_load(desk.init(*words, "--output=json").stdout)["plan"]["metadata"]["name"]
+def name(responder, *words):
+    return yaml.safe_load(responder.init(*words, "--output=json").stdout)["plan"]["metadata"]["name"]
 
 
 def code(*words):
     return CliRunner().invoke(cli, words).exit_code
 
 
-def test_a_backup_plans_name_is_distinct_and_stable(desk):
-    with_ca(desk, "one")
-    first = name(desk, *ALL, "--kind=backup")
-    assert name(desk, *ALL[2:4], "--kind=backup") == first
-    with_ca(desk, "two")
-    assert name(desk, *ALL, "--kind=backup") != first
-    assert re.fullmatch(name(desk, *ALL) + "-[0-9a-f]{6}", first)
+def test_a_backup_plans_name_is_distinct_and_stable(responder):
+    with_ca(responder, "one")
+    first = name(responder, *ALL, "--kind=backup")
+    assert name(responder, *ALL[2:4], "--kind=backup") == first
+    with_ca(responder, "two")
+    assert name(responder, *ALL, "--kind=backup") != first
+    assert re.fullmatch(name(responder, *ALL) + "-[0-9a-f]{6}", first)
 
 
-def test_a_plan_that_is_written_again_keeps_its_name(desk):
+def test_a_plan_that_is_written_again_keeps_its_name(responder):
     words = (*ALL, "--kind=backup", "--store=store", "-o", "b.yaml", "--force")
-    assert name(desk, *words, "--name=kubernetes") == name(desk, *words) == "kubernetes"
+    assert name(responder, *words, "--name=kubernetes") == name(responder, *words) == "kubernetes"
 
 
 @pytest.mark.parametrize("kind", ["--kind=restore", "--kind=backup", "--kind=drill --snapshot=etcd.db"])
-def test_every_kind_takes_a_name(desk, kind):
-    assert name(desk, *ALL, *kind.split(), "--name=123") == "123"
+def test_every_kind_takes_a_name(responder, kind):
+    assert name(responder, *ALL, *kind.split(), "--name=123") == "123"
     for bad in ("", "Prod", "a" * 41, "$(id)"):
-        assert "--name" in desk.init(*ALL, *kind.split(), "--name", bad, code=2).stderr
+        assert "--name" in responder.init(*ALL, *kind.split(), "--name", bad, code=2).stderr
 
 
 @pytest.mark.parametrize("query", ["", "?latest", "?latest=verified", "?until=60"])
-def test_the_hosts_cas_find_the_cluster_in_a_shared_store(desk, query):
-    shelf, ours = Shelf(desk.home / "store"), with_ca(desk, "ours")
+def test_the_hosts_cas_find_the_cluster_in_a_shared_store(responder, query):
+    shelf, ours = Shelf(responder.home / "store"), with_ca(responder, "ours")
     shelf.put(cluster=distinct_name("kubernetes", ours), hours=5, fingerprints={"etcd/ca.crt": ours})
     shelf.put(cluster="kubernetes", fingerprints={"etcd/ca.crt": "0" * 64})
-    for machine in desk.machines:
+    for machine in responder.machines:
         machine.etcd = machine.api = machine.db = False
-    assert name(desk, *ALL, "--snapshot", shelf.url + query) == distinct_name("kubernetes", ours)
+    assert name(responder, *ALL, "--snapshot", shelf.url + query) == distinct_name("kubernetes", ours)
 
 
 @pytest.mark.parametrize("first", ["a.yaml", 'a 100% "$x".yaml'])
-def test_another_plans_units_are_refused(desk, first):
+def test_another_plans_units_are_refused(responder, first):
     for file in (first, "b.yaml"):
-        desk.init(*ALL, "--kind=backup", "--store=store", "--name=prod", "-o", file)
+        responder.init(*ALL, "--kind=backup", "--store=store", "--name=prod", "-o", file)
     answer("schedule", first, "-o", "a")
     assert code("snapshot", "schedule", "b.yaml", "-o", "a") == 3
     script = Path(answer("schedule", "b.yaml", "-o", "b")["script"]).read_text()

@@ -13,8 +13,8 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.step import EMPTY_PROBE, Phase, Step
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.procedures.replay import replay
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import RUN, Life, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import RUN, Simulation, plan
 from tests.fake.sweep import moments
 from tests.support.check_lists import all_checks
 from tests.support.golden import golden
@@ -30,172 +30,177 @@ def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     everywhere(monkeypatch, "runbook.operate.consent.checking.inspect", lambda *_args, **_kwargs: [])
 
 
-def silenced(part: float) -> Life:
+def silenced(part: float) -> Simulation:
     """A run in which m3 fell silent at that part of its moments."""
     total = moments()
     for at in range(int(total * part), total):
-        life = Life(plan())
-        life.session("forward", Fuse(at, "silent"))
-        if [n for n, h in life.world.hosts.items() if not h.reachable] == GONE:
-            return life
+        simulation = Simulation(plan())
+        simulation.session("forward", FaultInjector(at, "silent"))
+        if [n for n, h in simulation.world.hosts.items() if not h.reachable] == GONE:
+            return simulation
     raise AssertionError("it never fell silent")
 
 
-def lineages(life: Life) -> list[str | None]:
-    return [host.lineage() for host in life.world.hosts.values()]
+def lineages(simulation: Simulation) -> list[str | None]:
+    return [host.lineage() for host in simulation.world.hosts.values()]
 
 
 def test_from_the_beginning() -> None:
-    life = Life(plan())
-    assert life.session("forward", silent=GONE, without=GONE) == "complete"
-    assert list(replay(life.lines).absent) == GONE
-    before = life.world.hosts["m3"].tree()
-    assert lineages(life)[2] == "old m3"
-    assert "m3: " in life.session("forward", silent=GONE)
-    assert life.error
-    assert life.error.reference == "absent-node-silent"
-    assert life.world.hosts["m3"].tree() == before
-    assert life.session("forward") == "complete"
-    assert not replay(life.lines).absent
-    assert not life.faults(restored=True)
+    simulation = Simulation(plan())
+    assert simulation.session("forward", silent=GONE, without=GONE) == "complete"
+    assert list(replay(simulation.lines).absent) == GONE
+    before = simulation.world.hosts["m3"].tree()
+    assert lineages(simulation)[2] == "old m3"
+    assert "m3: " in simulation.session("forward", silent=GONE)
+    assert simulation.error
+    assert simulation.error.reference == "absent-node-silent"
+    assert simulation.world.hosts["m3"].tree() == before
+    assert simulation.session("forward") == "complete"
+    assert not replay(simulation.lines).absent
+    assert not simulation.faults(restored=True)
 
 
 @pytest.mark.parametrize("part", [0.1, 0.25, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95])
 def test_half_way_and_forward(part: float) -> None:
-    life = silenced(part)
-    assert life.state != "complete"
-    assert life.session("forward", silent=GONE, without=GONE) == "complete"
-    assert life.session("forward") == "complete"
-    assert not replay(life.lines).absent
-    assert not life.faults(restored=True)
+    simulation = silenced(part)
+    assert simulation.state != "complete"
+    assert simulation.session("forward", silent=GONE, without=GONE) == "complete"
+    assert simulation.session("forward") == "complete"
+    assert not replay(simulation.lines).absent
+    assert not simulation.faults(restored=True)
 
 
 @pytest.mark.parametrize("part", [0.1, 0.25, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9])
 def test_half_way_and_backward(part: float) -> None:
-    life = silenced(part)
-    assert life.session("backward", silent=GONE, without=GONE) == "rolled-back"
-    assert life.session("backward") == "rolled-back"
-    assert not replay(life.lines).absent
-    assert not life.faults(restored=False)
+    simulation = silenced(part)
+    assert simulation.session("backward", silent=GONE, without=GONE) == "rolled-back"
+    assert simulation.session("backward") == "rolled-back"
+    assert not replay(simulation.lines).absent
+    assert not simulation.faults(restored=False)
 
 
 def test_an_absent_node_does_not_escape_the_guard_of_an_undo(monkeypatch: pytest.MonkeyPatch) -> None:
     def objects(step, n):
         return step.undone(n) if n.name in GONE and step.phase is Phase.PREPARE else EMPTY_PROBE
 
-    life = silenced(0.5)
+    simulation = silenced(0.5)
     with monkeypatch.context() as guarded:
         guarded.setattr(Step, "may_undo", objects)
         guarded.setattr(Step, "stays_with_guarded_step", True)
-        life.session("backward", without=GONE)
-        assert life.error
-        assert (life.error.reference, replay(life.lines).absent) == ("undo-unsafe", {})
-        assert life.session("backward", silent=GONE, without=GONE) == "rolled-back"
-        life.session("backward")
-        assert (life.error.reference, list(replay(life.lines).absent)) == ("absent-node-not-caught-up", GONE)
-    assert life.session("backward") == "rolled-back"
-    assert not life.faults(restored=False)
+        simulation.session("backward", without=GONE)
+        assert simulation.error
+        assert (simulation.error.reference, replay(simulation.lines).absent) == ("undo-unsafe", {})
+        assert simulation.session("backward", silent=GONE, without=GONE) == "rolled-back"
+        simulation.session("backward")
+        assert (simulation.error.reference, list(replay(simulation.lines).absent)) == (
+            "absent-node-not-caught-up",
+            GONE,
+        )
+    assert simulation.session("backward") == "rolled-back"
+    assert not simulation.faults(restored=False)
 
 
 def test_a_rollback_of_a_complete_run_that_owes() -> None:
-    life = silenced(0.6)
-    life.session("forward", silent=GONE, without=GONE)
-    assert life.session("backward", silent=GONE) == "rolled-back"
-    assert list(replay(life.lines).absent) == GONE
-    assert life.session("backward") == "rolled-back"
-    assert not life.faults(restored=False)
+    simulation = silenced(0.6)
+    simulation.session("forward", silent=GONE, without=GONE)
+    assert simulation.session("backward", silent=GONE) == "rolled-back"
+    assert list(replay(simulation.lines).absent) == GONE
+    assert simulation.session("backward") == "rolled-back"
+    assert not simulation.faults(restored=False)
 
 
 def test_a_node_that_was_taken_back_alone_is_not_called_untouched() -> None:
-    life = Life(plan())
-    life.session("forward")
-    assert life.session("backward", silent=GONE, without=GONE) == "rolled-back"
-    assert life.session("backward") == "rolled-back"
-    told = host_facts.describe_hosts(life.lines, replay(life.lines))
+    simulation = Simulation(plan())
+    simulation.session("forward")
+    assert simulation.session("backward", silent=GONE, without=GONE) == "rolled-back"
+    assert simulation.session("backward") == "rolled-back"
+    told = host_facts.describe_hosts(simulation.lines, replay(simulation.lines))
     golden(*(f"{host}: {said}" for host, said in sorted(told.items())))
 
 
 @pytest.mark.parametrize("step", range(7, 130, 17))
 def test_the_engine_dies_while_it_pays(step: int) -> None:
-    life = silenced(0.55)
-    life.session("forward", silent=GONE, without=GONE)
-    ended = life.session("forward", Fuse(step, "engine"))
+    simulation = silenced(0.55)
+    simulation.session("forward", silent=GONE, without=GONE)
+    ended = simulation.session("forward", FaultInjector(step, "engine"))
     assert ended in ("killed", "complete")
-    assert life.session("forward") == "complete"
-    assert not replay(life.lines).absent
-    assert not life.faults(restored=True)
+    assert simulation.session("forward") == "complete"
+    assert not replay(simulation.lines).absent
+    assert not simulation.faults(restored=True)
 
 
 def test_preparing_is_not_tidied_up_while_an_absent_node_still_holds_something() -> None:
     """It would keep its lock for ever: every later run would end with 6, and nothing that one may type would help."""
-    life = silenced(0.25)
-    assert replay(life.lines).halted_from == "preparing"
-    assert life.world.hosts["m3"].exists(HOST_LOCK_PATH)
-    assert life.session("backward", silent=GONE, without=GONE) == "rolled-back"
-    history = replay(life.lines)
+    simulation = silenced(0.25)
+    assert replay(simulation.lines).halted_from == "preparing"
+    assert simulation.world.hosts["m3"].exists(HOST_LOCK_PATH)
+    assert simulation.session("backward", silent=GONE, without=GONE) == "rolled-back"
+    history = replay(simulation.lines)
     assert not history.closed
     assert not history.finishing
-    assert life.session("backward", silent=GONE, without=GONE) == "rolled-back", "asked again, it is not closed either"
-    assert not replay(life.lines).closed
-    assert life.session("backward") == "rolled-back"
-    history = replay(life.lines)
+    assert simulation.session("backward", silent=GONE, without=GONE) == "rolled-back", (
+        "asked again, it is not closed either"
+    )
+    assert not replay(simulation.lines).closed
+    assert simulation.session("backward") == "rolled-back"
+    history = replay(simulation.lines)
     assert history.closed
     assert not history.absent
-    for host in life.world.hosts.values():
+    for host in simulation.world.hosts.values():
         assert not [path for path in host.nodes if RUN in path or path == HOST_LOCK_PATH], host.name
-    assert not life.faults(restored=False)
+    assert not simulation.faults(restored=False)
 
 
 @pytest.mark.parametrize("step", range(0, 70, 9))
 def test_the_engine_dies_while_an_absent_node_gives_its_preparation_back(step: int) -> None:
-    life = silenced(0.25)
-    life.session("backward", silent=GONE, without=GONE)
-    assert life.session("backward", Fuse(step, "engine")) in ("killed", "rolled-back")
-    assert life.session("backward") == "rolled-back"
-    assert replay(life.lines).closed
-    for host in life.world.hosts.values():
+    simulation = silenced(0.25)
+    simulation.session("backward", silent=GONE, without=GONE)
+    assert simulation.session("backward", FaultInjector(step, "engine")) in ("killed", "rolled-back")
+    assert simulation.session("backward") == "rolled-back"
+    assert replay(simulation.lines).closed
+    for host in simulation.world.hosts.values():
         assert not [path for path in host.nodes if RUN in path or path == HOST_LOCK_PATH], host.name
 
 
 def test_preparing_is_tidied_up_where_the_absent_node_was_never_begun() -> None:
-    life = Life(plan())
-    life.world.etcdutl_fails = "m1"
-    life.session("forward", silent=GONE, without=GONE)
-    history = replay(life.lines)
+    simulation = Simulation(plan())
+    simulation.world.etcdutl_fails = "m1"
+    simulation.session("forward", silent=GONE, without=GONE)
+    history = replay(simulation.lines)
     assert history.status == "rolled-back"
     assert history.closed
 
 
 def test_only_a_minority_and_only_nodes() -> None:
-    life = Life(plan())
+    simulation = Simulation(plan())
     with raises_golden(UsageError):
-        life.engine(without=["m2", "m3"])
+        simulation.engine(without=["m2", "m3"])
     with raises_golden(UsageError):
-        life.engine(without=["m9"])
+        simulation.engine(without=["m9"])
     with raises_golden(UsageError):
-        Life(plan(1)).engine(without=["m1"])
+        Simulation(plan(1)).engine(without=["m1"])
 
 
 def test_absence_adds_up_over_engines() -> None:
-    life = Life(plan())
-    life.session("forward", silent=GONE, without=GONE)
+    simulation = Simulation(plan())
+    simulation.session("forward", silent=GONE, without=GONE)
     with pytest.raises(UsageError, match="--without m3, m2"):
-        life.engine(without=["m2"])
+        simulation.engine(without=["m2"])
 
 
 def test_halted_says_what_is_owed() -> None:
-    life = Life(plan())
-    life.session("forward", silent=GONE, without=GONE)
-    life.session("forward", silent=GONE)
-    assert isinstance(life.error, Halted)
-    golden(life.error.meaning)
-    assert any(explanation.MASK_KUBELET in said for said in explanation.absent_node_notes(replay(life.lines)))
-    assert life.error.next[0].startswith("runbook resume ")
-    life.session("backward", silent=GONE)
-    life.session("backward", silent=GONE)
-    assert isinstance(life.error, Halted)
-    golden(life.error.meaning)
-    assert life.error.next[0].startswith("runbook resume ")
+    simulation = Simulation(plan())
+    simulation.session("forward", silent=GONE, without=GONE)
+    simulation.session("forward", silent=GONE)
+    assert isinstance(simulation.error, Halted)
+    golden(simulation.error.meaning)
+    assert any(explanation.MASK_KUBELET in said for said in explanation.absent_node_notes(replay(simulation.lines)))
+    assert simulation.error.next[0].startswith("runbook resume ")
+    simulation.session("backward", silent=GONE)
+    simulation.session("backward", silent=GONE)
+    assert isinstance(simulation.error, Halted)
+    golden(simulation.error.meaning)
+    assert simulation.error.next[0].startswith("runbook resume ")
 
 
 # What a node that is back is asked before its first step, and after its last.
@@ -217,63 +222,63 @@ def no(host: str, severity: Severity = Severity.BLOCKS) -> Finding:
 
 
 def test_a_node_that_is_back_is_refused_where_a_check_says_no_before_its_first_step(found: Found) -> None:
-    life = Life(plan())
-    life.session("forward", silent=GONE, without=GONE)
-    before = {name: host.tree() for name, host in life.world.hosts.items()}
+    simulation = Simulation(plan())
+    simulation.session("forward", silent=GONE, without=GONE)
+    before = {name: host.tree() for name, host in simulation.world.hosts.items()}
     found["preflight"].append(no("m3"))
-    assert life.session("forward").startswith("Halted: m3 ")
-    assert "✗ m3: etcd 3.6 there, 3.5 elsewhere\n      do: install the same" in str(life.error)
-    assert life.error
-    assert life.error.reference == "absent-node-not-caught-up"
-    assert life.error.next[0].startswith(f"runbook resume {RUN}")
-    assert life.world.hosts["m3"].tree() == before["m3"], "nothing at all"
-    assert [line["host"] for line in life.lines if line["event"] == "finding"] == ["m3"]
+    assert simulation.session("forward").startswith("Halted: m3 ")
+    assert "✗ m3: etcd 3.6 there, 3.5 elsewhere\n      do: install the same" in str(simulation.error)
+    assert simulation.error
+    assert simulation.error.reference == "absent-node-not-caught-up"
+    assert simulation.error.next[0].startswith(f"runbook resume {RUN}")
+    assert simulation.world.hosts["m3"].tree() == before["m3"], "nothing at all"
+    assert [line["host"] for line in simulation.lines if line["event"] == "finding"] == ["m3"]
     found["preflight"].clear()
-    assert life.session("forward") == "complete"
-    assert not replay(life.lines).absent
-    assert not life.faults(restored=True)
+    assert simulation.session("forward") == "complete"
+    assert not replay(simulation.lines).absent
+    assert not simulation.faults(restored=True)
 
 
 def test_what_is_found_on_the_others_does_not_keep_a_node_that_is_back(found: Found) -> None:
-    life = Life(plan())
-    life.session("forward", silent=GONE, without=GONE)
+    simulation = Simulation(plan())
+    simulation.session("forward", silent=GONE, without=GONE)
     found["preflight"] += [no("m1"), no("m3", Severity.WARNS)]
-    assert life.session("forward") == "complete"
-    assert not replay(life.lines).absent
+    assert simulation.session("forward") == "complete"
+    assert not replay(simulation.lines).absent
 
 
 def test_a_node_that_is_back_waits_while_another_run_has_a_host(found: Found) -> None:
     """Also one of the others': whoever restores them again would have it join in the middle of that."""
-    life = Life(plan())
-    life.session("forward", silent=GONE, without=GONE)
-    before = life.world.hosts["m3"].tree()
+    simulation = Simulation(plan())
+    simulation.session("forward", silent=GONE, without=GONE)
+    before = simulation.world.hosts["m3"].tree()
     found["preflight"].append(no("m1", Severity.LOCKED_BY_OTHER_RUN))
-    assert life.session("forward").startswith("HostLocked: ")
-    assert life.world.hosts["m3"].tree() == before
+    assert simulation.session("forward").startswith("HostLocked: ")
+    assert simulation.world.hosts["m3"].tree() == before
 
 
 def test_a_node_that_is_back_is_owed_the_last_checks_until_they_say_yes(found: Found) -> None:
-    life = Life(plan())
-    life.session("forward", silent=GONE, without=GONE)
+    simulation = Simulation(plan())
+    simulation.session("forward", silent=GONE, without=GONE)
     found["verify"].append(no("m3"))
     for _ in range(2):
-        assert life.session("forward").startswith("Halted: m3 ")
-        assert life.error
-        assert life.error.reference == "absent-node-not-caught-up"
-        golden(life.error.meaning)
-        assert lineages(life)[2] == lineages(life)[0]
-        assert not any(host.exists(HOST_LOCK_PATH) for host in life.world.hosts.values())
+        assert simulation.session("forward").startswith("Halted: m3 ")
+        assert simulation.error
+        assert simulation.error.reference == "absent-node-not-caught-up"
+        golden(simulation.error.meaning)
+        assert lineages(simulation)[2] == lineages(simulation)[0]
+        assert not any(host.exists(HOST_LOCK_PATH) for host in simulation.world.hosts.values())
     found["verify"].clear()
-    assert life.session("forward") == "complete"
-    assert not replay(life.lines).absent
-    assert not life.faults(restored=True)
+    assert simulation.session("forward") == "complete"
+    assert not replay(simulation.lines).absent
+    assert not simulation.faults(restored=True)
 
 
 def test_a_node_that_was_asked_when_the_run_began_is_not_asked_again_half_way(
     found: Found, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    life = silenced(0.55)
-    life.session("forward", silent=GONE, without=GONE)
+    simulation = silenced(0.55)
+    simulation.session("forward", silent=GONE, without=GONE)
     asked: list[str] = []
 
     def inspect(group: CheckList, *_: object) -> list[Finding]:
@@ -281,24 +286,24 @@ def test_a_node_that_was_asked_when_the_run_began_is_not_asked_again_half_way(
         return found.get(group.name, [])
 
     everywhere(monkeypatch, "runbook.operate.consent.checking.inspect", inspect)
-    assert life.session("forward") == "complete"
+    assert simulation.session("forward") == "complete"
     assert asked == ["verify"]
 
 
 def test_a_host_that_falls_silent_at_the_last_check_before_the_outage_takes_nothing_back(found: Found) -> None:
     """What was prepared stays: the run waits for the host, or goes on without it."""
-    life = Life(plan())
+    simulation = Simulation(plan())
     found["prepared"] = [Finding("KeptServer", "m3", Severity.BLOCKS, "the host stopped answering", silent=True)]
-    assert life.session("forward").startswith("Halted: ")
-    assert life.error
-    assert life.error.code == 4
-    assert replay(life.lines).halted_from == "preparing"
-    assert any(path.endswith(".restored") for path in life.world.hosts["m1"].nodes)
+    assert simulation.session("forward").startswith("Halted: ")
+    assert simulation.error
+    assert simulation.error.code == 4
+    assert replay(simulation.lines).halted_from == "preparing"
+    assert any(path.endswith(".restored") for path in simulation.world.hosts["m1"].nodes)
     found["prepared"] = []
-    assert life.session("forward", silent=GONE, without=GONE) == "complete"
-    assert life.session("forward") == "complete"
-    assert not replay(life.lines).absent
-    assert not life.faults(restored=True)
+    assert simulation.session("forward", silent=GONE, without=GONE) == "complete"
+    assert simulation.session("forward") == "complete"
+    assert not replay(simulation.lines).absent
+    assert not simulation.faults(restored=True)
 
 
 def test_only_what_is_about_a_host_is_asked_of_a_node_that_is_back() -> None:
@@ -314,23 +319,23 @@ def test_only_what_is_about_a_host_is_asked_of_a_node_that_is_back() -> None:
 
 def test_a_node_that_is_back_does_not_leave_a_later_runs_cluster() -> None:
     """Another run has restored all hosts since, the absent one too: nobody is left whom its old part could join."""
-    life = Life(plan())
-    assert life.session("forward", silent=GONE, without=GONE) == "complete"
-    for host in life.world.hosts.values():
+    simulation = Simulation(plan())
+    assert simulation.session("forward", silent=GONE, without=GONE) == "complete"
+    for host in simulation.world.hosts.values():
         place = f"{host.node.paths.data_dir}/member"
         host.nodes[place] = replace(host.nodes[place], inode=10**9)
-    before = life.world.hosts["m3"].tree()
-    assert life.session("forward").startswith("Halted")
-    assert life.world.hosts["m3"].tree() == before
-    assert list(replay(life.lines).absent) == GONE
+    before = simulation.world.hosts["m3"].tree()
+    assert simulation.session("forward").startswith("Halted")
+    assert simulation.world.hosts["m3"].tree() == before
+    assert list(replay(simulation.lines).absent) == GONE
 
 
 def test_the_node_with_the_snapshot_may_be_gone_when_an_absent_one_is_back() -> None:
     """Two of three have the data that came back, and one of them dies: the third makes a majority again."""
-    life = Life(plan())
-    assert life.session("forward") == "complete"
-    assert life.session("backward", silent=GONE, without=GONE) == "rolled-back"
-    source = replay(life.lines).generation.source_host
-    assert life.session("forward", silent=[source]) == "rolled-back"
-    assert not replay(life.lines).absent
-    assert not life.faults(restored=False)
+    simulation = Simulation(plan())
+    assert simulation.session("forward") == "complete"
+    assert simulation.session("backward", silent=GONE, without=GONE) == "rolled-back"
+    source = replay(simulation.lines).generation.source_host
+    assert simulation.session("forward", silent=[source]) == "rolled-back"
+    assert not replay(simulation.lines).absent
+    assert not simulation.faults(restored=False)

@@ -12,7 +12,7 @@ from runbook.model.plan import Recovery
 from runbook.model.states import StepState
 from runbook.procedures.replay import replay
 from tests.fake.moving_host import PLAIN
-from tests.fake.sessions import RUN, STAMP, Life, plan
+from tests.fake.sessions import RUN, STAMP, Simulation, plan
 from tests.fake.sweep import PARTS, Case, every, part_of, play
 from tests.fake.world import MANIFEST
 from tests.support.patching import everywhere
@@ -27,11 +27,11 @@ def _without_checks(monkeypatch):
 
 @pytest.mark.parametrize(("members", "apis", "moves"), [(3, 2, ""), (1, 3, ""), (1, 1, PLAIN)])
 def test_a_restore_its_rollback_and_the_return_leave_nothing(members, apis, moves):
-    life = Life(plan(members, apis=apis, moves=moves))
+    simulation = Simulation(plan(members, apis=apis, moves=moves))
     for what, state in (("forward", "complete"), ("backward", "rolled-back"), ("restored", "complete")):
-        assert life.session(what) == state
-        assert life.faults(restored=state == "complete") == []
-    assert life.after_finish() == []
+        assert simulation.session(what) == state
+        assert simulation.faults(restored=state == "complete") == []
+    assert simulation.after_finish() == []
 
 
 @pytest.mark.parametrize("state", ["PENDING", "ACTING"])
@@ -41,65 +41,67 @@ def test_a_restore_its_rollback_and_the_return_leave_nothing(members, apis, move
 def test_no_member_goes_on_under_an_api_server_that_somebody_has_started(steps, state, monkeypatch):
     """The barriers hold by themselves, because an API server may come just after the look for a revival."""
     monkeypatch.setattr("runbook.operate.consent.revival.find_revival", lambda _: None)
-    life, (before, step) = Life(plan(apis=2)), steps
-    life.until(*((before, "DONE") if state == "PENDING" else (step, "ACTING")))
-    api = life.world.hosts["a2"]
+    simulation, (before, step) = Simulation(plan(apis=2)), steps
+    simulation.until(*((before, "DONE") if state == "PENDING" else (step, "ACTING")))
+    api = simulation.world.hosts["a2"]
     path = f"{api.node.paths.manifests}/kube-apiserver.yaml"
     api.put(path, MANIFEST.format(name="kube-apiserver.yaml"))
     api.reconcile()
-    members = [(host.lineage(), set(host.containers)) for host in life.world.members]
+    members = [(host.lineage(), set(host.containers)) for host in simulation.world.members]
 
-    assert life.session("forward").startswith("Halted")
+    assert simulation.session("forward").startswith("Halted")
 
-    assert "on a2, " in life.error.message
-    assert [(host.lineage(), host.containers) for host in life.world.members] == members
+    assert "on a2, " in simulation.error.message
+    assert [(host.lineage(), host.containers) for host in simulation.world.members] == members
     api.rename(path, "/var/lib/kube-apiserver.yaml")
     api.stop_unwanted()
-    assert life.session("forward") == "complete"
-    assert life.world.violations == []
+    assert simulation.session("forward") == "complete"
+    assert simulation.world.violations == []
 
 
 def test_no_api_server_starts_while_a_member_is_silent():
-    life = Life(plan(apis=2))
-    life.until("StartEtcd")
-    assert life.session("forward", silent=["m2"]).startswith("Halted")
-    assert not any(life.world.hosts[name].containers for name in ("a1", "a2"))
+    simulation = Simulation(plan(apis=2))
+    simulation.until("StartEtcd")
+    assert simulation.session("forward", silent=["m2"]).startswith("Halted")
+    assert not any(simulation.world.hosts[name].containers for name in ("a1", "a2"))
 
 
 def test_a_minority_of_the_members_may_be_absent_but_no_api_host():
-    life = Life(plan(apis=3))
+    simulation = Simulation(plan(apis=3))
     for without in (["a1"], ["m1", "m2"]):
-        assert life.session("forward", without=without).startswith("UsageError")
-    assert life.session("forward", silent=["m1"], without=["m1"]) == "complete"
-    assert life.session("forward") == "complete"
-    assert life.faults(restored=True) == []
+        assert simulation.session("forward", without=without).startswith("UsageError")
+    assert simulation.session("forward", silent=["m1"], without=["m1"]) == "complete"
+    assert simulation.session("forward") == "complete"
+    assert simulation.faults(restored=True) == []
 
 
 def test_newer_writes_on_a_member_keep_the_api_servers_running(monkeypatch):
     usual = plan(apis=2)
     header = {"seq": 1, "at": STAMP, "epoch": 0, "event": "run", "run": RUN, "recovered": {"member": "m1"}}
-    life = Life(replace(usual, snapshot=replace(usual.snapshot, recovery=Recovery("freshest"))), [header])
+    simulation = Simulation(replace(usual, snapshot=replace(usual.snapshot, recovery=Recovery("freshest"))), [header])
 
     def later_writes(_hosts, places, _account, _setup):
         assert list(places) == ["m1", "m2", "m3"]
         return {"m2": LaterWrites(1)}
 
     monkeypatch.setattr("runbook.operate.consent.newer_writes.find_later_writes", later_writes)
-    life.session("forward")
-    assert (life.error.reference, replay(life.lines).outages) == ("newer-writes", [])
+    simulation.session("forward")
+    assert (simulation.error.reference, replay(simulation.lines).outages) == ("newer-writes", [])
 
 
 def test_the_only_members_word_counts_for_its_steps_when_the_journal_is_behind():
-    life = Life(plan(1, apis=3))
-    life.until("StartEtcd")
-    done = next(at for at, line in enumerate(life.lines) if (line.get("step"), line.get("to")) == ("StopEtcd", "DONE"))
-    del life.lines[done - 3 :]
-    for host in life.world.hosts.values():
+    simulation = Simulation(plan(1, apis=3))
+    simulation.until("StartEtcd")
+    done = next(
+        at for at, line in enumerate(simulation.lines) if (line.get("step"), line.get("to")) == ("StopEtcd", "DONE")
+    )
+    del simulation.lines[done - 3 :]
+    for host in simulation.world.hosts.values():
         host.put(f"{host.node.paths.workspace}/{RUN}/journal.jsonl", "")
-    life.session("backward")
-    assert replay(life.lines).steps["SwapData"] != StepState.PENDING
-    assert life.session("backward") == "rolled-back"
-    assert life.faults(restored=False) == []
+    simulation.session("backward")
+    assert replay(simulation.lines).steps["SwapData"] != StepState.PENDING
+    assert simulation.session("backward") == "rolled-back"
+    assert simulation.faults(restored=False) == []
 
 
 def test_a_sample_of_accidents():

@@ -15,11 +15,11 @@ from runbook.operate.nodes.changed_manifests import Manifest
 from runbook.procedures.replay import replay
 from runbook.view import status
 from runbook.view.report import document as report
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import BOUND, RUN, Life, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import RUN, RUN_INPUTS, Simulation, plan
 from tests.fake.sweep import no_checks
 from tests.support.golden import golden
-from tests.support.healthy_cluster import NODES, PLAN, FakeHosts, four
+from tests.support.healthy_cluster import NODES, PLAN, FakeHosts, four_manifests
 from tests.support.manifest_edits import MANIFESTS, SAVED, edit
 from tests.support.patching import everywhere
 
@@ -35,14 +35,14 @@ def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     )  # the fake's manifests are none
 
 
-def killed(at: int) -> Life:
-    life = Life(plan())
-    life.session("forward", Fuse(at))
-    for job in life.world.jobs.values():  # what the engine left running comes to its end
+def killed(at: int) -> Simulation:
+    simulation = Simulation(plan())
+    simulation.session("forward", FaultInjector(at))
+    for job in simulation.world.jobs.values():  # what the engine left running comes to its end
         while not job.over:
             job.step()
-    life.world.jobs.clear()
-    return life
+    simulation.world.jobs.clear()
+    return simulation
 
 
 @cache
@@ -55,21 +55,21 @@ def moment(step: str) -> int:
     raise AssertionError(step)
 
 
-def halted_at(step: str) -> Life:
+def halted_at(step: str) -> Simulation:
     """A run whose engine was killed when that step had begun to act on every host."""
     return killed(moment(step))
 
 
 @pytest.mark.parametrize("what", ["forward", "backward"])
 def test_it_stops_at_once_and_both_ways_out_are_printed(what: str) -> None:
-    life = halted_at("StartApiServers")
-    edit(life.world.hosts["m2"])
-    before, clock = life.tree(), life.world.now
-    life.session(what)
-    error = life.error
+    simulation = halted_at("StartApiServers")
+    edit(simulation.world.hosts["m2"])
+    before, clock = simulation.tree(), simulation.world.now
+    simulation.session(what)
+    error = simulation.error
     assert isinstance(error, Halted), error
-    assert life.world.now == clock, "nothing was waited for"
-    changed = {h: {p for p, was in tree.items() if life.tree()[h].get(p) != was} for h, tree in before.items()}
+    assert simulation.world.now == clock, "nothing was waited for"
+    changed = {h: {p for p, was in tree.items() if simulation.tree()[h].get(p) != was} for h, tree in before.items()}
     assert not {p for paths in changed.values() for p in paths if not p.endswith(("/epoch", "/journal.jsonl"))}
     assert error.reference == "manifest-changed"
     golden(error.message.splitlines()[0])
@@ -88,24 +88,24 @@ def test_it_stops_at_once_and_both_ways_out_are_printed(what: str) -> None:
 
 @pytest.mark.parametrize("what", ["forward", "backward"])
 def test_the_saved_copy_put_back_is_a_way_out(what: str) -> None:
-    life = halted_at("StartApiServers")
-    m2 = life.world.hosts["m2"]
+    simulation = halted_at("StartApiServers")
+    m2 = simulation.world.hosts["m2"]
     edit(m2)
-    life.session(what)
+    simulation.session(what)
     m2.put(f"{MANIFESTS}/etcd.yaml", m2.read(f"{SAVED}/etcd.yaml") or "")
-    life.world.edited.clear()
-    assert life.session(what) == {"forward": "complete", "backward": "rolled-back"}[what]
-    assert life.faults(restored=what == "forward") == []
+    simulation.world.edited.clear()
+    assert simulation.session(what) == {"forward": "complete", "backward": "rolled-back"}[what]
+    assert simulation.faults(restored=what == "forward") == []
 
 
 @pytest.mark.parametrize("what", ["forward", "backward"])
 def test_the_changed_file_is_accepted_and_compared_with_from_then_on(what: str) -> None:
-    life = halted_at("StartApiServers")
-    m2 = life.world.hosts["m2"]
+    simulation = halted_at("StartApiServers")
+    m2 = simulation.world.hosts["m2"]
     text, saved = edit(m2), m2.read(f"{SAVED}/etcd.yaml")
-    life.session(what)
-    assert life.session(what, accepting=["m2"]) == {"forward": "complete", "backward": "rolled-back"}[what]
-    history = replay(life.lines)
+    simulation.session(what)
+    assert simulation.session(what, accepting=["m2"]) == {"forward": "complete", "backward": "rolled-back"}[what]
+    history = replay(simulation.lines)
     (accepted,) = history.manifest_changes
     assert (accepted["host"], accepted["file"]) == ("m2", "etcd.yaml")
     assert accepted["is"] == hashlib.sha256(text.encode()).hexdigest()
@@ -114,72 +114,72 @@ def test_the_changed_file_is_accepted_and_compared_with_from_then_on(what: str) 
     if what == "forward":
         assert m2.read(f"{SAVED}/etcd.yaml") == text
         assert m2.read(f"{SAVED}/etcd.yaml.1") == saved
-    assert "etcd.yaml" in status.format_status(status.document(life.lines, history), history)
-    assert accepted["is"] in report.markdown(life.lines, history)
+    assert "etcd.yaml" in status.format_status(status.document(simulation.lines, history), history)
+    assert accepted["is"] in report.markdown(simulation.lines, history)
 
 
 @pytest.mark.parametrize("is_running", [True, False])
 def test_accepting_restarts_the_kubelet_only_for_a_component_that_is_down(
     is_running: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    life = halted_at("StartApiServers")
-    m2 = life.world.hosts["m2"]
+    simulation = halted_at("StartApiServers")
+    m2 = simulation.world.hosts["m2"]
     edit(m2)
-    edit(life.world.hosts["m1"])  # halts the run right after the acceptance
+    edit(simulation.world.hosts["m1"])  # halts the run right after the acceptance
     if not is_running:
         m2.containers.discard("etcd")
     restarts = []
     monkeypatch.setattr(m2, "restart_kubelet", lambda: restarts.append("m2"))
-    life.session("forward", accepting=["m2"])
+    simulation.session("forward", accepting=["m2"])
     assert restarts == ([] if is_running else ["m2"])
 
 
 def test_a_rollback_says_that_an_accepted_edit_stays() -> None:
-    life = halted_at("StartEtcd")
-    edit(life.world.hosts["m2"])
-    assert life.session("backward", accepting=["m2"]) == "rolled-back"
-    golden("; ".join(list_statements(replay(life.lines))))
+    simulation = halted_at("StartEtcd")
+    edit(simulation.world.hosts["m2"])
+    assert simulation.session("backward", accepting=["m2"]) == "rolled-back"
+    golden("; ".join(list_statements(replay(simulation.lines))))
 
 
 def test_another_hosts_change_is_not_accepted_with_it() -> None:
-    life = halted_at("StartApiServers")
+    simulation = halted_at("StartApiServers")
     for name in ("m1", "m2"):
-        edit(life.world.hosts[name])
-    life.session("forward", accepting=["m2"])
-    assert isinstance(life.error, Halted)
-    assert "m1: etcd.yaml" in life.error.message
-    golden(life.error.message.splitlines()[0])
-    assert "m2: etcd.yaml" not in life.error.message
+        edit(simulation.world.hosts[name])
+    simulation.session("forward", accepting=["m2"])
+    assert isinstance(simulation.error, Halted)
+    assert "m1: etcd.yaml" in simulation.error.message
+    golden(simulation.error.message.splitlines()[0])
+    assert "m2: etcd.yaml" not in simulation.error.message
 
 
 def test_a_manifest_that_is_in_neither_place_is_named() -> None:
-    life = halted_at("StartApiServers")
-    m2 = life.world.hosts["m2"]
+    simulation = halted_at("StartApiServers")
+    m2 = simulation.world.hosts["m2"]
     m2.drop(f"{SAVED}/kube-scheduler.yaml")
-    life.session("forward")
-    assert isinstance(life.error, Halted)
-    assert "m2: kube-scheduler.yaml" in life.error.message
-    golden(life.error.message)
+    simulation.session("forward")
+    assert isinstance(simulation.error, Halted)
+    assert "m2: kube-scheduler.yaml" in simulation.error.message
+    golden(simulation.error.message)
 
 
 def test_a_parked_manifest_is_not_accepted() -> None:
     """What is in place is nothing: there is nothing to accept, and the run goes on with the saved copies."""
-    life = halted_at("StartApiServers")
-    assert life.session("forward", accepting=["m1", "m2", "m3"]) == "complete"
-    assert replay(life.lines).manifest_changes == ()
+    simulation = halted_at("StartApiServers")
+    assert simulation.session("forward", accepting=["m1", "m2", "m3"]) == "complete"
+    assert replay(simulation.lines).manifest_changes == ()
 
 
 @pytest.mark.parametrize("at", range(0, 44, 3))
 def test_killed_anywhere_in_the_acceptance(at: int) -> None:
     """Killed and typed once more, it ends; nothing is lost of either file."""
-    life = halted_at("StartApiServers")
-    m2 = life.world.hosts["m2"]
+    simulation = halted_at("StartApiServers")
+    m2 = simulation.world.hosts["m2"]
     text, saved = edit(m2), m2.read(f"{SAVED}/etcd.yaml")
-    life.session("forward", Fuse(at), accepting=["m2"])
-    assert life.session("forward", accepting=["m2"]) == "complete"
+    simulation.session("forward", FaultInjector(at), accepting=["m2"])
+    assert simulation.session("forward", accepting=["m2"]) == "complete"
     assert m2.read(f"{SAVED}/etcd.yaml") == text
     assert m2.read(f"{SAVED}/etcd.yaml.1") == saved
-    assert replay(life.lines).manifest_changes
+    assert replay(simulation.lines).manifest_changes
 
 
 def test_a_change_of_every_line_is_shown_in_bounds() -> None:
@@ -190,7 +190,7 @@ def test_a_change_of_every_line_is_shown_in_bounds() -> None:
 
 def files(**texts: str) -> list[Manifest]:
     """The four manifests of m1, with some of them changed."""
-    saved = {name: text or "" for name, text in four(NODES[0]).items()}
+    saved = {name: text or "" for name, text in four_manifests(NODES[0]).items()}
     return [Manifest("m1", f, texts.get(f.partition(".")[0], t).encode(), t.encode()) for f, t in saved.items()]
 
 
@@ -203,8 +203,8 @@ def files(**texts: str) -> list[Manifest]:
     ],
 )
 def test_a_file_that_a_check_blocks_is_not_accepted(old: str, new: str, why: str) -> None:
-    target = Target(PLAN, BOUND, NODES[0])
-    text = four(NODES[0])["etcd.yaml"] or ""
+    target = Target(PLAN, RUN_INPUTS, NODES[0])
+    text = four_manifests(NODES[0])["etcd.yaml"] or ""
     assert old in text, text
     assert REAL(target.plan, target, files(), FakeHosts(target.plan)) == []
     assert any(

@@ -24,8 +24,8 @@ from runbook.operate.operation import EtcdOperation
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Journal, Line, read
 from runbook.runs.replicas import HostCopies
-from tests.fake.hosts import FakeHosts, Fuse
-from tests.fake.sessions import BOUND, PROCEDURE, RUN, Life, after, plan
+from tests.fake.hosts import FakeHosts, FaultInjector
+from tests.fake.sessions import PROCEDURE, RUN, RUN_INPUTS, Simulation, after, plan
 from tests.fake.world import FakeHost
 from tests.support.golden import golden
 from tests.support.patching import everywhere
@@ -42,9 +42,9 @@ def findings(monkeypatch: pytest.MonkeyPatch) -> dict[str, list[Finding]]:
     return found
 
 
-def told(life: Life, kind: type[RunbookError], code: int) -> RunbookError:
+def told(simulation: Simulation, kind: type[RunbookError], code: int) -> RunbookError:
     """The error that the session ended with; it has all that a responder needs."""
-    error = life.error
+    error = simulation.error
     assert type(error) is kind, error
     assert error.code == code
     assert error.facts
@@ -62,14 +62,14 @@ def test_a_check_that_says_no_ends_the_run_with_nothing_touched(findings: dict[s
         Finding("Mounts", "m3", Severity.BLOCKS, "not a mount point", "mount it"),
         Finding("Even", "", Severity.WARNS, "an even number of nodes", ""),
     ]
-    life = Life(plan())
-    before = life.tree()
-    life.session("forward")
-    error = told(life, Refused, 3)
+    simulation = Simulation(plan())
+    before = simulation.tree()
+    simulation.session("forward")
+    error = told(simulation, Refused, 3)
     assert "✗ m2: 4 GB free, 9 needed\n      do: make room" in str(error)
     assert "m3: not a mount point" in str(error), "all findings are told at once"
-    assert life.tree() == before
-    assert [line["check"] for line in life.lines if line["event"] == "finding"] == ["Disk", "Mounts", "Even"]
+    assert simulation.tree() == before
+    assert [line["check"] for line in simulation.lines if line["event"] == "finding"] == ["Disk", "Mounts", "Even"]
 
 
 def test_what_is_restored_is_journalled_where_all_is_well_too(findings: dict[str, list[Finding]]) -> None:
@@ -77,9 +77,9 @@ def test_what_is_restored_is_journalled_where_all_is_well_too(findings: dict[str
         Finding("SnapshotContent", "", Severity.OK, "244 live keys (pods 79), of etcd 3.5.16"),
         Finding("DiskSpace", "m1", Severity.OK, "room for it"),
     ]
-    life = Life(plan())
-    assert life.session("forward") == "complete"
-    told = [line["saw"] for line in life.lines if line["event"] == "finding"]
+    simulation = Simulation(plan())
+    assert simulation.session("forward") == "complete"
+    told = [line["saw"] for line in simulation.lines if line["event"] == "finding"]
     assert told == ["244 live keys (pods 79), of etcd 3.5.16"]
 
 
@@ -88,177 +88,179 @@ def test_a_host_that_another_run_holds_takes_precedence(findings: dict[str, list
         Finding("Disk", "m1", Severity.BLOCKS, "full", ""),
         Finding("Lock", "m2", Severity.LOCKED_BY_OTHER_RUN, "held by other-1", ""),
     ]
-    life = Life(plan())
-    life.session("forward")
-    told(life, HostLocked, 6)
+    simulation = Simulation(plan())
+    simulation.session("forward")
+    told(simulation, HostLocked, 6)
 
 
 @pytest.mark.parametrize("host", ["m1", "m2", "m3"])
 def test_a_lock_that_another_run_takes_first_is_left_alone(host: str) -> None:
     """The check saw no lock; when the lock was to be taken, there was one."""
-    life = Life(plan())
-    life.world.hosts[host].put(HOST_LOCK_PATH, OTHER)
-    before = life.tree()
-    life.session("forward")
-    error = told(life, HostLocked, 6)
+    simulation = Simulation(plan())
+    simulation.world.hosts[host].put(HOST_LOCK_PATH, OTHER)
+    before = simulation.tree()
+    simulation.session("forward")
+    error = told(simulation, HostLocked, 6)
     assert "other-1" in str(error)
-    assert life.tree() == before, "the locks that were taken are given back, the other run's is not touched"
+    assert simulation.tree() == before, "the locks that were taken are given back, the other run's is not touched"
 
 
 def test_a_failed_preparation_is_undone() -> None:
-    life = Life(plan())
-    life.world.etcdutl_fails = "m3"
-    before = life.tree()
-    life.session("forward")
-    error = told(life, Refused, 3)
+    simulation = Simulation(plan())
+    simulation.world.etcdutl_fails = "m3"
+    before = simulation.tree()
+    simulation.session("forward")
+    error = told(simulation, Refused, 3)
     assert error.message.startswith("m3: ")
     assert MAKE_ROOM in error.message
-    assert life.tree() == before
-    assert replay(life.lines).status == "rolled-back"
-    assert replay(life.lines).closed
+    assert simulation.tree() == before
+    assert replay(simulation.lines).status == "rolled-back"
+    assert replay(simulation.lines).closed
 
 
 def test_a_check_of_the_serving_cluster_that_fails(findings: dict[str, list[Finding]]) -> None:
     findings["verify"].append(Finding("Nodes", "m1", Severity.BLOCKS, "2 of 3 nodes are ready", "wait"))
-    life = Life(plan())
-    life.session("forward")
-    error = told(life, Unverified, 7)
-    assert life.state == "unverified"
+    simulation = Simulation(plan())
+    simulation.session("forward")
+    error = told(simulation, Unverified, 7)
+    assert simulation.state == "unverified"
     golden(error)  # must not call the cluster verified anywhere
     assert f"m2, m3: {host_facts.CLUSTER_UNVERIFIED.format(achieved='restored')}" in error.facts
     assert any("--accept" in command for command in error.next)
-    assert not any(host.exists(HOST_LOCK_PATH) for host in life.world.hosts.values()), "it is unlocked"
+    assert not any(host.exists(HOST_LOCK_PATH) for host in simulation.world.hosts.values()), "it is unlocked"
     findings["verify"].clear()
-    assert life.session("forward") == "complete"
-    assert set(describe_hosts(life.lines, replay(life.lines)).values()) == {after("VerifyCluster")}
-    assert not life.faults(restored=True)
+    assert simulation.session("forward") == "complete"
+    assert set(describe_hosts(simulation.lines, replay(simulation.lines)).values()) == {after("VerifyCluster")}
+    assert not simulation.faults(restored=True)
 
 
 def test_a_halt_in_the_outage(monkeypatch: pytest.MonkeyPatch) -> None:
-    life = Life(plan())
-    life.world.living_revision = 5_000_000_000
-    life.session("forward")
-    error = told(life, Halted, 4)
+    simulation = Simulation(plan())
+    simulation.world.living_revision = 5_000_000_000
+    simulation.session("forward")
+    error = told(simulation, Halted, 4)
     assert "bumpRevision" in str(error)
-    assert replay(life.lines).halted_from == "outage"
+    assert replay(simulation.lines).halted_from == "outage"
     golden(re.sub(r"(?<=so far )\d[^)]*(?=\))", "<DURATION>", error.meaning))
-    assert life.session("backward") == "rolled-back"
-    assert not life.faults(restored=False)
+    assert simulation.session("backward") == "rolled-back"
+    assert not simulation.faults(restored=False)
 
 
 @pytest.mark.slow
 def test_a_halt_tells_the_last_words_of_what_did_not_come_up(monkeypatch: pytest.MonkeyPatch) -> None:
     """In the message, in the journal and on each host; without the secret that stood in the log."""
-    life = Life(plan())
+    simulation = Simulation(plan())
     monkeypatch.setattr(
-        life.world, "crashes", lambda host, name: (host.name, name, host.lineage()[:3]) == ("m2", "etcd", "res")
+        simulation.world, "crashes", lambda host, name: (host.name, name, host.lineage()[:3]) == ("m2", "etcd", "res")
     )
     log = '{"level":"fatal","msg":"discovery failed","error":"https://me:swordfish@10.0.1.11 refused"}\n'
-    life.world.last_words["m2", "etcd"] = f'{{"status": {{"exitCode": 1, "metadata": {{"attempt": 4}}}}}}\n----\n{log}'
-    life.session("forward")
-    error = told(life, Halted, 4)
+    simulation.world.last_words["m2", "etcd"] = (
+        f'{{"status": {{"exitCode": 1, "metadata": {{"attempt": 4}}}}}}\n----\n{log}'
+    )
+    simulation.session("forward")
+    error = told(simulation, Halted, 4)
     assert error.message.count("discovery failed: https://me:•••@10.0.1.11 refused") == 1
     golden(error.message)  # the others have nothing to tell
     words = re.search(r"[^:;\n]* 1, [^:;]* 4 [^:]*: fatal: discovery failed", error.message)
     assert words
-    assert words[0] in str(life.lines)
-    assert "swordfish" not in f"{error}{life.lines}"
+    assert words[0] in str(simulation.lines)
+    assert "swordfish" not in f"{error}{simulation.lines}"
 
 
 def test_a_silent_host_while_preparing_halts_and_undoes_nothing() -> None:
     """Nobody can say what it did: that is not a no."""
-    life = Life(plan())
-    life.session("forward", silent=["m2"])
-    told(life, Halted, 4)
-    assert replay(life.lines).halted_from == "preparing"
-    assert life.session("forward") == "complete"
+    simulation = Simulation(plan())
+    simulation.session("forward", silent=["m2"])
+    told(simulation, Halted, 4)
+    assert replay(simulation.lines).halted_from == "preparing"
+    assert simulation.session("forward") == "complete"
 
 
 @pytest.mark.slow
 def test_a_silent_host_keeps_a_rollback_from_beginning() -> None:
     """It may hold a later run's data: nothing is undone on a guess, and the run stays what it is."""
-    life = Life(plan())
-    life.session("forward")
-    before = life.tree()
-    life.session("backward", silent=["m1"])
-    told(life, Halted, 4)
-    assert replay(life.lines).status == "complete"
-    assert life.tree() == before
-    assert life.session("backward") == "rolled-back"
-    assert not life.faults(restored=False)
+    simulation = Simulation(plan())
+    simulation.session("forward")
+    before = simulation.tree()
+    simulation.session("backward", silent=["m1"])
+    told(simulation, Halted, 4)
+    assert replay(simulation.lines).status == "complete"
+    assert simulation.tree() == before
+    assert simulation.session("backward") == "rolled-back"
+    assert not simulation.faults(restored=False)
 
 
 def test_a_changed_manifest_is_found_before_anything_is_undone() -> None:
-    life = Life(plan())
-    life.session("forward")
-    life.world.hosts["m2"].put("/etc/kubernetes/manifests/etcd.yaml", "another one")
-    before = life.tree()
-    life.session("backward")
-    error = told(life, Halted, 4)
+    simulation = Simulation(plan())
+    simulation.session("forward")
+    simulation.world.hosts["m2"].put("/etc/kubernetes/manifests/etcd.yaml", "another one")
+    before = simulation.tree()
+    simulation.session("backward")
+    error = told(simulation, Halted, 4)
     assert error.reference == "manifest-changed"
     golden(error.message.splitlines()[0])
-    assert life.tree() == before
-    assert replay(life.lines).status == "complete"
+    assert simulation.tree() == before
+    assert replay(simulation.lines).status == "complete"
 
 
 def test_a_run_is_not_rolled_back_once_another_runs_data_is_in_place() -> None:
-    life = Life(plan())
-    life.session("forward")
-    host = life.world.hosts["m2"]
+    simulation = Simulation(plan())
+    simulation.session("forward")
+    host = simulation.world.hosts["m2"]
     host.make_dirs("/var/lib/etcd/.later-20260410.old")
     host.make_dirs("/var/lib/etcd/.later-20260410.restored/member/snap")
     host.rename("/var/lib/etcd/member", "/var/lib/etcd/.later-20260410.old/member")
     host.rename("/var/lib/etcd/.later-20260410.restored/member", "/var/lib/etcd/member")
-    before = life.tree()
-    number = len(life.lines)
-    life.session("backward")
-    error = told(life, Refused, 3)
+    before = simulation.tree()
+    number = len(simulation.lines)
+    simulation.session("backward")
+    error = told(simulation, Refused, 3)
     assert ".later-20260410.old" in str(error)
-    assert life.tree() == before
-    assert [line["event"] for line in life.lines[number:]] == ["engine"], "not even a line of it"
+    assert simulation.tree() == before
+    assert [line["event"] for line in simulation.lines[number:]] == ["engine"], "not even a line of it"
 
 
 @pytest.mark.slow
 def test_later_data_that_was_given_the_same_inode_is_still_another() -> None:
     """`finish` of the run before frees an inode, which the file system may give to what comes next."""
-    life = Life(plan())
-    life.session("forward")
-    m2 = life.world.hosts["m2"]
+    simulation = Simulation(plan())
+    simulation.session("forward")
+    m2 = simulation.world.hosts["m2"]
     mine = m2.nodes["/var/lib/etcd/member"]
     m2.nodes["/var/lib/etcd/member"] = replace(mine, birth=mine.birth + 3600)
-    life.session("backward")
-    golden(told(life, Refused, 3).message)
-    assert life.state == "complete"
+    simulation.session("backward")
+    golden(told(simulation, Refused, 3).message)
+    assert simulation.state == "complete"
     m2.nodes["/var/lib/etcd/member"] = mine
-    assert life.session("backward") == "rolled-back"
+    assert simulation.session("backward") == "rolled-back"
 
 
 # Locks.
 
 
 def test_a_resumed_run_takes_its_locks_again() -> None:
-    life = Life(plan())
-    life.session("forward", Fuse(400))
-    for host in life.world.hosts.values():
+    simulation = Simulation(plan())
+    simulation.session("forward", FaultInjector(400))
+    for host in simulation.world.hosts.values():
         host.drop(HOST_LOCK_PATH)
-    assert life.session("forward") == "complete"
-    assert not life.faults(restored=True)
+    assert simulation.session("forward") == "complete"
+    assert not simulation.faults(restored=True)
 
 
 def test_a_run_does_not_go_on_where_another_one_has_the_lock_now() -> None:
-    life = Life(plan())
-    life.session("forward", Fuse(400))
-    for host in life.world.hosts.values():
+    simulation = Simulation(plan())
+    simulation.session("forward", FaultInjector(400))
+    for host in simulation.world.hosts.values():
         host.drop(HOST_LOCK_PATH)
-    life.world.hosts["m3"].put(HOST_LOCK_PATH, OTHER)
-    life.session("forward")
-    told(life, HostLocked, 6)
-    held = {name: host.read(HOST_LOCK_PATH) for name, host in life.world.hosts.items()}
+    simulation.world.hosts["m3"].put(HOST_LOCK_PATH, OTHER)
+    simulation.session("forward")
+    told(simulation, HostLocked, 6)
+    held = {name: host.read(HOST_LOCK_PATH) for name, host in simulation.world.hosts.items()}
     assert held == {"m1": None, "m2": None, "m3": OTHER}
 
 
 def test_a_lock_that_cannot_be_released_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
-    life = Life(plan())
+    simulation = Simulation(plan())
     real = FakeHosts.act
 
     def act(self: FakeHosts, actions: Mapping[str, Sequence[object]], key: str, witness: object) -> dict[str, Result]:
@@ -267,13 +269,13 @@ def test_a_lock_that_cannot_be_released_is_told(monkeypatch: pytest.MonkeyPatch)
         return real(self, actions, key, witness)  # type: ignore[arg-type]
 
     monkeypatch.setattr(FakeHosts, "act", act)
-    life.session("forward")
-    error = told(life, Halted, 4)
+    simulation.session("forward")
+    error = told(simulation, Halted, 4)
     golden(error.message)
     monkeypatch.undo()
     everywhere(monkeypatch, "runbook.operate.consent.checking.inspect", lambda *_: [])
-    assert life.session("forward") == "complete"
-    assert not life.faults(restored=True)
+    assert simulation.session("forward") == "complete"
+    assert not simulation.faults(restored=True)
 
 
 # Settling.
@@ -307,7 +309,7 @@ def settled(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 def test_an_engine_settles_once_on_each_host(settled: list[str]) -> None:
     """It knows of all that it began."""
-    assert Life(plan()).session("forward") == "complete"
+    assert Simulation(plan()).session("forward") == "complete"
     assert settled == ["m1", "m2", "m3"]
 
 
@@ -326,7 +328,7 @@ def test_where_nobody_saw_the_end_of_a_command_the_next_step_settles(
         return results | {"m2": lost} if not optional and key.startswith("StageSnapshot.do.") else results
 
     monkeypatch.setattr(FakeHosts, "act", lose)
-    assert Life(plan()).session("forward") == "complete"
+    assert Simulation(plan()).session("forward") == "complete"
     assert settled == ["m1", "m2", "m3", "m2"]
 
 
@@ -336,72 +338,72 @@ def test_a_host_that_missed_a_copy_of_the_journal_gets_it_with_the_next_step(mon
 
     def once(self: FakeHosts, copies: Mapping[str, Sequence[FileChunk]]) -> dict[str, Result]:
         if not missed and len(self.world.hosts["m1"].read(JOURNAL) or "") > 5000:
-            missed.append(len(life.lines))
+            missed.append(len(simulation.lines))
             return {host: Result(None, err="no answer") for host in copies}
         return keep(self, copies)
 
     monkeypatch.setattr(FakeHosts, "write_copies", once)
-    life = Life(plan())
-    assert life.session("forward") == "complete"
+    simulation = Simulation(plan())
+    assert simulation.session("forward") == "complete"
     assert missed
-    for host in life.world.hosts.values():
-        assert (host.read(JOURNAL) or "").count("\n") == len(life.lines)
+    for host in simulation.world.hosts.values():
+        assert (host.read(JOURNAL) or "").count("\n") == len(simulation.lines)
 
 
 def test_what_a_step_has_shown_a_moment_ago_counts_for_it_alone_and_not_for_long() -> None:
-    life = Life(plan())
-    seen, step = KnownNotDone(life.world), PROCEDURE.steps[2]
+    simulation = Simulation(plan())
+    seen, step = KnownNotDone(simulation.world), PROCEDURE.steps[2]
     seen.remember(step, ["m1"])
     assert seen.hosts_for(step) == {"m1"}
     assert seen.hosts_for(PROCEDURE.steps[3]) == set()
-    life.world.sleep(ANSWER_LIFETIME + 0.1)
+    simulation.world.sleep(ANSWER_LIFETIME + 0.1)
     assert seen.hosts_for(step) == set()
 
 
 def test_what_still_runs_on_a_host_is_not_undone(monkeypatch: pytest.MonkeyPatch) -> None:
     """Although nothing of the step can be seen there yet."""
-    life = Life(plan())
-    life.until("StopEtcd", "ACTING")
+    simulation = Simulation(plan())
+    simulation.until("StopEtcd", "ACTING")
     with monkeypatch.context() as patched:
         still_running(patched)
-        life.session("backward")
-        told(life, Halted, 4)
-        assert life.state == "stuck"
-        before = without_copies(life.world.hosts["m2"])
-        life.session("backward")
-        assert without_copies(life.world.hosts["m2"]) == before
-    assert life.session("backward") == "rolled-back"
-    assert not life.faults(restored=False)
+        simulation.session("backward")
+        told(simulation, Halted, 4)
+        assert simulation.state == "stuck"
+        before = without_copies(simulation.world.hosts["m2"])
+        simulation.session("backward")
+        assert without_copies(simulation.world.hosts["m2"]) == before
+    assert simulation.session("backward") == "rolled-back"
+    assert not simulation.faults(restored=False)
 
 
 def test_finish_does_not_remove_what_a_command_still_works_on(monkeypatch: pytest.MonkeyPatch) -> None:
-    life = Life(plan())
-    life.session("forward")
-    before = without_copies(life.world.hosts["m2"])
+    simulation = Simulation(plan())
+    simulation.session("forward")
+    before = without_copies(simulation.world.hosts["m2"])
     with monkeypatch.context() as patched:
         still_running(patched)
-        life.session("finish")
-        told(life, Halted, 4)
-        assert "m2" in str(life.error)
-        assert not replay(life.lines).closed
-    assert without_copies(life.world.hosts["m2"]) == before
-    assert not life.after_finish()
+        simulation.session("finish")
+        told(simulation, Halted, 4)
+        assert "m2" in str(simulation.error)
+        assert not replay(simulation.lines).closed
+    assert without_copies(simulation.world.hosts["m2"]) == before
+    assert not simulation.after_finish()
 
 
 @pytest.mark.parametrize("what", ["forward", "backward", "finish"])
 def test_a_superseded_engine_gives_up(monkeypatch: pytest.MonkeyPatch, what: str) -> None:
-    life = Life(plan())
-    life.session("forward", Fuse(400) if what != "finish" else Fuse())
-    for job in life.world.jobs.values():
+    simulation = Simulation(plan())
+    simulation.session("forward", FaultInjector(400) if what != "finish" else FaultInjector())
+    for job in simulation.world.jobs.values():
         while not job.over:
             job.step()
-    before, state = life.tree(), life.state
+    before, state = simulation.tree(), simulation.state
     still_running(monkeypatch, 97)
-    life.session(what)
-    error = told(life, HostLocked, 6)
+    simulation.session(what)
+    error = told(simulation, HostLocked, 6)
     assert "m2" in str(error)
-    assert life.tree() == before
-    assert life.state == state, "its journal says nothing that the newer one's could contradict"
+    assert simulation.tree() == before
+    assert simulation.state == state, "its journal says nothing that the newer one's could contradict"
 
 
 @pytest.mark.parametrize("at", ["StopApiServers", "StopEtcd", "SwapData", "StartEtcd"])
@@ -409,20 +411,20 @@ def test_one_host_that_knows_of_a_newer_engine_is_enough_to_stop_this_one_everyw
     monkeypatch: pytest.MonkeyPatch, at: str
 ) -> None:
     """Each host judges its own commands only: what the others would still do, the newer engine's rollback misses."""
-    life, carry_out = Life(plan()), Executor.run_actions
+    simulation, carry_out = Simulation(plan()), Executor.run_actions
     before: list[dict[str, object]] = []
 
     def overtaken(self: Executor, step: Step, *rest: Any) -> dict[str, Result]:
         if step.id() == at and not before:
-            m1 = life.world.hosts["m1"]
+            m1 = simulation.world.hosts["m1"]
             m1.put(f"{m1.node.paths.workspace}/{RUN}/epoch", "99")
-            before.append({name: without_copies(host) for name, host in life.world.hosts.items()})
+            before.append({name: without_copies(host) for name, host in simulation.world.hosts.items()})
         return carry_out(self, step, *rest)
 
     monkeypatch.setattr(Executor, "run_actions", overtaken)
-    life.session("forward")
-    told(life, HostLocked, 6)
-    assert before == [{name: without_copies(host) for name, host in life.world.hosts.items()}]
+    simulation.session("forward")
+    told(simulation, HostLocked, 6)
+    assert before == [{name: without_copies(host) for name, host in simulation.world.hosts.items()}]
 
 
 # The journal first.
@@ -445,27 +447,27 @@ class Full(Journal):
         return super().append(event, fields, step=step, host=host)
 
 
-def engine_with(journal: Journal, life: Life) -> None:
+def engine_with(journal: Journal, simulation: Simulation) -> None:
     from runbook.engine.context import RunContext
     from runbook.engine.engine import Engine
 
-    targets = [Target(life.plan, BOUND, node) for node in life.plan.nodes]
-    hosts = FakeHosts(life.world, targets, 1, Fuse())
+    targets = [Target(simulation.plan, RUN_INPUTS, node) for node in simulation.plan.nodes]
+    hosts = FakeHosts(simulation.world, targets, 1, FaultInjector())
     copies = HostCopies(hosts, [target.name for target in targets], journal, dict)
-    context = RunContext(BOUND.run, PROCEDURE, hosts, journal, copies, life.world, EngineAdvice())
-    Engine(context, life.plan, BOUND, EtcdOperation).run_forward()
+    context = RunContext(RUN_INPUTS.run, PROCEDURE, hosts, journal, copies, simulation.world, EngineAdvice())
+    Engine(context, simulation.plan, RUN_INPUTS, EtcdOperation).run_forward()
 
 
 @pytest.mark.parametrize("kind", ["begin", "step", "state"])
 def test_nothing_is_begun_that_cannot_be_written_down(kind: str, tmp_path: Path) -> None:
-    life = Life(plan())
-    before = life.tree()
+    simulation = Simulation(plan())
+    before = simulation.tree()
     journal = Full(tmp_path / "journal.jsonl")
     journal.kind = kind
     with pytest.raises(Halted, match="cannot be written"):
-        engine_with(journal, life)
+        engine_with(journal, simulation)
     journal.close()
-    assert life.tree() == before
+    assert simulation.tree() == before
 
 
 def test_each_action_stands_in_the_file_before_it_begins(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -484,8 +486,8 @@ def test_each_action_stands_in_the_file_before_it_begins(tmp_path: Path, monkeyp
 
     monkeypatch.setattr(fake.Job, "__init__", init)
     journal = Journal(path)
-    life = Life(plan(nodes=1))
-    engine_with(journal, life)
+    simulation = Simulation(plan(nodes=1))
+    engine_with(journal, simulation)
     journal.close()
     assert len(seen) == len(set(seen)) > 15, "each has a key of its own"
     history = replay(read(path)[0])
@@ -494,19 +496,19 @@ def test_each_action_stands_in_the_file_before_it_begins(tmp_path: Path, monkeyp
 
 
 def test_a_failed_action_is_written_down_with_what_it_said() -> None:
-    life = Life(plan())
-    life.world.etcdutl_fails = "m2"
-    life.session("forward")
-    ended = [line for line in life.lines if line["event"] == "end" and line["code"]]
+    simulation = Simulation(plan())
+    simulation.world.etcdutl_fails = "m2"
+    simulation.session("forward")
+    ended = [line for line in simulation.lines if line["event"] == "end" and line["code"]]
     assert [(line["host"], line["step"], line["code"]) for line in ended] == [("m2", "RestoreAside", 1)]
     assert "no space left" in ended[0]["said"]
 
 
 def test_an_undisturbed_run_touches_only_its_own_places() -> None:
-    life = Life(plan(wal=True))
-    before = life.tree()
-    assert life.session("forward") == "complete"
-    for name, tree in life.tree().items():
+    simulation = Simulation(plan(wal=True))
+    before = simulation.tree()
+    assert simulation.session("forward") == "complete"
+    for name, tree in simulation.tree().items():
         new = set(tree) - set(before[name])
         gone = set(before[name]) - set(tree)
         assert all(RUN in path or path == "/var/lib/etcd-runbook" for path in new), new

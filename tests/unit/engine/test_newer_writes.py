@@ -11,80 +11,80 @@ import pytest
 from runbook.members.recovery.later_writes import LaterWrites
 from runbook.model.plan import Recovery
 from runbook.procedures.replay import replay
-from tests.fake.sessions import RUN, STAMP, Life, plan
+from tests.fake.sessions import RUN, STAMP, Simulation, plan
 from tests.fake.sweep import no_checks
 
 
 class Logs(dict[str, LaterWrites]):
     """What the members' logs show. ``once_stopped``: only when no etcd runs any more."""
 
-    life: Life
+    simulation: Simulation
     once_stopped = False
 
     def __call__(self, _: object, places: Collection[str], __: object, _setup: object) -> dict[str, LaterWrites]:
-        if self.once_stopped and replay(self.life.lines).steps.get("StopEtcd") != "DONE":
+        if self.once_stopped and replay(self.simulation.lines).steps.get("StopEtcd") != "DONE":
             return {}
         return {name: later for name, later in self.items() if name in places}
 
 
-def begun(monkeypatch: pytest.MonkeyPatch, **how: Any) -> tuple[Life, Logs]:
+def begun(monkeypatch: pytest.MonkeyPatch, **how: Any) -> tuple[Simulation, Logs]:
     no_checks()
     usual = plan()
     header = {"seq": 1, "at": STAMP, "epoch": 0, "event": "run", "run": RUN, "recovered": {"member": "m1"}}
     logs, source = Logs(), replace(usual.snapshot, recovery=Recovery("freshest", **how))
-    logs.life = Life(replace(usual, snapshot=source), [header])
+    logs.simulation = Simulation(replace(usual, snapshot=source), [header])
     monkeypatch.setattr("runbook.operate.consent.newer_writes.find_later_writes", logs)
-    return logs.life, logs
+    return logs.simulation, logs
 
 
-def halts(life: Life, **options: Any) -> None:
-    life.session("forward", **options)
-    assert life.error
-    assert (life.error.code, life.error.reference, life.state) == (4, "newer-writes", "halted")
-    assert [step.verb for step in life.error.next] == ["rollback", "run"]
-    assert all(host.lineage() == f"old {name}" for name, host in life.world.hosts.items())
+def halts(simulation: Simulation, **options: Any) -> None:
+    simulation.session("forward", **options)
+    assert simulation.error
+    assert (simulation.error.code, simulation.error.reference, simulation.state) == (4, "newer-writes", "halted")
+    assert [step.verb for step in simulation.error.next] == ["rollback", "run"]
+    assert all(host.lineage() == f"old {name}" for name, host in simulation.world.hosts.items())
 
 
 @pytest.mark.parametrize("last_moment", [False, True])
 def test_it_halts_again_at_each_resume_and_the_rollback_keeps_the_old_data(
     monkeypatch: pytest.MonkeyPatch, last_moment: bool
 ) -> None:
-    life, logs = begun(monkeypatch)
+    simulation, logs = begun(monkeypatch)
     logs["m2"], logs.once_stopped = LaterWrites(1), last_moment
-    halts(life)
-    assert bool(replay(life.lines).outages) is last_moment, "a cluster that is known to be back is not stopped"
-    halts(life)
-    assert life.session("backward") == "rolled-back"
-    assert life.faults(restored=False) == []
+    halts(simulation)
+    assert bool(replay(simulation.lines).outages) is last_moment, "a cluster that is known to be back is not stopped"
+    halts(simulation)
+    assert simulation.session("backward") == "rolled-back"
+    assert simulation.faults(restored=False) == []
 
 
 def test_leaving_the_host_out_does_not_pass_the_halt(monkeypatch: pytest.MonkeyPatch) -> None:
-    life, logs = begun(monkeypatch)
+    simulation, logs = begun(monkeypatch)
     logs["m2"] = LaterWrites(1)
-    halts(life)
-    halts(life, without=["m2"])
+    halts(simulation)
+    halts(simulation, without=["m2"])
 
 
 @pytest.mark.parametrize("step", ["StopApiServers", "StopEtcd", "SwapData"])
 def test_writes_while_no_engine_runs(monkeypatch: pytest.MonkeyPatch, step: str) -> None:
-    life, logs = begun(monkeypatch)
-    life.until(step, "ACTING")
+    simulation, logs = begun(monkeypatch)
+    simulation.until(step, "ACTING")
     logs["m1"] = LaterWrites(1)
-    halts(life)
-    halts(life)
+    halts(simulation)
+    halts(simulation)
 
 
 def test_a_log_that_is_not_heard_is_no_proof(monkeypatch: pytest.MonkeyPatch) -> None:
-    life, logs = begun(monkeypatch)
+    simulation, logs = begun(monkeypatch)
     logs["m3"], logs.once_stopped = LaterWrites(silent="no answer"), True
-    life.session("forward")
-    assert replay(life.lines).steps["SwapData"] == "BLOCKED"
+    simulation.session("forward")
+    assert replay(simulation.lines).steps["SwapData"] == "BLOCKED"
     logs.clear()
-    assert life.session("forward") == "complete"
+    assert simulation.session("forward") == "complete"
 
 
 @pytest.mark.parametrize("how", [{"until": "5"}, {"force": True}])
 def test_with_until_or_force_the_run_goes_on(monkeypatch: pytest.MonkeyPatch, how: dict[str, Any]) -> None:
-    life, logs = begun(monkeypatch, **how)
+    simulation, logs = begun(monkeypatch, **how)
     logs["m1"] = LaterWrites(1)
-    assert life.session("forward") == "complete"
+    assert simulation.session("forward") == "complete"

@@ -6,46 +6,46 @@ from runbook.cluster import member_view
 from runbook.cluster.clients import etcdctl_by_hand
 from runbook.model.reason import RESTORED_ALARM
 from runbook.model.step import Result, RunInputs, Target
-from tests.fake.sessions import Life, plan
+from tests.fake.sessions import Simulation, plan
 from tests.fake.sweep import no_checks
 
 NOSPACE = 1
 CORRUPT = 2
 
 
-def mends(life):
-    return [line["host"] for line in life.lines if line["event"] == "begin" and ".mend." in line["key"]]
+def mends(simulation):
+    return [line["host"] for line in simulation.lines if line["event"] == "begin" and ".mend." in line["key"]]
 
 
 @pytest.mark.parametrize("alarm", [NOSPACE, CORRUPT])
 def test_a_run_and_its_late_rollback_clear_the_alarm(alarm):
     no_checks()
-    life = Life(plan())
-    life.world.alarms = [alarm]
-    assert life.session("forward") == "complete"
-    life.world.alarms = [alarm]
-    assert life.session("backward") == "rolled-back"
-    assert mends(life) == ["m1", "m1"]
+    simulation = Simulation(plan())
+    simulation.world.alarms = [alarm]
+    assert simulation.session("forward") == "complete"
+    simulation.world.alarms = [alarm]
+    assert simulation.session("backward") == "rolled-back"
+    assert mends(simulation) == ["m1", "m1"]
 
 
 def test_a_run_without_an_alarm_has_no_further_command():
     no_checks()
-    life = Life(plan())
-    assert life.session("forward") == "complete"
-    assert mends(life) == []
+    simulation = Simulation(plan())
+    assert simulation.session("forward") == "complete"
+    assert mends(simulation) == []
 
 
 def test_an_alarm_that_stays_halts_at_once_and_resume_tries_again():
     no_checks()
-    life = Life(plan())
-    life.world.alarms = [NOSPACE]
-    life.world.is_over_quota = True
-    assert life.session("forward").startswith("Halted")
-    assert life.world.now < life.plan.timeouts.quorum
-    assert not any("kube-apiserver" in host.containers for host in life.world.members)
-    life.world.is_over_quota = False
-    assert life.session("forward") == "complete"
-    assert mends(life) == ["m1", "m1"]
+    simulation = Simulation(plan())
+    simulation.world.alarms = [NOSPACE]
+    simulation.world.is_over_quota = True
+    assert simulation.session("forward").startswith("Halted")
+    assert simulation.world.now < simulation.plan.timeouts.quorum
+    assert not any("kube-apiserver" in host.containers for host in simulation.world.members)
+    simulation.world.is_over_quota = False
+    assert simulation.session("forward") == "complete"
+    assert mends(simulation) == ["m1", "m1"]
 
 
 def test_a_node_that_catches_up_does_not_disarm_corrupt():

@@ -16,9 +16,9 @@ from runbook.procedures.etcd.manual import manual_rollback_lines, recover_old_da
 from runbook.procedures.etcd.member_probes import probe_same_data_everywhere
 from runbook.procedures.replay import replay
 from runbook.view import status
-from tests.fake.hosts import Fuse
+from tests.fake.hosts import FaultInjector
 from tests.fake.machine import ENTRIES
-from tests.fake.sessions import BOUND, RUN, Life, plan
+from tests.fake.sessions import RUN, RUN_INPUTS, Simulation, plan
 from tests.fake.shell import Step
 from tests.fake.sweep import no_checks
 from tests.fake.world import FakeHost
@@ -30,7 +30,7 @@ DATA = "/var/lib/etcd"
 
 
 @pytest.fixture
-def life(monkeypatch: pytest.MonkeyPatch) -> Life:
+def simulation(monkeypatch: pytest.MonkeyPatch) -> Simulation:
     """Three hosts, before the run; the checks, which the fake does not answer, find nothing."""
     import runbook.operate.consent.checking
 
@@ -38,67 +38,67 @@ def life(monkeypatch: pytest.MonkeyPatch) -> Life:
         vars(runbook.operate.consent.checking), "inspect", vars(runbook.operate.consent.checking)["inspect"]
     )
     no_checks()
-    return Life(plan())
+    return Simulation(plan())
 
 
-def test_discarded_writes_are_saved_on_the_first_node(life: Life) -> None:
-    assert life.session("forward") == "complete"
-    assert life.session("backward") == "rolled-back"
-    kept = {name: host.read(f"{RUN_DIR}/discarded.db") for name, host in life.world.hosts.items()}
+def test_discarded_writes_are_saved_on_the_first_node(simulation: Simulation) -> None:
+    assert simulation.session("forward") == "complete"
+    assert simulation.session("backward") == "rolled-back"
+    kept = {name: host.read(f"{RUN_DIR}/discarded.db") for name, host in simulation.world.hosts.items()}
     assert kept == {"m1": f"snapshot of restored {RUN}", "m2": None, "m3": None}
-    assert life.faults(restored=False) == []
-    assert life.after_finish() == []
+    assert simulation.faults(restored=False) == []
+    assert simulation.after_finish() == []
 
 
-def swapped(life: Life) -> FakeHost:
+def swapped(simulation: Simulation) -> FakeHost:
     """An engine killed when the swap was done everywhere; the second host."""
 
-    class Cut(Fuse):
-        def burn(self, host: FakeHost | None = None) -> bool:
-            last = life.lines[-1] if life.lines else {}
+    class Cut(FaultInjector):
+        def pass_moment(self, host: FakeHost | None = None) -> bool:
+            last = simulation.lines[-1] if simulation.lines else {}
             if last.get("step") == "SwapData" and last.get("to") == "DONE":
                 self.at = self.count
-            return super().burn(host)
+            return super().pass_moment(host)
 
-    assert life.session("forward", Cut()) == "killed"
-    return life.world.hosts["m2"]
-
-
-def test_nothing_is_saved_where_no_api_server_was_started(life: Life) -> None:
-    swapped(life)
-    assert life.session("backward") == "rolled-back"
-    assert not any(host.exists(f"{RUN_DIR}/discarded.db") for host in life.world.hosts.values())
+    assert simulation.session("forward", Cut()) == "killed"
+    return simulation.world.hosts["m2"]
 
 
-def test_no_way_back_without_the_old_data(life: Life) -> None:
-    m2 = swapped(life)
+def test_nothing_is_saved_where_no_api_server_was_started(simulation: Simulation) -> None:
+    swapped(simulation)
+    assert simulation.session("backward") == "rolled-back"
+    assert not any(host.exists(f"{RUN_DIR}/discarded.db") for host in simulation.world.hosts.values())
+
+
+def test_no_way_back_without_the_old_data(simulation: Simulation) -> None:
+    m2 = swapped(simulation)
     old = f"{DATA}/.{RUN}.old/member"
-    before = {name: dict(tree) for name, tree in life.tree().items()}
+    before = {name: dict(tree) for name, tree in simulation.tree().items()}
     for path in [p for p in m2.nodes if p == old or p.startswith(f"{old}/")]:
         del m2.nodes[path]
-    said = life.session("backward")
-    assert isinstance(life.error, Halted)
-    target = Target(life.plan, BOUND, life.plan.node("m2"))
-    assert life.error.reference == "cannot-roll-back"
-    assert life.error.by_hand[1:] == tuple(recover_old_data_lines(target))
-    assert f"mv -T /WHERE/IT/IS/member {old}" in str(life.error)
-    assert life.error.next[0].command == f"runbook rollback {RUN}"
-    golden(said, life.error.facts, life.error.next[0].note, life.error.by_hand[0])
-    after = life.tree()
+    said = simulation.session("backward")
+    assert isinstance(simulation.error, Halted)
+    target = Target(simulation.plan, RUN_INPUTS, simulation.plan.node("m2"))
+    assert simulation.error.reference == "cannot-roll-back"
+    assert simulation.error.by_hand[1:] == tuple(recover_old_data_lines(target))
+    assert f"mv -T /WHERE/IT/IS/member {old}" in str(simulation.error)
+    assert simulation.error.next[0].command == f"runbook rollback {RUN}"
+    golden(said, simulation.error.facts, simulation.error.next[0].note, simulation.error.by_hand[0])
+    after = simulation.tree()
     assert {h: after[h] for h in ("m1", "m3")} == {h: before[h] for h in ("m1", "m3")}
 
 
-def test_a_later_runs_data_on_one_host_is_told_before_lost_data_on_another(life: Life) -> None:
+def test_a_later_runs_data_on_one_host_is_told_before_lost_data_on_another(simulation: Simulation) -> None:
     """That stays a refusal: nothing that anybody types here may touch the later run's data."""
-    m2 = swapped(life)
+    m2 = swapped(simulation)
     old = f"{DATA}/.{RUN}.old/member"
     for path in [p for p in m2.nodes if p == old or p.startswith(f"{old}/")]:
         del m2.nodes[path]
-    m3 = life.world.hosts["m3"]
+    m3 = simulation.world.hosts["m3"]
     m3.nodes[f"{DATA}/member"] = replace(m3.nodes[f"{DATA}/member"], inode=10**9)
-    assert life.session("backward").startswith("Refused: ")
-    assert isinstance(life.error, Refused)
-    assert not life.error.by_hand
+    assert simulation.session("backward").startswith("Refused: ")
+    assert isinstance(simulation.error, Refused)
+    assert not simulation.error.by_hand
 
 
 def busy(argv: list[str], out: list[str], err: list[str]) -> Step:
@@ -108,214 +108,214 @@ def busy(argv: list[str], out: list[str], err: list[str]) -> Step:
     return 1
 
 
-def test_a_rollback_that_is_stuck_prints_the_card(life: Life) -> None:
-    m2 = swapped(life)
+def test_a_rollback_that_is_stuck_prints_the_card(simulation: Simulation) -> None:
+    m2 = swapped(simulation)
     m2.own_programs["mv"] = m2.programs["mv"] = busy
-    assert life.session("backward").startswith("Halted: ")
-    assert life.error
-    assert life.error.reference == "rollback-stuck"
-    assert life.error is not None
-    target = Target(life.plan, BOUND, life.plan.node("m2"))
-    where, *commands = life.error.by_hand
+    assert simulation.session("backward").startswith("Halted: ")
+    assert simulation.error
+    assert simulation.error.reference == "rollback-stuck"
+    assert simulation.error is not None
+    target = Target(simulation.plan, RUN_INPUTS, simulation.plan.node("m2"))
+    where, *commands = simulation.error.by_hand
     golden(where)
     assert commands == list(manual_rollback_lines(target))
-    assert f"By hand:\n  {where}\n  {commands[0]}\n  if ls {RUN_DIR}/manifests/etcd.yaml " in str(life.error)
-    assert f"mv -T {DATA}/.{RUN}.old/member {DATA}/member" in str(life.error)
-    history = replay(life.lines)
-    told = status.format_status(status.document(life.lines, history), history)
-    assert all(line in told for line in life.error.by_hand), "whoever comes later sees it too"
+    assert f"By hand:\n  {where}\n  {commands[0]}\n  if ls {RUN_DIR}/manifests/etcd.yaml " in str(simulation.error)
+    assert f"mv -T {DATA}/.{RUN}.old/member {DATA}/member" in str(simulation.error)
+    history = replay(simulation.lines)
+    told = status.format_status(status.document(simulation.lines, history), history)
+    assert all(line in told for line in simulation.error.by_hand), "whoever comes later sees it too"
     del m2.own_programs["mv"]
     m2.programs["mv"] = m2._mv
-    assert life.session("backward") == "rolled-back"
-    assert replay(life.lines).manual_instructions == ()
+    assert simulation.session("backward") == "rolled-back"
+    assert replay(simulation.lines).manual_instructions == ()
 
 
 def test_authentication_in_the_snapshot_is_named() -> None:
-    target = Target(plan(), BOUND, plan().nodes[0])
+    target = Target(plan(), RUN_INPUTS, plan().nodes[0])
     for why in ("etcdserver: permission denied", "rpc error: code = Unknown desc = auth: user not found"):
         for question in probe_same_data_everywhere(target).questions:
             said = str(question.judge(Result(1, err=f'{{"level":"warn"}}\nError: {why}\n')))
             assert "--user=root auth disable" in said
 
 
-def deciding(life: Life, *, keep: bool | None = None) -> str:
+def deciding(simulation: Simulation, *, keep: bool | None = None) -> str:
     """A rollback of a complete run while only m1's log can be read; what it came to. ``keep`` uncertain entries?"""
-    life.world.logs_lost |= {"m2", "m3"}
-    engine = life.engine(options=GenerationOptions(keep_uncertain=keep))
+    simulation.world.logs_lost |= {"m2", "m3"}
+    engine = simulation.engine(options=GenerationOptions(keep_uncertain=keep))
     try:
         engine.roll_back(OLD_DATA, "asked")
     except RunbookError as error:
-        life.error = error
-    return life.state
+        simulation.error = error
+    return simulation.state
 
 
-def cut(life: Life) -> int:
+def cut(simulation: Simulation) -> int:
     """The last entry of the old data that came back."""
-    return int(replay(life.lines).generation.wal_cut["index"])
+    return int(replay(simulation.lines).generation.wal_cut["index"])
 
 
-def test_entries_of_which_nobody_knows_are_asked_about(life: Life) -> None:
-    assert life.session("forward") == "complete"
-    life.world.committed, life.world.applied = ENTRIES - 5, ENTRIES - 3
-    assert deciding(life) == "complete"
-    assert isinstance(life.error, Refused)
-    told = str(life.error)
+def test_entries_of_which_nobody_knows_are_asked_about(simulation: Simulation) -> None:
+    assert simulation.session("forward") == "complete"
+    simulation.world.committed, simulation.world.applied = ENTRIES - 5, ENTRIES - 3
+    assert deciding(simulation) == "complete"
+    assert isinstance(simulation.error, Refused)
+    told = str(simulation.error)
     assert re.search(rf" {ENTRIES - 2} \w+ {ENTRIES}\b", told)
     assert [f" {n}: put /k/{n}" in told for n in range(ENTRIES - 3, ENTRIES + 1)] == [False, True, True, True]
 
 
 @pytest.mark.parametrize(("keep", "last"), [(True, ENTRIES), (False, ENTRIES - 3)])
-def test_they_are_kept_or_dropped_by_consent(life: Life, keep: bool, last: int) -> None:
+def test_they_are_kept_or_dropped_by_consent(simulation: Simulation, keep: bool, last: int) -> None:
     """What the database has applied was committed, even where the log does not say so: it is never dropped."""
-    assert life.session("forward") == "complete"
-    life.world.committed, life.world.applied = ENTRIES - 5, ENTRIES - 3
-    assert deciding(life, keep=keep) == "rolled-back"
-    assert cut(life) == last
-    assert life.faults(restored=False) == []
+    assert simulation.session("forward") == "complete"
+    simulation.world.committed, simulation.world.applied = ENTRIES - 5, ENTRIES - 3
+    assert deciding(simulation, keep=keep) == "rolled-back"
+    assert cut(simulation) == last
+    assert simulation.faults(restored=False) == []
 
 
-def test_what_only_the_lost_logs_had_is_asked_about_too(life: Life) -> None:
+def test_what_only_the_lost_logs_had_is_asked_about_too(simulation: Simulation) -> None:
     """The one log that is left may end before entries that the other two acknowledged."""
-    assert life.session("forward") == "complete"
-    assert deciding(life) == "complete"
-    assert isinstance(life.error, Refused)
-    assert "m2: " in str(life.error)
-    assert "m3: " in str(life.error)
-    assert deciding(life, keep=False) == "rolled-back"
-    assert cut(life) == ENTRIES
+    assert simulation.session("forward") == "complete"
+    assert deciding(simulation) == "complete"
+    assert isinstance(simulation.error, Refused)
+    assert "m2: " in str(simulation.error)
+    assert "m3: " in str(simulation.error)
+    assert deciding(simulation, keep=False) == "rolled-back"
+    assert cut(simulation) == ENTRIES
 
 
-def test_entries_that_the_database_has_are_kept_in_any_case(life: Life) -> None:
-    assert life.session("forward") == "complete"
-    life.world.committed = ENTRIES - 5
-    assert deciding(life, keep=False) == "rolled-back"
-    assert cut(life) == ENTRIES
+def test_entries_that_the_database_has_are_kept_in_any_case(simulation: Simulation) -> None:
+    assert simulation.session("forward") == "complete"
+    simulation.world.committed = ENTRIES - 5
+    assert deciding(simulation, keep=False) == "rolled-back"
+    assert cut(simulation) == ENTRIES
 
 
-def test_the_host_that_makes_the_snapshot_is_left_out(life: Life) -> None:
+def test_the_host_that_makes_the_snapshot_is_left_out(simulation: Simulation) -> None:
     """The advice after its loss must work: the rollback is undone, and begins anew with the others' data."""
-    assert life.session("forward") == "complete"
-    engine = life.engine()
-    wanted = life.world.hosts["m1"]
+    assert simulation.session("forward") == "complete"
+    engine = simulation.engine()
+    wanted = simulation.world.hosts["m1"]
 
-    class Dies(Fuse):
-        def burn(self, host: FakeHost | None = None) -> bool:
-            if any(line["event"] == "source" for line in life.lines):
+    class Dies(FaultInjector):
+        def pass_moment(self, host: FakeHost | None = None) -> bool:
+            if any(line["event"] == "source" for line in simulation.lines):
                 wanted.reachable = False
-            return super().burn(host)
+            return super().pass_moment(host)
 
     del engine
-    ended = life.session("backward", Dies())
+    ended = simulation.session("backward", Dies())
     assert ended.startswith("Halted"), ended
-    assert replay(life.lines).generation.source_host == "m1"
-    ended = life.session("backward", silent=["m1"], without=["m1"])
+    assert replay(simulation.lines).generation.source_host == "m1"
+    ended = simulation.session("backward", silent=["m1"], without=["m1"])
     assert ended.startswith("Refused"), ended
-    assert life.state == "complete"
-    assert life.session("backward", silent=["m1"], without=["m1"]) == "rolled-back"
-    assert replay(life.lines).generation.source_host != "m1"
+    assert simulation.state == "complete"
+    assert simulation.session("backward", silent=["m1"], without=["m1"]) == "rolled-back"
+    assert replay(simulation.lines).generation.source_host != "m1"
 
 
-def test_a_host_that_is_silent_while_the_logs_are_read_is_waited_for(life: Life) -> None:
+def test_a_host_that_is_silent_while_the_logs_are_read_is_waited_for(simulation: Simulation) -> None:
     """Two silent hosts may hold entries that the third lacks: nothing is chosen without them."""
-    assert life.session("forward") == "complete"
+    assert simulation.session("forward") == "complete"
 
-    class Falls(Fuse):
-        def burn(self, host: FakeHost | None = None) -> bool:
-            last = life.lines[-1]
-            if last.get("step") == "SaveManifests" or any(line.get("back_to") for line in life.lines[-12:]):
+    class Falls(FaultInjector):
+        def pass_moment(self, host: FakeHost | None = None) -> bool:
+            last = simulation.lines[-1]
+            if last.get("step") == "SaveManifests" or any(line.get("back_to") for line in simulation.lines[-12:]):
                 for name in ("m2", "m3"):
-                    life.world.hosts[name].reachable = False
-            return super().burn(host)
+                    simulation.world.hosts[name].reachable = False
+            return super().pass_moment(host)
 
-    ended = life.session("backward", Falls())
+    ended = simulation.session("backward", Falls())
     assert ended.startswith("Halted"), ended
-    assert not replay(life.lines).generation.source_host
-    assert life.session("backward") == "rolled-back"
-    assert cut(life) == ENTRIES
+    assert not replay(simulation.lines).generation.source_host
+    assert simulation.session("backward") == "rolled-back"
+    assert cut(simulation) == ENTRIES
 
 
-def killed_at(life: Life, way: str, **wanted: object) -> None:
+def killed_at(simulation: Simulation, way: str, **wanted: object) -> None:
     """A session of which the engine is killed as soon as the journal's last line has all this."""
 
-    class Cut(Fuse):
-        def burn(self, host: FakeHost | None = None) -> bool:
-            if wanted.items() <= life.lines[-1].items():
+    class Cut(FaultInjector):
+        def pass_moment(self, host: FakeHost | None = None) -> bool:
+            if wanted.items() <= simulation.lines[-1].items():
                 self.at = self.count
-            return super().burn(host)
+            return super().pass_moment(host)
 
-    assert life.session(way, Cut()) == "killed"
+    assert simulation.session(way, Cut()) == "killed"
 
 
-def another_run_restores(life: Life) -> None:
+def another_run_restores(simulation: Simulation) -> None:
     """Another run has put other data in place on all hosts, and has ended."""
-    for host in life.world.hosts.values():
+    for host in simulation.world.hosts.values():
         host.nodes[f"{DATA}/member"] = replace(host.nodes[f"{DATA}/member"], inode=10**9)
 
 
-def test_a_rollback_that_died_before_its_locks_leaves_a_later_runs_data(life: Life) -> None:
-    assert life.session("forward") == "complete"
-    killed_at(life, "backward", back_to=OLD_DATA)
-    assert not any(host.exists(HOST_LOCK_PATH) for host in life.world.hosts.values()), "any other run may begin"
-    another_run_restores(life)
-    assert life.session("backward").startswith("Refused")
-    assert life.state == "complete"
+def test_a_rollback_that_died_before_its_locks_leaves_a_later_runs_data(simulation: Simulation) -> None:
+    assert simulation.session("forward") == "complete"
+    killed_at(simulation, "backward", back_to=OLD_DATA)
+    assert not any(host.exists(HOST_LOCK_PATH) for host in simulation.world.hosts.values()), "any other run may begin"
+    another_run_restores(simulation)
+    assert simulation.session("backward").startswith("Refused")
+    assert simulation.state == "complete"
 
 
-def test_finish_after_a_later_restore_advises_neither_repair_nor_rollback(life: Life) -> None:
-    assert life.session("forward") == "complete"
-    another_run_restores(life)
-    assert life.session("finish").startswith("Halted")
-    commands = [step.command for step in life.error.next]
+def test_finish_after_a_later_restore_advises_neither_repair_nor_rollback(simulation: Simulation) -> None:
+    assert simulation.session("forward") == "complete"
+    another_run_restores(simulation)
+    assert simulation.session("finish").startswith("Halted")
+    commands = [step.command for step in simulation.error.next]
     assert [command.split()[-1] for command in commands] == ["runs", "--accept"]
 
 
-def test_a_rollback_whose_locks_were_removed_leaves_a_later_runs_data(life: Life) -> None:
-    assert life.session("forward") == "complete"
-    killed_at(life, "backward", step="RestoreAside", to="DONE")
-    another_run_restores(life)
-    assert life.session("backward").startswith("Halted")
-    assert all(host.pods == set(COMPONENTS) for host in life.world.hosts.values()), "nothing was stopped"
-    assert life.session("restored") == "complete"
+def test_a_rollback_whose_locks_were_removed_leaves_a_later_runs_data(simulation: Simulation) -> None:
+    assert simulation.session("forward") == "complete"
+    killed_at(simulation, "backward", step="RestoreAside", to="DONE")
+    another_run_restores(simulation)
+    assert simulation.session("backward").startswith("Halted")
+    assert all(host.pods == set(COMPONENTS) for host in simulation.world.hosts.values()), "nothing was stopped"
+    assert simulation.session("restored") == "complete"
 
 
-def test_the_host_with_the_snapshot_is_waited_for(life: Life) -> None:
+def test_the_host_with_the_snapshot_is_waited_for(simulation: Simulation) -> None:
     """It falls silent once the snapshot is made: that is no reason to throw the snapshot away."""
-    assert life.session("forward") == "complete"
+    assert simulation.session("forward") == "complete"
 
-    class Falls(Fuse):
-        def burn(self, host: FakeHost | None = None) -> bool:
-            last = life.lines[-1]
+    class Falls(FaultInjector):
+        def pass_moment(self, host: FakeHost | None = None) -> bool:
+            last = simulation.lines[-1]
             if (last.get("step"), last.get("to")) == ("SnapshotKeptData", "DONE"):
-                life.world.hosts["m1"].reachable = False
-            return super().burn(host)
+                simulation.world.hosts["m1"].reachable = False
+            return super().pass_moment(host)
 
-    assert life.session("backward", Falls()).startswith("Halted")
-    assert replay(life.lines).steps["SnapshotKeptData"] == "DONE"
-    assert life.session("backward") == "rolled-back"
+    assert simulation.session("backward", Falls()).startswith("Halted")
+    assert replay(simulation.lines).steps["SnapshotKeptData"] == "DONE"
+    assert simulation.session("backward") == "rolled-back"
 
 
-def test_hosts_that_know_the_last_revision_are_waited_for(life: Life) -> None:
-    assert life.session("forward") == "complete"
-    answer = life.world.etcdctl["endpoint status"]
-    life.world.etcdctl["endpoint status"] = lambda *_: ""
+def test_hosts_that_know_the_last_revision_are_waited_for(simulation: Simulation) -> None:
+    assert simulation.session("forward") == "complete"
+    answer = simulation.world.etcdctl["endpoint status"]
+    simulation.world.etcdctl["endpoint status"] = lambda *_: ""
 
-    class Falls(Fuse):
+    class Falls(FaultInjector):
         """Two hosts fall silent before the logs of the data in place are read."""
 
-        def burn(self, host: FakeHost | None = None) -> bool:
-            last = life.lines[-1]
+        def pass_moment(self, host: FakeHost | None = None) -> bool:
+            last = simulation.lines[-1]
             if (last.get("step"), last.get("to")) == ("SnapshotKeptData", "DONE"):
                 for name in ("m2", "m3"):
-                    life.world.hosts[name].reachable = False
-            return super().burn(host)
+                    simulation.world.hosts[name].reachable = False
+            return super().pass_moment(host)
 
-    assert life.session("backward", Falls()).startswith("Halted")
-    assert not replay(life.lines).is_undoing_generation
-    life.world.etcdctl["endpoint status"] = answer
-    assert life.session("backward") == "rolled-back"
+    assert simulation.session("backward", Falls()).startswith("Halted")
+    assert not replay(simulation.lines).is_undoing_generation
+    simulation.world.etcdctl["endpoint status"] = answer
+    assert simulation.session("backward") == "rolled-back"
 
 
-def test_a_rollback_that_was_undone_does_not_stand_for_the_next(life: Life) -> None:
+def test_a_rollback_that_was_undone_does_not_stand_for_the_next(simulation: Simulation) -> None:
     """The restored cluster served on in between: what it was told then is saved too."""
     saved: list[str] = []
 
@@ -324,58 +324,58 @@ def test_a_rollback_that_was_undone_does_not_stand_for_the_next(life: Life) -> N
         host.put(argv[-1], saved[-1], synced=False)
         return ""
 
-    life.world.etcdctl["snapshot save"] = save
-    assert life.session("forward") == "complete"
-    killed_at(life, "backward", step="StopEtcd", to="DONE")
-    assert life.session("restored") == "complete"
-    left = [path for path in life.world.hosts["m1"].nodes if "discard" in path]
+    simulation.world.etcdctl["snapshot save"] = save
+    assert simulation.session("forward") == "complete"
+    killed_at(simulation, "backward", step="StopEtcd", to="DONE")
+    assert simulation.session("restored") == "complete"
+    left = [path for path in simulation.world.hosts["m1"].nodes if "discard" in path]
     assert not left, "the data is in use again, and its snapshot has every Secret"
-    assert life.session("backward") == "rolled-back"
+    assert simulation.session("backward") == "rolled-back"
     assert len(saved) == 2
-    assert life.world.hosts["m1"].read(f"{RUN_DIR}/discarded.db") == saved[-1]
+    assert simulation.world.hosts["m1"].read(f"{RUN_DIR}/discarded.db") == saved[-1]
 
 
 def test_the_snapshot_of_data_that_etcd_does_not_serve_again_is_kept(
-    life: Life, monkeypatch: pytest.MonkeyPatch
+    simulation: Simulation, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It may be the only good copy of all writes since the restore."""
-    assert life.session("forward") == "complete"
-    killed_at(life, "backward", step="StopEtcd", to="DONE")
-    saved = life.world.hosts["m1"].read(f"{RUN_DIR}/discarded.db")
+    assert simulation.session("forward") == "complete"
+    killed_at(simulation, "backward", step="StopEtcd", to="DONE")
+    saved = simulation.world.hosts["m1"].read(f"{RUN_DIR}/discarded.db")
     assert saved
-    monkeypatch.setattr(life.world, "answers", lambda _: False)
-    life.session("restored")
-    assert replay(life.lines).steps["StopApiServers"] == "DONE", "the rollback is undone all the same"
-    assert life.world.hosts["m1"].read(f"{RUN_DIR}/discarded.db") == saved
+    monkeypatch.setattr(simulation.world, "answers", lambda _: False)
+    simulation.session("restored")
+    assert replay(simulation.lines).steps["StopApiServers"] == "DONE", "the rollback is undone all the same"
+    assert simulation.world.hosts["m1"].read(f"{RUN_DIR}/discarded.db") == saved
 
 
-def test_no_rollback_is_undone_without_the_data_that_it_set_aside(life: Life) -> None:
+def test_no_rollback_is_undone_without_the_data_that_it_set_aside(simulation: Simulation) -> None:
     """Else one host would be stuck with the old data while the others have the restored data in place."""
-    assert life.session("forward") == "complete"
-    killed_at(life, "backward", step="SwapData", to="DONE")
-    m2 = life.world.hosts["m2"]
+    assert simulation.session("forward") == "complete"
+    killed_at(simulation, "backward", step="SwapData", to="DONE")
+    m2 = simulation.world.hosts["m2"]
     aside = f"{DATA}/.{RUN}.back-1.old/member"
     for path in [p for p in m2.nodes if p == aside or p.startswith(f"{aside}/")]:
         del m2.nodes[path]
-    before = {name: dict(tree) for name, tree in life.tree().items()}
-    assert life.session("restored").startswith("Halted")
-    assert isinstance(life.error, Halted)
-    assert any(aside in line for line in life.error.by_hand)
-    after = life.tree()
+    before = {name: dict(tree) for name, tree in simulation.tree().items()}
+    assert simulation.session("restored").startswith("Halted")
+    assert isinstance(simulation.error, Halted)
+    assert any(aside in line for line in simulation.error.by_hand)
+    after = simulation.tree()
     for name in ("m1", "m3"):
         assert {p for p in after[name] if after[name][p] != before[name].get(p)} <= {f"{RUN_DIR}/epoch"}
-    assert life.session("backward") == "rolled-back", "the way on is still open"
+    assert simulation.session("backward") == "rolled-back", "the way on is still open"
 
 
 def test_old_data_that_is_older_than_the_snapshot_is_not_returned_to_by_accident(
-    life: Life, monkeypatch: pytest.MonkeyPatch
+    simulation: Simulation, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """After a total loss the old data is a new, empty etcd's: the restored data is worth more."""
-    assert life.session("forward") == "complete"
+    assert simulation.session("forward") == "complete"
     monkeypatch.setattr("runbook.procedures.kept_data.read_restored_revision", lambda *_: 10**12)
-    assert life.session("backward").startswith("Refused: ")
-    assert life.state == "complete"
-    assert life.error
-    assert life.error.next[0].command.endswith("--accept-older")
-    assert "was behind" in life.error.message
-    assert "empty" not in life.error.message, "the election has found the data of a real cluster"
+    assert simulation.session("backward").startswith("Refused: ")
+    assert simulation.state == "complete"
+    assert simulation.error
+    assert simulation.error.next[0].command.endswith("--accept-older")
+    assert "was behind" in simulation.error.message
+    assert "empty" not in simulation.error.message, "the election has found the data of a real cluster"

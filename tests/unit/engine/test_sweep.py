@@ -17,8 +17,8 @@ from runbook.model.transport import HOST_LOCK_PATH
 from runbook.procedures.etcd.steps.prepare import RestoreAside
 from runbook.supervisors.static_pods import scripts as pod_scripts
 from tests.fake import mutations
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import RUN, Life, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import RUN, Simulation, plan
 from tests.fake.sweep import (
     KINDS,
     PARTS,
@@ -126,47 +126,47 @@ def test_many_pairs_of_accidents(part: int) -> None:
 def test_a_host_stays_silent_over_two_engines_and_comes_back(part: float, way: str) -> None:
     at, total, gone = int(moments() * part), moments(), list[str]()
     while not gone and at < total:  # not every moment is a host's: some are the journal's
-        life = Life(plan())
-        life.session("forward", Fuse(at, "silent"))
-        gone = [name for name, host in life.world.hosts.items() if not host.reachable]
+        simulation = Simulation(plan())
+        simulation.session("forward", FaultInjector(at, "silent"))
+        gone = [name for name, host in simulation.world.hosts.items() if not host.reachable]
         at += 1
-    if life.state == "rolled-back":
+    if simulation.state == "rolled-back":
         return
     assert gone
     for _ in range(2):
-        ended = life.session(way, silent=gone)
+        ended = simulation.session(way, silent=gone)
         assert ended.startswith("Halted: "), ended
-        assert not life.world.violations
-        assert life.error
-        assert gone[0] in str(life.error)
-    assert life.session(way) == {"forward": "complete", "backward": "rolled-back"}[way]
-    assert not life.faults(restored=way == "forward")
+        assert not simulation.world.violations
+        assert simulation.error
+        assert gone[0] in str(simulation.error)
+    assert simulation.session(way) == {"forward": "complete", "backward": "rolled-back"}[way]
+    assert not simulation.faults(restored=way == "forward")
 
 
 @pytest.mark.parametrize("part", [0.05, 0.25, 0.45, 0.65, 0.85])
 def test_three_engines_die_in_a_row(part: float) -> None:
-    life = Life(plan(wal=True))
-    life.session("forward", Fuse(int(moments(wal=True) * part)))
+    simulation = Simulation(plan(wal=True))
+    simulation.session("forward", FaultInjector(int(moments(wal=True) * part)))
     for second in (3, 11, 29):
-        life.session("forward", Fuse(second))
-    assert life.session("forward") == "complete"
-    assert not life.faults(restored=True)
+        simulation.session("forward", FaultInjector(second))
+    assert simulation.session("forward") == "complete"
+    assert not simulation.faults(restored=True)
 
 
 def test_the_engine_may_die_anywhere_in_a_rollback() -> None:
-    life = started()
-    life.session("backward")
-    total = life.moments
+    simulation = started()
+    simulation.session("backward")
+    total = simulation.moments
     assert total > 100
     for at in range(0, total, 19):
-        life = started()
-        assert life.session("backward", Fuse(at)) in ("killed", "rolled-back")
+        simulation = started()
+        assert simulation.session("backward", FaultInjector(at)) in ("killed", "rolled-back")
         # Killed while still asking whether it may, nothing has begun; or when all was done, and only told.
-        going_on = life.state not in ("outage", "rolled-back")
+        going_on = simulation.state not in ("outage", "rolled-back")
         then = "forward" if at % 2 and going_on else "backward"
-        assert life.session(then) == "rolled-back", "resume goes on with a rollback too"
-        assert not life.faults(restored=False)
-        for host in life.world.hosts.values():
+        assert simulation.session(then) == "rolled-back", "resume goes on with a rollback too"
+        assert not simulation.faults(restored=False)
+        for host in simulation.world.hosts.values():
             discarded = host.read(f"{host.node.paths.data_dir}/.{RUN}.discarded/member/snap/db")
             assert discarded == f"restored {RUN}", "what etcd ran on is kept until finish"
 
@@ -175,40 +175,40 @@ def test_the_engine_may_die_anywhere_in_a_rollback() -> None:
 def test_the_engine_may_die_anywhere_in_finish(way: str) -> None:
     before = "complete" if way == "complete" else "rolled-back"
 
-    def ended() -> Life:
-        life = started() if way == "swapped back" else complete()
+    def ended() -> Simulation:
+        simulation = started() if way == "swapped back" else complete()
         if before == "rolled-back":
-            life.session("backward")
-        return life
+            simulation.session("backward")
+        return simulation
 
-    life = ended()
-    life.session("finish")
-    wanted = life.tree()
-    for at in range(0, life.moments, 17):
-        life = ended()
-        assert life.session("finish", Fuse(at)) in ("killed", before)
-        assert not life.after_finish()
-        assert life.tree() == wanted
+    simulation = ended()
+    simulation.session("finish")
+    wanted = simulation.tree()
+    for at in range(0, simulation.moments, 17):
+        simulation = ended()
+        assert simulation.session("finish", FaultInjector(at)) in ("killed", before)
+        assert not simulation.after_finish()
+        assert simulation.tree() == wanted
     if way == "swapped back":
-        assert wanted == Life(plan()).tree(), "not a byte is left, and none is missing"
+        assert wanted == Simulation(plan()).tree(), "not a byte is left, and none is missing"
 
 
-def started() -> Life:
+def started() -> Simulation:
     """Etcd runs on the restored data, and no API server was started: a rollback is a swap back."""
-    life = Life(plan())
-    life.until("StartEtcd")
-    return life
+    simulation = Simulation(plan())
+    simulation.until("StartEtcd")
+    return simulation
 
 
-def complete() -> Life:
-    life = Life(plan())
-    assert life.session("forward") == "complete"
-    return life
+def complete() -> Simulation:
+    simulation = Simulation(plan())
+    assert simulation.session("forward") == "complete"
+    return simulation
 
 
 def test_a_failed_preparation_leaves_no_trace_wherever_the_engine_dies() -> None:
     """``etcdutl`` fails on one host: everything is taken back by itself, and no host is changed."""
-    untouched = Life(plan(wal=True)).tree()
+    untouched = Simulation(plan(wal=True)).tree()
     whole = failing()
     ended = whole.session("forward")
     assert ended.startswith("Refused: m2: ")
@@ -218,19 +218,19 @@ def test_a_failed_preparation_leaves_no_trace_wherever_the_engine_dies() -> None
     assert whole.tree() == untouched
     assert whole.state == "rolled-back"
     for at in range(0, whole.moments, 19):
-        life = failing()
-        life.session("forward", Fuse(at))
-        if life.state != "rolled-back":
-            life.session("forward")
-        assert life.state == "rolled-back", at
-        assert life.tree() == untouched, at
-        assert not life.world.violations
+        simulation = failing()
+        simulation.session("forward", FaultInjector(at))
+        if simulation.state != "rolled-back":
+            simulation.session("forward")
+        assert simulation.state == "rolled-back", at
+        assert simulation.tree() == untouched, at
+        assert not simulation.world.violations
 
 
-def failing() -> Life:
-    life = Life(plan(wal=True))
-    life.world.etcdutl_fails = "m2"
-    return life
+def failing() -> Simulation:
+    simulation = Simulation(plan(wal=True))
+    simulation.world.etcdutl_fails = "m2"
+    return simulation
 
 
 def test_a_forgotten_engine_that_wakes_up_changes_nothing() -> None:
@@ -238,30 +238,30 @@ def test_a_forgotten_engine_that_wakes_up_changes_nothing() -> None:
     total = moments()
     first = next(at for at in range(total) if locked_everywhere(at))
     for at in range(first, total, 29):
-        life = Life(plan())
+        simulation = Simulation(plan())
         after: dict[str, object] = {}
 
-        def another(life: Life = life, after: dict[str, object] = after) -> None:
-            other = Life(life.plan, list(life.lines))
-            other.world = life.world
+        def another(simulation: Simulation = simulation, after: dict[str, object] = after) -> None:
+            other = Simulation(simulation.plan, list(simulation.lines))
+            other.world = simulation.world
             if other.state != "complete":
                 after["ended"] = other.session("forward")
-                after["tree"] = life.tree()
+                after["tree"] = simulation.tree()
 
-        woken = life.session("forward", Fuse(at, "sleep", meanwhile=another))
-        if life.state == "complete" and not after:
+        woken = simulation.session("forward", FaultInjector(at, "sleep", meanwhile=another))
+        if simulation.state == "complete" and not after:
             continue  # it slept when all was done, and only its own last line was not yet on the hosts
         assert after["ended"] == "complete", (at, after)
-        assert life.tree() == after["tree"], f"{at}: the old engine changed something, and ended {woken}"
-        assert not life.world.violations
-        assert not life.faults(restored=True)
+        assert simulation.tree() == after["tree"], f"{at}: the old engine changed something, and ended {woken}"
+        assert not simulation.world.violations
+        assert not simulation.faults(restored=True)
 
 
 def locked_everywhere(at: int) -> bool:
     """Before the locks the wrapper, which knows the epochs, has no place to live: see ``Command.skips_wrapper``."""
-    life = Life(plan())
-    life.session("forward", Fuse(at))
-    return all(host.exists(HOST_LOCK_PATH) for host in life.world.hosts.values())
+    simulation = Simulation(plan())
+    simulation.session("forward", FaultInjector(at))
+    return all(host.exists(HOST_LOCK_PATH) for host in simulation.world.hosts.values())
 
 
 @pytest.mark.parametrize("name", ["etcd.yaml", "kube-apiserver.yaml"])
@@ -272,32 +272,32 @@ def test_somebody_puts_a_manifest_back_by_hand(name: str) -> None:
 
 def test_an_edited_manifest_is_never_parked() -> None:
     """Somebody edits a manifest after it was saved: it stays, the run stops and says so, and can be rolled back."""
-    life = edited_after_saving("etcd.yaml")
-    host = life.world.hosts["m2"]
+    simulation = edited_after_saving("etcd.yaml")
+    host = simulation.world.hosts["m2"]
     before = host.read(f"{host.node.paths.manifests}/etcd.yaml")
-    golden(life.session("forward"))
-    golden(life.session("forward"))
-    assert not life.world.violations
-    assert life.session("backward") == "rolled-back"
+    golden(simulation.session("forward"))
+    golden(simulation.session("forward"))
+    assert not simulation.world.violations
+    assert simulation.session("backward") == "rolled-back"
     assert host.read(f"{host.node.paths.manifests}/etcd.yaml") == before
-    assert not life.after_finish(), "nothing of the run is left"
+    assert not simulation.after_finish(), "nothing of the run is left"
 
 
-def edited_after_saving(name: str) -> Life:
-    life = Life(plan())
-    at = next(at for at in itertools.count(0, 5) if saved_everywhere(life := Life(plan()), at))
+def edited_after_saving(name: str) -> Simulation:
+    simulation = Simulation(plan())
+    at = next(at for at in itertools.count(0, 5) if saved_everywhere(simulation := Simulation(plan()), at))
     assert at
-    host = life.world.hosts["m2"]
+    host = simulation.world.hosts["m2"]
     text = MANIFEST.format(name=name) + " and edited"
-    life.world.edited["m2", name] = text
+    simulation.world.edited["m2", name] = text
     host.put(f"{host.node.paths.manifests}/{name}", text)
     host.sync(f"{host.node.paths.manifests}/{name}")
-    return life
+    return simulation
 
 
-def saved_everywhere(life: Life, at: int) -> bool:
-    life.session("forward", Fuse(at))
-    return any(line.get("step") == "RestoreAside" for line in life.lines)
+def saved_everywhere(simulation: Simulation, at: int) -> bool:
+    simulation.session("forward", FaultInjector(at))
+    return any(line.get("step") == "RestoreAside" for line in simulation.lines)
 
 
 # A safeguard that no accident reaches.
@@ -306,26 +306,26 @@ def saved_everywhere(life: Life, at: int) -> bool:
 def test_the_sweep_notices_that_nothing_is_compared(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pod_scripts, "PARK", pod_scripts.PARK)  # put back afterwards
     mutations.no_compare()
-    life = edited_after_saving("kube-scheduler.yaml")
-    life.session("forward")
-    at_first = life.world.violations
+    simulation = edited_after_saving("kube-scheduler.yaml")
+    simulation.session("forward")
+    at_first = simulation.world.violations
     assert not at_first, "the precondition compares too"
-    life = complete()
-    host = life.world.hosts["m2"]
+    simulation = complete()
+    host = simulation.world.hosts["m2"]
     text = MANIFEST.format(name="etcd.yaml") + " and edited"
-    life.world.edited["m2", "etcd.yaml"] = text
+    simulation.world.edited["m2", "etcd.yaml"] = text
     host.put(f"{host.node.paths.manifests}/etcd.yaml", text)
-    golden(life.session("backward"))  # what is asked before anything is undone compares too
-    assert not life.world.violations
+    golden(simulation.session("backward"))  # what is asked before anything is undone compares too
+    assert not simulation.world.violations
     monkeypatch.setattr(pod_scripts, "UNCHANGED", "set -u\n:\n")
-    golden(life.session("backward"))  # and so does the look at changed manifests
+    golden(simulation.session("backward"))  # and so does the look at changed manifests
     everywhere(
         monkeypatch,
         "runbook.operate.nodes.changed_manifests.require_unchanged_or_accept",
         lambda *_args, **_kwargs: None,
     )
-    life.session("backward")
-    assert any("gone is" in v for v in life.world.violations)
+    simulation.session("backward")
+    assert any("gone is" in v for v in simulation.world.violations)
 
 
 # The fake itself must be able to see.
@@ -333,26 +333,26 @@ def test_the_sweep_notices_that_nothing_is_compared(monkeypatch: pytest.MonkeyPa
 
 def test_the_fake_sees_what_must_never_be() -> None:
     no_checks()
-    life = Life(plan())
-    host = life.world.hosts["m1"]
+    simulation = Simulation(plan())
+    host = simulation.world.hosts["m1"]
     host.rename(host.member, f"{host.node.paths.data_dir}/.elsewhere")
-    assert any("data moved under a running" in v for v in life.world.violations)
-    life = Life(plan())
-    host = life.world.hosts["m1"]
+    assert any("data moved under a running" in v for v in simulation.world.violations)
+    simulation = Simulation(plan())
+    host = simulation.world.hosts["m1"]
     host.drop(f"{host.member}/wal/1.wal")
-    life.world.check(host)
-    assert any("the old data is" in v for v in life.world.violations)
-    life = Life(plan())
-    host = life.world.hosts["m1"]
+    simulation.world.check(host)
+    assert any("the old data is" in v for v in simulation.world.violations)
+    simulation = Simulation(plan())
+    host = simulation.world.hosts["m1"]
     host.put(f"{host.node.paths.manifests}/etcd.yaml", "kind: P")
-    life.world.check(host)
-    assert any("half a manifest" in v for v in life.world.violations)
+    simulation.world.check(host)
+    assert any("half a manifest" in v for v in simulation.world.violations)
 
 
 def test_the_fake_sees_etcd_start_on_bad_data() -> None:
     for spoil, sort in (("owner", "wrong owner"), ("wal", "etcd started on nothing"), ("torn", "broken")):
-        life = Life(plan())
-        host = life.world.hosts["m3"]
+        simulation = Simulation(plan())
+        host = simulation.world.hosts["m3"]
         wals = [f"{host.member}/wal/{i}.wal" for i in (0, 1)]
         if spoil == "owner":
             host.nodes[wals[0]].owner = "root"
@@ -362,11 +362,11 @@ def test_the_fake_sees_etcd_start_on_bad_data() -> None:
         else:
             host.nodes[wals[0]].content = "something else"
         host.reboot()
-        assert any(sort in v for v in life.world.violations), life.world.violations
+        assert any(sort in v for v in simulation.world.violations), simulation.world.violations
 
 
 def test_a_blackout_takes_back_what_was_not_synced() -> None:
-    host = Life(plan()).world.hosts["m1"]
+    host = Simulation(plan()).world.hosts["m1"]
     host.put("/x/a", "1")
     host.sync("/x")
     host.rename("/x/a", "/x/b")
@@ -384,11 +384,11 @@ def test_power_cuts_count_as_one_case_only_if_they_leave_the_same_files() -> Non
     for unsynced, different in (((), 1), (("/x",), 2), (("/x", "/var/lib/etcd/.x"), 3)):
         trees: dict[object, object] = {}
         for kind in ("power", "blackout", "brownout"):
-            host = Life(plan()).world.hosts["m1"]
+            host = Simulation(plan()).world.hosts["m1"]
             for path in unsynced:
                 host.put(path, "1")
             key = effect(Case(7, kind, "forward"), host)
-            host.reboot(Fuse(7, kind).forgets)
+            host.reboot(FaultInjector(7, kind).forgets)
             assert trees.setdefault(key, host.tree()) == host.tree()
         assert len(trees) == different
 

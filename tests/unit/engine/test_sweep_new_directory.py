@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from tests.fake.moving_host import MOUNTED, PLAIN
-from tests.fake.sessions import Life, plan
+from tests.fake.sessions import Simulation, plan
 from tests.fake.sweep import KINDS, PARTS, Case, every, part_of, play
 from tests.support.patching import everywhere
 
@@ -44,29 +44,29 @@ def test_every_accident_at_every_moment(directory: str, what: str, nodes: int, p
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("part", range(PARTS))
 def test_every_accident_at_every_moment_of_the_undo(directory: str, part: int) -> None:
-    life = Life(plan(1, wal=True, moves=directory))
-    life.until("StartEtcd")
-    case = Case(life.moments - 1, "engine", "backward", wal=True, nodes=1, moves=directory)
-    life.session("backward")
-    twice = (replace(case, second=at, second_kind=kind) for at in range(life.moments) for kind in KINDS[2:])
+    simulation = Simulation(plan(1, wal=True, moves=directory))
+    simulation.until("StartEtcd")
+    case = Case(simulation.moments - 1, "engine", "backward", wal=True, nodes=1, moves=directory)
+    simulation.session("backward")
+    twice = (replace(case, second=at, second_kind=kind) for at in range(simulation.moments) for kind in KINDS[2:])
     _, failed = play(part_of(twice, part))
     assert not failed, "\n".join(failed[:10])
 
 
 def test_an_undone_swap_leaves_every_file_as_it_was(directory: str) -> None:
-    life = Life(plan(wal=True, moves=directory))
-    before = life.tree()
-    life.until("StartEtcd")
-    assert life.session("backward") == "rolled-back"
-    assert not life.after_finish()
-    assert life.tree() == before
+    simulation = Simulation(plan(wal=True, moves=directory))
+    before = simulation.tree()
+    simulation.until("StartEtcd")
+    assert simulation.session("backward") == "rolled-back"
+    assert not simulation.after_finish()
+    assert simulation.tree() == before
 
 
 @pytest.mark.parametrize("missed", [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3)], ids=str)
 def test_an_absent_node_catches_up_with_any_generation(directory: str, missed: tuple[int, int]) -> None:
-    life, (first, end) = Life(plan(moves=directory)), missed
+    simulation, (first, end) = Simulation(plan(moves=directory)), missed
     for number, what in enumerate(("forward", "backward", "restored")[:end]):
         away = ["m3"] if number >= first else []
-        assert life.session(what, silent=away, without=away) in ("complete", "rolled-back")
-    assert life.session("forward") in ("complete", "rolled-back")
-    assert not life.faults(restored=end != 2)
+        assert simulation.session(what, silent=away, without=away) in ("complete", "rolled-back")
+    assert simulation.session("forward") in ("complete", "rolled-back")
+    assert not simulation.faults(restored=end != 2)

@@ -13,8 +13,8 @@ from runbook.procedures.etcd.steps.outage import StartEtcd
 from tests.fake import mutations
 from tests.fake.places import EARLY_UNDO, LAYOUTS, OWN_WAL, UNDO, Census, census, drawn
 from tests.fake.sweep import Case, all_end_well, doubles, faults
-from tests.seeds import SEED, chance
 from tests.support.patching import everywhere
+from tests.support.seeds import SEED, chance
 
 pytestmark = [pytest.mark.slow, pytest.mark.long, pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")]
 

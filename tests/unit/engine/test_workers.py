@@ -11,12 +11,12 @@ from runbook.operate.consent import checking
 from runbook.operate.nodes import workers
 from runbook.procedures.replay import replay
 from runbook.runs import journal
-from tests.fake.sessions import Life, encoded, plan
+from tests.fake.sessions import Simulation, encoded, plan
 
 
 @pytest.fixture
-def life(monkeypatch):
-    made = Life(replace(plan(1), workers=(Worker("w1"), Worker("w2"))))
+def simulation(monkeypatch):
+    made = Simulation(replace(plan(1), workers=(Worker("w1"), Worker("w2"))))
 
     def reachable(checks, _plan, inputs, _hosts, targets, *_):
         dead = [n.name for n in targets if not made.world.hosts[n.name].reachable]
@@ -28,39 +28,39 @@ def life(monkeypatch):
     return made
 
 
-def restarts(life):
-    return [life.world.hosts[name].kubelet_restarts for name in ("w1", "w2")]
+def restarts(simulation):
+    return [simulation.world.hosts[name].kubelet_restarts for name in ("w1", "w2")]
 
 
-def test_a_dead_worker_holds_up_neither_restore_nor_rollback_nor_finish(life):
-    assert life.session("forward", silent=["w2"]) == "complete"
-    assert restarts(life) == [1, 0]
-    assert workers.workers_needing_manual_restart(replay(life.lines)) == {"w2"}
-    assert life.session("backward", silent=["w2"]) == "rolled-back"
-    assert restarts(life) == [2, 0]
-    assert life.session("finish", silent=["w2"]) == "rolled-back"
-    assert replay(life.lines).closed
+def test_a_dead_worker_holds_up_neither_restore_nor_rollback_nor_finish(simulation):
+    assert simulation.session("forward", silent=["w2"]) == "complete"
+    assert restarts(simulation) == [1, 0]
+    assert workers.workers_needing_manual_restart(replay(simulation.lines)) == {"w2"}
+    assert simulation.session("backward", silent=["w2"]) == "rolled-back"
+    assert restarts(simulation) == [2, 0]
+    assert simulation.session("finish", silent=["w2"]) == "rolled-back"
+    assert replay(simulation.lines).closed
 
 
-def test_a_worker_that_died_before_the_rollback_is_work_by_hand(life):
-    assert life.session("forward") == "complete"
-    assert life.session("backward", silent=["w1"]) == "rolled-back"
-    assert restarts(life) == [1, 2]
+def test_a_worker_that_died_before_the_rollback_is_work_by_hand(simulation):
+    assert simulation.session("forward") == "complete"
+    assert simulation.session("backward", silent=["w1"]) == "rolled-back"
+    assert restarts(simulation) == [1, 2]
 
 
-def test_a_worker_that_is_back_is_restarted(life):
-    life.session("forward", silent=["w2"])
-    assert life.session("backward") == "rolled-back"
-    assert restarts(life) == [2, 1]
-    assert not workers.workers_needing_manual_restart(replay(life.lines))
+def test_a_worker_that_is_back_is_restarted(simulation):
+    simulation.session("forward", silent=["w2"])
+    assert simulation.session("backward") == "rolled-back"
+    assert restarts(simulation) == [2, 1]
+    assert not workers.workers_needing_manual_restart(replay(simulation.lines))
 
 
-def test_a_worker_that_dies_during_the_run_counts_until_it_is_left_out(life):
-    life.until("SwapData")
+def test_a_worker_that_dies_during_the_run_counts_until_it_is_left_out(simulation):
+    simulation.until("SwapData")
     for _ in range(2):
-        life.session("forward", silent=["w1"])
-        assert (life.state, restarts(life)) == ("unverified", [0, 1])
-    assert life.session("forward", silent=["w1"], without=["w1"]) == "complete"
+        simulation.session("forward", silent=["w1"])
+        assert (simulation.state, restarts(simulation)) == ("unverified", [0, 1])
+    assert simulation.session("forward", silent=["w1"], without=["w1"]) == "complete"
 
 
 @pytest.mark.parametrize(
@@ -69,16 +69,16 @@ def test_a_worker_that_dies_during_the_run_counts_until_it_is_left_out(life):
 def test_a_restore_and_a_rollback_with_many_workers_leave_room_in_the_journal(count, monkeypatch):
     monkeypatch.setattr(checking, "inspect", lambda *_: [])
     names = [f"ip-10-0-{number}.eu-central-1.compute.internal" for number in range(count)]
-    life, dead = Life(replace(plan(1), workers=tuple(map(Worker, names)))), names[MAX_PARALLEL_WORKERS::2]
-    assert life.session("forward", silent=dead) == "complete"
-    assert [name for name in names if not life.world.hosts[name].kubelet_restarts] == dead
+    simulation, dead = Simulation(replace(plan(1), workers=tuple(map(Worker, names)))), names[MAX_PARALLEL_WORKERS::2]
+    assert simulation.session("forward", silent=dead) == "complete"
+    assert [name for name in names if not simulation.world.hosts[name].kubelet_restarts] == dead
     assert (
-        workers.workers_needing_manual_restart(replay(life.lines))
-        == set(workers.workers_before_outage(replay(life.lines)).unfit)
+        workers.workers_needing_manual_restart(replay(simulation.lines))
+        == set(workers.workers_before_outage(replay(simulation.lines)).unfit)
         == set(dead)
     )
-    assert life.session("backward", silent=dead[:1]) == "rolled-back"
-    assert workers.workers_needing_manual_restart(replay(life.lines)) == set(dead[:1])
-    assert life.session("finish", silent=dead[:1]) == "rolled-back"
-    assert not {line.get("host") for line in life.lines} & set(names[MAX_PARALLEL_WORKERS:])
-    assert sum(len(encoded(line)) for line in life.lines) < journal.MAX_BYTES / 8
+    assert simulation.session("backward", silent=dead[:1]) == "rolled-back"
+    assert workers.workers_needing_manual_restart(replay(simulation.lines)) == set(dead[:1])
+    assert simulation.session("finish", silent=dead[:1]) == "rolled-back"
+    assert not {line.get("host") for line in simulation.lines} & set(names[MAX_PARALLEL_WORKERS:])
+    assert sum(len(encoded(line)) for line in simulation.lines) < journal.MAX_BYTES / 8

@@ -15,9 +15,9 @@ from hypothesis import strategies as st
 
 from runbook.etcd_files.format import bolt
 from runbook.etcd_files.format.bolt import Database, NotBolt
-from tests.examples import examples
-from tests.patience import patient
+from tests.support.examples import examples
 from tests.support.golden_errors import raises_golden
+from tests.support.patience import patient
 from tests.support.snapshot_file import Entry, Writer, branch, database, leaf, opened, revision
 
 

@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 from runbook.etcd_files.format import content, reader, tally
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.content import Content, Encrypted, read
-from tests.examples import examples
+from tests.support.examples import examples
 from tests.support.golden_errors import raises_golden
 from tests.support.snapshot_file import (
     Entry,

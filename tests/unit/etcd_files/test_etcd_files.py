@@ -18,7 +18,7 @@ import pytest
 
 from runbook.etcd_files.format.content import Content, read
 from runbook.etcd_files.format.integrity import SnapshotDamaged, inspect_file
-from tests.patience import PATIENT
+from tests.support.patience import PATIENT
 from tests.support.snapshot_file import kind_of
 
 pytestmark = pytest.mark.lab

@@ -24,7 +24,7 @@ from runbook.etcd_files.format.integrity import (
     inspect_once,
 )
 from runbook.sources.opening import flaws
-from tests.examples import examples
+from tests.support.examples import examples
 from tests.support.golden import golden
 from tests.support.snapshot_file import Writer, database
 

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.summary import Log, LogTail, commit_record, highest_revision
 from runbook.etcd_files.wal.writes import Write
-from tests.examples import examples
+from tests.support.examples import examples
 from tests.support.golden_errors import raises_golden
 from tests.support.wal import CLUSTER, NODE, Files, begun, proto, put, read
 

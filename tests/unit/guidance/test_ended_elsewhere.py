@@ -10,8 +10,8 @@ import pytest
 from runbook.base.errors import Halted, HostLocked
 from runbook.guidance import explanation, next_steps
 from runbook.procedures.replay import replay
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import RUN, Life, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import RUN, Simulation, plan
 from tests.fake.sweep import no_checks
 from tests.fake.world import FakeHost
 from tests.support.golden import golden
@@ -32,39 +32,39 @@ def removed(host: FakeHost) -> None:
         pass
 
 
-def ended(life: Life) -> None:
+def ended(simulation: Simulation) -> None:
     """What the engine left running on the hosts has come to its end."""
-    for job in life.world.jobs.values():
+    for job in simulation.world.jobs.values():
         while not job.over:
             job.step()
 
 
-def woken(at: int, how: str) -> Life:
+def woken(at: int, how: str) -> Simulation:
     """A life whose journal is of that moment, and whose hosts another machine has been through to the end."""
-    life = Life(plan())
-    life.session("forward", Fuse(at))
-    old = copy.deepcopy(life.lines)
-    ended(life)
-    assert life.session(how) == {"forward": "complete", "backward": "rolled-back"}[how]
-    if not replay(life.lines).closed:
-        life.session("finish")
-    assert replay(life.lines).closed
-    life.world.finishing = False
-    life.lines[:] = old
-    return life
+    simulation = Simulation(plan())
+    simulation.session("forward", FaultInjector(at))
+    old = copy.deepcopy(simulation.lines)
+    ended(simulation)
+    assert simulation.session(how) == {"forward": "complete", "backward": "rolled-back"}[how]
+    if not replay(simulation.lines).closed:
+        simulation.session("finish")
+    assert replay(simulation.lines).closed
+    simulation.world.finishing = False
+    simulation.lines[:] = old
+    return simulation
 
 
 @pytest.mark.parametrize("at", MOMENTS)
 @pytest.mark.parametrize("how", ["forward", "backward"])
 @pytest.mark.parametrize("what", ["forward", "backward"])
 def test_an_old_machine_changes_nothing_any_more(at: int, how: str, what: str) -> None:
-    life = woken(at, how)
-    before, state = life.tree(), life.state
-    life.session(what)
-    assert isinstance(life.error, HostLocked), life.error
-    assert life.error.reference == "run-ended-elsewhere"
-    assert life.tree() == before
-    history = replay(life.lines)
+    simulation = woken(at, how)
+    before, state = simulation.tree(), simulation.state
+    simulation.session(what)
+    assert isinstance(simulation.error, HostLocked), simulation.error
+    assert simulation.error.reference == "run-ended-elsewhere"
+    assert simulation.tree() == before
+    history = replay(simulation.lines)
     assert (history.closed, history.ended_elsewhere, history.status) == (True, True, state)
     assert explanation.list_statements(history) == [*explanation.CLOSED_ELSEWHERE]
     assert check_resume(history, RUN)
@@ -76,28 +76,30 @@ def test_an_old_machine_changes_nothing_any_more(at: int, how: str, what: str) -
 
 def test_where_only_the_directory_is_gone_nothing_is_guessed() -> None:
     """As after a host was set up anew, or a directory removed by hand: the old data beside is somebody's way back."""
-    life = Life(plan())
-    life.session("forward", Fuse(600))
-    ended(life)
-    for host in life.world.hosts.values():
+    simulation = Simulation(plan())
+    simulation.session("forward", FaultInjector(600))
+    ended(simulation)
+    for host in simulation.world.hosts.values():
         removed(host)
-    before = life.tree()
-    life.session("forward")
-    assert isinstance(life.error, Halted), life.error
-    assert life.error.reference == "run-directory-gone"
-    assert ".restored" in life.error.message or ".old" in life.error.message
-    assert life.tree() == before
-    assert not replay(life.lines).closed
+    before = simulation.tree()
+    simulation.session("forward")
+    assert isinstance(simulation.error, Halted), simulation.error
+    assert simulation.error.reference == "run-directory-gone"
+    assert ".restored" in simulation.error.message or ".old" in simulation.error.message
+    assert simulation.tree() == before
+    assert not replay(simulation.lines).closed
 
 
 def test_where_one_host_lost_its_directory_the_others_can_go_on_without_it() -> None:
-    life = Life(plan())
-    life.session("forward", Fuse(450))
-    removed(life.world.hosts["m2"])
-    life.session("forward")
-    assert isinstance(life.error, Halted), life.error
-    assert life.error.reference == "run-directory-gone"
-    assert set(re.findall(r"\bm\d\b", life.error.message)) == {"m2"}
-    history = replay([{**life.lines[0], "event": "run", "run": RUN, "nodes": ["m1", "m2", "m3"]}, *life.lines])
+    simulation = Simulation(plan())
+    simulation.session("forward", FaultInjector(450))
+    removed(simulation.world.hosts["m2"])
+    simulation.session("forward")
+    assert isinstance(simulation.error, Halted), simulation.error
+    assert simulation.error.reference == "run-directory-gone"
+    assert set(re.findall(r"\bm\d\b", simulation.error.message)) == {"m2"}
+    history = replay(
+        [{**simulation.lines[0], "event": "run", "run": RUN, "nodes": ["m1", "m2", "m3"]}, *simulation.lines]
+    )
     told = next_steps.describe_missing_run_dir(history, RUN, ["m2"])
     assert any(f"runbook resume {RUN} --without m2" in line for line in told["next"])

@@ -11,7 +11,7 @@ from runbook.checks.preflight.revision_bump import Bump
 from runbook.guidance import findings
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import Result, RunInputs, Target
-from tests.fake.sessions import BOUND, plan
+from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support.check_facts import surveyed
 from tests.support.check_lists import all_checks
 from tests.support.golden import golden
@@ -82,7 +82,7 @@ def test_a_run_is_taken_over_by_one_host_of_it_not_by_each() -> None:
     lock = Result(0, '\nlock {"run": "r-1", "holder": "eve@laptop", "since": "2026-04-09T14:00:00Z"}')
     unread = Result(0, "\nlock ")
     answers = {"m1": (unread,), "m2": (lock,), "m3": (lock,)}
-    told = findings.format_groups(findings.group_problems(Locks().judge(plan(3), BOUND, answers)))
+    told = findings.format_groups(findings.group_problems(Locks().judge(plan(3), RUN_INPUTS, answers)))
     assert any(line.endswith("rm /var/lib/etcd-runbook.lock") for line in told)
     assert [line for line in told if "runbook adopt --host root@10.0.1.11 --run r-1" in line]
     assert not any("10.0.1.12" in line for line in told)
@@ -102,7 +102,7 @@ def test_where_another_run_holds_a_host_that_alone_counts() -> None:
 def test_beside_a_snapshot_that_blocks_its_unread_revision_is_no_news() -> None:
     """Missing, a directory, or no snapshot: one error tells it. A copy that did not come over is none of these."""
     whole = Finding("SnapshotWhole", "", Severity.BLOCKS, "/s.db: No such file or directory", "name another")
-    unread = next(iter(Bump().judge(plan(1), BOUND, surveyed(plan(1), {"m1": (Result(0),)}, STATUS))))
+    unread = next(iter(Bump().judge(plan(1), RUN_INPUTS, surveyed(plan(1), {"m1": (Result(0),)}, STATUS))))
     assert unread.severity == "warns"
     low = Finding("Bump", "", Severity.BLOCKS, "1 + 2 = 3 is not above the current revision 4", "raise it")
     assert findings.drop_follow_on_findings([whole, unread, low]) == [whole, low]

@@ -11,8 +11,8 @@ from runbook.base.errors import Halted
 from runbook.base.text import format_timestamp
 from runbook.guidance import explanation
 from runbook.procedures.replay import replay
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import RUN, Life, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import RUN, Simulation, plan
 from tests.fake.sweep import no_checks
 from tests.fake.world import FakeHost
 from tests.support.golden import golden
@@ -32,22 +32,22 @@ def typed(host: FakeHost, *argv: str) -> None:
         pass
 
 
-def complete(nodes: int = 3, *, wal: bool = False) -> Life:
-    life = Life(plan(nodes, wal=wal))
-    assert life.session("forward") == "complete"
-    life.world.violations.clear()
-    return life
+def complete(nodes: int = 3, *, wal: bool = False) -> Simulation:
+    simulation = Simulation(plan(nodes, wal=wal))
+    assert simulation.session("forward") == "complete"
+    simulation.world.violations.clear()
+    return simulation
 
 
-def rolled_back(*, broken: bool = False, at: int = -1) -> Life:
+def rolled_back(*, broken: bool = False, at: int = -1) -> Simulation:
     """A run that was rolled back by a swap: with etcd on the restored data, or from where its engine was killed."""
-    life = Life(plan(), broken=broken)
+    simulation = Simulation(plan(), broken=broken)
     if at < 0:
-        life.until("StartEtcd")
+        simulation.until("StartEtcd")
     else:
-        life.session("forward", Fuse(at))
-    assert life.session("backward") == "rolled-back"
-    return life
+        simulation.session("forward", FaultInjector(at))
+    assert simulation.session("backward") == "rolled-back"
+    return simulation
 
 
 def off(host: FakeHost, *names: str) -> None:
@@ -96,102 +96,102 @@ def scheduler_off(host: FakeHost) -> None:
 BROKEN = [all_gone, scheduler_off, edited, data_of_another, etcd_crashes, api_crashes]
 
 
-def refused(life: Life) -> Halted:
+def refused(simulation: Simulation) -> Halted:
     """`finish` changes nothing on any host, and nothing of the run's state."""
-    before = life.tree()
-    life.session("finish")
-    assert isinstance(life.error, Halted), life.error
-    changed = {h: {p for p, was in tree.items() if life.tree()[h].get(p) != was} for h, tree in before.items()}
+    before = simulation.tree()
+    simulation.session("finish")
+    assert isinstance(simulation.error, Halted), simulation.error
+    changed = {h: {p for p, was in tree.items() if simulation.tree()[h].get(p) != was} for h, tree in before.items()}
     assert not {path for paths in changed.values() for path in paths if not path.endswith("/epoch")}
-    history = replay(life.lines)
+    history = replay(simulation.lines)
     assert not history.finishing
     assert not history.closed
-    assert f"runbook finish {RUN} --accept" in life.error.next[-1].command
-    return life.error
+    assert f"runbook finish {RUN} --accept" in simulation.error.next[-1].command
+    return simulation.error
 
 
 @pytest.mark.parametrize("broken", BROKEN)
 @pytest.mark.parametrize("where", ["m1", "m3"])
 def test_a_cluster_that_does_not_serve_keeps_its_old_data(broken: Callable[[FakeHost], None], where: str) -> None:
-    life = complete()
-    broken(life.world.hosts[where])
-    life.world.violations.clear()
-    error = refused(life)
+    simulation = complete()
+    broken(simulation.world.hosts[where])
+    simulation.world.violations.clear()
+    error = refused(simulation)
     assert where in error.message
     assert error.code == 4
-    golden(explanation.list_statements(replay(life.lines))[0])
-    assert life.session("finish", accept=True) == "complete"
-    history = replay(life.lines)
+    golden(explanation.list_statements(replay(simulation.lines))[0])
+    assert simulation.session("finish", accept=True) == "complete"
+    history = replay(simulation.lines)
     assert history.closed
     assert history.failures_accepted
     assert list(history.not_serving) == [where]
     assert where in explanation.describe_meaning(history)
     assert not history.served_at
-    assert not [path for host in life.world.hosts.values() for path in host.nodes if f"{RUN}/" in path + "/"]
+    assert not [path for host in simulation.world.hosts.values() for path in host.nodes if f"{RUN}/" in path + "/"]
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
 @pytest.mark.parametrize("wal", [False, True])
 def test_a_cluster_that_serves_is_finished_and_said_to_have_served(nodes: int, *, wal: bool) -> None:
-    life = complete(nodes, wal=wal)
-    clock = life.world.now
-    assert life.after_finish() == []
-    assert life.world.now == clock, "every host said yes at once: nothing was waited for"
-    history = replay(life.lines)
-    assert history.served_at == life.lines[-1]["at"]
+    simulation = complete(nodes, wal=wal)
+    clock = simulation.world.now
+    assert simulation.after_finish() == []
+    assert simulation.world.now == clock, "every host said yes at once: nothing was waited for"
+    history = replay(simulation.lines)
+    assert history.served_at == simulation.lines[-1]["at"]
     assert not history.failures_accepted
     assert format_timestamp(history.served_at) in explanation.describe_meaning(history)
 
 
 def test_a_silent_host_is_no_yes() -> None:
-    life = complete()
-    life.session("finish", silent={"m2"})
-    assert isinstance(life.error, Halted)
-    assert not replay(life.lines).finishing
-    assert life.error.next[-1].startswith(f"runbook finish {RUN} --accept")
-    assert life.after_finish() == []
+    simulation = complete()
+    simulation.session("finish", silent={"m2"})
+    assert isinstance(simulation.error, Halted)
+    assert not replay(simulation.lines).finishing
+    assert simulation.error.next[-1].startswith(f"runbook finish {RUN} --accept")
+    assert simulation.after_finish() == []
 
 
 @pytest.mark.parametrize("at", [-1, 380, 430, 480, 530])
 def test_a_rolled_back_run_asks_the_same_of_the_old_data(at: int) -> None:
-    life = rolled_back(at=at)
-    assert replay(life.lines).has_begun("StopApiServers")
-    assert life.after_finish() == []
-    assert replay(life.lines).served_at
+    simulation = rolled_back(at=at)
+    assert replay(simulation.lines).has_begun("StopApiServers")
+    assert simulation.after_finish() == []
+    assert replay(simulation.lines).served_at
 
 
 @pytest.mark.parametrize("broken", [b for b in BROKEN if b is not edited])  # the saved copies are gone by then
 def test_a_rolled_back_run_keeps_what_it_discarded_where_the_old_cluster_does_not_serve(
     broken: Callable[[FakeHost], None],
 ) -> None:
-    life = rolled_back()
-    broken(life.world.hosts["m2"])
-    life.world.violations.clear()
-    assert "m2" in refused(life).message
-    life.session("finish", accept=True)
-    assert replay(life.lines).closed
+    simulation = rolled_back()
+    broken(simulation.world.hosts["m2"])
+    simulation.world.violations.clear()
+    assert "m2" in refused(simulation).message
+    simulation.session("finish", accept=True)
+    assert replay(simulation.lines).closed
 
 
 def test_a_cluster_that_was_dead_before_and_after_keeps_what_it_discarded() -> None:
     """The discarded data is the only data there is that ever served."""
-    life = rolled_back(broken=True)
-    error = refused(life)
+    simulation = rolled_back(broken=True)
+    error = refused(simulation)
     golden(error.meaning)
-    life.session("finish", accept=True)
-    assert replay(life.lines).closed
+    simulation.session("finish", accept=True)
+    assert replay(simulation.lines).closed
 
 
 def test_an_empty_cluster_of_one_is_not_the_old_cluster() -> None:
     """Kubeadm's first node bootstraps an empty, healthy cluster of its own after its data is lost."""
-    life = rolled_back()
-    m1 = life.world.hosts["m1"]
-    life.world.etcdctl["member list"] = lambda host, argv: alone(life, host, argv)
-    assert "m1" in refused(life).message
+    simulation = rolled_back()
+    m1 = simulation.world.hosts["m1"]
+    simulation.world.etcdctl["member list"] = lambda host, argv: alone(simulation, host, argv)
+    assert "m1" in refused(simulation).message
     assert m1.exists(f"{m1.node.paths.data_dir}/.{RUN}.discarded")
 
 
-def alone(life: Life, host: FakeHost, argv: list[str]) -> str:
-    listed = json.loads(life.world._member_list(host, argv))
+def alone(simulation: Simulation, host: FakeHost, argv: list[str]) -> str:
+    listed = json.loads(simulation.world._member_list(host, argv))
     if host.name == "m1":
         listed["members"] = [m for m in listed["members"] if m["name"] == "m1"]
     return json.dumps(listed)
@@ -199,55 +199,55 @@ def alone(life: Life, host: FakeHost, argv: list[str]) -> str:
 
 @pytest.mark.parametrize("at", [20, 60, 120])
 def test_a_run_that_stopped_nothing_asks_nothing(at: int) -> None:
-    life = Life(plan())
-    life.session("forward", Fuse(at))
-    assert not replay(life.lines).has_begun("StopApiServers")
-    assert life.session("backward") == "rolled-back"
-    history = replay(life.lines)
+    simulation = Simulation(plan())
+    simulation.session("forward", FaultInjector(at))
+    assert not replay(simulation.lines).has_begun("StopApiServers")
+    assert simulation.session("backward") == "rolled-back"
+    history = replay(simulation.lines)
     assert history.closed
-    assert not [line for line in life.lines if line["event"] == "serving"]
+    assert not [line for line in simulation.lines if line["event"] == "serving"]
 
 
 @pytest.mark.long
 def test_where_removing_has_begun_a_host_is_not_asked_for_what_is_gone() -> None:
     """Cut off anywhere in the removal, one more `finish` ends it."""
-    life = complete()
-    life.session("finish")
-    moments = life.moments
+    simulation = complete()
+    simulation.session("finish")
+    moments = simulation.moments
     for at in range(0, moments, 3):
         again = complete()
-        again.session("finish", Fuse(at))
+        again.session("finish", FaultInjector(at))
         assert again.after_finish() == [], at
 
 
 def test_consent_to_one_host_that_does_not_serve_is_none_to_the_others() -> None:
     """A `finish` that was cut off is typed again, days later: by then the cluster may have lost its data."""
-    life = complete()
-    etcd_crashes(life.world.hosts["m1"])
+    simulation = complete()
+    etcd_crashes(simulation.world.hosts["m1"])
 
-    class Cut(Fuse):
-        def burn(self, host: FakeHost | None = None) -> bool:
-            if life.lines[-1]["event"] == "finishing":
+    class Cut(FaultInjector):
+        def pass_moment(self, host: FakeHost | None = None) -> bool:
+            if simulation.lines[-1]["event"] == "finishing":
                 self.at = self.count
-            return super().burn(host)
+            return super().pass_moment(host)
 
-    assert life.session("finish", Cut(), accept=True) == "killed"
-    m3 = life.world.hosts["m3"]
+    assert simulation.session("finish", Cut(), accept=True) == "killed"
+    m3 = simulation.world.hosts["m3"]
     all_gone(m3)
-    life.session("finish")
-    assert isinstance(life.error, Halted)
+    simulation.session("finish")
+    assert isinstance(simulation.error, Halted)
     assert m3.exists(f"{m3.node.paths.data_dir}/.{RUN}.old/member")
 
 
 def test_consent_holds_until_the_removal_is_done() -> None:
-    life = complete()
-    etcd_crashes(life.world.hosts["m1"])
-    life.session("finish", accept=True)
-    moments = life.moments
+    simulation = complete()
+    etcd_crashes(simulation.world.hosts["m1"])
+    simulation.session("finish", accept=True)
+    moments = simulation.moments
     for at in range(0, moments, 7):
         again = complete()
         etcd_crashes(again.world.hosts["m1"])
-        again.session("finish", Fuse(at), accept=True)
+        again.session("finish", FaultInjector(at), accept=True)
         for _ in range(2 if replay(again.lines).finishing else 0):
             assert again.session("finish") == "complete", at
         history = replay(again.lines)

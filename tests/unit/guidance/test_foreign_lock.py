@@ -14,7 +14,7 @@ from runbook.model.plan import Paths, Plan, Ssh
 from runbook.model.reason import HOST_LOCKED
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import HOST_LOCK_PATH
-from tests.fake.hosts import FakeHosts, Fuse
+from tests.fake.hosts import FakeHosts, FaultInjector
 from tests.fake.sessions import plan
 from tests.fake.world import World
 from tests.support.golden import golden
@@ -40,7 +40,7 @@ def error(world: World, *hosts: str, again: str = "") -> HostLocked:
     nodes = [Target(whole, RunInputs("mine"), node) for node in whole.nodes]
     saw = {host: host_lock.foreign_lock_reason(world.hosts[host].read(HOST_LOCK_PATH) or RAW) for host in hosts}
     return foreign_lock.host_locked_error(
-        FakeHosts(world, nodes, 1, Fuse()), nodes, saw, facts="nothing was changed", again=again
+        FakeHosts(world, nodes, 1, FaultInjector()), nodes, saw, facts="nothing was changed", again=again
     )
 
 

@@ -15,8 +15,8 @@ from runbook.procedures.etcd.steps import STEPS
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import RUN, Life, after, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import RUN, Simulation, after, plan
 from tests.support.golden import golden
 from tests.support.journal_lines import HEADER, line, step
 from tests.support.patching import everywhere
@@ -317,11 +317,11 @@ def test_a_run_without_a_first_line_does_not_know_its_plan() -> None:
 # Not one of these claims may ever be untrue of the hosts.
 
 
-def wrong(life: Life) -> list[str]:
+def wrong(simulation: Simulation) -> list[str]:
     """What the sentences claim of the data and the services, and the hosts are not like."""
-    history = replay(life.lines)
+    history = replay(simulation.lines)
     means, found = explanation.describe_meaning(history), []
-    for host in life.world.hosts.values():
+    for host in simulation.world.hosts.values():
         host.stop_unwanted()
         host.reconcile()
         in_place = host.lineage() == f"old {host.name}"
@@ -345,25 +345,25 @@ def wrong(life: Life) -> list[str]:
 @pytest.mark.parametrize("what", ["forward", "backward"])
 def test_what_it_means_is_true_wherever_a_run_is_cut_off(kind: str, what: str) -> None:
     for at in range(3, 700, 37):
-        life = Life(plan(3))
-        life.lines.append(line("run", 0, **HEADER))
+        simulation = Simulation(plan(3))
+        simulation.lines.append(line("run", 0, **HEADER))
         if what == "backward":
-            life.session("forward")
-        life.session(what, Fuse(at, kind))
-        assert not wrong(life), (at, replay(life.lines).steps)
+            simulation.session("forward")
+        simulation.session(what, FaultInjector(at, kind))
+        assert not wrong(simulation), (at, replay(simulation.lines).steps)
 
 
 def test_a_rollback_says_where_what_it_discarded_is_kept() -> None:
     """Until `finish`; the snapshot of it is on the first of the hosts that took part when etcd was stopped."""
-    life = Life(plan(3))
-    life.lines.append(line("run", 0, **HEADER))
-    life.session("forward")
-    life.session("backward", silent=["m1"], without=["m1"])
-    history = replay(life.lines)
+    simulation = Simulation(plan(3))
+    simulation.lines.append(line("run", 0, **HEADER))
+    simulation.session("forward")
+    simulation.session("backward", silent=["m1"], without=["m1"])
+    history = replay(simulation.lines)
     assert history.status == "rolled-back"
     assert f".{RUN}.back-1.old " in explanation.describe_meaning(history)
     assert re.search(r"discarded\.db [^;]* m2", explanation.describe_meaning(history))
-    assert life.world.hosts["m2"].read(f"/var/lib/etcd-runbook/{RUN}/discarded.db") is not None
+    assert simulation.world.hosts["m2"].read(f"/var/lib/etcd-runbook/{RUN}/discarded.db") is not None
     assert "discarded" not in explanation.describe_meaning(closed(history))
     assert "discarded" not in explanation.describe_meaning(finishing(history))
 

@@ -11,8 +11,8 @@ from runbook.guidance.explanation import describe_meaning
 from runbook.guidance.outage import describe_outage, format_outage_so_far
 from runbook.procedures.replay import replay
 from runbook.view.report import document as report
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import Life, after, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import Simulation, after, plan
 from tests.fake.sweep import no_checks
 from tests.fake.world import FakeHost
 from tests.support.golden import golden
@@ -22,27 +22,27 @@ from tests.support.steady import steady_golden
 
 
 @pytest.fixture
-def life(monkeypatch: pytest.MonkeyPatch) -> Life:
+def simulation(monkeypatch: pytest.MonkeyPatch) -> Simulation:
     import runbook.operate.consent.checking
 
     monkeypatch.setitem(
         vars(runbook.operate.consent.checking), "inspect", vars(runbook.operate.consent.checking)["inspect"]
     )
     no_checks()
-    return Life(plan())
+    return Simulation(plan())
 
 
-def cut_off(life: Life, what: str, step: str, to: str) -> None:
+def cut_off(simulation: Simulation, what: str, step: str, to: str) -> None:
     """Kill the engine as soon as the journal has this step of the newest generation in this state."""
 
-    class Cut(Fuse):
-        def burn(self, host: FakeHost | None = None) -> bool:
-            last = life.lines[-1] if life.lines else {}
+    class Cut(FaultInjector):
+        def pass_moment(self, host: FakeHost | None = None) -> bool:
+            last = simulation.lines[-1] if simulation.lines else {}
             if last.get("step") == step and (last.get("to") == to or last["event"] == to):
                 self.at = self.count
-            return super().burn(host)
+            return super().pass_moment(host)
 
-    assert life.session(what, Cut()) == "killed"
+    assert simulation.session(what, Cut()) == "killed"
 
 
 @pytest.mark.slow
@@ -55,12 +55,12 @@ def cut_off(life: Life, what: str, step: str, to: str) -> None:
         ("SwapData", "DONE"),
     ],
 )
-def test_no_outage_is_left_when_a_rollback_is_undone(life: Life, step: str, to: str) -> None:
-    assert life.session("forward") == "complete"
-    cut_off(life, "backward", step, to)
-    assert replay(life.lines).in_outage
-    assert life.session("restored") == "complete"
-    history = replay(life.lines)
+def test_no_outage_is_left_when_a_rollback_is_undone(simulation: Simulation, step: str, to: str) -> None:
+    assert simulation.session("forward") == "complete"
+    cut_off(simulation, "backward", step, to)
+    assert replay(simulation.lines).in_outage
+    assert simulation.session("restored") == "complete"
+    history = replay(simulation.lines)
     assert not history.in_outage
     assert len(history.outages) == 2  # starting the controllers again is no third one
     steady_golden(describe_outage(history))

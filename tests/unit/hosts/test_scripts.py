@@ -28,11 +28,11 @@ from runbook.hosts import scripts as texts
 from runbook.model.step import Command
 from runbook.model.transport import Claim
 from runbook.procedures.etcd import scripts
-from tests.examples import examples
+from tests.support.examples import examples
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
 from tests.support.script_host import TOOLS, Host, end, pieces
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 FULL = [[path] for name in ("dash", "bash") if (path := shutil.which(name))]
 # BusyBox prefers its own applets, and its flock knows no -w: such a host can be asked, but not changed

@@ -24,8 +24,8 @@ from runbook.model.states import ProbeVerdict, answer_for_failure
 from runbook.model.step import Result
 from runbook.model.transport import Claim
 from runbook.model.trouble import HostFailureCause
-from tests.patience import patient
 from tests.support.golden_errors import raises_golden
+from tests.support.patience import patient
 
 pytestmark = pytest.mark.slow
 

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from runbook.model.backup_plan import CRON_BY_PACE
 from runbook.model.cron import check_cron, longest_gap, parse_cron, shortest_gap
-from tests.examples import examples
+from tests.support.examples import examples
 from tests.support.golden import golden
 
 HOUR, DAY = 3600.0, 86400.0

@@ -13,7 +13,7 @@ from runbook.model.stakes import ServiceLevel
 from runbook.model.step import Command, Result
 from runbook.operate.consent.discarded_writes import DiscardedWrites, count_discarded
 from runbook.runs.run_history import RunHistory
-from tests.fake.sessions import BOUND, PROCEDURE, plan
+from tests.fake.sessions import PROCEDURE, RUN_INPUTS, plan
 
 FIGURES = '{"hash": 1, "revision": 50, "totalKey": 1, "totalSize": 1}'
 NONE = Changes([], [])
@@ -38,7 +38,7 @@ def test_the_writes(listing: str, back: Generation, began: int) -> None:
         return {host: [Result(0, FIGURES if c.argv[0] == "cat" else keys) for c in asks[host]] for host in asks}
 
     history = RunHistory(PROCEDURE.effects, generation=back)
-    assert count_discarded(plan(), BOUND, history, SimpleNamespace(ask=ask)) == CASES[listing]
+    assert count_discarded(plan(), RUN_INPUTS, history, SimpleNamespace(ask=ask)) == CASES[listing]
 
 
 def test_each_case_has_its_own_words() -> None:
@@ -47,4 +47,4 @@ def test_each_case_has_its_own_words() -> None:
 
 def test_silent_hosts_do_not_show_that_etcd_is_down() -> None:
     hosts = SimpleNamespace(ask=lambda asks: {host: [Result(None)] * len(asks[host]) for host in asks})
-    assert count_discarded(plan(), BOUND, RunHistory(PROCEDURE.effects), hosts).service is None
+    assert count_discarded(plan(), RUN_INPUTS, RunHistory(PROCEDURE.effects), hosts).service is None

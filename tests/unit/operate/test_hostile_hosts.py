@@ -34,9 +34,9 @@ from runbook.runs import host_records
 from runbook.runs.journal import FIRST_PREV, line_sha256
 from runbook.runs.replicas import JOURNAL_FILE
 from runbook.runs.signing import PUBLIC_KEY_FIELD
-from tests.fake.desk import Desk
-from tests.fake.hosts import FakeHosts, Fuse
+from tests.fake.hosts import FakeHosts, FaultInjector
 from tests.fake.machine import FakeHost
+from tests.fake.responder import FakeResponder
 from tests.fake.sessions import plan
 from tests.fake.world import World
 from tests.support.adoption import HOSTS, RUN, YAML, Scene, Sh, place
@@ -161,7 +161,9 @@ def test_a_lock_brings_no_command_to_type(
     world.hosts["m3"].put(HOST_LOCK_PATH, json.dumps(lock))
     nodes = [Target(world.plan, RunInputs("mine"), node) for node in world.plan.nodes]
     saw = {"m3": foreign_lock_reason(json.dumps(lock))}
-    error = foreign_lock.host_locked_error(FakeHosts(world, nodes, 1, Fuse()), nodes, saw, facts="nothing was changed")
+    error = foreign_lock.host_locked_error(
+        FakeHosts(world, nodes, 1, FaultInjector()), nodes, saw, facts="nothing was changed"
+    )
     assert not any(EVIL in command for command in error.next)
     assert not any(line.strip().startswith((EVIL, "Type next:     curl")) for line in str(error).splitlines())
     answer = Result(0, f"\nlock {json.dumps(lock)}")
@@ -231,63 +233,63 @@ def test_a_listing_without_end_is_judged_quickly() -> None:
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    return Desk(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
+    return FakeResponder(tmp_path, monkeypatch)
 
 
-def copy_on(desk: Desk, host: str, run: str) -> str:
-    return desk.world.hosts[host].read(f"/var/lib/etcd-runbook/{run}/{JOURNAL_FILE}") or ""
+def copy_on(responder: FakeResponder, host: str, run: str) -> str:
+    return responder.world.hosts[host].read(f"/var/lib/etcd-runbook/{run}/{JOURNAL_FILE}") or ""
 
 
-def put(desk: Desk, run: str, text: str, *hosts: str) -> None:
+def put(responder: FakeResponder, run: str, text: str, *hosts: str) -> None:
     for host in hosts:
-        desk.world.hosts[host].put(f"/var/lib/etcd-runbook/{run}/{JOURNAL_FILE}", text)
+        responder.world.hosts[host].put(f"/var/lib/etcd-runbook/{run}/{JOURNAL_FILE}", text)
 
 
-def test_lines_that_it_shows_too_late_do_not_stop_the_run_for_ever(desk: Desk) -> None:
+def test_lines_that_it_shows_too_late_do_not_stop_the_run_for_ever(responder: FakeResponder) -> None:
     """It hid the newest lines of a lost engine from the adopter, and shows them each time that the run is resumed."""
-    desk.findings["verify"] = [Finding("Nodes", "m1", Severity.BLOCKS, "not ready")]
-    run = desk.restore(code=7)
+    responder.findings["verify"] = [Finding("Nodes", "m1", Severity.BLOCKS, "not ready")]
+    run = responder.restore(code=7)
     raw = run.journal_path.read_bytes()
     lines = raw.splitlines(keepends=True)
     run.journal_path.write_bytes(b"".join(lines[:-3]))
     with run.locked() as book:
         book.create_key()
         book.append("adopted", {"owner": "bb"})
-    put(desk, run.id, run.journal_path.read_text(), "m1", "m2")
-    put(desk, run.id, raw.decode(), "m3")
-    desk.findings["verify"] = []
-    stopped = desk.type("resume", run.id, code=4)
+    put(responder, run.id, run.journal_path.read_text(), "m1", "m2")
+    put(responder, run.id, raw.decode(), "m3")
+    responder.findings["verify"] = []
+    stopped = responder.type("resume", run.id, code=4)
     (without,) = (command for command in stopped.next if "--without m3" in command)
-    desk.type(*without.partition("   # ")[0].split()[1:])
+    responder.type(*without.partition("   # ")[0].split()[1:])
 
 
 @pytest.mark.parametrize("back", [("m1", "m2"), ("m1",)], ids=",".join)
-def test_a_run_that_it_made_up_is_not_brought_to_the_others(desk: Desk, back: tuple[str, ...]) -> None:
+def test_a_run_that_it_made_up_is_not_brought_to_the_others(responder: FakeResponder, back: tuple[str, ...]) -> None:
     """The other hosts were silent while it was adopted from the hostile host alone."""
-    desk.findings["verify"] = [Finding("Nodes", "m1", Severity.BLOCKS, "not ready")]
-    run = desk.restore(code=7)
-    honest = copy_on(desk, "m1", run.id)
+    responder.findings["verify"] = [Finding("Nodes", "m1", Severity.BLOCKS, "not ready")]
+    run = responder.restore(code=7)
+    honest = copy_on(responder, "m1", run.id)
     run.journal_path.write_bytes(resigned(run.journal_path.read_bytes()))
     with run.locked() as book:
         book.create_key()
         book.append("adopted", {"owner": "bb", "alone": ["only m3 of m1, m2, m3 gave a copy"]})
-    put(desk, run.id, run.journal_path.read_text(), "m3")
-    desk.silent = {"m1", "m2"} - set(back)
-    stopped = desk.type("resume", run.id, code=4)
+    put(responder, run.id, run.journal_path.read_text(), "m3")
+    responder.silent = {"m1", "m2"} - set(back)
+    stopped = responder.type("resume", run.id, code=4)
     assert any("runbook adopt" in command for command in stopped.next)
-    assert {copy_on(desk, name, run.id) for name in ("m1", "m2")} == {honest}
+    assert {copy_on(responder, name, run.id) for name in ("m1", "m2")} == {honest}
 
 
 @pytest.mark.parametrize("said", [2**63 - 1, 2**64 - 1, 2**62 + 1])
-def test_a_revision_that_no_cluster_reaches_does_not_raise_the_others(desk: Desk, said: int) -> None:
+def test_a_revision_that_no_cluster_reaches_does_not_raise_the_others(responder: FakeResponder, said: int) -> None:
     """A rollback restores above all revisions that were shown. Near the end of 64 bits etcd could write no more."""
-    run = desk.restore()
-    header = desk.world._header
+    run = responder.restore()
+    header = responder.world._header
 
     def lies(host: FakeHost, name: str) -> dict[str, int]:
         return header(host, name) | ({"revision": said} if host.name == "m3" else {})
 
-    desk.patch.setattr(desk.world, "_header", lies)
-    desk.type("rollback", run.id, "--discard-writes", code=None)
+    responder.patch.setattr(responder.world, "_header", lies)
+    responder.type("rollback", run.id, "--discard-writes", code=None)
     assert 0 < replay_run(run).generation.bump < 2**40

@@ -3,25 +3,25 @@
 import pytest
 
 from runbook.operate import session
-from tests.fake.desk import Desk
+from tests.fake.responder import FakeResponder
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-def desk(tmp_path, monkeypatch):
-    desk = Desk(tmp_path, monkeypatch)
-    desk.restore()
-    return desk
+def responder(tmp_path, monkeypatch):
+    responder = FakeResponder(tmp_path, monkeypatch)
+    responder.restore()
+    return responder
 
 
-def copy_with(desk, old, new):
-    copy = desk.home / "copy.yaml"
-    copy.write_text(desk.plan_path.read_text().replace(old, new))
+def copy_with(responder, old, new):
+    copy = responder.home / "copy.yaml"
+    copy.write_text(responder.plan_path.read_text().replace(old, new))
     return str(copy)
 
 
-def test_rollback_and_finish_use_the_corrected_address(desk, monkeypatch):
+def test_rollback_and_finish_use_the_corrected_address(responder, monkeypatch):
     addresses = []
     hosts_of = session.host_connector
 
@@ -30,17 +30,17 @@ def test_rollback_and_finish_use_the_corrected_address(desk, monkeypatch):
         return hosts_of(plan, claim)
 
     monkeypatch.setattr(session, "host_connector", recording)
-    copy = copy_with(desk, "host: 10.0.1.10", "host: 10.0.1.20")
-    desk.type("resume", "--plan", copy)
-    desk.type("rollback", "--discard-writes")
-    desk.type("resume", "--plan", copy, code=2)
-    desk.type("resume", "--plan", copy_with(desk, "host: 10.0.1.10", "host: 10.0.1.30"), code=2)
-    desk.type("finish", "--yes")
+    copy = copy_with(responder, "host: 10.0.1.10", "host: 10.0.1.20")
+    responder.type("resume", "--plan", copy)
+    responder.type("rollback", "--discard-writes")
+    responder.type("resume", "--plan", copy, code=2)
+    responder.type("resume", "--plan", copy_with(responder, "host: 10.0.1.10", "host: 10.0.1.30"), code=2)
+    responder.type("finish", "--yes")
     assert addresses == ["10.0.1.20", "10.0.1.30"]
 
 
-def test_a_complete_run_only_warns_of_a_file_that_it_cannot_use(desk):
-    copy = copy_with(desk, "10.0.1.10", "10.0.1.20")
-    assert "cannot change" in desk.type("resume", "--plan", copy).err
-    assert "is not used" in desk.type("resume", "--plan", copy_with(desk, "spec:", "spec: [")).err
-    assert "is not used" in desk.type("resume", "--plan", "missing.yaml").err
+def test_a_complete_run_only_warns_of_a_file_that_it_cannot_use(responder):
+    copy = copy_with(responder, "10.0.1.10", "10.0.1.20")
+    assert "cannot change" in responder.type("resume", "--plan", copy).err
+    assert "is not used" in responder.type("resume", "--plan", copy_with(responder, "spec:", "spec: [")).err
+    assert "is not used" in responder.type("resume", "--plan", "missing.yaml").err

@@ -25,24 +25,24 @@ from runbook.runs.directory import Run, all_runs
 from runbook.runs.journal import Journal
 from runbook.view.notify import notifier
 from runbook.view.notify.events import EventDetector
-from tests.fake.desk import Desk
-from tests.fake.hosts import EngineKilled, Fuse
+from tests.fake.hosts import EngineKilled, FaultInjector
+from tests.fake.responder import FakeResponder
 from tests.fake.world import FakeHost
-from tests.patience import patient
+from tests.support.patience import patient
 from tests.support.waiting_cluster import WaitingCluster
+from tests.support.waits import set_waits
 from tests.support.webhook_server import SECRET, Hook, accepting, refusing, serving, silent
-from tests.waits import set_waits
 
 pytestmark = pytest.mark.slow
 ENTRY = "  notify: [{urlFrom: {env: HOOK}}]\n"
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
     set_waits(monkeypatch, post_pause=0.0)
-    desk = Desk(tmp_path, monkeypatch)
-    desk.plan_path.write_text(desk.plan_path.read_text() + ENTRY)
-    return desk
+    responder = FakeResponder(tmp_path, monkeypatch)
+    responder.plan_path.write_text(responder.plan_path.read_text() + ENTRY)
+    return responder
 
 
 @pytest.fixture
@@ -59,46 +59,46 @@ def undelivered(run: Run) -> list[dict[str, Any]]:
     return [{key: line[key] for key in keys} for line in run.read_lines() if line["event"] == "undelivered"]
 
 
-def no_trace(desk: Desk, *texts: str) -> None:
+def no_trace(responder: FakeResponder, *texts: str) -> None:
     """Neither the run's files nor the hosts have a webhook's URL."""
-    files = [path for path in desk.home.rglob("*") if path.is_file() and path.suffix not in (".crt", ".server")]
+    files = [path for path in responder.home.rglob("*") if path.is_file() and path.suffix not in (".crt", ".server")]
     assert any(path.name == "journal.jsonl" for path in files)
-    hosts = json.dumps([host.tree() for host in desk.world.hosts.values()], default=str).encode()
+    hosts = json.dumps([host.tree() for host in responder.world.hosts.values()], default=str).encode()
     for content in (*(path.read_bytes() for path in files), hosts, *(text.encode() for text in texts)):
         assert SECRET.encode() not in content
         assert b"very-secret" not in content
 
 
-def test_a_restore_and_its_rollback(desk: Desk, hook: Hook) -> None:
-    run = desk.restore()
+def test_a_restore_and_its_rollback(responder: FakeResponder, hook: Hook) -> None:
+    run = responder.restore()
     assert hook.events == ["outage", "complete"]
-    desk.type("rollback", run.id, "--discard-writes")
+    responder.type("rollback", run.id, "--discard-writes")
     assert hook.events == ["outage", "complete", "outage", "rolled-back"]
     assert {(post["run"], post["plan"]) for post in hook.posts} == {(run.id, "fake")}
     assert undelivered(run) == []
-    no_trace(desk)
+    no_trace(responder)
 
 
-def test_a_run_that_is_killed_and_resumed_tells_of_its_outage_once(desk: Desk, hook: Hook) -> None:
-    class InTheOutage(Fuse):
-        def burn(self, host: FakeHost | None = None) -> bool:
+def test_a_run_that_is_killed_and_resumed_tells_of_its_outage_once(responder: FakeResponder, hook: Hook) -> None:
+    class InTheOutage(FaultInjector):
+        def pass_moment(self, host: FakeHost | None = None) -> bool:
             if host and all_runs() and replay(all_runs()[0].read_lines()).in_outage:
                 raise EngineKilled
-            return super().burn(host)
+            return super().pass_moment(host)
 
-    desk.fuse = InTheOutage()
+    responder.injector = InTheOutage()
     with pytest.raises(EngineKilled):
-        desk.restore()
+        responder.restore()
     assert hook.events == ["outage"]
-    desk.fuse = Fuse()
-    desk.type("resume")
+    responder.injector = FaultInjector()
+    responder.type("resume")
     assert hook.events == ["outage", "complete"]
 
 
 @pytest.mark.parametrize("answers", [0, 1])
-def test_a_question_for_a_closed_terminal_is_a_halt(desk: Desk, hook: Hook, answers: int) -> None:
-    cluster = WaitingCluster(desk)
-    cluster.interrupt("StopApiServers", "run", str(desk.plan_path), "--yes")
+def test_a_question_for_a_closed_terminal_is_a_halt(responder: FakeResponder, hook: Hook, answers: int) -> None:
+    cluster = WaitingCluster(responder)
+    cluster.interrupt("StopApiServers", "run", str(responder.plan_path), "--yes")
     cluster.write()
     cluster.give_a_terminal()
     hook.posts.clear()
@@ -108,78 +108,86 @@ def test_a_question_for_a_closed_terminal_is_a_halt(desk: Desk, hook: Hook, answ
         cluster.write()
         return next(typed, None)
 
-    desk.patch.setattr("runbook.operate.consent.prompt.WAIT_SECONDS", 0)  # each answer follows a wait
-    desk.patch.setattr("runbook.cli.resume.build_confirmer", build_confirmer)
-    desk.patch.setattr("runbook.cli.confirm.sys", Mock())
-    desk.patch.setattr(process, "read_answer", answer)
-    desk.type("resume", code=4)
+    responder.patch.setattr("runbook.operate.consent.prompt.WAIT_SECONDS", 0)  # each answer follows a wait
+    responder.patch.setattr("runbook.cli.resume.build_confirmer", build_confirmer)
+    responder.patch.setattr("runbook.cli.confirm.sys", Mock())
+    responder.patch.setattr(process, "read_answer", answer)
+    responder.type("resume", code=4)
     assert hook.events == ["halted"]
-    assert all("kube-apiserver" in host.containers for host in desk.world.hosts.values())
+    assert all("kube-apiserver" in host.containers for host in responder.world.hosts.values())
 
 
-def test_a_halted_run_in_the_format_for_slack(desk: Desk, hook: Hook) -> None:
-    desk.restore()
+def test_a_halted_run_in_the_format_for_slack(responder: FakeResponder, hook: Hook) -> None:
+    responder.restore()
     hook.posts.clear()
-    text = desk.plan_path.read_text().replace(ENTRY, "  notify: [{urlFrom: {env: HOOK}, as: slack, on: [halted]}]\n")
-    desk.plan_path.write_text(text)
-    run = desk.restore(code=4)  # its revision bump is too small now
+    text = responder.plan_path.read_text().replace(
+        ENTRY, "  notify: [{urlFrom: {env: HOOK}, as: slack, on: [halted]}]\n"
+    )
+    responder.plan_path.write_text(text)
+    run = responder.restore(code=4)  # its revision bump is too small now
     [post] = hook.posts
     assert list(post) == ["text"]
     assert run.id in post["text"]
 
 
-def test_headers_and_routing_key_reach_only_the_pager(desk: Desk, hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_headers_and_routing_key_reach_only_the_pager(
+    responder: FakeResponder, hook: Hook, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("HEADERS", "X-Key: very-secret-1")
     monkeypatch.setenv("KEY", "very-secret-2")
     more = ", as: pagerduty, headersFrom: {env: HEADERS}, routingKeyFrom: {env: KEY}}]"
-    desk.plan_path.write_text(desk.plan_path.read_text().replace(ENTRY, ENTRY.replace("}]", more)))
-    desk.restore()
+    responder.plan_path.write_text(responder.plan_path.read_text().replace(ENTRY, ENTRY.replace("}]", more)))
+    responder.restore()
     assert [(post["event_action"], post["routing_key"]) for post in hook.posts] == [
         (action, "very-secret-2") for action in ("trigger", "resolve")
     ]
     assert [got["x-key"] for got in hook.headers] == ["very-secret-1"] * 2
-    no_trace(desk)
+    no_trace(responder)
 
 
-def test_a_run_that_a_check_refuses_tells_nobody(desk: Desk, hook: Hook) -> None:
-    desk.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full", "make room")]
-    desk.restore(code=3)
+def test_a_run_that_a_check_refuses_tells_nobody(responder: FakeResponder, hook: Hook) -> None:
+    responder.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full", "make room")]
+    responder.restore(code=3)
     assert hook.posts == []
 
 
-def test_an_unverified_run_that_is_verified_later(desk: Desk, hook: Hook) -> None:
-    desk.findings["verify"] = [Finding("NodesReady", "m1", Severity.BLOCKS, "m1 is not ready", "wait")]
-    desk.restore(code=7)
-    desk.type("resume", code=7)
-    desk.findings["verify"] = []
-    desk.type("resume")
+def test_an_unverified_run_that_is_verified_later(responder: FakeResponder, hook: Hook) -> None:
+    responder.findings["verify"] = [Finding("NodesReady", "m1", Severity.BLOCKS, "m1 is not ready", "wait")]
+    responder.restore(code=7)
+    responder.type("resume", code=7)
+    responder.findings["verify"] = []
+    responder.type("resume")
     assert hook.events == ["outage", "unverified", "complete"]
 
 
-def test_a_refused_post_is_a_line_in_the_journal(desk: Desk, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_refused_post_is_a_line_in_the_journal(
+    responder: FakeResponder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.crt"))
     with serving(refusing(403), tmp_path / "ca.crt") as refuser:
         monkeypatch.setenv("HOOK", refuser.url)
-        typed = desk.type("run", str(desk.plan_path), "--yes", "--output", "json")
+        typed = responder.type("run", str(responder.plan_path), "--yes", "--output", "json")
         assert refuser.events == ["outage", "complete"]
     [run] = all_runs()
     why = {"webhook": "spec.notify[0]", "reason": "webhook-refused", "status": 403, "tries": 1}
     assert undelivered(run) == [{**why, "about": "outage"}, {**why, "about": "complete"}]
     assert [json.loads(line)["event"] for line in typed.out.splitlines()[1:]].count("undelivered") == 2
-    report = desk.type("report", run.id, "--output", "json").out
+    report = responder.type("report", run.id, "--output", "json").out
     assert len([entry for entry in json.loads(report)["timeline"] if "spec.notify[0]" in entry["text"]]) == 2
-    no_trace(desk, typed.out, typed.err, report)
+    no_trace(responder, typed.out, typed.err, report)
     assert f":{refuser.server_port}" not in run.journal_path.read_text()
 
 
 def test_a_silent_webhook_delays_only_the_end_and_not_the_other_webhook(
-    desk: Desk, hook: Hook, monkeypatch: pytest.MonkeyPatch
+    responder: FakeResponder, hook: Hook, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     set_waits(monkeypatch, last_posts=patient(2))
-    desk.plan_path.write_text(desk.plan_path.read_text().replace("[{urlFrom", "[{urlFrom: {env: DEAF}}, {urlFrom"))
+    responder.plan_path.write_text(
+        responder.plan_path.read_text().replace("[{urlFrom", "[{urlFrom: {env: DEAF}}, {urlFrom")
+    )
     with silent() as url:
         monkeypatch.setenv("DEAF", url)
-        run = desk.restore()
+        run = responder.restore()
     assert hook.events == ["outage", "complete"]
     told = undelivered(run)
     assert [(line["webhook"], line["about"], line["reason"]) for line in told] == [
@@ -191,7 +199,7 @@ def test_a_silent_webhook_delays_only_the_end_and_not_the_other_webhook(
     assert state["seq"] < first["seq"], "written only once the run has ended"
 
 
-def test_the_wait_at_the_end_is_bounded(monkeypatch: pytest.MonkeyPatch, desk: Desk) -> None:
+def test_the_wait_at_the_end_is_bounded(monkeypatch: pytest.MonkeyPatch, responder: FakeResponder) -> None:
     set_waits(monkeypatch, last_posts=0.5, post=3600.0)  # the post would outlast the test
     with silent() as url:
         monkeypatch.setenv("HOOK", url)
@@ -204,13 +212,13 @@ def test_the_wait_at_the_end_is_bounded(monkeypatch: pytest.MonkeyPatch, desk: D
             waited.append(time.monotonic() - began)
 
         monkeypatch.setattr(notifier.Notifier, "close", timed)
-        desk.restore()
+        responder.restore()
     assert waited[0] > 0.45
 
 
 @pytest.mark.parametrize("broken", ["start", "post", "events"])
 def test_whatever_breaks_in_the_background_the_run_completes(
-    desk: Desk, hook: Hook, monkeypatch: pytest.MonkeyPatch, broken: str
+    responder: FakeResponder, hook: Hook, monkeypatch: pytest.MonkeyPatch, broken: str
 ) -> None:
     def fail(*_: object, **__: object) -> None:
         raise RuntimeError(f"no more threads for {SECRET}")
@@ -225,13 +233,15 @@ def test_whatever_breaks_in_the_background_the_run_completes(
         monkeypatch.setattr(notifier, "post", fail)
     else:
         monkeypatch.setattr(EventDetector, "take", fail)
-    run = desk.restore()
+    run = responder.restore()
     assert hook.posts == []
     assert len(undelivered(run)) == (0 if broken == "events" else 2)
-    no_trace(desk)
+    no_trace(responder)
 
 
-def test_a_full_disk_at_the_end_does_not_fail_a_complete_run(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_disk_at_the_end_does_not_fail_a_complete_run(
+    responder: FakeResponder, monkeypatch: pytest.MonkeyPatch
+) -> None:
     append = Journal.append
 
     def full(self: Journal, event: str, *args: Any, **more: Any) -> Any:
@@ -241,20 +251,22 @@ def test_a_full_disk_at_the_end_does_not_fail_a_complete_run(desk: Desk, monkeyp
 
     monkeypatch.delenv("HOOK", raising=False)
     monkeypatch.setattr(Journal, "append", full)
-    assert undelivered(desk.restore()) == []
+    assert undelivered(responder.restore()) == []
 
 
-def test_other_webhooks_for_the_rest_of_a_run(desk: Desk, hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_other_webhooks_for_the_rest_of_a_run(
+    responder: FakeResponder, hook: Hook, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Not even the first webhook's variable is there on the machine that goes on."""
-    desk.findings["verify"] = [Finding("NodesReady", "m1", Severity.BLOCKS, "m1 is not ready", "wait")]
-    run = desk.restore(code=7)
+    responder.findings["verify"] = [Finding("NodesReady", "m1", Severity.BLOCKS, "m1 is not ready", "wait")]
+    run = responder.restore(code=7)
     assert hook.events == ["outage", "unverified"]
     monkeypatch.setenv("OTHER", hook.url)
     monkeypatch.delenv("HOOK")
-    other = desk.home / "other.yaml"
-    other.write_text(desk.plan_path.read_text().replace("HOOK", "OTHER"))
-    desk.findings["verify"] = []
-    desk.type("resume", run.id, "--plan", str(other))
+    other = responder.home / "other.yaml"
+    other.write_text(responder.plan_path.read_text().replace("HOOK", "OTHER"))
+    responder.findings["verify"] = []
+    responder.type("resume", run.id, "--plan", str(other))
     assert hook.events == ["outage", "unverified", "complete"]
 
 
@@ -262,7 +274,7 @@ def test_the_times_are_those_of_the_documents() -> None:
     assert (WAITS.post, notifier.MAX_TRIES, WAITS.last_posts) == (5.0, 3, 5.0)
 
 
-def test_ctrl_c_ends_the_wait_and_nothing_else(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ctrl_c_ends_the_wait_and_nothing_else(responder: FakeResponder, monkeypatch: pytest.MonkeyPatch) -> None:
     """The message with the next commands comes all the same, also after an earlier Ctrl-C."""
 
     class Interrupting(list[float]):
@@ -277,6 +289,6 @@ def test_ctrl_c_ends_the_wait_and_nothing_else(desk: Desk, monkeypatch: pytest.M
     with silent() as url:
         monkeypatch.setenv("HOOK", url)
         monkeypatch.setattr(notifier, "time", SimpleNamespace(monotonic=time.monotonic, sleep=pauses))
-        typed = desk.type("run", str(desk.plan_path), "--yes")
+        typed = responder.type("run", str(responder.plan_path), "--yes")
     assert pauses == [0.01]
     assert "runbook finish" in typed.out

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from runbook.runs.directory import all_runs
-from tests.fake.hosts import Fuse
+from tests.fake.hosts import FaultInjector
 from tests.support.own_steps_team import Team, pause, step
 
 pytestmark = pytest.mark.slow
@@ -20,13 +20,13 @@ def team(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Team:
 
 
 def lose_host_in_first_command(team: Team) -> None:
-    class Cut(Fuse):
-        def burn(self, host=None):
+    class Cut(FaultInjector):
+        def pass_moment(self, host=None):
             return bool(host and host.name == "m1" and team.ran)
 
-    team.fuse = Cut(kind="silent")
+    team.injector = Cut(kind="silent")
     assert team.stops() == "own-step-failed"
-    team.fuse = Fuse()
+    team.injector = FaultInjector()
 
 
 def test_any_is_undone_where_it_ran_although_the_first_node_is_back(team: Team) -> None:

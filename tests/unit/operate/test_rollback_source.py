@@ -9,88 +9,88 @@ from runbook.guidance import run_commands
 from runbook.model.generation import OLD_DATA, GenerationOptions
 from runbook.operate.rollback import RollbackOptions, _require_usable_source
 from runbook.procedures.replay import replay
-from tests.fake.sessions import Life, plan
+from tests.fake.sessions import Simulation, plan
 from tests.fake.sweep import no_checks
 
 CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
 
 
 @pytest.fixture
-def life():
+def simulation():
     no_checks()
-    life = Life(plan())
-    assert life.session("forward") == "complete"
-    return life
+    simulation = Simulation(plan())
+    assert simulation.session("forward") == "complete"
+    return simulation
 
 
-def roll_back(life, **options):
+def roll_back(simulation, **options):
     """Return the source, or the error."""
-    engine = life.engine(options=GenerationOptions(**options))
+    engine = simulation.engine(options=GenerationOptions(**options))
     try:
         engine.roll_back(OLD_DATA, "asked", options.get("source_host", ""))
     except RunbookError as error:
         return error
-    assert life.state == "rolled-back"
-    return replay(life.lines).generation.source_host
+    assert simulation.state == "rolled-back"
+    return replay(simulation.lines).generation.source_host
 
 
-def offered(life):
-    history = replay(life.lines)
+def offered(simulation):
+    history = replay(simulation.lines)
     return {step.verb for step in run_commands.advice_for_run(history, history.run_id)}
 
 
-def test_a_wiped_node_is_left_out_and_all_figures_are_journalled(life):
-    life.world.alone["m1"] = "/registry/namespaces/default"
-    assert roll_back(life) == "m2"
-    (election,) = (line for line in life.lines if line["event"] == "election")
+def test_a_wiped_node_is_left_out_and_all_figures_are_journalled(simulation):
+    simulation.world.alone["m1"] = "/registry/namespaces/default"
+    assert roll_back(simulation) == "m2"
+    (election,) = (line for line in simulation.lines if line["event"] == "election")
     assert (list(election["figures"]), election["with_data"]) == (["m1", "m2", "m3"], ["m2", "m3"])
-    assert "finish" in offered(life)
+    assert "finish" in offered(simulation)
 
 
-def test_the_only_good_copy_is_asked_about_and_never_offered_for_removal(life):
-    life.world.alone["m1"] = "/registry/namespaces/default"
-    life.world.logs_lost.add("m2")
-    error = roll_back(life)
+def test_the_only_good_copy_is_asked_about_and_never_offered_for_removal(simulation):
+    simulation.world.alone["m1"] = "/registry/namespaces/default"
+    simulation.world.logs_lost.add("m2")
+    error = roll_back(simulation)
     assert isinstance(error, Refused)
     assert [step.command.split()[-1] for step in error.next[:2]] == ["--keep-uncertain", "--drop-uncertain"]
-    assert "finish" not in {step.verb for step in error.next} | offered(life)
-    assert roll_back(life, keep_uncertain=True) == "m3"
-    assert "finish" in offered(life)
+    assert "finish" not in {step.verb for step in error.next} | offered(simulation)
+    assert roll_back(simulation, keep_uncertain=True) == "m3"
+    assert "finish" in offered(simulation)
 
 
-def test_two_real_histories_need_a_choice_and_the_other_one_is_kept(life):
-    life.world.alone["m1"] = CONFIG
-    error = roll_back(life)
+def test_two_real_histories_need_a_choice_and_the_other_one_is_kept(simulation):
+    simulation.world.alone["m1"] = CONFIG
+    error = roll_back(simulation)
     assert [step.command.split()[-2:] for step in error.next[:3]] == [["--from", f"m{n}"] for n in (1, 2, 3)]
-    assert roll_back(life, source_host="m3") == "m3"
-    assert replay(life.lines).hosts_with_only_copy == ("m1",)
-    assert "finish" not in offered(life)
+    assert roll_back(simulation, source_host="m3") == "m3"
+    assert replay(simulation.lines).hosts_with_only_copy == ("m1",)
+    assert "finish" not in offered(simulation)
 
 
-def test_the_next_command_keeps_the_earlier_decisions(life):
-    life.world.logs_lost |= {"m1", "m2"}
-    assert roll_back(life, source_host="m3").next[0].command.endswith("--from m3 --keep-uncertain")
+def test_the_next_command_keeps_the_earlier_decisions(simulation):
+    simulation.world.logs_lost |= {"m1", "m2"}
+    assert roll_back(simulation, source_host="m3").next[0].command.endswith("--from m3 --keep-uncertain")
 
 
-def test_an_empty_cluster_returns_only_on_request(life):
-    life.world.alone["m1"] = "/registry/namespaces/default"
+def test_an_empty_cluster_returns_only_on_request(simulation):
+    simulation.world.alone["m1"] = "/registry/namespaces/default"
     for name in ("m2", "m3"):
-        host = life.world.hosts[name]
+        host = simulation.world.hosts[name]
         for path in [path for path in host.nodes if ".old/" in path and path.endswith(("db", ".wal"))]:
             del host.nodes[path]
-    assert roll_back(life).next[0].command.endswith("--accept-older")
-    assert roll_back(life, accept_older=True, keep_uncertain=True) == "m1"
+    assert roll_back(simulation).next[0].command.endswith("--accept-older")
+    assert roll_back(simulation, accept_older=True, keep_uncertain=True) == "m1"
 
 
 @pytest.mark.slow
-def test_a_damaged_database_is_not_the_source(life):
-    life.world.damaged |= {"m1", "m2"}
-    assert isinstance(roll_back(life, source_host="m1"), Refused)
-    assert roll_back(life) == "m3"
+def test_a_damaged_database_is_not_the_source(simulation):
+    simulation.world.damaged |= {"m1", "m2"}
+    assert isinstance(roll_back(simulation, source_host="m1"), Refused)
+    assert roll_back(simulation) == "m3"
 
 
-def test_a_source_that_cannot_be_followed_is_bad_usage(life):
-    history = replay(life.lines)
+def test_a_source_that_cannot_be_followed_is_bad_usage(simulation):
+    history = replay(simulation.lines)
     history.header["nodes"] = ["m1", "m2", "m3"]
     _require_usable_source(
         history, RollbackOptions(generation_options=GenerationOptions(source_host="m2")), history.run_id
@@ -104,8 +104,8 @@ def test_a_source_that_cannot_be_followed_is_bad_usage(life):
         assert error.value.reference == "rollback-source"
 
 
-def test_a_rollback_that_has_found_no_data_is_not_offered_again(life):
-    life.world.damaged |= {"m1", "m2", "m3"}
-    error = roll_back(life)
+def test_a_rollback_that_has_found_no_data_is_not_offered_again(simulation):
+    simulation.world.damaged |= {"m1", "m2", "m3"}
+    error = roll_back(simulation)
     assert (error.reference, [step.verb for step in error.next]) == ("rollback-refused", ["status", "report"])
-    assert offered(life) == {"report", "finish"}
+    assert offered(simulation) == {"report", "finish"}

@@ -31,14 +31,14 @@ from runbook.runs.directory import Run, all_runs
 from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import SUFFIX
 from runbook.view.preview.collect import adds_content
-from tests.fake.desk import Desk, Typed
-from tests.fake.hosts import Fuse, Job
+from tests.fake.hosts import FaultInjector, Job
+from tests.fake.responder import CommandOutput, FakeResponder
 from tests.fake.shell import Step
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.staging import interrupt_staging, staged_on
 from tests.support.store import IDENTITY, PUBLIC, SAMPLE, Shelf
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.slow
 OWN = f"/proc/{os.getpid()}/"
@@ -51,24 +51,24 @@ def shelf(tmp_path: Path) -> Shelf:
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, shelf: Shelf) -> Desk:
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, shelf: Shelf) -> FakeResponder:
     """The plan takes the latest of the store; the identity is in a file of this machine."""
     (tmp_path / "tmp").mkdir()
     monkeypatch.setenv("TMPDIR", str(tmp_path / "tmp"))
     monkeypatch.delenv(age_keys.IDENTITY_VARIABLE, raising=False)
     (tmp_path / "keys.txt").write_text(f"{IDENTITY}\n")
-    real, for_checks = run_inputs.offline_inputs, run_inputs.inputs_for_checks  # before the desk replaces them
-    desk = Desk(tmp_path, monkeypatch)
+    real, for_checks = run_inputs.offline_inputs, run_inputs.inputs_for_checks  # before FakeResponder replaces them
+    responder = FakeResponder(tmp_path, monkeypatch)
     everywhere(monkeypatch, "runbook.operate.planning.run_inputs.offline_inputs", real)
     everywhere(monkeypatch, "runbook.operate.planning.run_inputs.inputs_for_checks", for_checks)
-    takes(desk, f"{shelf.url}?latest=verified")
-    return desk
+    takes(responder, f"{shelf.url}?latest=verified")
+    return responder
 
 
-def takes(desk: Desk, url: str, more: str = ", identityFile: keys.txt") -> None:
+def takes(responder: FakeResponder, url: str, more: str = ", identityFile: keys.txt") -> None:
     """What the plan restores."""
-    text = re.sub(r"snapshot: \{.*\}", f'snapshot: {{from: "{url}"{more}}}', desk.plan_path.read_text())
-    desk.plan_path.write_text(text)
+    text = re.sub(r"snapshot: \{.*\}", f'snapshot: {{from: "{url}"{more}}}', responder.plan_path.read_text())
+    responder.plan_path.write_text(text)
 
 
 def put(shelf: Shelf, hours: float = 1, **more: object) -> str:
@@ -77,7 +77,7 @@ def put(shelf: Shelf, hours: float = 1, **more: object) -> str:
 
 
 @pytest.fixture
-def sent(desk: Desk) -> list[Path]:
+def sent(responder: FakeResponder) -> list[Path]:
     """Where every snapshot that is sent to a host was read from; it could be read there when it was."""
     seen: list[Path] = []
     receive = Job._receive
@@ -88,44 +88,44 @@ def sent(desk: Desk) -> list[Path]:
             seen.append(Path(upload.source))
         return receive(job, upload)
 
-    desk.patch.setattr(Job, "_receive", look)
+    responder.patch.setattr(Job, "_receive", look)
     return seen
 
 
-def halted(desk: Desk, at: int) -> Run:
+def halted(responder: FakeResponder, at: int) -> Run:
     """A run that stops at that moment, because a host is silent from then on."""
-    desk.fuse = Fuse(at, "silent")
-    run = desk.restore(code=4)
-    desk.fuse = Fuse()
+    responder.injector = FaultInjector(at, "silent")
+    run = responder.restore(code=4)
+    responder.injector = FaultInjector()
     return run
 
 
-def in_outage(desk: Desk) -> Run:
+def in_outage(responder: FakeResponder) -> Run:
     """A run that stops in the outage."""
     for at in range(150, 1500, 40):
-        desk.fuse = Fuse(at, "silent")
-        desk.type("run", str(desk.plan_path), "--yes", code=None)
-        desk.fuse = Fuse()
+        responder.injector = FaultInjector(at, "silent")
+        responder.type("run", str(responder.plan_path), "--yes", code=None)
+        responder.injector = FaultInjector()
         run = all_runs()[0]
         if replay_run(run).in_outage:
             return run
-        desk.type("rollback", run.id, "--discard-writes", code=None)
+        responder.type("rollback", run.id, "--discard-writes", code=None)
     raise AssertionError("no run stopped there")
 
 
-def left(desk: Desk) -> list[str]:
+def left(responder: FakeResponder) -> list[str]:
     """What was left where the plain copy lay; and nothing else of the run tells of what opens it."""
-    for path in (desk.home / "state").rglob("*"):
+    for path in (responder.home / "state").rglob("*"):
         if path.is_file():
             assert str(IDENTITY).encode() not in path.read_bytes()
-    return [path.name for path in (desk.home / "tmp").iterdir()]
+    return [path.name for path in (responder.home / "tmp").iterdir()]
 
 
-def test_a_run_takes_the_latest_verified_one(desk: Desk, shelf: Shelf, sent: list[Path]) -> None:
+def test_a_run_takes_the_latest_verified_one(responder: FakeResponder, shelf: Shelf, sent: list[Path]) -> None:
     put(shelf, 9)
     name = put(shelf, 3)
     put(shelf, 1, verified=False)
-    typed = desk.type("run", str(desk.plan_path), "--yes")
+    typed = responder.type("run", str(responder.plan_path), "--yes")
     told = f"{shelf.url}?latest=verified selects {name}"
     assert told in typed.err
     octets = next(e.size for e in shelf.store.entries() if e.name == name)
@@ -138,43 +138,43 @@ def test_a_run_takes_the_latest_verified_one(desk: Desk, shelf: Shelf, sent: lis
     assert len(sent) == 3
     assert {path.parent for path in sent} == {Path(OWN, "fd")}
     assert not sent[0].exists()
-    assert left(desk) == []
+    assert left(responder) == []
     for words in (("status",), ("report",)):
-        assert name in desk.type(*words, run.id).out
-    assert json.loads(desk.type("status", run.id, "--output", "json").out)["snapshot"] == f"{shelf.url}/{name}"
+        assert name in responder.type(*words, run.id).out
+    assert json.loads(responder.type("status", run.id, "--output", "json").out)["snapshot"] == f"{shelf.url}/{name}"
     assert OWN not in run.journal_path.read_text() + typed.err + typed.out
 
 
-def test_a_run_that_goes_on_takes_the_same_one(desk: Desk, shelf: Shelf, sent: list[Path]) -> None:
+def test_a_run_that_goes_on_takes_the_same_one(responder: FakeResponder, shelf: Shelf, sent: list[Path]) -> None:
     name = put(shelf, 3)
-    run = halted(desk, 30)
+    run = halted(responder, 30)
     assert not sent
     put(shelf, 0.1)
-    typed = desk.type("resume", run.id)
+    typed = responder.type("resume", run.id)
     assert replay_run(run).status == "complete"
     assert len(sent) == 3
     assert replay_run(run).header["snapshot_found"] == f"{shelf.url}/{name}"
-    assert left(desk) == []
+    assert left(responder) == []
     assert OWN not in run.journal_path.read_text() + typed.err
 
 
-def test_from_the_outage_on_the_store_is_not_needed(desk: Desk, shelf: Shelf) -> None:
+def test_from_the_outage_on_the_store_is_not_needed(responder: FakeResponder, shelf: Shelf) -> None:
     put(shelf)
-    run = in_outage(desk)
+    run = in_outage(responder)
     empty(shelf)
-    desk.type("resume", run.id)
+    responder.type("resume", run.id)
     assert replay_run(run).status == "complete"
 
 
-def test_going_back_and_ending_need_no_store(desk: Desk, shelf: Shelf) -> None:
+def test_going_back_and_ending_need_no_store(responder: FakeResponder, shelf: Shelf) -> None:
     put(shelf)
-    run = in_outage(desk)
+    run = in_outage(responder)
     empty(shelf)
-    (desk.home / "keys.txt").unlink()
-    desk.type("rollback", run.id)
-    desk.type("status", run.id)
-    desk.type("report", run.id)
-    desk.type("finish", run.id, "--yes")
+    (responder.home / "keys.txt").unlink()
+    responder.type("rollback", run.id)
+    responder.type("status", run.id)
+    responder.type("report", run.id)
+    responder.type("finish", run.id, "--yes")
     assert replay_run(run).closed
 
 
@@ -189,13 +189,13 @@ def sha256(path: Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-def test_a_resume_without_the_store_waits(desk: Desk, shelf: Shelf) -> None:
+def test_a_resume_without_the_store_waits(responder: FakeResponder, shelf: Shelf) -> None:
     put(shelf)
-    run = halted(desk, 30)
+    run = halted(responder, 30)
     kept = {path.name: path.read_bytes() for path in shelf.path.iterdir()}
     empty(shelf)
     before = run.read_lines()
-    typed = desk.type("resume", run.id, code=4)
+    typed = responder.type("resume", run.id, code=4)
     assert "snapshot-unavailable" in typed.err
     assert f"{shelf.url}: No such file" in typed.err
     assert any(line.startswith(f"runbook resume {run.id}   # ") for line in typed.next)
@@ -204,14 +204,14 @@ def test_a_resume_without_the_store_waits(desk: Desk, shelf: Shelf) -> None:
     shelf.path.mkdir()
     for file, data in kept.items():
         (shelf.path / file).write_bytes(data)
-    desk.type("resume", run.id)
+    responder.type("resume", run.id)
     assert replay_run(run).status == "complete"
 
 
 @pytest.mark.parametrize("is_pruned", [False, True])
-def test_a_failed_restore_is_undone_only_if_the_store_still_has_the_snapshot(desk, shelf, is_pruned):
+def test_a_failed_restore_is_undone_only_if_the_store_still_has_the_snapshot(responder, shelf, is_pruned):
     put(shelf, 3)
-    desk.world.etcdutl_fails = "m2"
+    responder.world.etcdutl_fails = "m2"
     receive = Job._receive
 
     def meanwhile(job, upload):
@@ -222,38 +222,38 @@ def test_a_failed_restore_is_undone_only_if_the_store_still_has_the_snapshot(des
                 shelf.put(SAMPLE.with_name("etcd-3.5.16-snapshot.db").read_bytes(), now=datetime.now(UTC))
         return receive(job, upload)
 
-    desk.patch.setattr(Job, "_receive", meanwhile)
-    run = desk.restore(code=4 if is_pruned else 3)
-    assert len(staged_on(desk)) == (3 if is_pruned else 0)
+    responder.patch.setattr(Job, "_receive", meanwhile)
+    run = responder.restore(code=4 if is_pruned else 3)
+    assert len(staged_on(responder)) == (3 if is_pruned else 0)
     if is_pruned:
-        desk.world.etcdutl_fails = ""
-        desk.type("resume", run.id)
+        responder.world.etcdutl_fails = ""
+        responder.type("resume", run.id)
 
 
-def test_a_resume_names_the_copy_of_a_pruned_snapshot_that_a_host_still_needs(desk, shelf):
+def test_a_resume_names_the_copy_of_a_pruned_snapshot_that_a_host_still_needs(responder, shelf):
     put(shelf)
-    interrupt_staging(desk, lacking="m1")
+    interrupt_staging(responder, lacking="m1")
     empty(shelf)
-    typed = desk.type("resume", code=4)
-    assert staged_on(desk)["m2"] in typed.next[0]
+    typed = responder.type("resume", code=4)
+    assert staged_on(responder)["m2"] in typed.next[0]
 
 
-def paused(desk):
-    desk.restore("--pause-at", "before-outage", code=4)
+def paused(responder):
+    responder.restore("--pause-at", "before-outage", code=4)
 
 
-def resume_warns(desk):
-    return approved_data.CONTINUES_WITH_STAGED_COPY in " ".join(desk.type("resume").err.split())
+def resume_warns(responder):
+    return approved_data.CONTINUES_WITH_STAGED_COPY in " ".join(responder.type("resume").err.split())
 
 
-def pause_and_change_source(desk, shelf, is_packed_file, change):
+def pause_and_change_source(responder, shelf, is_packed_file, change):
     other = SAMPLE.with_name("etcd-3.5.16-snapshot.db").read_bytes()
     if is_packed_file:
         (source := shelf.path / "etcd.db.gz").write_bytes(gzip.compress(SAMPLE.read_bytes()))
-        takes(desk, str(source), "")
+        takes(responder, str(source), "")
     else:
         source = shelf.path / put(shelf)
-    paused(desk)
+    paused(responder)
     if change == "pruned":
         source.unlink()
     elif change == "overwritten" and is_packed_file:
@@ -264,110 +264,110 @@ def pause_and_change_source(desk, shelf, is_packed_file, change):
 
 @pytest.mark.parametrize("change", ["none", "overwritten", "pruned"])
 @pytest.mark.parametrize("is_packed_file", [False, True])
-def test_a_staged_run_says_that_its_source_has_changed(desk, shelf, is_packed_file, change):
-    pause_and_change_source(desk, shelf, is_packed_file, change)
-    assert resume_warns(desk) == (change != "none")
+def test_a_staged_run_says_that_its_source_has_changed(responder, shelf, is_packed_file, change):
+    pause_and_change_source(responder, shelf, is_packed_file, change)
+    assert resume_warns(responder) == (change != "none")
 
 
 @pytest.mark.parametrize("change", ["none", "overwritten", "pruned"])
 @pytest.mark.parametrize("is_packed_file", [False, True])
-def test_a_rollback_keeps_what_the_store_has_lost_and_downloads_nothing(desk, shelf, is_packed_file, change):
-    pause_and_change_source(desk, shelf, is_packed_file, change)
-    desk.patch.setattr("runbook.operate.snapshots.run_supply.fetch_snapshot", None)
-    desk.type("rollback")
-    assert len(staged_on(desk)) == (change != "none")
+def test_a_rollback_keeps_what_the_store_has_lost_and_downloads_nothing(responder, shelf, is_packed_file, change):
+    pause_and_change_source(responder, shelf, is_packed_file, change)
+    responder.patch.setattr("runbook.operate.snapshots.run_supply.fetch_snapshot", None)
+    responder.type("rollback")
+    assert len(staged_on(responder)) == (change != "none")
 
 
-def test_a_silent_store_does_not_hold_up_a_rollback(desk, shelf, monkeypatch):
+def test_a_silent_store_does_not_hold_up_a_rollback(responder, shelf, monkeypatch):
     put(shelf)
-    paused(desk)
+    paused(responder)
     has_ended = threading.Event()
     monkeypatch.setattr(LocalStore, "entries", lambda _: has_ended.wait() and [])
     set_waits(monkeypatch, source_proof=0.1)
-    desk.type("rollback")
+    responder.type("rollback")
     has_ended.set()
-    assert len(staged_on(desk)) == 1
+    assert len(staged_on(responder)) == 1
 
 
-def test_a_silent_store_does_not_hold_up_a_staged_run(desk, shelf, monkeypatch):
+def test_a_silent_store_does_not_hold_up_a_staged_run(responder, shelf, monkeypatch):
     put(shelf)
-    paused(desk)
+    paused(responder)
     has_resumed = threading.Event()
     monkeypatch.setattr(LocalStore, "entries", lambda _: has_resumed.wait() and [])
     set_waits(monkeypatch, source_check=0.1)
-    assert resume_warns(desk)
+    assert resume_warns(responder)
     has_resumed.set()
 
 
-def test_the_store_is_not_asked_once_the_outage_has_begun(desk, shelf):
+def test_the_store_is_not_asked_once_the_outage_has_begun(responder, shelf):
     put(shelf)
-    desk.restore("--pause-at", "before-controllers", code=4)
+    responder.restore("--pause-at", "before-controllers", code=4)
     empty(shelf)
-    assert not resume_warns(desk)
+    assert not resume_warns(responder)
 
 
-def test_another_file_under_the_runs_name(desk: Desk, shelf: Shelf) -> None:
+def test_another_file_under_the_runs_name(responder: FakeResponder, shelf: Shelf) -> None:
     told = shelf.put(now=datetime.now(UTC), recipients=(PUBLIC,))
-    run = halted(desk, 30)
+    run = halted(responder, 30)
     other = shelf.put(
         SAMPLE.with_name("etcd-3.5.16-snapshot.db").read_bytes(), now=datetime.now(UTC), recipients=(PUBLIC,)
     )
     (shelf.path / told.name).write_bytes((shelf.path / other.name).read_bytes())
     shelf.write(replace(other, name=told.name))
-    typed = desk.type("resume", run.id, code=4)
+    typed = responder.type("resume", run.id, code=4)
     assert re.search(f"{told.name} .* {other.sha256}.* {told.sha256}", typed.err)
 
 
-def test_the_way_to_the_store_may_change_meanwhile(desk: Desk, shelf: Shelf) -> None:
+def test_the_way_to_the_store_may_change_meanwhile(responder: FakeResponder, shelf: Shelf) -> None:
     """On another machine the identity lies elsewhere."""
     put(shelf)
-    run = halted(desk, 30)
-    (desk.home / "keys.txt").rename(desk.home / "elsewhere.txt")
-    typed = desk.type("resume", run.id, code=4)
+    run = halted(responder, 30)
+    (responder.home / "keys.txt").rename(responder.home / "elsewhere.txt")
+    typed = responder.type("resume", run.id, code=4)
     assert "keys.txt" in typed.err
-    other = desk.home / "other.yaml"
-    other.write_text(desk.plan_path.read_text().replace("keys.txt", "elsewhere.txt"))
-    desk.type("resume", run.id, "--plan", str(other))
+    other = responder.home / "other.yaml"
+    other.write_text(responder.plan_path.read_text().replace("keys.txt", "elsewhere.txt"))
+    responder.type("resume", run.id, "--plan", str(other))
     assert replay_run(run).status == "complete"
 
 
-def test_the_environments_identity_is_stronger(desk: Desk, shelf: Shelf) -> None:
+def test_the_environments_identity_is_stronger(responder: FakeResponder, shelf: Shelf) -> None:
     put(shelf)
-    (desk.home / "keys.txt").rename(desk.home / "elsewhere.txt")
-    desk.patch.setenv(age_keys.IDENTITY_VARIABLE, str(desk.home / "elsewhere.txt"))
-    desk.restore()
-    takes(desk, f"{shelf.url}?latest=verified", "")
-    desk.patch.setenv(age_keys.IDENTITY_VARIABLE, str(desk.home / "none.txt"))
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
-    assert f"{desk.home}/none.txt" in typed.err
+    (responder.home / "keys.txt").rename(responder.home / "elsewhere.txt")
+    responder.patch.setenv(age_keys.IDENTITY_VARIABLE, str(responder.home / "elsewhere.txt"))
+    responder.restore()
+    takes(responder, f"{shelf.url}?latest=verified", "")
+    responder.patch.setenv(age_keys.IDENTITY_VARIABLE, str(responder.home / "none.txt"))
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=3)
+    assert f"{responder.home}/none.txt" in typed.err
 
 
 # --- an absent host gets it when it is back ---
 
 
-def test_a_host_that_is_back_gets_the_runs_own(desk: Desk, shelf: Shelf, sent: list[Path]) -> None:
+def test_a_host_that_is_back_gets_the_runs_own(responder: FakeResponder, shelf: Shelf, sent: list[Path]) -> None:
     put(shelf, 3)
-    desk.silent = {"m3"}
-    run = desk.restore("--without", "m3")
+    responder.silent = {"m3"}
+    run = responder.restore("--without", "m3")
     assert len(sent) == 2
-    typed = desk.type("resume", run.id, code=4)
+    typed = responder.type("resume", run.id, code=4)
     assert "absent-node-silent" in typed.err
     assert "m3: " in typed.err
     put(shelf, 0.1)
-    desk.silent = set()
-    desk.type("resume", run.id)
+    responder.silent = set()
+    responder.type("resume", run.id)
     assert len(sent) == 3
     assert not replay_run(run).absent
-    assert left(desk) == []
+    assert left(responder) == []
 
 
-def test_a_host_that_is_back_waits_for_a_store_that_is_gone(desk: Desk, shelf: Shelf) -> None:
+def test_a_host_that_is_back_waits_for_a_store_that_is_gone(responder: FakeResponder, shelf: Shelf) -> None:
     put(shelf)
-    desk.silent = {"m3"}
-    run = desk.restore("--without", "m3")
+    responder.silent = {"m3"}
+    run = responder.restore("--without", "m3")
     empty(shelf)
-    desk.silent = set()
-    typed = desk.type("resume", run.id, code=4)
+    responder.silent = set()
+    typed = responder.type("resume", run.id, code=4)
     assert "snapshot-unavailable" in typed.err
     assert set(replay_run(run).absent) == {"m3"}
     assert replay_run(run).status == "complete"
@@ -376,88 +376,88 @@ def test_a_host_that_is_back_waits_for_a_store_that_is_gone(desk: Desk, shelf: S
 # --- what is refused, with what there is and what to type ---
 
 
-def refused(desk: Desk, *told: str) -> Typed:
+def refused(responder: FakeResponder, *told: str) -> CommandOutput:
     """Exit 3, with these facts; no run began, and nothing was left."""
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=3)
     for words in told:
         assert words in typed.err
     error = typed.err[typed.err.index("Error: ") :].partition("Type next:")[0].replace(PUBLIC, "<KEY>")
     golden(re.sub(r"[\d,.]+ [KMG]iB", "<SIZE>", error))
-    assert typed.next[-1].partition("   # ")[0] == f"runbook run {desk.quoted}"
+    assert typed.next[-1].partition("   # ")[0] == f"runbook run {responder.quoted}"
     assert not all_runs()
-    assert left(desk) == []
+    assert left(responder) == []
     assert OWN not in typed.err
     return typed
 
 
-def test_a_store_that_is_not_there(desk: Desk, shelf: Shelf) -> None:
+def test_a_store_that_is_not_there(responder: FakeResponder, shelf: Shelf) -> None:
     empty(shelf)
-    refused(desk, "spec.snapshot.from", f"{shelf.url}: No such file or directory", f"-ld {shelf.store.path}")
+    refused(responder, "spec.snapshot.from", f"{shelf.url}: No such file or directory", f"-ld {shelf.store.path}")
 
 
-def test_none_that_was_verified(desk: Desk, shelf: Shelf) -> None:
+def test_none_that_was_verified(responder: FakeResponder, shelf: Shelf) -> None:
     name = put(shelf, 5, verified=False)
-    refused(desk, shelf.url, name)
+    refused(responder, shelf.url, name)
 
 
-def test_no_identity(desk: Desk, shelf: Shelf) -> None:
+def test_no_identity(responder: FakeResponder, shelf: Shelf) -> None:
     name = put(shelf)
-    takes(desk, f"{shelf.url}?latest=verified", "")
-    typed = refused(desk, f"{shelf.url}/{name}", PUBLIC)
+    takes(responder, f"{shelf.url}?latest=verified", "")
+    typed = refused(responder, f"{shelf.url}/{name}", PUBLIC)
     assert typed.next[0].startswith(f"export {age_keys.IDENTITY_VARIABLE}=FILE")
 
 
-def test_another_identity(desk: Desk, shelf: Shelf) -> None:
+def test_another_identity(responder: FakeResponder, shelf: Shelf) -> None:
     name = put(shelf)
-    (desk.home / "keys.txt").write_text(f"{pyrage.x25519.Identity.generate()}\n")
-    typed = refused(desk, f"{shelf.url}/{name}", PUBLIC)
+    (responder.home / "keys.txt").write_text(f"{pyrage.x25519.Identity.generate()}\n")
+    typed = refused(responder, f"{shelf.url}/{name}", PUBLIC)
     assert typed.next[0].startswith(f"runbook snapshot list {shelf.url}   # ")
 
 
-def test_a_file_that_is_no_identity(desk: Desk, shelf: Shelf) -> None:
+def test_a_file_that_is_no_identity(responder: FakeResponder, shelf: Shelf) -> None:
     put(shelf)
-    (desk.home / "keys.txt").write_text("SECRET stuff\n")
-    assert "stuff" not in refused(desk, "keys.txt").err
+    (responder.home / "keys.txt").write_text("SECRET stuff\n")
+    assert "stuff" not in refused(responder, "keys.txt").err
 
 
-def test_sums_that_do_not_match(desk: Desk, shelf: Shelf) -> None:
+def test_sums_that_do_not_match(responder: FakeResponder, shelf: Shelf) -> None:
     told = shelf.put(now=datetime.now(UTC), recipients=(PUBLIC,))
     shelf.write(replace(told, sha256="f" * 64))
-    refused(desk, told.name, str(told.size), "f" * 64)
+    refused(responder, told.name, str(told.size), "f" * 64)
 
 
-def test_a_snapshot_that_is_none_although_its_sums_match(desk: Desk, shelf: Shelf) -> None:
+def test_a_snapshot_that_is_none_although_its_sums_match(responder: FakeResponder, shelf: Shelf) -> None:
     """Somebody sealed a file that was damaged by then: the trailer tells."""
     data = bytearray(SAMPLE.read_bytes())
     data[5000] ^= 1
     name = put(shelf, data=bytes(data))
-    refused(desk, f"{shelf.url}/{name}: ", f"runbook snapshot list {shelf.url}")
+    refused(responder, f"{shelf.url}/{name}: ", f"runbook snapshot list {shelf.url}")
 
 
-def test_no_room(desk: Desk, shelf: Shelf) -> None:
+def test_no_room(responder: FakeResponder, shelf: Shelf) -> None:
     name = put(shelf)
-    desk.patch.setattr(scratch, "RESERVE", 1 << 60)
-    refused(desk, f"{shelf.url}/{name}: ", "TMPDIR")
+    responder.patch.setattr(scratch, "RESERVE", 1 << 60)
+    refused(responder, f"{shelf.url}/{name}: ", "TMPDIR")
 
 
-def test_no_sidecar(desk: Desk, shelf: Shelf) -> None:
+def test_no_sidecar(responder: FakeResponder, shelf: Shelf) -> None:
     name = put(shelf)
     (shelf.path / (name + SUFFIX)).unlink()
-    takes(desk, f"{shelf.url}/{name}")
-    refused(desk, f"{shelf.url}/{name}")
+    takes(responder, f"{shelf.url}/{name}")
+    refused(responder, f"{shelf.url}/{name}")
 
 
-def test_the_plans_sum_is_another(desk: Desk, shelf: Shelf) -> None:
+def test_the_plans_sum_is_another(responder: FakeResponder, shelf: Shelf) -> None:
     put(shelf)
-    takes(desk, f"{shelf.url}?latest=verified", f', sha256: "{"7e" * 32}"')
-    refused(desk, sha256(SAMPLE), "7e" * 32)
+    takes(responder, f"{shelf.url}?latest=verified", f', sha256: "{"7e" * 32}"')
+    refused(responder, sha256(SAMPLE), "7e" * 32)
 
 
-def test_where_nobody_could_log_in_nothing_is_fetched(desk: Desk, shelf: Shelf) -> None:
+def test_where_nobody_could_log_in_nothing_is_fetched(responder: FakeResponder, shelf: Shelf) -> None:
     put(shelf)
-    (desk.home / "known").unlink()
-    desk.patch.setattr(scratch, "file_with_path", lambda *_: pytest.fail("the snapshot was fetched"))
-    typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
+    (responder.home / "known").unlink()
+    responder.patch.setattr(scratch, "file_with_path", lambda *_: pytest.fail("the snapshot was fetched"))
+    typed = responder.type("run", str(responder.plan_path), "--yes", code=3)
     assert "login-files-missing" in typed.err
     assert not all_runs()
 
@@ -465,103 +465,107 @@ def test_where_nobody_could_log_in_nothing_is_fetched(desk: Desk, shelf: Shelf) 
 # --- previews ---
 
 
-def test_a_preview_connects_to_nothing(desk: Desk, shelf: Shelf) -> None:
+def test_a_preview_connects_to_nothing(responder: FakeResponder, shelf: Shelf) -> None:
     empty(shelf)
-    text = desk.type("preview", str(desk.plan_path), "--commands").out
+    text = responder.type("preview", str(responder.plan_path), "--commands").out
     head = text.partition("HOSTS")[0]
     assert f"{shelf.url}?latest=verified" in head
     golden(head.replace(__version__, "<VERSION>"))
     assert f"upload '{shelf.url}?latest=verified' → " in text
-    desk.type("validate", str(desk.plan_path))
+    responder.type("validate", str(responder.plan_path))
 
 
-def test_an_approved_digest_is_the_previews(desk: Desk, shelf: Shelf) -> None:
+def test_an_approved_digest_is_the_previews(responder: FakeResponder, shelf: Shelf) -> None:
     name = put(shelf)
-    text = desk.plan_path.read_text()
-    digest = desk.type("preview", str(desk.plan_path)).out.splitlines()[-1].removeprefix("digest: ")
-    typed = desk.type("run", str(desk.plan_path), "--approve", digest, code=2)
+    text = responder.plan_path.read_text()
+    digest = responder.type("preview", str(responder.plan_path)).out.splitlines()[-1].removeprefix("digest: ")
+    typed = responder.type("run", str(responder.plan_path), "--approve", digest, code=2)
     assert "snapshot-not-pinned" in typed.err
     assert f"{shelf.url}/{name}," in typed.next[1]
     assert "spec.snapshot.sha256" in typed.next[1]
-    desk.plan_path.write_text(text.replace(f"{shelf.url}?latest=verified", f"{shelf.url}/{name}"))
-    digest = desk.type("preview", str(desk.plan_path)).out.splitlines()[-1].removeprefix("digest: ")
-    run = desk.restore("--approve", digest)
+    responder.plan_path.write_text(text.replace(f"{shelf.url}?latest=verified", f"{shelf.url}/{name}"))
+    digest = responder.type("preview", str(responder.plan_path)).out.splitlines()[-1].removeprefix("digest: ")
+    run = responder.restore("--approve", digest)
     assert run.read_lines()[0]["preview_digest"] == digest
     assert replay_run(run).status == "complete"
 
 
-def test_the_digest_of_a_check_approves_what_a_selector_gave(desk: Desk, shelf: Shelf) -> None:
+def test_the_digest_of_a_check_approves_what_a_selector_gave(responder: FakeResponder, shelf: Shelf) -> None:
     def digest_after_seeing(sha256: str) -> str:
-        desk.findings["preflight"] = [Finding(SnapshotWhole.id(), "", Severity.OK, "whole", value=sha256)]
-        return json.loads(desk.type("preview", str(desk.plan_path), "--check", "--output", "json").out)["digest"]
+        responder.findings["preflight"] = [Finding(SnapshotWhole.id(), "", Severity.OK, "whole", value=sha256)]
+        return json.loads(responder.type("preview", str(responder.plan_path), "--check", "--output", "json").out)[
+            "digest"
+        ]
 
     put(shelf)
     of_other_content = digest_after_seeing("ab" * 32)
     digest = digest_after_seeing(hashlib.sha256(SAMPLE.read_bytes()).hexdigest())
-    assert "digest-differs" in desk.type("run", str(desk.plan_path), "--approve", of_other_content, code=2).err
+    assert (
+        "digest-differs" in responder.type("run", str(responder.plan_path), "--approve", of_other_content, code=2).err
+    )
     assert all_runs() == []
-    assert desk.restore("--approve", digest).read_lines()[0]["preview_digest"] == digest
+    assert responder.restore("--approve", digest).read_lines()[0]["preview_digest"] == digest
 
 
-def test_a_check_brings_it_here(desk: Desk, shelf: Shelf) -> None:
+def test_a_check_brings_it_here(responder: FakeResponder, shelf: Shelf) -> None:
     name = put(shelf)
-    checks(desk)
-    typed = desk.type("preview", str(desk.plan_path), "--check")
+    checks(responder)
+    typed = responder.type("preview", str(responder.plan_path), "--check")
     assert sha256(SAMPLE) in typed.out
     assert ["Source", f"{shelf.url}/{name}"] in map(str.split, typed.out.splitlines())
     assert OWN not in typed.out + typed.err
-    assert left(desk) == []
-    plain = desk.type("preview", str(desk.plan_path)).out
+    assert left(responder) == []
+    plain = responder.type("preview", str(responder.plan_path)).out
     assert adds_content(typed.out.split()[-1], offline=plain.split()[-1])
 
 
-def test_a_check_tells_that_it_cannot_be_had_beside_all_else(desk: Desk, shelf: Shelf) -> None:
+def test_a_check_tells_that_it_cannot_be_had_beside_all_else(responder: FakeResponder, shelf: Shelf) -> None:
     put(shelf, verified=False)
-    checks(desk, Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
-    typed = desk.type("preview", str(desk.plan_path), "--check", code=3)
+    checks(responder, Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
+    typed = responder.type("preview", str(responder.plan_path), "--check", code=3)
     golden(*(line for line in typed.out.splitlines() if shelf.url in line))
     assert "swap is on" in typed.out
 
 
-def checks(desk: Desk, *others: Finding) -> None:
+def checks(responder: FakeResponder, *others: Finding) -> None:
     """The checks of the snapshot are the real ones; the hosts say nothing else."""
 
     def inspect(_: str, plan: Plan, inputs: RunInputs, *__: object, **___: object) -> list[Finding]:
         whole = SnapshotWhole()
         return [*whole.judge(plan, inputs, SurveyAnswers({}, {}, whole.look(plan, inputs))), *others]
 
-    everywhere(desk.patch, "runbook.checks.runner.inspect", inspect)
+    everywhere(responder.patch, "runbook.checks.runner.inspect", inspect)
 
 
-def test_who_waits_is_told_how_much_has_come(desk: Desk, shelf: Shelf) -> None:
+def test_who_waits_is_told_how_much_has_come(responder: FakeResponder, shelf: Shelf) -> None:
     name = put(shelf)
     octets = next(e.size for e in shelf.store.entries() if e.name == name)
-    set_waits(desk.patch, first_notice=0.01, next_notice=0.01, redrawn_notice=0.01)
+    set_waits(responder.patch, first_notice=0.01, next_notice=0.01, redrawn_notice=0.01)
     read = LocalStore.read
 
     def slowly(self: LocalStore, file: str) -> Iterator[bytes]:
         yield from read(self, file)
         time.sleep(0.5 if file == name else 0)
 
-    desk.patch.setattr(LocalStore, "read", slowly)
-    typed = desk.type("run", str(desk.plan_path), "--yes", "--output", "json")
+    responder.patch.setattr(LocalStore, "read", slowly)
+    typed = responder.type("run", str(responder.plan_path), "--yes", "--output", "json")
     whole = f"{shelf.url}/{name}: all {octets / 1024:.0f} KiB "
     assert any(whole in line for line in typed.err.splitlines())
     assert whole not in typed.out
 
 
-def test_a_person_is_told_which_one_before_being_asked(desk: Desk, shelf: Shelf) -> None:
+def test_a_person_is_told_which_one_before_being_asked(responder: FakeResponder, shelf: Shelf) -> None:
     name = put(shelf)
     questions: list[str] = []
-    everywhere(desk.patch, "runbook.cli.run.build_confirmer", lambda *_, **__: questions.append)
-    desk.type("run", str(desk.plan_path))
+    everywhere(responder.patch, "runbook.cli.run.build_confirmer", lambda *_, **__: questions.append)
+    responder.type("run", str(responder.plan_path))
     assert "?latest=verified" not in questions[0]
     assert name in questions[0]
 
 
-def test_it_is_taken_while_the_person_thinks(desk: Desk, shelf: Shelf) -> None:
+def test_it_is_taken_while_the_person_thinks(responder: FakeResponder, shelf: Shelf) -> None:
     """What was agreed to is what was shown, whatever was added since."""
     name = put(shelf, 3)
-    everywhere(desk.patch, "runbook.cli.run.build_confirmer", lambda *_, **__: lambda _: put(shelf, 0.1))
-    desk.type("run", str(desk.plan_path))
+    everywhere(responder.patch, "runbook.cli.run.build_confirmer", lambda *_, **__: lambda _: put(shelf, 0.1))
+    responder.type("run", str(responder.plan_path))
     assert all_runs()[0].read_lines()[0]["snapshot_found"] == f"{shelf.url}/{name}"

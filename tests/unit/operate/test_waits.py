@@ -20,8 +20,8 @@ from runbook.operate.consent.prompt import WAIT_SECONDS
 from runbook.operate.operation import EtcdOperation
 from runbook.procedures.registry import RESTORE
 from runbook.runs.directory import all_runs
-from tests.fake.desk import Desk
 from tests.fake.hosts import FakeHosts
+from tests.fake.responder import FakeResponder
 from tests.support.waiting_cluster import WaitingCluster
 
 pytestmark = pytest.mark.slow
@@ -32,7 +32,7 @@ CHANGES = {
     "goes down": ({}, lambda cluster: setattr(cluster, "serves", False)),
     "new writes": ({}, WaitingCluster.write),
     "other objects": ({}, lambda cluster: setattr(cluster, "prefix", "other")),
-    "deletions": ({}, lambda cluster: setattr(cluster.desk.world, "new_objects", 5)),
+    "deletions": ({}, lambda cluster: setattr(cluster.responder.world, "new_objects", 5)),
     "Nodes change": ({}, lambda cluster: setattr(cluster, "node_revision", 4000)),
     "serves again": ({"serves": False}, lambda cluster: setattr(cluster, "serves", True)),
     "data put back": ({"serves": False, "directory": ""}, lambda cluster: setattr(cluster, "directory", "2.2")),
@@ -64,7 +64,7 @@ OF_CLIENTS = ("nothing", "goes down", "new writes", "serves again")
 
 
 def prompt(cluster):
-    return ("run", str(cluster.desk.plan_path))
+    return ("run", str(cluster.responder.plan_path))
 
 
 def long_prompt(cluster):
@@ -73,7 +73,7 @@ def long_prompt(cluster):
 
 
 def halt(cluster, step="StopApiServers"):
-    cluster.interrupt(step, "run", str(cluster.desk.plan_path), "--yes")
+    cluster.interrupt(step, "run", str(cluster.responder.plan_path), "--yes")
     return ("resume",)
 
 
@@ -86,7 +86,7 @@ def preparation(cluster):
 
 
 def pause(cluster):
-    cluster.desk.type(*prompt(cluster), "--yes", "--pause-at", "before-outage", code=4)
+    cluster.responder.type(*prompt(cluster), "--yes", "--pause-at", "before-outage", code=4)
     return ("resume",)
 
 
@@ -107,7 +107,7 @@ def halt_of_a_release(cluster):
 
 
 def rollback_prompt(cluster):
-    cluster.desk.restore()
+    cluster.responder.restore()
     return ROLLBACK
 
 
@@ -117,7 +117,7 @@ def long_rollback_prompt(cluster):
 
 
 def rollback_halt(cluster):
-    cluster.desk.restore()
+    cluster.responder.restore()
     cluster.interrupt("StopApiServers", *ROLLBACK)
     return ("resume",)
 
@@ -156,18 +156,18 @@ def cells():
 
 
 @pytest.fixture
-def desk(tmp_path, monkeypatch):
-    return Desk(tmp_path, monkeypatch)
+def responder(tmp_path, monkeypatch):
+    return FakeResponder(tmp_path, monkeypatch)
 
 
-def data_in_place(desk):
-    return [host.lineage() for host in desk.world.hosts.values()]
+def data_in_place(responder):
+    return [host.lineage() for host in responder.world.hosts.values()]
 
 
 @pytest.mark.parametrize(("wait", "change", "where"), list(cells()))
-def test_each_wait_with_each_change(desk, wait, change, where):
+def test_each_wait_with_each_change(responder, wait, change, where):
     beginning, happen = CHANGES[change]
-    cluster = WaitingCluster(desk, **beginning)
+    cluster = WaitingCluster(responder, **beginning)
     command = wait(cluster)
     if wait in PROMPTS:
         cluster.agrees = 1
@@ -186,13 +186,13 @@ def test_each_wait_with_each_change(desk, wait, change, where):
         code = 0
     if wait is halt_of_a_release and where == "terminal" and cluster.serves:  # it has accepted no revision
         code = 2
-    data = data_in_place(desk)
+    data = data_in_place(responder)
     journals = [run.read_lines() for run in all_runs()]
 
-    typed = desk.type(*command, code=code)
+    typed = responder.type(*command, code=code)
 
-    assert (data_in_place(desk) != data) == (code == 0)
-    assert all("kube-apiserver" in host.containers for host in desk.world.hosts.values())
+    assert (data_in_place(responder) != data) == (code == 0)
+    assert all("kube-apiserver" in host.containers for host in responder.world.hosts.values())
     assert len(cluster.prompts) == cluster.agrees + (code == 2)
     if code == 2:
         assert cluster.prompts[-1].startswith("More is at stake")
@@ -205,10 +205,10 @@ def test_each_wait_with_each_change(desk, wait, change, where):
     elif code == 2:
         assert (len(all_runs()), cluster.history.closed) == (1, True)
     if code == 4:
-        (result,) = desk.results(desk.type("resume", "--output=json", code=4))
+        (result,) = responder.results(responder.type("resume", "--output=json", code=4))
         assert result["reference"] == "more-at-stake"
-        desk.type(*result["next"][1].split()[1:])
-        assert data_in_place(desk) != data
+        responder.type(*result["next"][1].split()[1:])
+        assert data_in_place(responder) != data
 
 
 @pytest.mark.parametrize("change", CHANGES)
@@ -217,12 +217,12 @@ def test_the_short_way_has_the_answer_of_the_long_way(tmp_path, change):
         (tmp_path / way).mkdir()
         with pytest.MonkeyPatch.context() as patch:
             beginning, happen = CHANGES[change]
-            cluster = WaitingCluster(Desk(tmp_path / way, patch), agrees=1, **beginning)
+            cluster = WaitingCluster(FakeResponder(tmp_path / way, patch), agrees=1, **beginning)
             if way == "long":
                 patch.setattr(LastLook, "_shows_change", lambda *_: True)
             cluster.meanwhile = lambda: happen(cluster)
             cluster.give_a_terminal()
-            code = cluster.desk.type(*prompt(cluster), code=None).code
+            code = cluster.responder.type(*prompt(cluster), code=None).code
             history = cluster.history
             worse = [change for line in history.lines if line["event"] == "stakes" for change in line["worse"]]
             return code, len(cluster.prompts), worse, history.status
@@ -231,10 +231,10 @@ def test_the_short_way_has_the_answer_of_the_long_way(tmp_path, change):
 
 
 @pytest.mark.parametrize(("thinks", "passes"), [(WAIT_SECONDS - 1, 1), (WAIT_SECONDS, 2)])
-def test_predictions_and_readings_are_repeated_only_after_a_wait(desk, thinks, passes):
-    cluster = WaitingCluster(desk, agrees=2, thinks=thinks)
+def test_predictions_and_readings_are_repeated_only_after_a_wait(responder, thinks, passes):
+    cluster = WaitingCluster(responder, agrees=2, thinks=thinks)
     cluster.give_a_terminal()
-    desk.type(*prompt(cluster))
+    responder.type(*prompt(cluster))
     for check in ("KubeletActive", "DiskSpace", "WayBack", "WhatIsLost"):
         assert sum(check in checks for checks in cluster.passes) == passes
 
@@ -243,27 +243,27 @@ GUARDS = [check.id() for check in RESTORE.first_checks if check.guards and not c
 
 
 @pytest.mark.parametrize("guard", GUARDS)
-def test_each_guard_is_repeated_directly_before_the_outage_also_with_yes(desk, guard):
-    cluster = WaitingCluster(desk)
+def test_each_guard_is_repeated_directly_before_the_outage_also_with_yes(responder, guard):
+    cluster = WaitingCluster(responder)
     cluster.while_preparing(lambda: setattr(cluster, "failing_check", guard))
-    assert "it fails" in desk.type(*prompt(cluster), "--yes", code=3).err
+    assert "it fails" in responder.type(*prompt(cluster), "--yes", code=3).err
     history = cluster.history
     assert (history.was_refused, history.steps["RestoreAside"], history.outages) == (True, "UNDONE", [])
 
 
 @pytest.mark.parametrize(("check", "code"), [("Peers", 3), ("KubeletActive", 3), ("DiskSpace", 0)])
-def test_after_a_pause_only_the_room_for_the_preparation_is_not_checked_again(desk, check, code):
-    cluster = WaitingCluster(desk)
+def test_after_a_pause_only_the_room_for_the_preparation_is_not_checked_again(responder, check, code):
+    cluster = WaitingCluster(responder)
     pause(cluster)
     cluster.failing_check = check
-    desk.type("resume", "--yes", code=code)
+    responder.type("resume", "--yes", code=code)
     assert bool(cluster.history.outages) == (code == 0)
 
 
-def test_a_guard_that_blocks_before_the_outage_of_a_rollback_leaves_the_run_as_it_was(desk):
-    cluster = WaitingCluster(desk)
-    desk.restore()
-    data = data_in_place(desk)
+def test_a_guard_that_blocks_before_the_outage_of_a_rollback_leaves_the_run_as_it_was(responder):
+    cluster = WaitingCluster(responder)
+    responder.restore()
+    data = data_in_place(responder)
     prepare_for = EtcdOperation.prepare_for
 
     def booting(operation, step):
@@ -271,45 +271,45 @@ def test_a_guard_that_blocks_before_the_outage_of_a_rollback_leaves_the_run_as_i
             cluster.failing_check = "Peers"
         prepare_for(operation, step)
 
-    desk.patch.setattr(EtcdOperation, "prepare_for", booting)
-    assert "it fails" in desk.type(*ROLLBACK, "--yes", code=3).err
-    assert (cluster.history.status, len(cluster.history.outages), data_in_place(desk)) == ("complete", 1, data)
+    responder.patch.setattr(EtcdOperation, "prepare_for", booting)
+    assert "it fails" in responder.type(*ROLLBACK, "--yes", code=3).err
+    assert (cluster.history.status, len(cluster.history.outages), data_in_place(responder)) == ("complete", 1, data)
 
 
 @pytest.mark.parametrize(("was_damaged", "is_damaged"), [(True, False), (False, True), (True, True)])
-def test_a_database_that_is_overwritten_in_place_needs_consent(desk, was_damaged, is_damaged):
-    cluster = WaitingCluster(desk, serves=False, is_damaged=was_damaged, agrees=1)
+def test_a_database_that_is_overwritten_in_place_needs_consent(responder, was_damaged, is_damaged):
+    cluster = WaitingCluster(responder, serves=False, is_damaged=was_damaged, agrees=1)
     cluster.meanwhile = lambda: setattr(cluster, "is_damaged", is_damaged)
     cluster.give_a_terminal()
     has_changed = was_damaged != is_damaged
-    desk.type(*prompt(cluster), code=2 if has_changed else 0)
+    responder.type(*prompt(cluster), code=2 if has_changed else 0)
     assert sum("WayBack" in checks for checks in cluster.passes) == 1 + has_changed
 
 
 @pytest.mark.parametrize("wait", [prompt, halt, rollback_prompt])
-def test_a_busy_cluster_causes_one_question(desk, wait):
-    cluster = WaitingCluster(desk, agrees=9)
+def test_a_busy_cluster_causes_one_question(responder, wait):
+    cluster = WaitingCluster(responder, agrees=9)
     command = wait(cluster)
     cluster.write()
     cluster.meanwhile = cluster.write
     cluster.give_a_terminal()
-    desk.type(*command)
+    responder.type(*command)
     assert (len(cluster.prompts), len(all_runs())) == (1, 1)
     assert "up to the outage" in cluster.prompts[0]
     assert wait is not prompt or sum("WhatIsLost" in checks for checks in cluster.passes) == 1
 
 
-def test_a_port_that_is_taken_during_the_prompt_stops_the_run(desk):
-    cluster = WaitingCluster(desk, serves=False, agrees=1)
+def test_a_port_that_is_taken_during_the_prompt_stops_the_run(responder):
+    cluster = WaitingCluster(responder, serves=False, agrees=1)
     cluster.meanwhile = lambda: setattr(cluster, "failing_check", "Listeners")
     cluster.give_a_terminal()
-    desk.type(*prompt(cluster), code=3)
+    responder.type(*prompt(cluster), code=3)
     assert not cluster.history.outages
 
 
 def approved_run(cluster):
-    plan = str(cluster.desk.plan_path)
-    return "run", plan, "--approve", cluster.desk.type("preview", plan).out.split()[-1]
+    plan = str(cluster.responder.plan_path)
+    return "run", plan, "--approve", cluster.responder.type("preview", plan).out.split()[-1]
 
 
 @pytest.mark.parametrize(
@@ -322,54 +322,54 @@ def approved_run(cluster):
         ({}, {"serves": False}, 0),
     ],
 )
-def test_a_digest_records_that_the_preview_saw_no_cluster_or_no_data(desk, previewed, now, code):
-    cluster = WaitingCluster(desk, **previewed)
-    plan = str(desk.plan_path)
-    digest = desk.type("preview", "--check", plan).out.split()[-1]
-    assert (digest == desk.type("preview", plan).out.split()[-1]) == (not previewed)
+def test_a_digest_records_that_the_preview_saw_no_cluster_or_no_data(responder, previewed, now, code):
+    cluster = WaitingCluster(responder, **previewed)
+    plan = str(responder.plan_path)
+    digest = responder.type("preview", "--check", plan).out.split()[-1]
+    assert (digest == responder.type("preview", plan).out.split()[-1]) == (not previewed)
     vars(cluster).update(now)
-    desk.type("run", plan, "--approve", digest, code=code)
+    responder.type("run", plan, "--approve", digest, code=code)
     assert len(all_runs()) == (code == 0)
 
 
-def test_a_check_that_blocks_an_approved_run_of_a_dead_cluster_is_an_event_of_that_run(desk):
-    cluster = WaitingCluster(desk, serves=False)
-    plan = str(desk.plan_path)
-    digest = desk.type("preview", "--check", plan).out.split()[-1]
+def test_a_check_that_blocks_an_approved_run_of_a_dead_cluster_is_an_event_of_that_run(responder):
+    cluster = WaitingCluster(responder, serves=False)
+    plan = str(responder.plan_path)
+    digest = responder.type("preview", "--check", plan).out.split()[-1]
     cluster.failing_check = "Members"
-    typed = desk.type("run", plan, "--approve", digest, "--output=json", code=3)
+    typed = responder.type("run", plan, "--approve", digest, "--output=json", code=3)
     events = [json.loads(line) for line in typed.out.splitlines()]
     assert "Members" in [event["check"] for event in events if event.get("event") == "finding"]
     assert cluster.history.run_id in typed.out
     assert cluster.history.closed
 
 
-def test_a_resume_that_is_declined_after_the_preparation_can_be_resumed(desk):
-    cluster = WaitingCluster(desk, serves=False)
+def test_a_resume_that_is_declined_after_the_preparation_can_be_resumed(responder):
+    cluster = WaitingCluster(responder, serves=False)
     halt_under_the_lock(cluster)
     cluster.while_preparing(lambda: setattr(cluster, "serves", True))
     cluster.give_a_terminal()
-    desk.type("resume", code=2)
+    responder.type("resume", code=2)
     assert (cluster.history.reason, cluster.history.in_outage) == (MORE_AT_STAKE, False)
-    desk.type("resume", "--yes")
+    responder.type("resume", "--yes")
 
 
 @pytest.mark.parametrize("wait", [halt_under_the_lock, rollback_prompt, approved_run])
-def test_a_script_halts_if_the_cluster_comes_back_during_the_preparation(desk, wait):
-    cluster = WaitingCluster(desk, serves=False)
+def test_a_script_halts_if_the_cluster_comes_back_during_the_preparation(responder, wait):
+    cluster = WaitingCluster(responder, serves=False)
     command = wait(cluster)
     cluster.while_preparing(lambda: setattr(cluster, "serves", True))
-    data = data_in_place(desk)
-    desk.type(*command, code=4)
-    assert (cluster.history.reason, cluster.history.in_outage, data_in_place(desk)) == (MORE_AT_STAKE, False, data)
-    desk.type("resume", "--yes")
-    assert data_in_place(desk) != data
+    data = data_in_place(responder)
+    responder.type(*command, code=4)
+    assert (cluster.history.reason, cluster.history.in_outage, data_in_place(responder)) == (MORE_AT_STAKE, False, data)
+    responder.type("resume", "--yes")
+    assert data_in_place(responder) != data
 
 
-def test_an_own_step_that_starts_the_cluster_during_the_preparation_runs_once(desk):
-    cluster = WaitingCluster(desk, serves=False, agrees=2)
+def test_an_own_step_that_starts_the_cluster_during_the_preparation_runs_once(responder):
+    cluster = WaitingCluster(responder, serves=False, agrees=2)
     step = "  steps: [{name: start, at: before-outage, on: local, run: 'true'}]\n"
-    desk.plan_path.write_text(desk.plan_path.read_text() + step)
+    responder.plan_path.write_text(responder.plan_path.read_text() + step)
     commands = []
 
     def start(_operation, command, _directory):
@@ -377,37 +377,37 @@ def test_an_own_step_that_starts_the_cluster_during_the_preparation_runs_once(de
         cluster.serves = True
         return Result(0)
 
-    desk.patch.setattr(EtcdOperation, "run_local_command", start)
+    responder.patch.setattr(EtcdOperation, "run_local_command", start)
     cluster.give_a_terminal()
-    desk.type(*prompt(cluster))
+    responder.type(*prompt(cluster))
     assert (len(commands), len(cluster.prompts), len(all_runs())) == (1, 2, 1)
     assert cluster.prompts[1].startswith("More is at stake")
 
 
 @pytest.mark.parametrize(("serves", "yes"), [(False, False), (False, True), (True, False)])
-def test_the_last_look_is_one_pass_that_reads_no_data(desk, serves, yes):
-    cluster = WaitingCluster(desk, serves=serves, agrees=1)
+def test_the_last_look_is_one_pass_that_reads_no_data(responder, serves, yes):
+    cluster = WaitingCluster(responder, serves=serves, agrees=1)
     if yes:
-        desk.restore()
+        responder.restore()
     else:
         cluster.give_a_terminal()
-        desk.type(*prompt(cluster))
+        responder.type(*prompt(cluster))
     first, last = (checks for checks in cluster.passes if "Peers" in checks)
     assert {"WayBack", "WhatIsLost", "SnapshotWhole", "SnapshotContent"} <= first - last
 
 
-def test_data_that_appears_after_the_second_question_still_needs_consent(desk):
-    cluster = WaitingCluster(desk, agrees=2, thinks=WAIT_SECONDS)
+def test_data_that_appears_after_the_second_question_still_needs_consent(responder):
+    cluster = WaitingCluster(responder, agrees=2, thinks=WAIT_SECONDS)
     changes = iter([cluster.write, lambda: setattr(cluster, "directory", "2.2")])
     cluster.meanwhile = lambda: next(changes)()
     cluster.give_a_terminal()
-    desk.type(*prompt(cluster), code=2)
+    responder.type(*prompt(cluster), code=2)
     assert len(cluster.prompts) == 3
 
 
 @pytest.mark.parametrize(("wait", "check"), [(prompt, "Members"), (preparation, "OtherJobs")])
-def test_the_checks_are_repeated_after_a_further_question(desk, wait, check):
-    cluster = WaitingCluster(desk, serves=False, agrees=2)
+def test_the_checks_are_repeated_after_a_further_question(responder, wait, check):
+    cluster = WaitingCluster(responder, serves=False, agrees=2)
 
     def meanwhile():
         if len(cluster.prompts) == 2:
@@ -418,43 +418,43 @@ def test_the_checks_are_repeated_after_a_further_question(desk, wait, check):
     cluster.meanwhile = meanwhile
     cluster.while_preparing(lambda: setattr(cluster, "serves", True))
     cluster.give_a_terminal()
-    data = data_in_place(desk)
-    assert "it fails" in desk.type(*wait(cluster), code=3).err
-    assert (len(cluster.prompts), data_in_place(desk)) == (2, data)
+    data = data_in_place(responder)
+    assert "it fails" in responder.type(*wait(cluster), code=3).err
+    assert (len(cluster.prompts), data_in_place(responder)) == (2, data)
 
 
-def test_an_answer_at_a_resume_is_remembered(desk):
-    cluster = WaitingCluster(desk, agrees=1)
+def test_an_answer_at_a_resume_is_remembered(responder):
+    cluster = WaitingCluster(responder, agrees=1)
     halt(cluster)
     cluster.write()
     cluster.give_a_terminal()
     cluster.interrupt("StopApiServers", "resume")
-    desk.type("resume")
+    responder.type("resume")
     assert stakes.accepted_stakes(cluster.history).loss.created == 70
 
 
-def test_a_halted_rollback_needs_its_own_yes_for_a_cluster_that_serves_again(desk):
-    cluster = WaitingCluster(desk, serves=False)
+def test_a_halted_rollback_needs_its_own_yes_for_a_cluster_that_serves_again(responder):
+    cluster = WaitingCluster(responder, serves=False)
     rollback_halt(cluster)
     cluster.serves = True
-    data = data_in_place(desk)
-    desk.type(*ROLLBACK, code=4)
-    assert data_in_place(desk) == data
-    desk.type(*ROLLBACK, "--yes")
-    assert data_in_place(desk) != data
+    data = data_in_place(responder)
+    responder.type(*ROLLBACK, code=4)
+    assert data_in_place(responder) == data
+    responder.type(*ROLLBACK, "--yes")
+    assert data_in_place(responder) != data
 
 
-def test_an_api_that_returns_is_noticed_without_etcdctl(desk):
-    cluster = WaitingCluster(desk, serves=False, has_etcdctl=False)
+def test_an_api_that_returns_is_noticed_without_etcdctl(responder):
+    cluster = WaitingCluster(responder, serves=False, has_etcdctl=False)
     halt(cluster)
     cluster.serves = True
-    desk.type("resume", code=4)
+    responder.type("resume", code=4)
     assert cluster.history.reason == MORE_AT_STAKE
 
 
 @pytest.mark.parametrize("serves_again", [False, True])
-def test_a_resume_that_repeats_the_first_checks_does_not_inherit_yes(desk, serves_again):
-    cluster = WaitingCluster(desk, serves=False)
+def test_a_resume_that_repeats_the_first_checks_does_not_inherit_yes(responder, serves_again):
+    cluster = WaitingCluster(responder, serves=False)
     carry_out = RunChecks.run_step
 
     def interrupted(checking, step):
@@ -463,43 +463,43 @@ def test_a_resume_that_repeats_the_first_checks_does_not_inherit_yes(desk, serve
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(RunChecks, "run_step", interrupted)
-        desk.type(*prompt(cluster), "--yes", code=130)
+        responder.type(*prompt(cluster), "--yes", code=130)
     cluster.serves = serves_again
-    desk.type("resume", code=4 if serves_again else 0)
+    responder.type("resume", code=4 if serves_again else 0)
     assert cluster.history.may_have_served != serves_again
 
 
-def test_a_declined_resume_says_how_to_end_the_run(desk):
-    cluster = WaitingCluster(desk)
+def test_a_declined_resume_says_how_to_end_the_run(responder):
+    cluster = WaitingCluster(responder)
     halt(cluster)
     cluster.write()
     cluster.give_a_terminal()
-    assert f"runbook rollback {cluster.history.run_id}" in desk.type("resume", code=2).err
-    desk.type("rollback", cluster.history.run_id)
+    assert f"runbook rollback {cluster.history.run_id}" in responder.type("resume", code=2).err
+    responder.type("rollback", cluster.history.run_id)
     assert cluster.history.status == "rolled-back"
 
 
-def test_an_outage_that_has_begun_is_not_held_up(desk):
-    cluster = WaitingCluster(desk, serves=False, directory="")
+def test_an_outage_that_has_begun_is_not_held_up(responder):
+    cluster = WaitingCluster(responder, serves=False, directory="")
     halt(cluster, "StopEtcd")
     cluster.serves = True
     cluster.source.write_text("another")
     cluster.give_a_terminal()
-    desk.type("resume")
+    responder.type("resume")
     assert not cluster.prompts
 
 
 @pytest.mark.parametrize("comes_back", [False, True])
-def test_the_result_offers_a_rollback_if_the_data_came_back(desk, comes_back):
-    cluster = WaitingCluster(desk, serves=False, directory="")
+def test_the_result_offers_a_rollback_if_the_data_came_back(responder, comes_back):
+    cluster = WaitingCluster(responder, serves=False, directory="")
     halt(cluster)
     cluster.directory = "2.2" if comes_back else ""
-    result = desk.type("resume", "--yes").out
+    result = responder.type("resume", "--yes").out
     assert ("runbook rollback" in result) == comes_back
     assert "damaged" not in result
 
 
-def test_the_guard_adds_one_pass_to_a_run_and_two_round_trips_more_to_a_rollback(desk, monkeypatch):
+def test_the_guard_adds_one_pass_to_a_run_and_two_round_trips_more_to_a_rollback(responder, monkeypatch):
     ask = FakeHosts.ask
     reconsider = Guard.reconsider
     trips = []
@@ -514,7 +514,7 @@ def test_the_guard_adds_one_pass_to_a_run_and_two_round_trips_more_to_a_rollback
     monkeypatch.setattr(FakeHosts, "ask", lambda hosts, asks: trips.append(asks) or ask(hosts, asks))
     monkeypatch.setattr("runbook.operate.consent.checking.inspect", lambda *_: trips.append("checks") or [])
     monkeypatch.setattr(Guard, "reconsider", counting)
-    desk.restore()
+    responder.restore()
     assert added == [False]
-    desk.type(*ROLLBACK)
+    responder.type(*ROLLBACK)
     assert added == [False] * 4

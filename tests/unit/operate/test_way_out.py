@@ -19,7 +19,7 @@ from runbook.model.trouble import HostFailureCause
 from runbook.operate.planning.preflight import advice_without_silent_nodes
 from runbook.operate.planning.run_inputs import exclude_nodes
 from tests.bench.cockpit import dead
-from tests.fake.sessions import BOUND, plan
+from tests.fake.sessions import RUN_INPUTS, plan
 
 ON_M1 = Snapshot("host://m1/s.db", Path("/s.db"), "m1")
 TRIAGE_ON_M1 = triage_command(replace(plan(), snapshot=ON_M1))
@@ -37,14 +37,14 @@ def test_a_silent_minority(silent: Sequence[str], commands: Sequence[str]) -> No
     found = [
         Finding("Reachable", name, Severity.BLOCKS, "no answer", code=HostFailureCause.UNREACHABLE) for name in silent
     ]
-    steps = advice_without_silent_nodes(replace(plan(), snapshot=ON_M1), BOUND, found)
+    steps = advice_without_silent_nodes(replace(plan(), snapshot=ON_M1), RUN_INPUTS, found)
     assert [step.command for step in steps] == commands
 
 
 def test_too_many_left_out_lead_only_to_triage() -> None:
     with pytest.raises(UsageError) as refused:
-        exclude_nodes(plan(), BOUND, ["m2", "m3"])
-    assert refused.value.next[1:] == advice_without_silent_nodes(plan(), BOUND, dead("m2", "m3"))
+        exclude_nodes(plan(), RUN_INPUTS, ["m2", "m3"])
+    assert refused.value.next[1:] == advice_without_silent_nodes(plan(), RUN_INPUTS, dead("m2", "m3"))
     assert [step.command for step in refused.value.next[1:]] == [triage_command(plan())]
 
 

@@ -11,8 +11,8 @@ import pytest
 from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import PlanErrors, read, validate
 from runbook.planfile.schema import schema
-from tests.patience import patient
 from tests.support.golden import golden
+from tests.support.patience import patient
 from tests.support.valid_plan_text import GOOD
 
 END = GOOD.count("\n") + 1

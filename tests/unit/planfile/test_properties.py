@@ -41,7 +41,7 @@ from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import PlanErrors, Problem, pinned_differences, read
 from runbook.planfile.problems import quote_value
 from runbook.planfile.schema import schema
-from tests.examples import examples
+from tests.support.examples import examples
 from tests.support.golden import golden
 from tests.support.loaded_plans import ROOT, every_key
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from runbook.planfile.writer import MODELINE, Commented, format_comment, format_document, format_scalar
 from runbook.planfile.yaml_tree import parse, to_editable
-from tests.examples import examples
+from tests.support.examples import examples
 
 ALPHABET = "aenoxy019 .:-_+~<=?#'\"\\{}[],&*!|>%@`$/\n\r\t\0\x7f\x85\xa0\u2028\ufeffé\U0001f600\U000e0001"
 TEXT = st.text(ALPHABET, max_size=6)

@@ -19,11 +19,11 @@ from runbook.procedures.registry import RESTORE, procedure_for_plan, procedure_o
 from runbook.runs.run_history import RunHistory
 from runbook.supervisors.base import EditingSupervisor
 from runbook.supervisors.static_pods import blank_host
-from tests.fake.sessions import BOUND, plan
+from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support import repair_plans
 
 APART = plan(apis=1)
-TARGETS = [Target(APART, BOUND, node) for node in APART.nodes]
+TARGETS = [Target(APART, RUN_INPUTS, node) for node in APART.nodes]
 
 
 def words(step: Step, target: Target) -> list[str]:
@@ -78,7 +78,7 @@ def test_with_another_supervisor_no_step_handles_a_pod(entries: str, monkeypatch
         )
     monkeypatch.setattr("runbook.supervisors.static_pods.supervisor.StaticPods", lambda _: other)
     made = repair_plans.plan(entries) if entries else plan()
-    targets = [Target(made, BOUND, node) for node in made.nodes]
+    targets = [Target(made, RUN_INPUTS, node) for node in made.nodes]
     steps = [step for step in procedure_for_plan(made).steps if not isinstance(step, CheckStep)]
     sent = {word for step in steps for target in step.select_targets(targets, ()) for word in words(step, target)}
     assert "other" in sent
@@ -91,7 +91,7 @@ def test_with_another_supervisor_no_step_handles_a_pod(entries: str, monkeypatch
 
 def test_a_restore_of_units_handles_no_pod_and_has_the_same_steps() -> None:
     made = replace(plan(apis=1), runs_as=RunsAs("systemd", "systemd", "etcd.service"))
-    procedure, targets = procedure_for_plan(made), [Target(made, BOUND, node) for node in made.nodes]
+    procedure, targets = procedure_for_plan(made), [Target(made, RUN_INPUTS, node) for node in made.nodes]
     assert [step.id() for step in procedure.steps] == [step.id() for step in RESTORE.steps]
     assert procedure_of_run({"procedure": procedure.name}) is procedure is not RESTORE
     sent = {

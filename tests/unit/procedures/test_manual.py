@@ -16,7 +16,7 @@ from runbook.model.step import Target
 from runbook.procedures.etcd import scripts
 from runbook.procedures.etcd.manual import manual_rollback_lines
 from tests.fake.machine import STATIC_PODS
-from tests.fake.sessions import BOUND, RUN, plan
+from tests.fake.sessions import RUN, RUN_INPUTS, plan
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
@@ -28,7 +28,7 @@ def target(root: Path, *, wal: bool) -> Target:
     node = plan(1).nodes[0]
     places = {"manifests": f"{root}/m", "data_dir": f"{root}/data", "workspace": f"{root}/ws"}
     paths = replace(node.paths, **places, wal_dir=f"{root}/wal" if wal else "")
-    return Target(plan(1), BOUND, replace(node, paths=paths))
+    return Target(plan(1), RUN_INPUTS, replace(node, paths=paths))
 
 
 def sh(text: str, *words: str, root: Path) -> subprocess.CompletedProcess[str]:

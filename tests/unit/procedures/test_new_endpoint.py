@@ -10,7 +10,7 @@ import pytest
 from runbook.model.plan import FreshHosts, Paths
 from runbook.model.step import Target
 from runbook.procedures.etcd.fresh import steps
-from tests.fake.sessions import BOUND, plan
+from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support.acting import act
 
 CONFIG = 'clusters:\n- cluster: {server: "https://old:1"}  # ours\n'
@@ -28,8 +28,8 @@ def host(tmp_path, monkeypatch):
     monkeypatch.setattr(steps, "KUBELET_CONF", str(tmp_path / "kubelet.conf"))
     monkeypatch.chdir(tmp_path)
     whole = replace(plan(1), fresh_hosts=FreshHosts(endpoint="new:2", old_endpoint="old:1", files=()))
-    (tmp_path / BOUND.run).mkdir()
-    return Target(whole, BOUND, replace(whole.nodes[0], paths=Paths(workspace=str(tmp_path))))
+    (tmp_path / RUN_INPUTS.run).mkdir()
+    return Target(whole, RUN_INPUTS, replace(whole.nodes[0], paths=Paths(workspace=str(tmp_path))))
 
 
 def test_the_config_maps_that_exist_get_it_although_kubectl_warns(host):

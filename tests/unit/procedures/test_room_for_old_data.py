@@ -12,7 +12,7 @@ from runbook.etcd_files.wal.source import ReplaySource
 from runbook.model.plan import IgnoredCheck
 from runbook.model.step import Target
 from runbook.procedures.etcd.source_snapshot import take_snapshot
-from tests.support.healthy_cluster import BOUND, PLAN
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS
 
 DATABASE = struct.pack("=24xI28xQ", 4096, 2).ljust(8192, b"\0")
 STAT_OF_A_FULL_DISK = '#!/bin/sh\nif [ "$1" = -f ]; then echo 4096 1 1000; else command -p stat "$@"; fi\n'
@@ -41,7 +41,7 @@ def test_a_disk_that_looks_full(tmp_path: Path, option: str, entry: str, code: i
         quota=0,
         gently=False,
     )
-    target = Target(replace(PLAN, ignore_checks=(IgnoredCheck(entry),)), BOUND.ignoring([option]), PLAN.nodes[0])
+    target = Target(replace(PLAN, ignore_checks=(IgnoredCheck(entry),)), RUN_INPUTS.ignoring([option]), PLAN.nodes[0])
     env = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
     done = subprocess.run(
         take_snapshot(target, source).unmasked_argv(), env=env, capture_output=True, text=True, check=False

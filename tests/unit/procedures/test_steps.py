@@ -38,8 +38,8 @@ from runbook.procedures.etcd.steps.outage import CONTROLLERS, StopApiServers
 from runbook.supervisors import fence
 from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.supervisors.static_pods.crictl_timeout import SET_CRICTL_TIMEOUT
-from tests.examples import examples
-from tests.fake.sessions import BOUND, RUN, plan
+from tests.fake.sessions import RUN, RUN_INPUTS, plan
+from tests.support.examples import examples
 from tests.support.step_scripts import HOMES, all_scripts
 
 STEPS = kubeadm.STEPS
@@ -75,7 +75,7 @@ def rich() -> Plan:
 
 def targets(step: Step, of: Plan) -> list[Target]:
     places: Sequence[Node | Worker] = of.workers if step.on is Scope.WORKERS else of.nodes
-    return [Target(of, BOUND, place) for place in places]
+    return [Target(of, RUN_INPUTS, place) for place in places]
 
 
 def probes(step: Step, target: Target) -> list[Probe]:
@@ -269,7 +269,7 @@ def test_nothing_of_a_procedure_removes_data_before_finish() -> None:
 
 
 def test_the_sweep_is_bare_and_only_of_this_run() -> None:
-    for target in (*targets(STEPS[1], rich()), Target(rich(), BOUND, Worker("w1"))):
+    for target in (*targets(STEPS[1], rich()), Target(rich(), RUN_INPUTS, Worker("w1"))):
         (command,) = data.remove_run_files(target)
         assert command.skips_wrapper, "the wrapper lives in what it removes"
         assert RUN in command.unmasked_argv()
@@ -281,7 +281,7 @@ def test_the_sweep_is_bare_and_only_of_this_run() -> None:
 
 def restore_words(of: Plan) -> list[str]:
     step = next(s for s in STEPS if s.id() == "RestoreAside")
-    target = Target(of, BOUND, of.nodes[0])
+    target = Target(of, RUN_INPUTS, of.nodes[0])
     return next(list(a.unmasked_argv()) for a in step.do(target) if isinstance(a, Command))
 
 

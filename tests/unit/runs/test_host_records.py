@@ -13,8 +13,8 @@ from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay
 from runbook.runs import host_records
 from runbook.runs.journal import Line
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import Life, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import Simulation, plan
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.run_moments import Marks, moments
@@ -41,112 +41,116 @@ def keys(lines: list[Line]) -> dict[str, list[str]]:
     return found
 
 
-def cut(life: Life, step: str, to: str = "DONE") -> None:
+def cut(simulation: Simulation, step: str, to: str = "DONE") -> None:
     """The journal ends where that step had come so far: what came after is lost, but for what the hosts recorded."""
-    recorded = keys(life.lines)
-    end = next(i for i, line in enumerate(life.lines) if line.get("step") == step and line.get("to") == to)
-    epoch = life.lines[-1]["epoch"]
-    del life.lines[end + 1 :]
-    history = replay(life.lines)
+    recorded = keys(simulation.lines)
+    end = next(i for i, line in enumerate(simulation.lines) if line.get("step") == step and line.get("to") == to)
+    epoch = simulation.lines[-1]["epoch"]
+    del simulation.lines[end + 1 :]
+    history = replay(simulation.lines)
     for line in host_records.evidence_lines(
         host_records.gather_evidence(recorded, history, kubeadm.STEPS), history, kubeadm.STEPS
     ):
-        plain = {**life.lines[-1], "event": line.event, "epoch": epoch, **line.fields}
-        life.lines.append(
+        plain = {**simulation.lines[-1], "event": line.event, "epoch": epoch, **line.fields}
+        simulation.lines.append(
             {**plain, "step": line.step} if line.step else {k: v for k, v in plain.items() if k != "step"}
         )
-    for line in host_records.missing_command_lines(recorded, replay(life.lines)):
-        plain = {**life.lines[-1], "event": line.event, "epoch": epoch + 1, **line.fields}
-        life.lines.append({**plain, "step": line.step, "host": line.host})
+    for line in host_records.missing_command_lines(recorded, replay(simulation.lines)):
+        plain = {**simulation.lines[-1], "event": line.event, "epoch": epoch + 1, **line.fields}
+        simulation.lines.append({**plain, "step": line.step, "host": line.host})
 
 
-def crashed(at: str, host: str = "m2") -> Life:
+def crashed(at: str, host: str = "m2") -> Simulation:
     """A run whose engine dies soon after that step was begun; what it left running on the hosts has ended since."""
-    fuse = Fuse(moments(host)[at] + 12)
-    life = Life(plan())
-    assert life.session("forward", fuse) == "killed"
-    for job in life.world.jobs.values():
+    injector = FaultInjector(moments(host)[at] + 12)
+    simulation = Simulation(plan())
+    assert simulation.session("forward", injector) == "killed"
+    for job in simulation.world.jobs.values():
         while not job.over:
             job.step()
-    life.world.jobs.clear()
-    return life
+    simulation.world.jobs.clear()
+    return simulation
 
 
 @pytest.mark.parametrize("then", ["forward", "backward"])
 @pytest.mark.parametrize(("known", "lost"), PAIRS)
 def test_a_run_whose_journal_lost_its_end(known: str, lost: str, then: str) -> None:
-    life = crashed(lost)
-    recorded = {key.partition(".")[0] for begun in keys(life.lines).values() for key in begun}
-    cut(life, known)
-    history = replay(life.lines)
+    simulation = crashed(lost)
+    recorded = {key.partition(".")[0] for begun in keys(simulation.lines).values() for key in begun}
+    cut(simulation, known)
+    history = replay(simulation.lines)
     newest = max(recorded, key=ORDER.index)
     assert history.has_begun(newest)
     assert history.may_have_served == ("StartApiServers" in recorded)
-    assert life.session(then) == ("complete" if then == "forward" else "rolled-back")
-    assert life.faults(restored=then == "forward") == []
+    assert simulation.session(then) == ("complete" if then == "forward" else "rolled-back")
+    assert simulation.faults(restored=then == "forward") == []
 
 
 @pytest.mark.parametrize("then", ["forward", "backward"])
 @pytest.mark.parametrize("known", KNOWN)
 def test_a_lost_end_in_which_only_one_host_has_started_etcd(known: str, then: str) -> None:
-    life = crashed("StartEtcd", "m1")
-    assert [host for host, begun in keys(life.lines).items() if any("StartEtcd" in key for key in begun)] == ["m1"]
-    cut(life, known)
-    assert not replay(life.lines).has_begun("StartEtcd"), "one host's word does not prove the barrier before it"
-    assert life.session(then) == ("complete" if then == "forward" else "rolled-back")
-    assert life.faults(restored=then == "forward") == []
+    simulation = crashed("StartEtcd", "m1")
+    assert [host for host, begun in keys(simulation.lines).items() if any("StartEtcd" in key for key in begun)] == [
+        "m1"
+    ]
+    cut(simulation, known)
+    assert not replay(simulation.lines).has_begun("StartEtcd"), "one host's word does not prove the barrier before it"
+    assert simulation.session(then) == ("complete" if then == "forward" else "rolled-back")
+    assert simulation.faults(restored=then == "forward") == []
 
 
 @pytest.mark.parametrize("known", ["RestoreAside", "StopApiServers"])
 def test_the_outage_is_known_that_began_with_a_journals_last_line(known: str) -> None:
     """The copies on the hosts end where a step is about to begin: with its first command the outage does."""
-    life = crashed("StopApiServers")
-    hosts = [name for name, recorded in keys(life.lines).items() if any("StopApiServers" in key for key in recorded)]
-    cut(life, known, "ACTING" if known == "StopApiServers" else "DONE")
-    history = replay(life.lines)
+    simulation = crashed("StopApiServers")
+    hosts = [
+        name for name, recorded in keys(simulation.lines).items() if any("StopApiServers" in key for key in recorded)
+    ]
+    cut(simulation, known, "ACTING" if known == "StopApiServers" else "DONE")
+    history = replay(simulation.lines)
     assert history.in_outage
-    told = describe_hosts(life.lines, history)
+    told = describe_hosts(simulation.lines, history)
     assert all(StopApiServers.doing_text in told[host] for host in hosts)
-    assert life.session("forward") == "complete"
-    history = replay(life.lines)
+    assert simulation.session("forward") == "complete"
+    history = replay(simulation.lines)
     assert len(history.outages) == 1
     assert not history.in_outage
 
 
 def test_what_is_announced_already_is_not_recorded_again() -> None:
-    life = crashed("StopApiServers")
-    assert host_records.missing_command_lines(keys(life.lines), replay(life.lines)) == []
+    simulation = crashed("StopApiServers")
+    assert host_records.missing_command_lines(keys(simulation.lines), replay(simulation.lines)) == []
 
 
 def test_a_rollback_that_the_journal_does_not_know_is_gone_on_with() -> None:
-    life = Life(plan())
-    life.until("StartEtcd")
-    life.session("backward", Fuse(150))
-    assert replay(life.lines).status == "rolling-back"
-    assert any(line["event"] == "begin" and ".undo." in line["key"] for line in life.lines)
-    life.world.jobs.clear()
-    cut(life, "StopEtcd")
-    assert replay(life.lines).status == "rolling-back"
-    assert life.session("backward") == "rolled-back"
-    assert life.faults(restored=False) == []
+    simulation = Simulation(plan())
+    simulation.until("StartEtcd")
+    simulation.session("backward", FaultInjector(150))
+    assert replay(simulation.lines).status == "rolling-back"
+    assert any(line["event"] == "begin" and ".undo." in line["key"] for line in simulation.lines)
+    simulation.world.jobs.clear()
+    cut(simulation, "StopEtcd")
+    assert replay(simulation.lines).status == "rolling-back"
+    assert simulation.session("backward") == "rolled-back"
+    assert simulation.faults(restored=False) == []
 
 
 def test_a_journal_that_knows_all_gets_nothing() -> None:
-    life = Life(plan())
-    life.session("forward")
-    life.session("backward")
-    history = replay(life.lines)
+    simulation = Simulation(plan())
+    simulation.session("forward")
+    simulation.session("backward")
+    history = replay(simulation.lines)
     assert (
         host_records.evidence_lines(
-            host_records.gather_evidence(keys(life.lines), history, kubeadm.STEPS), history, kubeadm.STEPS
+            host_records.gather_evidence(keys(simulation.lines), history, kubeadm.STEPS), history, kubeadm.STEPS
         )
         == []
     )
     for moment in range(0, 900, 90):
-        life = Life(plan())
-        life.session("forward", Fuse(moment))
-        history = replay(life.lines)
-        told = host_records.gather_evidence(keys(life.lines), history, kubeadm.STEPS)
+        simulation = Simulation(plan())
+        simulation.session("forward", FaultInjector(moment))
+        history = replay(simulation.lines)
+        told = host_records.gather_evidence(keys(simulation.lines), history, kubeadm.STEPS)
         assert (told.messages(), host_records.evidence_lines(told, history, kubeadm.STEPS)) == ([], [])
 
 
@@ -154,30 +158,30 @@ def test_a_journal_that_knows_all_gets_nothing() -> None:
 @pytest.mark.parametrize("known", ["StopApiServers", "StopEtcd", "SwapData", "StartEtcd"])
 def test_what_an_engine_elsewhere_has_begun_is_learned_when_the_hosts_are_claimed(known: str, then: str) -> None:
     """An adoption that did not reach all hosts keeps nobody from going on with the others."""
-    marks = Marks(Life(plan()))
-    marks.life.session("forward", marks)
+    marks = Marks(Simulation(plan()))
+    marks.simulation.session("forward", marks)
     newer = ORDER[ORDER.index(known) + 1]
-    life = Life(plan())
-    life.session("forward", Fuse(marks.at_step[newer] + 4))
-    end = next(i for i, line in enumerate(life.lines) if line.get("step") == known and line.get("to") == "DONE")
-    del life.lines[end + 1 :]
-    first = life.session(then)
+    simulation = Simulation(plan())
+    simulation.session("forward", FaultInjector(marks.at_step[newer] + 4))
+    end = next(i for i, line in enumerate(simulation.lines) if line.get("step") == known and line.get("to") == "DONE")
+    del simulation.lines[end + 1 :]
+    first = simulation.session(then)
     assert first.startswith("Halted: ")
     assert RESTORE.name_of_step(newer) in first
     golden(re.sub(r"m\d(, m\d)*", "<HOSTS>", first))
-    assert replay(life.lines).has_begun(newer)
-    assert life.session(then) == ("complete" if then == "forward" else "rolled-back")
-    assert life.faults(restored=then == "forward") == []
+    assert replay(simulation.lines).has_begun(newer)
+    assert simulation.session(then) == ("complete" if then == "forward" else "rolled-back")
+    assert simulation.faults(restored=then == "forward") == []
 
 
 def test_a_finish_that_learns_of_a_step_removes_nothing_and_leaves_the_way_back() -> None:
-    life = Life(plan())
-    life.session("forward")
-    life.session("backward")
-    assert life.state == "rolled-back"
-    life.lines[:] = [line for line in life.lines if line.get("step") != "SwapData"]
-    golden(re.sub(r"m\d(, m\d)*", "<HOSTS>", life.session("finish")))
-    history = replay(life.lines)
+    simulation = Simulation(plan())
+    simulation.session("forward")
+    simulation.session("backward")
+    assert simulation.state == "rolled-back"
+    simulation.lines[:] = [line for line in simulation.lines if line.get("step") != "SwapData"]
+    golden(re.sub(r"m\d(, m\d)*", "<HOSTS>", simulation.session("finish")))
+    history = replay(simulation.lines)
     assert (history.status, history.finishing, history.closed) == ("stuck", False, False)
-    assert life.session("backward") == "rolled-back"
-    assert life.faults(restored=False) == []
+    assert simulation.session("backward") == "rolled-back"
+    assert simulation.faults(restored=False) == []

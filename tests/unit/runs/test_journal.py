@@ -21,8 +21,8 @@ from runbook.procedures.replay import replay
 from runbook.runs import journal, signing
 from runbook.runs.journal import FIRST_PREV, Journal, JournalDamaged, line_sha256, read
 from runbook.runs.journal_schema import CHECKED_EVENTS
-from tests.examples import examples
-from tests.fake.sessions import BOUND, PROCEDURE, plan
+from tests.fake.sessions import PROCEDURE, RUN_INPUTS, plan
+from tests.support.examples import examples
 from tests.support.golden_errors import raises_golden
 from tests.support.journal_chain import a_key, chained
 
@@ -456,7 +456,7 @@ def test_a_script_is_not_written_out() -> None:
 def test_no_step_brings_a_secret_in_the_clear() -> None:
     from runbook.model.step import Target
 
-    target = Target(plan(), BOUND, plan().nodes[0])
+    target = Target(plan(), RUN_INPUTS, plan().nodes[0])
     shown = [format_for_journal(a) for s in PROCEDURE.steps if s.on != "workers" for a in s.do(target)]
     assert shown
     assert not [text for text in shown if "password" in text.lower()]

@@ -46,7 +46,7 @@ AWAY, LOCKED = event("absent", hosts=["m3"]), step("LockHosts", "DONE")
 DOWN = state("preparing", "outage"), begin(STOP)
 TAKEN = event("superseded", adopt="a")
 FIGURES: dict[str, Any] = {"sha256": "s", "revision": 7, "bump": 9, "token": "u"}
-BOUND = {"snapshot_sha256": "s", "preview_digest": "d"}
+LATE_INPUTS = {"snapshot_sha256": "s", "preview_digest": "d"}
 EDIT = {"at": "2026-04-09T14:00:00Z", "host": "m1", "file": "etcd.yaml", "was": "a", "is": "b"}
 ONE_SERVES = {"m1": "yes", "m2": "no"}
 CASES: dict[str, tuple[list[Line], dict[str, Any]]] = {
@@ -128,8 +128,8 @@ def test_an_event_changes_only_its_fields(name: str) -> None:
 
 
 def test_the_header_gets_the_checksums_later() -> None:
-    history = after(event("run", run="r", snapshot_sha256=""), event("bound", **BOUND))
-    assert (history.run_id, history.header) == ("r", history.lines[0] | BOUND)
+    history = after(event("run", run="r", snapshot_sha256=""), event("bound", **LATE_INPUTS))
+    assert (history.run_id, history.header) == ("r", history.lines[0] | LATE_INPUTS)
 
 
 @pytest.mark.parametrize("to", ["PENDING", "BLOCKED", "ACTING", "DONE", "SKIPPED", "FAILED", "UNKNOWN"])

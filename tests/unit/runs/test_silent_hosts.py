@@ -10,9 +10,9 @@ import pytest
 
 from runbook.hosts import traffic
 from runbook.runs import silent_hosts
-from tests.patience import patient
 from tests.support.patching import everywhere
-from tests.waits import set_waits
+from tests.support.patience import patient
+from tests.support.waits import set_waits
 
 
 def until(directory: Path, hosts: set[str]) -> dict[str, str]:

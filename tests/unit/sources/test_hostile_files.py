@@ -46,10 +46,10 @@ from runbook.supervisors import log_lines
 from runbook.supervisors.static_pods import container_logs, crictl, manifest_files, pod_manifest
 from runbook.survey.discovering.data import parse_stats
 from runbook.survey.facts import Facts
-from tests.examples import examples
 from tests.fake.sessions import plan
 from tests.support.check_facts import surveyed
 from tests.support.check_lists import all_checks
+from tests.support.examples import examples
 from tests.support.golden_errors import raises_golden
 from tests.support.healthy_cluster import framed, sample
 from tests.support.resource_limits import cheaply

@@ -20,7 +20,7 @@ from runbook.triage.own_snapshots import RunbookStore
 from tests.support.memory_store import SHA256, MemoryStore
 from tests.support.mock_store import error, serving
 from tests.support.store import NOW
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 HOUR = timedelta(hours=1)
 

@@ -18,7 +18,7 @@ from hypothesis import strategies as st
 from runbook.base.age_keys import NoKey, parse_recipient, read_identities
 from runbook.stores.sealing import SealedStream, Unsealable, UnsealedStream
 from runbook.stores.sidecar import Sidecar, StoredFile
-from tests.examples import examples
+from tests.support.examples import examples
 from tests.support.golden_errors import raises_golden
 
 IDENTITY = pyrage.x25519.Identity.generate()

@@ -8,14 +8,14 @@ from runbook.model.plan import Paths
 from runbook.model.step import Command, Target
 from runbook.procedures.etcd.manual import manual_rollback_lines
 from runbook.supervisors.registry import mover
-from tests.fake.sessions import BOUND, plan
+from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support.acting import act, run
 
 
 def test_only_the_volume_changes(tmp_path):
     data = f"{tmp_path}/etcd"
     whole = plan(1, moves=data)
-    target = Target(whole, BOUND, replace(whole.nodes[0], paths=Paths(data_dir=data, workspace=str(tmp_path))))
+    target = Target(whole, RUN_INPUTS, replace(whole.nodes[0], paths=Paths(data_dir=data, workspace=str(tmp_path))))
     saved, new = Path(target.run_dir, "manifests/etcd.yaml"), Path(data_directories.restored_data_dir(target))
     before = f"# path: {data}\nspec:\n  volumes:\n  - hostPath: {{'path': '{data}/'}}\n"
     saved.parent.mkdir(parents=True)

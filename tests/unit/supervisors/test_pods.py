@@ -14,11 +14,11 @@ from runbook.model.states import judge_answer
 from runbook.model.step import Probe, Result, Target
 from runbook.procedures.etcd.member_probes import MAX_UNSEEN_REVISIONS, probe_bump_is_enough
 from runbook.supervisors.static_pods.supervisor import BOOT_SECONDS, LATE_START, StaticPods
-from tests.fake.sessions import BOUND, plan
+from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support.golden import golden
 
 PLAN = plan()
-NODE = Target(PLAN, BOUND, PLAN.nodes[0])
+NODE = Target(PLAN, RUN_INPUTS, PLAN.nodes[0])
 PODS = (Path(__file__).parents[2] / "support/samples/crictl-pods.json").read_text()
 
 
@@ -171,5 +171,5 @@ ETCD = 'LISTEN 0 4096 127.0.0.1:2379 0.0.0.0:* users:(("etcd",pid=32,fd=7))\n'
 )
 def test_who_keeps_a_port_open(result: Result, fact: str) -> None:
     whole = plan(1)
-    (question,) = ports.closed_probe(Target(whole, BOUND, whole.nodes[0]), 2379, 2380).questions
+    (question,) = ports.closed_probe(Target(whole, RUN_INPUTS, whole.nodes[0]), 2379, 2380).questions
     objects(str(question.judge(result)), fact)

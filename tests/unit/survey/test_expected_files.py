@@ -9,7 +9,7 @@ from runbook.supervisors.observing import needed_files
 from runbook.supervisors.systemd.host_config import api_server_config
 from runbook.survey import credentials
 from runbook.survey.facts.certificates import CredentialKind
-from tests.support.healthy_cluster import BOUND, PLAN
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS
 from tests.support.units import with_flags
 
 
@@ -25,4 +25,4 @@ def test_the_kubeconfigs_do_not_move_with_kubeadms_certificates_directory():
     assert {one.path.rpartition("/")[0] for one in files if one.kind is CredentialKind.KUBECONFIG} == {
         "/etc/kubernetes"
     }
-    assert renewal_directories(Target(PLAN, BOUND, node)) == ("/data/pki/etcd", "/data/pki", "/etc/kubernetes")
+    assert renewal_directories(Target(PLAN, RUN_INPUTS, node)) == ("/data/pki/etcd", "/data/pki", "/etc/kubernetes")

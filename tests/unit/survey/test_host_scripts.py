@@ -16,7 +16,7 @@ from runbook.supervisors.systemd import state
 from runbook.survey.collecting import Visit
 from runbook.survey.collectors import disks, kubelet
 from runbook.survey.facts.machine import DirectoryUse
-from tests.support.healthy_cluster import BOUND, PLAN, framed
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, framed
 
 
 @pytest.fixture
@@ -97,7 +97,7 @@ def test_the_settings_of_the_kubelets_next_start(program, tmp_path, config, flag
     unit = f"ExecStart={{ path={tmp_path}/kubelet ; argv[]=kubelet $ARGS }}\n"
     unit += f"EnvironmentFiles={tmp_path}/env (ignore_errors=yes)"
     program("systemctl", f"echo '{unit}'")
-    collecting = kubelet.KUBELET.collect(Visit(Target(PLAN, BOUND, PLAN.nodes[0])))
+    collecting = kubelet.KUBELET.collect(Visit(Target(PLAN, RUN_INPUTS, PLAN.nodes[0])))
     settings = run_locally(next(collecting)["settings"])
     with pytest.raises(StopIteration) as end:
         collecting.send({"settings": settings, "errors": Result(0), "unit": Result(0, "Process=9 S\n----\n")})
@@ -112,7 +112,7 @@ def test_the_settings_of_the_kubelets_next_start(program, tmp_path, config, flag
 
 def kubelet_of(program, unit, node=PLAN.nodes[0]):
     program("systemctl", f"echo '{unit}'")
-    collecting = kubelet.KUBELET.collect(Visit(Target(PLAN, BOUND, node)))
+    collecting = kubelet.KUBELET.collect(Visit(Target(PLAN, RUN_INPUTS, node)))
     asked, given = next(collecting), {"errors": Result(0), "unit": Result(0, "Process=9 S\n----\n")}
     while True:
         try:

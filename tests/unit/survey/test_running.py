@@ -11,7 +11,7 @@ from runbook.survey.causes.exits import FLAG_INVALID
 from runbook.survey.collecting import Visit
 from runbook.survey.collectors import services
 from runbook.survey.facts.services import LoggedError
-from tests.support.healthy_cluster import BOUND, PLAN
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS
 from tests.support.request_scripts import run
 from tests.support.survey_cases import facts_of
 
@@ -21,7 +21,7 @@ OLD, NEW = (f"E0409 14:03:0{second}.0 1 sky.go:1] no moon\n" for second in (1, 7
 def visit(log, api_age=900):
     services = {"kube-apiserver": {"age": api_age}, "kube-scheduler": {"recent_log": ["cat", str(log)]}}
     facts = facts_of({"hosts": {"all": {"services": {"services": services}}}})
-    return Visit(Target(PLAN, BOUND, PLAN.nodes[0]), known=facts)
+    return Visit(Target(PLAN, RUN_INPUTS, PLAN.nodes[0]), known=facts)
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,7 @@ from runbook.survey.discovering import data
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import examine, membership
 from tests.support.discovered_hosts import IPS, Machines, cluster, edited, places
-from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, bad, plain
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, FakeHosts, not_ok, plain_argv
 
 pytestmark = pytest.mark.slow
 ASKED = init.InitRequest(tuple(IPS.values()), Ssh(), verb="triage")
@@ -40,7 +40,7 @@ def triage(monkeypatch, waited=0, **changes):
     draft = init.draft_hosts(ASKED, seen, source)
     visits = examine._make_visits(draft.to_plan(), membership.find_answering_nodes(draft.to_plan(), draft, seen), seen)
     facts = examine._run_collectors(hosts, visits, str)
-    asked = ((IPS.get(host, host), plain(one)) for trip in hosts.rounds for host in trip for one in trip[host])
+    asked = ((IPS.get(host, host), plain_argv(one)) for trip in hosts.rounds for host in trip for one in trip[host])
     return facts, Counter(asked)
 
 
@@ -93,6 +93,6 @@ def test_an_early_look_that_fails_is_not_checked(monkeypatch):
 def test_the_checks_read_no_manifest_and_no_member_list_again(monkeypatch):
     facts, _ = triage(monkeypatch)
     plan = replace(PLAN, nodes=tuple(host.node for host in facts.hosts))
-    hosts, targets = FakeHosts(plan), [Target(plan, BOUND, node) for node in plan.nodes]
-    found = inspect(CheckList("", (Manifests(), Members())), plan, BOUND, hosts, targets, FakeClock(), known=facts)
-    assert (len(found), bad(found), hosts.asked) == (4, [], [])
+    hosts, targets = FakeHosts(plan), [Target(plan, RUN_INPUTS, node) for node in plan.nodes]
+    found = inspect(CheckList("", (Manifests(), Members())), plan, RUN_INPUTS, hosts, targets, FakeClock(), known=facts)
+    assert (len(found), not_ok(found), hosts.asked) == (4, [], [])

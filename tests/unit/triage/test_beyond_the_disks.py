@@ -20,7 +20,7 @@ from runbook.triage import given_snapshot, unnamed_hosts
 from runbook.triage.decision import RESTORES
 from runbook.triage.disk_reading import mark_members_with_own_writes
 from runbook.triage.repair_plans import with_history_kept
-from tests.support.healthy_cluster import BOUND, PLAN
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS
 from tests.unit.triage.sketches import ASIDE, DELETED, cluster, decide, situation, warnings, work_of
 
 SNAPSHOT = SnapshotCandidate("file:///s", revision=500)
@@ -118,7 +118,7 @@ def alone(connections="", lists="", **facts):
     def ask(asked):
         return {"m1": [Result(0, connections if "ss" in one.argv else lists) for one in asked["m1"]]}
 
-    nodes, seen = [Target(replace(PLAN, nodes=(node,)), BOUND, node)], HostFacts(node)
+    nodes, seen = [Target(replace(PLAN, nodes=(node,)), RUN_INPUTS, node)], HostFacts(node)
     return unnamed_hosts.with_outsiders(
         c, unnamed_hosts.find_unnamed_members(c, SimpleNamespace(ask=ask), nodes, {"m1": seen}, None), [seen]
     )

@@ -34,7 +34,7 @@ from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.restores import with_plan
 from runbook.triage.way import Way
 from tests.support.healthy_cluster import b64, certificate
-from tests.support.init_desk import Desk
+from tests.support.init_responder import InitResponder
 from tests.unit.triage.sketches import changed, cluster, decide, situation
 
 SIGNER = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
@@ -61,7 +61,7 @@ class Asked(BaseException):
 
 class Team:
     def __init__(self, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.desk = Desk(home, monkeypatch)
+        self.responder = InitResponder(home, monkeypatch)
         self.file = home / "git" / "team.yaml"
         self.file.parent.mkdir()
         self.out = home / "out"
@@ -154,18 +154,18 @@ def test_the_hosts_win_over_stale_paths(team):
 @pytest.mark.parametrize("does_etcd_run", [True, False])
 def test_the_teams_credentials_are_kept_on_the_hosts_where_they_work(team, does_etcd_run):
     team.write(paths={"kubeconfig": OWN.kubeconfig, "etcdCert": OWN.etcd_cert, "etcdKey": OWN.etcd_key})
-    for machine in team.desk.machines:
+    for machine in team.responder.machines:
         machine.etcd = does_etcd_run
         machine.accepts = ".crt"
-    team.desk.machines[2].accepts = "server.crt"
-    team.desk.machines[2].pki = {"super-admin.conf": "missing\n", "healthcheck-client.crt": "missing\n"}
+    team.responder.machines[2].accepts = "server.crt"
+    team.responder.machines[2].pki = {"super-admin.conf": "missing\n", "healthcheck-client.crt": "missing\n"}
     assert [node.paths for node in load(Path(team.restore().plan)).nodes] == [OWN, OWN, Paths()]
 
 
 def test_a_kubeconfig_of_another_ca_is_not_kept(team):
     team.write(paths={"kubeconfig": OWN.kubeconfig})
     client, ca = b64(certificate("DNS:admin", by="former")), b64(certificate("", by="former"))
-    team.desk.machines[2].pki = {"super-admin.conf": f"{client}\nserver https://api:6443\ntrusts {ca}\nnames \n"}
+    team.responder.machines[2].pki = {"super-admin.conf": f"{client}\nserver https://api:6443\ntrusts {ca}\nnames \n"}
     written = load(Path(team.restore().plan))
     assert [node.paths.kubeconfig for node in written.nodes] == [OWN.kubeconfig, OWN.kubeconfig, Paths.kubeconfig]
 
@@ -182,14 +182,14 @@ def test_a_kubeconfig_is_not_kept_if_the_checks_would_then_miss_kubeadms(team, e
 
 def test_a_silent_node_keeps_its_own_paths(team):
     team.write(nodes=[*NODES[:2], NODES[2] | {"paths": {"dataDir": "/mnt/etcd"}}], paths={"walDir": "/stale"})
-    team.desk.machines = team.desk.machines[:2]
+    team.responder.machines = team.responder.machines[:2]
     request = replace(team.ask(), verb="init", snapshot="")
     draft = make_plan_from(request, *ask_hosts(request)).draft
     assert [node.paths for node in draft.nodes] == [Paths(), Paths(), Paths(data_dir="/mnt/etcd")]
 
 
 def test_a_step_on_a_node_that_is_left_out_is_work_by_hand(team):
-    team.desk.machines = team.desk.machines[:1]
+    team.responder.machines = team.responder.machines[:1]
     way = team.restore("wiped silent silent")
     assert load(Path(way.plan)).steps == load(team.file).steps[::2]
     assert any("by hand at after-verify: `flush-cache`" in step for step in way.steps)
@@ -197,7 +197,7 @@ def test_a_step_on_a_node_that_is_left_out_is_work_by_hand(team):
 
 def test_a_check_on_a_node_that_is_left_out_is_listed_and_halts_nothing(team):
     team.write(steps=[], verify={"checks": [{"name": "disk", "on": "m3", "run": "test-disk"}]})
-    team.desk.machines = team.desk.machines[:1]
+    team.responder.machines = team.responder.machines[:1]
     way = team.restore("wiped silent silent")
     written = load(Path(way.plan))
     assert (written.steps, written.verify.checks) == ((), ())
@@ -233,7 +233,7 @@ def test_new_machines_get_the_snapshot_that_the_plan_has_chosen(team, monkeypatc
     monkeypatch.setattr("runbook.discovery.fresh_hosts.read_backup", stop)
     team.write(snapshot={"from": f"s3://backups/prod{choice}"})
     with pytest.raises(Asked) as asked:
-        team.desk.init("--fresh-hosts", "--host", "10.0.1.10", "--snapshot", "git/team.yaml")
+        team.responder.init("--fresh-hosts", "--host", "10.0.1.10", "--snapshot", "git/team.yaml")
     assert asked.value.args == (f"s3://backups/prod{choice}",)
 
 
@@ -253,7 +253,7 @@ def test_triage_advises_no_plan_that_init_would_take_for_a_snapshot(team):
 
 def test_new_machines_keep_the_checksum_of_the_plans_file(team):
     team.write(snapshot={"from": "../etcd.db", "sha256": 64 * "a"})
-    source = SnapshotCandidate(f"{team.desk.home.as_uri()}?name=etcd.db")
+    source = SnapshotCandidate(f"{team.responder.home.as_uri()}?name=etcd.db")
     draft = Draft(source=source, fresh_hosts=FreshHosts("api:6443", "api:6443", (), ()))
     team.ask().origin.write_into_restore(draft)
     assert draft.kept["snapshot"] == {"sha256": 64 * "a"}
@@ -279,13 +279,13 @@ def test_a_worker_that_has_become_a_control_plane_is_no_worker_any_more(team):
 
 def test_new_machines_refuse_a_plan_whose_source_was_on_the_old_ones(team):
     team.write(snapshot={"from": "host://m2/opt/etcd.db"})
-    result = team.desk.init("--fresh-hosts", "--host", "10.0.1.10", "--snapshot", "git/team.yaml", code=2)
+    result = team.responder.init("--fresh-hosts", "--host", "10.0.1.10", "--snapshot", "git/team.yaml", code=2)
     assert "host://m2/opt/etcd.db" in result.output
-    assert not team.desk.asked
+    assert not team.responder.asked
 
 
 def test_silent_hosts_lead_to_new_machines_with_the_teams_plan(team):
-    team.desk.machines = []
+    team.responder.machines = []
     request = team.ask()
     with pytest.raises(Refused) as refusal:
         draft_hosts(request, ask_hosts(replace(request, snapshot=""))[0], SnapshotCandidate())
@@ -296,7 +296,7 @@ def test_silent_hosts_lead_to_new_machines_with_the_teams_plan(team):
 def test_work_by_hand_has_the_teams_commands_unchanged(team):
     run, undo = "stop (now) ; flush-cache; echo done", "start; warm-cache"
     team.write(steps=[{"name": "flush", "at": "before-outage", "on": "m3", "run": run, "undo": undo}])
-    team.desk.machines = team.desk.machines[:1]
+    team.responder.machines = team.responder.machines[:1]
     screen = "\n".join(format_closing("", "", team.restore("wiped silent silent").steps, Screen(80)))
     assert run in screen
     assert undo in screen
@@ -305,7 +305,7 @@ def test_work_by_hand_has_the_teams_commands_unchanged(team):
 @pytest.mark.parametrize("run", ["flush\nwarm", "flush 'a  b'", "flush `date`", "flush --password=hunter2hunter2"])
 def test_a_command_that_a_screen_would_change_or_expose_stays_in_its_file(team, run):
     team.write(steps=[STEPS[1] | {"name": "cache", "run": run}])
-    team.desk.machines = team.desk.machines[:1]
+    team.responder.machines = team.responder.machines[:1]
     way = team.restore("wiped silent silent")
     (work,) = [step for step in way.steps if '"cache"' in step]
     assert "git/team.yaml" in work
@@ -367,7 +367,7 @@ def test_options_win_and_are_repeated(team):
     logins = [
         (host.place.ssh.user, host.place.ssh.jump, host.place.ssh.identity_file) for host in ask_hosts(request)[0]
     ]
-    assert logins == [(user, "gate", team.desk.key) for user in ("root", "root", "ops")]
+    assert logins == [(user, "gate", team.responder.key) for user in ("root", "root", "ops")]
 
 
 @pytest.mark.parametrize(

@@ -10,16 +10,16 @@ from runbook.model.trouble import HostFailure, HostFailureCause
 from runbook.triage.examine import TriageOptions
 from runbook.triage.other_hosts import HostFinder, HostLead
 from runbook.triage.run import run_triage
-from tests.support import init_desk
+from tests.support import init_responder
 from tests.support.discovered_hosts import Machines
 
-desk = init_desk.desk
+responder = init_responder.responder
 FIRST = "ops@10.0.1.10:2222"
 ALL = {FIRST, "ops@10.0.1.11:2222", "ops@10.0.1.12:2222"}
 
 
-def start(desk, finder, *hosts):
-    return finder.ask_hosts(InitRequest(hosts or (FIRST,), Ssh(known_hosts_file=desk.known), verb="triage"))[:2]
+def start(responder, finder, *hosts):
+    return finder.ask_hosts(InitRequest(hosts or (FIRST,), Ssh(known_hosts_file=responder.known), verb="triage"))[:2]
 
 
 @pytest.mark.parametrize(
@@ -31,20 +31,20 @@ def start(desk, finder, *hosts):
         ({"discover": True}, ALL, "hosts-discovered"),
     ],
 )
-def test_the_members_get_the_same_login(desk, consent, visited, note):
-    asked, _ = start(desk, finder := HostFinder(**consent))
-    assert (set(asked.hosts), len(desk.asked)) == (visited, len(visited))
+def test_the_members_get_the_same_login(responder, consent, visited, note):
+    asked, _ = start(responder, finder := HostFinder(**consent))
+    assert (set(asked.hosts), len(responder.asked)) == (visited, len(visited))
     assert [(id_, "10.0.1.12" in text) for id_, text in finder.notes()] == [(note, True)]
 
 
-def test_nothing_is_asked_or_said_if_all_are_named(desk):
-    desk.machines[2].up = False
-    start(desk, finder := HostFinder(agrees=pytest.fail), *ALL)
+def test_nothing_is_asked_or_said_if_all_are_named(responder):
+    responder.machines[2].up = False
+    start(responder, finder := HostFinder(agrees=pytest.fail), *ALL)
     assert not list(finder.notes())
 
 
-def test_discover_leaves_out_what_only_the_nodes_name(desk):
-    asked, seen = start(desk, finder := HostFinder(discover=True))
+def test_discover_leaves_out_what_only_the_nodes_name(responder):
+    asked, seen = start(responder, finder := HostFinder(discover=True))
     found = [
         HostLead("original", ("10.9.9.9",), "the Nodes"),
         HostLead("", ("127.0.0.1", "-x"), "settings", is_current=True),
@@ -54,7 +54,7 @@ def test_discover_leaves_out_what_only_the_nodes_name(desk):
     assert HostFinder(agrees=bool).widen_request(asked, seen, found).hosts[3:] == ("ops@10.9.9.9:2222",)
 
 
-def test_triage_ends_if_no_host_lets_it_in(desk, monkeypatch):
+def test_triage_ends_if_no_host_lets_it_in(responder, monkeypatch):
     refused = unanswered_result(HostFailure("refused", HostFailureCause.LOGIN_REFUSED))
     monkeypatch.setattr(Machines, "ask", lambda _, asks: {name: [refused] * len(asks[name]) for name in asks})
     with pytest.raises(Refused) as error:

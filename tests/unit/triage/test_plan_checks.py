@@ -15,7 +15,7 @@ from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.etcd import MemberDataState
 from runbook.triage import plan_checks, run
 from tests.support.discovered_hosts import edited
-from tests.support.healthy_cluster import DB, PLAN, FakeClock, FakeHosts, framed, says, where
+from tests.support.healthy_cluster import DB, PLAN, FakeClock, FakeHosts, change_answer, fixed_answer, framed
 from tests.support.live_triage import BACKUP, PLANS, live  # noqa: F401
 from tests.support.triage_reports import check_report
 from tests.unit.triage import sketches
@@ -53,7 +53,7 @@ def test_a_control_plane_outside_the_plan_is_to_be_named(monkeypatch):
 
 
 def test_a_running_member_outside_the_plan_is_found_without_the_snapshot(monkeypatch):
-    listens = where(REACH_SCRIPT, lambda _, said: replace(said, out=f"{said.out}0 10.0.1.12 2380\n"), on="")
+    listens = change_answer(REACH_SCRIPT, lambda _, said: replace(said, out=f"{said.out}0 10.0.1.12 2380\n"), on="")
     found, _ = blockers(monkeypatch, "member://freshest", planned=PLAN.nodes[:2], changes=[listens])
     assert "peers" in {one.id for one in found}
 
@@ -62,7 +62,9 @@ def test_a_lost_encryption_configuration_is_found_without_the_snapshot(monkeypat
     flag = "- --encryption-provider-config=/etc/kubernetes/pki/keys.yaml\n    - --secure-port"
     files = edited("m2", "kube-apiserver.yaml", ("- --secure-port", flag))
     found, _ = blockers(
-        monkeypatch, "host://m1/etcd.db", changes=[where(manifest_files.READ_SCRIPT, says(framed(files)))]
+        monkeypatch,
+        "host://m1/etcd.db",
+        changes=[change_answer(manifest_files.READ_SCRIPT, fixed_answer(framed(files)))],
     )
     assert [(one.id, one.host) for one in found] == [("encryption", "m2")]
 

@@ -16,14 +16,14 @@ from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage.choices import list_choices
 from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.restores import with_plan
-from tests.support.init_desk import ALL, Desk
+from tests.support.init_responder import ALL, InitResponder
 from tests.unit.triage.sketches import DELETED, changed, cluster, decide, situation
 
 
 def test_a_plan_shows_that_triage_chose_its_source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.make_plan_from
+    responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
-    assert not read(desk.init(*ALL).stdout.encode(), Path("plan.yaml"))[0].was_compared_with_disks
+    assert not read(responder.init(*ALL).stdout.encode(), Path("plan.yaml"))[0].was_compared_with_disks
     (asked, seen, _), lost = calls[0], cluster("wiped wiped wiped", snapshot=SnapshotCandidate("file:///srv/etcd.db"))
     way = with_plan(decide(lost)[0], PlanWriter(situation(lost), Draft(), tmp_path, str), asked, seen)
     assert load(Path(way.plan)).was_compared_with_disks
@@ -36,9 +36,9 @@ def test_a_plan_shows_that_triage_chose_its_source(tmp_path: Path, monkeypatch: 
 def test_a_restore_starts_stopped_kubelets_but_a_living_cluster_tries_them_first(
     states: str, starts: bool, prepared: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.make_plan_from
+    responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
-    desk.init(*ALL)
+    responder.init(*ALL)
     c = cluster(states, snapshot=SnapshotCandidate("file:///srv/etcd.db"))
     way = next(way for way in decide(c) if way.id is Cure.SNAPSHOT)
     way = with_plan(way, PlanWriter(situation(c), Draft(), tmp_path, str), *calls[0][:2])
@@ -50,9 +50,9 @@ def test_a_restore_starts_stopped_kubelets_but_a_living_cluster_tries_them_first
 @pytest.mark.parametrize("cure", [Cure.SURVIVOR, Cure.SNAPSHOT, Cure.POINT])
 @pytest.mark.parametrize("fault", [{"forces_new_cluster": True}, {"stopped": (RUNTIME,)}, {"stray": "/etcd.yaml"}])
 def test_a_restore_that_would_be_refused_is_written_by_a_later_step(cure, fault, tmp_path, monkeypatch):
-    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.make_plan_from
+    responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
-    desk.init(*ALL)
+    responder.init(*ALL)
     c = cluster("waits stopped wiped", snapshot=SnapshotCandidate("file:///srv/etcd.db"), deletions=DELETED)
     c = changed(c, **fault)
     (out := tmp_path / "plans").mkdir()
@@ -67,14 +67,14 @@ def test_a_restore_that_would_be_refused_is_written_by_a_later_step(cure, fault,
 
 
 def test_init_lets_a_restore_start_the_kubelets(tmp_path, monkeypatch):
-    text = Desk(tmp_path, monkeypatch).init(*ALL, "--start-kubelet").stdout
+    text = InitResponder(tmp_path, monkeypatch).init(*ALL, "--start-kubelet").stdout
     assert read(text.encode(), Path("plan.yaml"))[0].start_kubelet
 
 
 def test_the_objects_can_be_extracted_before_the_hosts_are_prepared(tmp_path, monkeypatch):
-    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.make_plan_from
+    responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
-    desk.init(*ALL)
+    responder.init(*ALL)
     c = cluster("up up stopped", deletions=DELETED)
     way = next(way for way in decide(c) if way.id is Cure.POINT)
     way = with_plan(way, PlanWriter(situation(c), Draft(), tmp_path, str), *calls[0][:2])
@@ -84,9 +84,9 @@ def test_the_objects_can_be_extracted_before_the_hosts_are_prepared(tmp_path, mo
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", [{}, {"forces_new_cluster": True}, {"stopped": (RUNTIME,)}, {"stray": "/etcd.yaml"}])
 def test_no_plan_of_a_dispute_starts_the_stopped_side(fault, tmp_path, monkeypatch):
-    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.make_plan_from
+    responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
-    desk.init(*ALL)
+    responder.init(*ALL)
     c = cluster("up stopped stopped", dispute="two histories", histories=(("m1",), ("m2", "m3")))
     c = replace(c, members=(*c.members[:2], replace(c.members[2], **fault)))
     for choice in list_choices(situation(c)):

@@ -18,7 +18,7 @@ from runbook.view.report import aftercare, data_loss, document, html
 from runbook.view.report.aftercare import list_verified
 from runbook.view.report.data_loss import RunLoss
 from runbook.view.status_page.content import build_content
-from tests.fake.desk import Desk
+from tests.fake.responder import FakeResponder
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
@@ -28,8 +28,8 @@ UPGRADE = "upgrade etcd"
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    found = Desk(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
+    found = FakeResponder(tmp_path, monkeypatch)
     found.findings["preflight"] = [
         Finding("WhatIsLost", "", Severity.WARNS, "310 created", "use a newer snapshot", data=SNAPSHOT),
         *(
@@ -41,8 +41,8 @@ def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
     return found
 
 
-def test_the_result_has_the_loss_and_the_work_by_hand(desk: Desk) -> None:
-    said = desk.type("run", str(desk.plan_path), "--yes").out
+def test_the_result_has_the_loss_and_the_work_by_hand(responder: FakeResponder) -> None:
+    said = responder.type("run", str(responder.plan_path), "--yes").out
     assert re.search(r" 310 \D+ 110 ", " ".join(said.split()))
     assert "rollout restart daemonset kube-proxy" in said
     assert f"{UPGRADE} (on m1, m2)" in said
@@ -53,10 +53,10 @@ def test_the_result_has_the_loss_and_the_work_by_hand(desk: Desk) -> None:
     )
 
 
-def test_a_closed_run_repeats_nothing(desk: Desk) -> None:
-    desk.type("run", str(desk.plan_path), "--yes")
-    desk.type("rollback", "--discard-writes")
-    said = desk.type("finish", "--yes").out
+def test_a_closed_run_repeats_nothing(responder: FakeResponder) -> None:
+    responder.type("run", str(responder.plan_path), "--yes")
+    responder.type("rollback", "--discard-writes")
+    said = responder.type("finish", "--yes").out
     assert "kube-proxy" not in said, "the run is closed"
 
 
@@ -89,21 +89,21 @@ def test_a_count_that_may_be_too_low_says_so(created: int, deleted: int) -> None
     golden(said)
 
 
-def test_an_unverified_run_and_its_resume_tell_everything(desk: Desk) -> None:
+def test_an_unverified_run_and_its_resume_tell_everything(responder: FakeResponder) -> None:
     gone = Finding("Pods", "", Severity.WARNS, "a pod starts", "wait")
-    desk.findings["verify"] = [Finding("NodesReady", "", Severity.BLOCKS, "not ready"), gone]
-    said = desk.type("run", str(desk.plan_path), "--yes", code=7).err.partition("not-verified")[2]
+    responder.findings["verify"] = [Finding("NodesReady", "", Severity.BLOCKS, "not ready"), gone]
+    said = responder.type("run", str(responder.plan_path), "--yes", code=7).err.partition("not-verified")[2]
     assert all(part in said for part in ("310", "daemonset kube-proxy", "argocd", UPGRADE, "9 s behind", gone.saw))
-    desk.findings["verify"] = [
+    responder.findings["verify"] = [
         Finding("NodesReady", "", Severity.WARNS, "dead", "delete the node", data=ADVICE_FOR_LATER),
         Finding("Rbac", "m1", Severity.WARNS, "an odd role", "look"),
     ]
-    (result,) = desk.results(desk.type("resume", "--output", "json"))
-    for found in (result, json.loads(desk.type("status", "--output", "json").out)):
+    (result,) = responder.results(responder.type("resume", "--output", "json"))
+    for found in (result, json.loads(responder.type("status", "--output", "json").out)):
         assert found["lost"]["created"] == 310
         assert [todo["why"] for todo in found["follow_up"][-2:]] == [UPGRADE, "delete the node"]
         assert [(w["reference"], w["seen"]) for w in found["open_warnings"]] == [("clock", "before"), ("rbac", "after")]
-    status = desk.type("status").out
+    status = responder.type("status").out
     assert f"5. {UPGRADE}" in status
     assert "an odd role" in status
 
@@ -114,14 +114,14 @@ def test_advice_on_a_member_outside_the_plan_outlasts_the_restore() -> None:
     assert "ADVICE" not in aftercare.describe_warning({**found, "reference": "clock"})
 
 
-def test_the_pages_of_a_run(desk: Desk) -> None:
-    desk.findings["preflight"] += [Finding("RestoreNeeded", "", Severity.WARNS, "healthy before the run")]
-    desk.findings["verify"] = [
+def test_the_pages_of_a_run(responder: FakeResponder) -> None:
+    responder.findings["preflight"] += [Finding("RestoreNeeded", "", Severity.WARNS, "healthy before the run")]
+    responder.findings["verify"] = [
         Finding("NodesReady", "", Severity.OK, "3 nodes Ready"),
         Finding("EndpointAnswers", "m1", Severity.OK, "answers"),
         Finding("EndpointAnswers", "m2", Severity.WARNS, "no route"),
     ]
-    history = replay_run(desk.restore())
+    history = replay_run(responder.restore())
     assert list_verified(history) == ["3 nodes Ready"]
     assert [saw for _, _, saw, _ in build_content(history, None).parts["findings"]] == [
         "known bugs",

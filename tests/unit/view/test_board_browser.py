@@ -19,7 +19,7 @@ from tests.support import lifelike
 from tests.support.journal_chain import a_key, chained
 from tests.support.page_site import Site
 from tests.support.report_pages import SOME, told
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 CHROMIUM, DRIVER = shutil.which("chromium") or "", shutil.which("chromedriver") or ""
 pytestmark = [

@@ -20,7 +20,7 @@ from runbook.view.status_page import server
 from runbook.view.status_page.access import PageAccess
 from tests.support import lifelike
 from tests.support.page_site import Site
-from tests.waits import set_waits
+from tests.support.waits import set_waits
 
 SECRET = "prod-eu1"
 """The name of the plan, which only readers with the cookie may see."""

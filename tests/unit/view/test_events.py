@@ -14,7 +14,7 @@ from runbook.model.events import Event
 from runbook.model.run_status import RUN_STATES
 from runbook.model.states import STEP_STATES
 from runbook.runs import journal_schema
-from tests.fake.desk import Desk
+from tests.fake.responder import FakeResponder
 from tests.support.events import faults
 from tools.event_reference import fields, kinds, part, schema, signatures
 
@@ -74,7 +74,7 @@ def test_each_required_field_is_required() -> None:
 
 
 def test_the_schema_is_printed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert json.loads(Desk(tmp_path, monkeypatch).type("schema", "events").out) == schema()
+    assert json.loads(FakeResponder(tmp_path, monkeypatch).type("schema", "events").out) == schema()
 
 
 def test_no_field_of_a_release_is_removed_renamed_or_of_another_type() -> None:

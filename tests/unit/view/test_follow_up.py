@@ -15,8 +15,8 @@ from runbook.runs.run_history import RunHistory
 from runbook.view.preview.follow_up import describe_task, list_follow_up_tasks
 from runbook.view.report import aftercare
 from runbook.view.status_page.content import make_content_reader
-from tests.fake.desk import Desk
-from tests.support.healthy_cluster import BOUND, PLAN, findings
+from tests.fake.responder import FakeResponder
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, findings
 
 KUBECTL = "kubectl --kubeconfig /etc/kubernetes/admin.conf"
 
@@ -59,12 +59,12 @@ FULL = {
 
 
 def test_a_cluster_without_add_ons_needs_nothing():
-    assert list_follow_up_tasks(PLAN, BOUND, looked().data) == []
+    assert list_follow_up_tasks(PLAN, RUN_INPUTS, looked().data) == []
 
 
 @pytest.mark.parametrize("failing", [(), ("m1", "m3")])
 def test_what_was_found_is_named(failing):
-    *certain, address = list_follow_up_tasks(PLAN, BOUND, looked(**FULL, failing=failing).data)
+    *certain, address = list_follow_up_tasks(PLAN, RUN_INPUTS, looked(**FULL, failing=failing).data)
     assert [(todo["when"], todo["command"]) for todo in certain] == [
         ("", f"{KUBECTL} -n kube-system rollout restart daemonset kube-proxy"),
         ("", f"{KUBECTL} -n calico-system rollout restart daemonset calico-node"),
@@ -75,8 +75,8 @@ def test_what_was_found_is_named(failing):
 
 
 def test_without_an_answer_every_item_has_its_condition():
-    work = list_follow_up_tasks(PLAN, BOUND, looked(**FULL, failing=("m1", "m2", "m3")).data)
-    assert work == list_follow_up_tasks(PLAN, BOUND)
+    work = list_follow_up_tasks(PLAN, RUN_INPUTS, looked(**FULL, failing=("m1", "m2", "m3")).data)
+    assert work == list_follow_up_tasks(PLAN, RUN_INPUTS)
     assert [bool(todo["when"]) for todo in work] == [True] * 4
 
 
@@ -84,17 +84,17 @@ def test_without_an_answer_every_item_has_its_condition():
 @pytest.mark.parametrize(("cluster", "count"), [(FULL, 4), ({}, 0), ({"failing": ("m1", "m2", "m3")}, 4)])
 def test_every_screen_and_page_has_the_same_items(cluster, count, tmp_path, monkeypatch):
     finding = looked(**cluster)
-    desk = Desk(tmp_path, monkeypatch)
-    desk.findings["verify"] = [finding]
-    result = desk.type("run", str(desk.plan_path), "--yes").out
-    work = json.loads(desk.type("status", "--output", "json").out)["follow_up"]
+    responder = FakeResponder(tmp_path, monkeypatch)
+    responder.findings["verify"] = [finding]
+    result = responder.type("run", str(responder.plan_path), "--yes").out
+    work = json.loads(responder.type("status", "--output", "json").out)["follow_up"]
     assert len(work) == count
     (run,) = all_runs()
     shown = (
         result,
-        desk.type("status").out,
-        desk.type("report").out,
-        LexborHTMLParser(desk.type("report", "--output", "html").out).body.text(),
+        responder.type("status").out,
+        responder.type("report").out,
+        LexborHTMLParser(responder.type("report", "--output", "html").out).body.text(),
         " ".join(text for item in make_content_reader(run)().parts["next"] for text in item),
     )
     for text in map(letters, shown):

@@ -23,8 +23,8 @@ from runbook.view.progress.listener import RunStart
 from runbook.view.progress.live import LiveView
 from runbook.view.progress.rows import Mark, StepRow
 from runbook.view.progress.tracker import Tracker
-from tests.fake.desk import Desk
-from tests.fake.sessions import PROCEDURE, RUN, Life, plan
+from tests.fake.responder import FakeResponder
+from tests.fake.sessions import PROCEDURE, RUN, Simulation, plan
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 
@@ -54,33 +54,33 @@ def plainly(live: LiveView, width: int = 120, height: int = 40) -> list[str]:
     return [line.rstrip() for line in capture.get().splitlines()]
 
 
-def lines_until(step: str, state: str) -> tuple[Life, int]:
-    life = Life(plan(3))
-    assert life.session("forward") == "complete"
-    at = next(i for i, one in enumerate(life.lines) if one.get("step") == step and one.get("to") == state)
-    return life, at + 1
+def lines_until(step: str, state: str) -> tuple[Simulation, int]:
+    simulation = Simulation(plan(3))
+    assert simulation.session("forward") == "complete"
+    at = next(i for i, one in enumerate(simulation.lines) if one.get("step") == step and one.get("to") == state)
+    return simulation, at + 1
 
 
 def test_finish_does_not_draw_the_steps_of_the_outage_again(tmp_path, monkeypatch) -> None:
-    desk = Desk(tmp_path, monkeypatch)
-    run = desk.restore()
-    desk.type("finish", "--yes")
-    live, _, _ = view(desk.plan)
-    live.start(RunStart(desk.plan, PROCEDURE, run.id, run.read_lines()))
+    responder = FakeResponder(tmp_path, monkeypatch)
+    run = responder.restore()
+    responder.type("finish", "--yes")
+    live, _, _ = view(responder.plan)
+    live.start(RunStart(responder.plan, PROCEDURE, run.id, run.read_lines()))
     live.stop(None, replay(run.read_lines()))
     assert "Stop etcd" not in "".join(plainly(live))
 
 
 def test_the_clock_is_first_then_steps_go_down_and_hosts_across() -> None:
-    life, until = lines_until("StopEtcd", "ACTING")
+    simulation, until = lines_until("StopEtcd", "ACTING")
     live, _, out = view(plan(3))
     live.start(RunStart(plan(3), PROCEDURE, RUN))
     try:
-        for one in life.lines[: until + 1]:
+        for one in simulation.lines[: until + 1]:
             live(one)
         rows = plainly(live)
     finally:
-        live.stop(None, replay(life.lines))
+        live.stop(None, replay(simulation.lines))
     assert re.fullmatch(r"OUTAGE [\w. ]+ · waiting for m\d: .*", rows[0])
     assert rows[1].split() == [RUN, "m1", "m2", "m3", "time"]
     assert rows[2].split()[0] == "1"
@@ -94,16 +94,16 @@ def test_the_clock_is_first_then_steps_go_down_and_hosts_across() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("width", [60, 80, 120, 200])
 def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
-    life, until = lines_until("StopEtcd", "ACTING")
+    simulation, until = lines_until("StopEtcd", "ACTING")
     live, _, _ = view(plan(3), width)
     live.start(RunStart(plan(3), PROCEDURE, RUN))
     try:
-        for one in life.lines[:until]:
+        for one in simulation.lines[:until]:
             live(one)
         for node in plan(3).nodes:
             actions = StopEtcd().do(Target(plan(3), RunInputs(RUN), node))
             running = {"action": format_for_journal(actions[-1]), "key": f"StopEtcd.do.1.9.{len(actions) - 1}"}
-            live({**life.lines[0], "event": "begin", "step": "StopEtcd", "host": node.name, **running})
+            live({**simulation.lines[0], "event": "begin", "step": "StopEtcd", "host": node.name, **running})
         rows = plainly(live, width)
     finally:
         live.stop(None, replay([]))
@@ -119,12 +119,12 @@ def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
 
 @pytest.mark.slow
 def test_the_last_drawing_stays_and_says_how_it_ended() -> None:
-    life, _ = lines_until("VerifyCluster", "DONE")
+    simulation, _ = lines_until("VerifyCluster", "DONE")
     live, _, out = view(plan(3))
     live.start(RunStart(plan(3), PROCEDURE, RUN))
-    for one in life.lines:
+    for one in simulation.lines:
         live(one)
-    live.stop(Halted("x", reference="internal-error"), replay(life.lines))
+    live.stop(Halted("x", reference="internal-error"), replay(simulation.lines))
     text = out.getvalue()
     assert re.search(r"ended: complete \D+ 4 ", text)
     assert text.rstrip().endswith("\x1b[?25h")  # the cursor is given back
@@ -184,15 +184,15 @@ def test_a_view_that_fails_stops_nothing(monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 def test_an_absent_host_has_done_nothing_until_it_is_back() -> None:
-    life = Life(plan(3))
-    assert life.session("forward", silent=["m3"], without=["m3"]) == "complete"
-    board = Tracker(plan(3), PROCEDURE, life.lines)
+    simulation = Simulation(plan(3))
+    assert simulation.session("forward", silent=["m3"], without=["m3"]) == "complete"
+    board = Tracker(plan(3), PROCEDURE, simulation.lines)
     assert {row.marks["m3"] for row in board.rows.values() if "m3" in row.marks} == {Mark.ABSENT}
     assert board.rows["SwapData"].marks["m1"] is Mark.DONE
-    absent = len(life.lines)
-    assert life.session("forward") == "complete"
+    absent = len(simulation.lines)
+    assert simulation.session("forward") == "complete"
     said = set()
-    for one in life.lines[absent:]:
+    for one in simulation.lines[absent:]:
         board.take(one)
         said.add(describe_phase(board))
     assert board.rows["SwapData"].marks == dict.fromkeys(("m1", "m2", "m3"), Mark.DONE)
@@ -241,8 +241,8 @@ def test_steps_that_never_started_are_folded_at_the_end() -> None:
 
 
 def board_at(step: str, state: str) -> Tracker:
-    life, until = lines_until(step, state)
-    return Tracker(plan(3), PROCEDURE, life.lines[:until])
+    simulation, until = lines_until(step, state)
+    return Tracker(plan(3), PROCEDURE, simulation.lines[:until])
 
 
 def test_an_unreachable_host_is_named_and_nothing_else_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -280,13 +280,13 @@ def test_an_upload_tells_how_far_the_slowest_is() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("step", ["StageSnapshot", "StopEtcd"])
 def test_a_question_mark_shows_what_ctrl_c_would_do(step: str) -> None:
-    life, until = lines_until(step, "ACTING")
-    effect = explain_interruption(replay(life.lines[:until]), RUN)[0]
+    simulation, until = lines_until(step, "ACTING")
+    effect = explain_interruption(replay(simulation.lines[:until]), RUN)[0]
     golden(effect)
     live, _, _ = view(plan(3))
     live.start(RunStart(plan(3), PROCEDURE, RUN))
     try:
-        for one in life.lines[:until]:
+        for one in simulation.lines[:until]:
             live(one)
         assert not any(effect in row for row in plainly(live))
         live.pressed("?")
@@ -295,22 +295,22 @@ def test_a_question_mark_shows_what_ctrl_c_would_do(step: str) -> None:
         assert not any(effect in row for row in plainly(live))
     finally:
         live.stop(None, replay([]))
-    halted = {**life.lines[0], "event": "state", "to": "halted", "why": "interrupted"}
+    halted = {**simulation.lines[0], "event": "state", "to": "halted", "why": "interrupted"}
     halted["from"] = "preparing" if step == "StageSnapshot" else "outage"
-    after = replay([*life.lines[:until], halted])
+    after = replay([*simulation.lines[:until], halted])
     assert any(effect in row for row in rows)
     assert any(run_commands.advice_for_run(after, RUN)[0].command in row for row in rows)
-    assert len(explain_interruption(replay(life.lines[:until]), RUN)) >= 3
+    assert len(explain_interruption(replay(simulation.lines[:until]), RUN)) >= 3
 
 
 def test_an_undo_is_called_by_its_own_name() -> None:
-    life = Life(plan(3))
-    life.until("StartEtcd")
-    before = len(life.lines)
-    assert life.session("backward") == "rolled-back"
-    board = Tracker(plan(3), PROCEDURE, life.lines[:before])
+    simulation = Simulation(plan(3))
+    simulation.until("StartEtcd")
+    before = len(simulation.lines)
+    assert simulation.session("backward") == "rolled-back"
+    board = Tracker(plan(3), PROCEDURE, simulation.lines[:before])
     titles, phases = set(), set()
-    for one in life.lines[before:]:
+    for one in simulation.lines[before:]:
         board.take(one)
         phases.add(describe_phase(board))
         if row := board.current():
@@ -322,15 +322,15 @@ def test_an_undo_is_called_by_its_own_name() -> None:
 
 @pytest.mark.slow
 def test_a_rollback_that_only_prepares_is_no_outage() -> None:
-    life = Life(plan(3))
-    life.session("forward")
-    before = len(life.lines)
-    assert life.session("backward") == "rolled-back"
+    simulation = Simulation(plan(3))
+    simulation.session("forward")
+    before = len(simulation.lines)
+    assert simulation.session("backward") == "rolled-back"
     live, _, _ = view(plan(3))
-    live.start(RunStart(plan(3), PROCEDURE, RUN, life.lines[:before]))
+    live.start(RunStart(plan(3), PROCEDURE, RUN, simulation.lines[:before]))
     first = []
     try:
-        for one in life.lines[before:]:
+        for one in simulation.lines[before:]:
             if one.get("step") == "StopApiServers":
                 break
             live(one)

@@ -32,7 +32,7 @@ from runbook.view.preview import checked, consent
 from runbook.view.preview.own_steps import format_announcement
 from runbook.view.progress.sentences import describe_findings
 from tests.support.golden import golden
-from tests.support.healthy_cluster import BOUND, NAMES, PLAN, findings, says, where
+from tests.support.healthy_cluster import NAMES, PLAN, RUN_INPUTS, change_answer, findings, fixed_answer
 from tests.support.question_cases import CASES
 
 SCREEN = Screen(80, 24)
@@ -48,15 +48,17 @@ LOGGED_KEYS = [
     *(f"/registry/pods/kube-system/{component}-{name}".encode() for component in COMPONENTS for name in NAMES),
     *(f"/registry/configmaps/default/invoice-{number}".encode() for number in range(1, 18)),
 ]
-OLD_ETCD = where(lambda _: True, lambda _, result: replace(result, out=result.out.replace("3.5.24", "3.5.16")), on="")
+OLD_ETCD = change_answer(
+    lambda _: True, lambda _, result: replace(result, out=result.out.replace("3.5.24", "3.5.16")), on=""
+)
 DEAD = (
     CASES["dead"],
-    where(
+    change_answer(
         lambda words: bool({"endpoint", "member", "get"} & set(words)) and "--help" not in words,
-        says(code=1, err="connection refused"),
+        fixed_answer(code=1, err="connection refused"),
         on="",
     ),
-    where(FAULT_SCRIPT, says("the write-ahead log is damaged\n"), on=""),
+    change_answer(FAULT_SCRIPT, fixed_answer("the write-ahead log is damaged\n"), on=""),
 )
 
 
@@ -100,7 +102,7 @@ def test_a_dead_cluster_takes_thirty_lines_and_the_other_views_keep_the_rest() -
     plan = plan_from_latest(time.time() - 95)
     found = findings(OLD_ETCD, *DEAD, plan=plan)
     warnings = warnings_of(found)
-    lines = prompt(plan, BOUND, found)
+    lines = prompt(plan, RUN_INPUTS, found)
     assert len(lines) <= 30
     assert warnings["way-back"].saw in flat(lines[-SCREEN.lines :])
     assert "invoice-1" in flat(lines)
@@ -109,8 +111,8 @@ def test_a_dead_cluster_takes_thirty_lines_and_the_other_views_keep_the_rest() -
     minor = [finding for finding in warnings.values() if finding.rank is Rank.MINOR]
     assert {finding.reference for finding in minor} == {"etcd-version", "bump", "webhook-url-missing"}
     assert not any(finding.saw in flat(lines) for finding in minor)
-    result = PreflightResult(plan, BOUND, found)
-    dry_run = flat(checked.render(plan, BOUND, RESTORE, result).splitlines())
+    result = PreflightResult(plan, RUN_INPUTS, found)
+    dry_run = flat(checked.render(plan, RUN_INPUTS, RESTORE, result).splitlines())
     log = flat(describe_findings(found, brief=False))
     for text in (dry_run, log):
         assert all(text.index(finding.saw) < text.index(warnings["way-back"].saw) for finding in minor)
@@ -122,9 +124,11 @@ def test_a_dead_cluster_takes_thirty_lines_and_the_other_views_keep_the_rest() -
 def test_after_log_shipping_has_stopped_the_newer_data_is_nearest_to_the_question() -> None:
     end = int(time.time()) - 642
     plan = plan_from_latest(end)
-    inputs = replace(BOUND, ignored_checks=("disks-work", "disk-space"))
-    unreadable_disks = where(READ_DISKS_SCRIPT, says("202 4096 1572864 76831 3085148 3085020 rw / disk-m2\n"))
-    later_writes = where(LAST_WRITE_SCRIPT, says(f"{end + 631}\n"), on="")
+    inputs = replace(RUN_INPUTS, ignored_checks=("disks-work", "disk-space"))
+    unreadable_disks = change_answer(
+        READ_DISKS_SCRIPT, fixed_answer("202 4096 1572864 76831 3085148 3085020 rw / disk-m2\n")
+    )
+    later_writes = change_answer(LAST_WRITE_SCRIPT, fixed_answer(f"{end + 631}\n"), on="")
     found = findings(OLD_ETCD, CASES["accident"], unreadable_disks, later_writes, plan=plan, inputs=inputs)
     warnings = warnings_of(found)
     lines = prompt(plan, inputs, found, skip=(PAUSE,))
@@ -154,15 +158,15 @@ def test_the_gravest_warning_stands_below_a_long_table_whatever_its_rank() -> No
     plan = replace(plan, nodes=tuple(nodes), snapshot=replace(plan.snapshot, source=source))
     for rank in list(Rank)[1:]:
         warning = Finding("Any", "m2", Severity.WARNS, "<grave> " + "word " * 25, "word " * 25, rank=rank)
-        lines = [*consent.render(plan, BOUND, [warning, *loss], screen=SCREEN).splitlines(), "", "Type prod:"]
+        lines = [*consent.render(plan, RUN_INPUTS, [warning, *loss], screen=SCREEN).splitlines(), "", "Type prod:"]
         assert "<grave>" in flat(lines[-SCREEN.lines :]), rank
 
 
 def test_warnings_stand_by_rank_and_only_minor_ones_are_left_out() -> None:
     found = [Finding("Any", "", Severity.WARNS, f"<{rank}>", rank=rank) for rank in reversed(Rank)]
-    shown = re.findall(r"<(.*)>", consent.render(PLAN, BOUND, found, screen=SCREEN))
+    shown = re.findall(r"<(.*)>", consent.render(PLAN, RUN_INPUTS, found, screen=SCREEN))
     assert shown == [rank for rank in Rank if rank is not Rank.MINOR]
-    assert re.findall(r"<(.*)>", consent.render_for_resume(PLAN, BOUND, found)) == list(Rank)
+    assert re.findall(r"<(.*)>", consent.render_for_resume(PLAN, RUN_INPUTS, found)) == list(Rank)
     blocking = [replace(finding, severity=Severity.BLOCKS) for finding in found]
     refusal = finding_text.format_refusal("checks failed", finding_text.blocking_groups(blocking))
     assert re.findall(r"<(.*)>", refusal) == list(Rank)
@@ -173,8 +177,8 @@ def test_a_gap_is_not_said_again_unless_its_check_is_ignored_or_about_data() -> 
         Finding(str(rank), "m2", Severity.WARNS, f"<{rank}>", rank=rank, ignored=rank is Rank.IGNORED, gap="the disks")
         for rank in (Rank.UNRANKED, Rank.IGNORED, Rank.ROLLBACK, Rank.DATA)
     ]
-    assert re.findall(r"<(.*)>", consent.render(PLAN, BOUND, found, screen=SCREEN)) == ["ignored", "data"]
-    assert re.findall(r"<(.*)>", consent.render(PLAN, BOUND, found[::2], screen=SCREEN)) == ["rollback"]
+    assert re.findall(r"<(.*)>", consent.render(PLAN, RUN_INPUTS, found, screen=SCREEN)) == ["ignored", "data"]
+    assert re.findall(r"<(.*)>", consent.render(PLAN, RUN_INPUTS, found[::2], screen=SCREEN)) == ["rollback"]
 
 
 def test_no_check_makes_all_its_warnings_minor() -> None:
@@ -199,7 +203,7 @@ def test_the_end_of_a_log_is_old_after_two_days(age: int, until: str, warns: boo
     assert not finding_text.blocking_groups(found)
     ranks = [finding.rank for reference, finding in warnings_of(found).items() if reference == "source-old"]
     assert ranks == ([Rank.DATA] if warns else [])
-    assert ("source-old" in consent.render(plan, BOUND, found, screen=SCREEN)) is warns
+    assert ("source-old" in consent.render(plan, RUN_INPUTS, found, screen=SCREEN)) is warns
 
 
 @pytest.mark.slow

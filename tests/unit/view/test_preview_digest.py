@@ -20,7 +20,7 @@ from runbook.view.preview import document as preview
 from tests.fake.sessions import PROCEDURE, plan
 from tests.support.step_scripts import HOMES
 
-BOUND = RunInputs(sha256="ab" * 32, etcdctl_sha256="cd" * 32, etcdutl_sha256="ef" * 32)
+RUN_INPUTS = RunInputs(sha256="ab" * 32, etcdctl_sha256="cd" * 32, etcdutl_sha256="ef" * 32)
 
 
 def full_plan() -> Plan:
@@ -90,43 +90,43 @@ def test_the_plans_digest_changes_with_each_field() -> None:
 
 
 def test_the_digest_changes_with_the_plans_digest(monkeypatch: pytest.MonkeyPatch) -> None:
-    before = preview.digest(full_plan(), BOUND, PROCEDURE)
+    before = preview.digest(full_plan(), RUN_INPUTS, PROCEDURE)
     monkeypatch.setattr(outlook, "plan_digest", lambda _: "01" * 32)
-    assert preview.digest(full_plan(), BOUND, PROCEDURE) != before
+    assert preview.digest(full_plan(), RUN_INPUTS, PROCEDURE) != before
 
 
 def test_the_digest_does_not_change_with_layout_place_run_or_holder() -> None:
-    mine = preview.digest(full_plan(), BOUND, PROCEDURE)
+    mine = preview.digest(full_plan(), RUN_INPUTS, PROCEDURE)
     other_text = replace(full_plan(), text=b"# a comment\nthe plan", file=Path("/elsewhere/p.yaml"))
-    assert preview.digest(other_text, BOUND, PROCEDURE) == mine
-    assert preview.digest(full_plan(), replace(BOUND, run="r-1", user_at_machine="me@here"), PROCEDURE) == mine
+    assert preview.digest(other_text, RUN_INPUTS, PROCEDURE) == mine
+    assert preview.digest(full_plan(), replace(RUN_INPUTS, run="r-1", user_at_machine="me@here"), PROCEDURE) == mine
 
 
 @pytest.mark.parametrize("field", ["sha256", "etcdctl_sha256", "etcdutl_sha256"])
 def test_the_digest_changes_with_what_is_bound(field: str) -> None:
     changed: dict[str, Any] = {field: "01" * 32}
-    other = replace(BOUND, **changed)
-    assert preview.digest(full_plan(), other, PROCEDURE) != preview.digest(full_plan(), BOUND, PROCEDURE)
+    other = replace(RUN_INPUTS, **changed)
+    assert preview.digest(full_plan(), other, PROCEDURE) != preview.digest(full_plan(), RUN_INPUTS, PROCEDURE)
 
 
 def test_the_digest_of_a_snapshot_on_a_node_is_the_same_before_and_after_it_was_read() -> None:
     on_node = replace(plan(3), snapshot=replace(plan(3).snapshot, source="host://m1/s.db", node="m1"))
     before = preview.digest(on_node, RunInputs(), PROCEDURE)
-    assert preview.digest(on_node, replace(BOUND, run="r-1"), PROCEDURE) == before
+    assert preview.digest(on_node, replace(RUN_INPUTS, run="r-1"), PROCEDURE) == before
     planned = replace(on_node, snapshot=replace(on_node.snapshot, sha256="ab" * 32))
-    assert preview.digest(planned, RunInputs(), PROCEDURE) == preview.digest(planned, BOUND, PROCEDURE) != before
+    assert preview.digest(planned, RunInputs(), PROCEDURE) == preview.digest(planned, RUN_INPUTS, PROCEDURE) != before
 
 
-USED = sorted(preview.document(full_plan(), BOUND, PROCEDURE)["scripts"])
+USED = sorted(preview.document(full_plan(), RUN_INPUTS, PROCEDURE)["scripts"])
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["SWAP", "SWAP_BACK", "SWAPPED", "PARK", "SWEEP"])
 def test_the_digest_changes_with_a_script_in_any_role(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    before = preview.digest(full_plan(), BOUND, PROCEDURE)
-    text = preview.document(full_plan(), BOUND, PROCEDURE)["scripts"][name]
+    before = preview.digest(full_plan(), RUN_INPUTS, PROCEDURE)
+    text = preview.document(full_plan(), RUN_INPUTS, PROCEDURE)["scripts"][name]
     monkeypatch.setattr(HOMES[name], name, Script(name, f"{text}# changed\n"))
-    assert preview.digest(full_plan(), BOUND, PROCEDURE) != before
+    assert preview.digest(full_plan(), RUN_INPUTS, PROCEDURE) != before
 
 
 def test_every_constant_script_is_named_by_its_constant() -> None:
@@ -150,21 +150,21 @@ def _with(change: Step | None, at: int) -> Procedure:
 
 @pytest.mark.slow
 def test_the_digest_changes_with_the_procedure(monkeypatch: pytest.MonkeyPatch) -> None:
-    mine = preview.digest(full_plan(), BOUND, PROCEDURE)
+    mine = preview.digest(full_plan(), RUN_INPUTS, PROCEDURE)
     digests = {mine}
     for at in range(len(kubeadm.STEPS)):
-        digests.add(preview.digest(full_plan(), BOUND, _with(None, at)))
+        digests.add(preview.digest(full_plan(), RUN_INPUTS, _with(None, at)))
     swapped = list(kubeadm.STEPS)
     other = tuple(LockedOtherwise() if step is PROCEDURE.lock_step else step for step in kubeadm.STEPS)
     swapped[8], swapped[9] = swapped[9], swapped[8]
-    digests.add(preview.digest(full_plan(), BOUND, replace(PROCEDURE, steps=tuple(swapped))))
-    digests.add(preview.digest(full_plan(), BOUND, replace(PROCEDURE, sweep=lambda n: [Command(("true",))])))
-    digests.add(preview.digest(full_plan(), BOUND, replace(PROCEDURE, steps=other)))
+    digests.add(preview.digest(full_plan(), RUN_INPUTS, replace(PROCEDURE, steps=tuple(swapped))))
+    digests.add(preview.digest(full_plan(), RUN_INPUTS, replace(PROCEDURE, sweep=lambda n: [Command(("true",))])))
+    digests.add(preview.digest(full_plan(), RUN_INPUTS, replace(PROCEDURE, steps=other)))
     later = replace(PROCEDURE, probe_may_swap_back=lambda target: PROCEDURE.probe_may_swap_back(target).within(1))
-    digests.add(preview.digest(full_plan(), BOUND, later))
+    digests.add(preview.digest(full_plan(), RUN_INPUTS, later))
     assert len(digests) == len(kubeadm.STEPS) + 5
     monkeypatch.setattr(outlook, "__version__", "99.0")
-    assert preview.digest(full_plan(), BOUND, PROCEDURE) not in digests
+    assert preview.digest(full_plan(), RUN_INPUTS, PROCEDURE) not in digests
 
 
 @pytest.mark.slow
@@ -183,4 +183,4 @@ def test_the_digest_changes_with_how_a_command_is_run(change: dict[str, Any]) ->
     base = Command(("true",))
     one = replace(PROCEDURE, sweep=lambda n: [base])
     other = replace(PROCEDURE, sweep=lambda n: [replace(base, **change)])
-    assert preview.digest(full_plan(), BOUND, one) != preview.digest(full_plan(), BOUND, other)
+    assert preview.digest(full_plan(), RUN_INPUTS, one) != preview.digest(full_plan(), RUN_INPUTS, other)

@@ -10,20 +10,20 @@ from runbook.model.check import CheckStep
 from runbook.model.plan import Worker
 from runbook.procedures.etcd.procedure import PROCEDURE
 from runbook.view.preview import summary, text
-from tests.fake.sessions import BOUND, plan
+from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support.golden import golden
 from tests.support.steady import lines_with
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_it_fits_on_a_page(nodes: int) -> None:
-    lines = summary.render(plan(nodes), BOUND, PROCEDURE).splitlines()
+    lines = summary.render(plan(nodes), RUN_INPUTS, PROCEDURE).splitlines()
     assert len(lines) <= 60
     assert max(map(len, lines)) <= 120
 
 
 def test_every_step_in_order_with_its_hosts_and_undo() -> None:
-    lines = summary.render(plan(3), BOUND, PROCEDURE).splitlines()
+    lines = summary.render(plan(3), RUN_INPUTS, PROCEDURE).splitlines()
     places = [next(i for i, line in enumerate(lines) if f" {step.name()} " in line) for step in PROCEDURE.steps]
     assert places == sorted(places)
     assert all(
@@ -38,29 +38,29 @@ def test_a_step_that_undoes_something_says_what() -> None:
 
     for step in PROCEDURE.steps:
         if step.on is not Scope.WORKERS:
-            assert bool(step.undo(Target(plan(3), BOUND, plan(3).nodes[0]))) is bool(step.undo_short), step.id()
+            assert bool(step.undo(Target(plan(3), RUN_INPUTS, plan(3).nodes[0]))) is bool(step.undo_short), step.id()
 
 
 def test_each_form_has_the_same_digest() -> None:
     whole = plan(3)
     forms = [
-        summary.render(whole, BOUND, PROCEDURE),
-        text.render(whole, BOUND, PROCEDURE, appendix=False),
-        text.render(whole, BOUND, PROCEDURE),
+        summary.render(whole, RUN_INPUTS, PROCEDURE),
+        text.render(whole, RUN_INPUTS, PROCEDURE, appendix=False),
+        text.render(whole, RUN_INPUTS, PROCEDURE),
     ]
     assert len({form.splitlines()[-1] for form in forms}) == 1
     assert len(forms[0]) < len(forms[1]) < len(forms[2])
 
 
 def test_workers_and_absent_nodes_are_named() -> None:
-    told = summary.render(replace(plan(3), workers=(Worker("w1"),)), replace(BOUND, absent=("m3",)), PROCEDURE)
+    told = summary.render(replace(plan(3), workers=(Worker("w1"),)), replace(RUN_INPUTS, absent=("m3",)), PROCEDURE)
     golden(lines_with(told, "m3"))
     assert "w1" in told
     assert "all nodes" in told
 
 
 def test_every_step_says_what_it_changes() -> None:
-    told = summary.render(replace(plan(3), workers=(Worker("w1"),)), BOUND, PROCEDURE)
+    told = summary.render(replace(plan(3), workers=(Worker("w1"),)), RUN_INPUTS, PROCEDURE)
     assert all(
         isinstance(step, CheckStep) or (step.changes_short and step.changes_short in told) for step in PROCEDURE.steps
     )

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from runbook.model.finding import Finding, Severity
-from tests.fake.desk import Desk
+from tests.fake.responder import FakeResponder
 from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.patching import everywhere
@@ -19,16 +19,18 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    return Desk(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
+    return FakeResponder(tmp_path, monkeypatch)
 
 
-def digest(desk: Desk, *words: str) -> str:
-    return desk.type("preview", str(desk.plan_path), *words).out.splitlines()[-1].removeprefix("digest: ")
+def digest(responder: FakeResponder, *words: str) -> str:
+    return responder.type("preview", str(responder.plan_path), *words).out.splitlines()[-1].removeprefix("digest: ")
 
 
-def document(desk: Desk, *words: str) -> dict[str, Any]:
-    found: dict[str, Any] = json.loads(desk.type("preview", str(desk.plan_path), *words, "--output", "json").out)
+def document(responder: FakeResponder, *words: str) -> dict[str, Any]:
+    found: dict[str, Any] = json.loads(
+        responder.type("preview", str(responder.plan_path), *words, "--output", "json").out
+    )
     return found
 
 
@@ -40,10 +42,10 @@ def commands(shown: dict[str, Any], run: str, holder: str) -> set[tuple[str, str
 
 
 @pytest.mark.parametrize("gone", ["m1", "m3"])
-def test_it_shows_what_a_run_without_the_node_does_and_nothing_else(desk: Desk, gone: str) -> None:
-    shown = document(desk, "--without", gone)
-    desk.silent = {gone}
-    run = desk.restore("--without", gone)
+def test_it_shows_what_a_run_without_the_node_does_and_nothing_else(responder: FakeResponder, gone: str) -> None:
+    shown = document(responder, "--without", gone)
+    responder.silent = {gone}
+    run = responder.restore("--without", gone)
     begun = [line for line in run.read_lines() if line["event"] == "begin" and not line["action"].startswith("upload ")]
     words = {(line["step"], line["host"], line["action"]) for line in begun}
     assert words
@@ -55,43 +57,43 @@ def test_it_shows_what_a_run_without_the_node_does_and_nothing_else(desk: Desk, 
     assert run.read_lines()[0]["preview_digest"] == shown["digest"]
 
 
-def test_people_are_told_who_gets_nothing(desk: Desk) -> None:
-    text = desk.type("preview", str(desk.plan_path), "--without", "m3", "--scripts").out
+def test_people_are_told_who_gets_nothing(responder: FakeResponder) -> None:
+    text = responder.type("preview", str(responder.plan_path), "--without", "m3", "--scripts").out
     golden(text.splitlines()[0], lines_with(text, " m3: "))
     assert "· on m1, m2]" in text
     assert "m1, m2, m3]" not in text
-    assert document(desk)["absent"] == []
+    assert document(responder)["absent"] == []
 
 
-def test_its_digest_approves_the_run_without_the_node_and_no_other(desk: Desk) -> None:
-    whole, less, other = digest(desk), digest(desk, "--without", "m3"), digest(desk, "--without", "m2")
+def test_its_digest_approves_the_run_without_the_node_and_no_other(responder: FakeResponder) -> None:
+    whole, less, other = digest(responder), digest(responder, "--without", "m3"), digest(responder, "--without", "m2")
     assert len({whole, less, other}) == 3
-    desk.silent = {"m3"}
+    responder.silent = {"m3"}
     for wrong in (whole, other):
-        typed = desk.type("run", str(desk.plan_path), "--approve", wrong, "--without", "m3", code=2)
+        typed = responder.type("run", str(responder.plan_path), "--approve", wrong, "--without", "m3", code=2)
         assert "digest-differs" in typed.err
         assert less in typed.err
-        assert typed.next[0].startswith(f"runbook preview {desk.quoted} --without m3   # ")
-    desk.type("run", str(desk.plan_path), "--approve", less, code=2)
-    desk.type("run", str(desk.plan_path), "--approve", less, "--without", "m3")
+        assert typed.next[0].startswith(f"runbook preview {responder.quoted} --without m3   # ")
+    responder.type("run", str(responder.plan_path), "--approve", less, code=2)
+    responder.type("run", str(responder.plan_path), "--approve", less, "--without", "m3")
 
 
-def test_the_order_and_a_repetition_are_no_matter(desk: Desk) -> None:
+def test_the_order_and_a_repetition_are_no_matter(responder: FakeResponder) -> None:
     four = ["m4", "m5"]
-    lines = desk.plan_path.read_text().splitlines()
+    lines = responder.plan_path.read_text().splitlines()
     more = [lines[8].replace("m3", n).replace("10.0.1.12", f"10.0.1.{i}") for i, n in enumerate(four, 13)]
-    desk.plan_path.write_text("\n".join([*lines[:9], *more, *lines[9:]]))
+    responder.plan_path.write_text("\n".join([*lines[:9], *more, *lines[9:]]))
     one, two = ("--without", "m2"), ("--without", "m4")
-    assert digest(desk, *one, *two) == digest(desk, *two, *one, *two)
+    assert digest(responder, *one, *two) == digest(responder, *two, *one, *two)
 
 
-def test_what_no_run_may_leave_out_is_refused_here_too(desk: Desk) -> None:
+def test_what_no_run_may_leave_out_is_refused_here_too(responder: FakeResponder) -> None:
     for words in (("m9",), ("m1", "m2")):
         options = [word for name in words for word in ("--without", name)]
-        golden(desk.type("preview", str(desk.plan_path), *options, code=2).err.splitlines()[0])
+        golden(responder.type("preview", str(responder.plan_path), *options, code=2).err.splitlines()[0])
 
 
-def test_the_checks_ask_only_those_that_take_part(desk: Desk) -> None:
+def test_the_checks_ask_only_those_that_take_part(responder: FakeResponder) -> None:
     asked: list[str] = []
 
     def inspect(
@@ -100,33 +102,33 @@ def test_the_checks_ask_only_those_that_take_part(desk: Desk) -> None:
         asked.extend(t.name for t in there)
         return [Finding("Swap", h, Severity.OK, "off", "") for h in asked]
 
-    everywhere(desk.patch, "runbook.checks.runner.inspect", inspect)
-    lines = desk.type("preview", str(desk.plan_path), "--check", "--without", "m3").out.splitlines()
+    everywhere(responder.patch, "runbook.checks.runner.inspect", inspect)
+    lines = responder.type("preview", str(responder.plan_path), "--check", "--without", "m3").out.splitlines()
     assert asked == ["m1", "m2"]
-    assert next_steps("\n".join(lines)) == [f"runbook run {desk.quoted} --without m3"]
+    assert next_steps("\n".join(lines)) == [f"runbook run {responder.quoted} --without m3"]
 
 
-def test_what_is_in_the_way_is_looked_at_again_without_the_node(desk: Desk) -> None:
-    desk.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
-    again = f"runbook preview --check {desk.quoted} --without m3"
-    typed = desk.type("preview", str(desk.plan_path), "--check", "--without", "m3", code=3)
+def test_what_is_in_the_way_is_looked_at_again_without_the_node(responder: FakeResponder) -> None:
+    responder.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
+    again = f"runbook preview --check {responder.quoted} --without m3"
+    typed = responder.type("preview", str(responder.plan_path), "--check", "--without", "m3", code=3)
     assert [line.partition("   # ")[0] for line in typed.next] == [again]
-    typed = desk.type("run", str(desk.plan_path), "--yes", "--without", "m3", code=3)
-    assert typed.next == [again, f"runbook run {desk.quoted} --without m3"]
+    typed = responder.type("run", str(responder.plan_path), "--yes", "--without", "m3", code=3)
+    assert typed.next == [again, f"runbook run {responder.quoted} --without m3"]
 
 
-def test_who_is_to_confirm_types_the_same_again(desk: Desk) -> None:
-    typed = desk.type("run", str(desk.plan_path), "--without", "m3", code=2)
-    again = f"runbook run {desk.quoted} --without m3"
+def test_who_is_to_confirm_types_the_same_again(responder: FakeResponder) -> None:
+    typed = responder.type("run", str(responder.plan_path), "--without", "m3", code=2)
+    again = f"runbook run {responder.quoted} --without m3"
     assert typed.next[0] == f"{again} --yes"
     assert typed.next[1].startswith(f"{again} --approve DIGEST   # ")
 
 
 @pytest.mark.parametrize("command", ["preview", "run"])
-def test_the_node_that_holds_the_snapshot_cannot_be_left_out(desk: Desk, command: str) -> None:
-    plan = desk.plan_path.read_text()
-    desk.plan_path.write_text(plan.replace("file:///s.db", "host://m2/opt/etcd.db"))
+def test_the_node_that_holds_the_snapshot_cannot_be_left_out(responder: FakeResponder, command: str) -> None:
+    plan = responder.plan_path.read_text()
+    responder.plan_path.write_text(plan.replace("file:///s.db", "host://m2/opt/etcd.db"))
     words = ["--yes"] if command == "run" else []
-    done = desk.type(command, str(desk.plan_path), *words, "--without", "m2", code=2)
+    done = responder.type(command, str(responder.plan_path), *words, "--without", "m2", code=2)
     assert "node-holds-snapshot" in done.err
-    assert not list((desk.home / "state").glob("runs/*"))
+    assert not list((responder.home / "state").glob("runs/*"))

@@ -33,8 +33,8 @@ from runbook.view.progress import plain as plain_lines
 from runbook.view.progress.listener import RunStart
 from runbook.view.progress.rows import Mark
 from runbook.view.progress.tracker import Tracker, _describe_failed_command
-from tests.fake.hosts import FakeHosts, Fuse
-from tests.fake.sessions import PROCEDURE, RUN, Life, plan
+from tests.fake.hosts import FakeHosts, FaultInjector
+from tests.fake.sessions import PROCEDURE, RUN, Simulation, plan
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with, steady_golden, unclocked
@@ -49,13 +49,16 @@ def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     everywhere(monkeypatch, "runbook.operate.consent.checking.inspect", lambda *_a, **_k: [])
 
 
-def halted_life() -> Life:
+def halted_life() -> Simulation:
     """A run in which a host fell silent in the outage, while it acted."""
     for at in range(150, 2000, 10):
-        life = Life(plan(3))
-        halted = life.session("forward", Fuse(at, "silent")).startswith("Halted") and replay(life.lines).in_outage
-        if halted and any(line.get("to") == "UNKNOWN" for line in life.lines):
-            return life
+        simulation = Simulation(plan(3))
+        halted = (
+            simulation.session("forward", FaultInjector(at, "silent")).startswith("Halted")
+            and replay(simulation.lines).in_outage
+        )
+        if halted and any(line.get("to") == "UNKNOWN" for line in simulation.lines):
+            return simulation
     raise AssertionError("no run was halted in its outage")
 
 
@@ -84,9 +87,9 @@ def line(event: str, second: int = 0, **more: Any) -> Line:
 
 
 def test_an_undisturbed_run_reads_from_top_to_bottom() -> None:
-    life = Life(plan(3))
-    assert life.session("forward") == "complete"
-    text = plain(life.lines)
+    simulation = Simulation(plan(3))
+    assert simulation.session("forward") == "complete"
+    text = plain(simulation.lines)
     at = 0
     for number, one in enumerate(PROCEDURE.steps, start=1):
         at = text.index(f"[{number:2}/{len(PROCEDURE.steps)}]", at)
@@ -100,9 +103,9 @@ def test_an_undisturbed_run_reads_from_top_to_bottom() -> None:
 
 
 def test_a_halted_run_names_the_host_and_says_so() -> None:
-    life = halted_life()
-    history = replay(life.lines)
-    text = plain(life.lines, error=Halted("halted: m2 is silent", reference="internal-error"))
+    simulation = halted_life()
+    history = replay(simulation.lines)
+    text = plain(simulation.lines, error=Halted("halted: m2 is silent", reference="internal-error"))
     steady_golden(lines_with(text, "UNKNOWN").partition("UNKNOWN")[2], text.splitlines()[-1])
     assert "UNKNOWN" in text
     assert "the connection was lost" in text
@@ -111,10 +114,10 @@ def test_a_halted_run_names_the_host_and_says_so() -> None:
 
 
 def test_a_resume_knows_the_past_and_says_again() -> None:
-    life = halted_life()
-    before = len(life.lines)
-    assert life.session("forward") == "complete"
-    text = plain(life.lines[before:], earlier_lines=life.lines[:before])
+    simulation = halted_life()
+    before = len(simulation.lines)
+    assert simulation.session("forward") == "complete"
+    text = plain(simulation.lines[before:], earlier_lines=simulation.lines[:before])
     assert "again: " in text
     assert "OUTAGE BEGINS" not in text
     assert "OUTAGE ENDS" in text
@@ -122,11 +125,11 @@ def test_a_resume_knows_the_past_and_says_again() -> None:
 
 
 def test_a_rollback_is_told_backwards() -> None:
-    life = Life(plan(3))
-    life.until("StartEtcd")
-    before = len(life.lines)
-    assert life.session("backward") == "rolled-back"
-    text = plain(life.lines[before:], earlier_lines=life.lines[:before])
+    simulation = Simulation(plan(3))
+    simulation.until("StartEtcd")
+    before = len(simulation.lines)
+    assert simulation.session("backward") == "rolled-back"
+    text = plain(simulation.lines[before:], earlier_lines=simulation.lines[:before])
     assert (
         text.index(f"[10/15] undo: {StartEtcd.undo_short}")
         < text.index("[ 9/15] undo: ")
@@ -136,16 +139,16 @@ def test_a_rollback_is_told_backwards() -> None:
 
 
 def test_a_rollback_that_restores_is_told_with_steps_of_its_own() -> None:
-    life = Life(plan(3))
-    life.session("forward")
-    before = len(life.lines)
+    simulation = Simulation(plan(3))
+    simulation.session("forward")
+    before = len(simulation.lines)
     view = io.StringIO()
     shown = plain_lines.PlainView(view, patience=0.0)
-    shown.start(RunStart(life.plan, PROCEDURE, RUN, life.lines[:before]))
-    assert life.session("backward") == "rolled-back"
-    for said in life.lines[before:]:
+    shown.start(RunStart(simulation.plan, PROCEDURE, RUN, simulation.lines[:before]))
+    assert simulation.session("backward") == "rolled-back"
+    for said in simulation.lines[before:]:
         shown(said)
-    shown.stop(None, replay(life.lines))
+    shown.stop(None, replay(simulation.lines))
     text = view.getvalue()
     assert f"[ 3/15] {SnapshotKeptData().name()}" in text
     assert "OUTAGE BEGINS AGAIN" in text
@@ -306,8 +309,13 @@ def test_a_wait_to_begin_says_what_is_lacking() -> None:
 
 def test_the_views_hear_what_hosts_answer() -> None:
     heard: list[tuple[str, str]] = []
-    life = Life(plan(1))
-    hosts = FakeHosts(life.world, [Target(life.plan, RunInputs(RUN), node) for node in life.plan.nodes], 1, Fuse())
+    simulation = Simulation(plan(1))
+    hosts = FakeHosts(
+        simulation.world,
+        [Target(simulation.plan, RunInputs(RUN), node) for node in simulation.plan.nodes],
+        1,
+        FaultInjector(),
+    )
     watched = progress.WatchedHosts(hosts, lambda host, command, result: heard.append((host, str(command.argv[0]))))
     assert watched.ask({"m1": [Command(("ss", "-Hltn"), changes=False)]})["m1"][0].ok
     assert heard == [("m1", "ss")]
@@ -346,11 +354,11 @@ def test_equal_findings_are_one_line_and_a_refusal_is_called_so() -> None:
 
 
 def test_a_rollback_does_not_claim_that_the_old_api_servers_are_ready() -> None:
-    life = Life(plan(3))
-    life.until("StartEtcd")
-    before = len(life.lines)
-    life.session("backward")
-    text = plain(life.lines[before:], earlier_lines=life.lines[:before])
+    simulation = Simulation(plan(3))
+    simulation.until("StartEtcd")
+    before = len(simulation.lines)
+    simulation.session("backward")
+    text = plain(simulation.lines[before:], earlier_lines=simulation.lines[:before])
     assert "OUTAGE ENDS" in text
     assert "THIS RUN'S OUTAGE ENDS" in text
     steady_golden(lines_with(text, "OUTAGE"))
@@ -475,9 +483,9 @@ def test_the_first_checks_wait_for_a_snapshot_that_comes_over(monkeypatch: pytes
 
 
 def test_the_lock_that_is_released_at_the_end_leaves_its_mark_alone() -> None:
-    life = Life(plan(3))
-    life.session("forward")
-    board = Tracker(plan(3), PROCEDURE, life.lines)
+    simulation = Simulation(plan(3))
+    simulation.session("forward")
+    board = Tracker(plan(3), PROCEDURE, simulation.lines)
     assert all(mark is Mark.DONE for row in board.rows.values() for mark in row.marks.values())
     assert not board.running_commands
     assert board.current() is None
@@ -487,34 +495,35 @@ def test_the_lock_that_is_released_at_the_end_leaves_its_mark_alone() -> None:
 @pytest.mark.parametrize("kind", ["engine", "power", "silent"])
 def test_any_journal_can_be_followed(kind: str) -> None:
     for at in range(5, 900, 97):
-        life = Life(plan(3))
-        life.session("forward", Fuse(at, kind))
-        if life.state not in ("complete", "rolled-back"):
-            life.session("backward")
+        simulation = Simulation(plan(3))
+        simulation.session("forward", FaultInjector(at, kind))
+        if simulation.state not in ("complete", "rolled-back"):
+            simulation.session("backward")
         board = Tracker(plan(3), PROCEDURE)
-        for one in life.lines:
+        for one in simulation.lines:
             for sentence in board.take(one):
                 assert sentence.isprintable()
-        assert board.history == replay(life.lines)
+        assert board.history == replay(simulation.lines)
 
 
 # JSON.
 
 
 def test_json_is_one_line_an_event_and_a_result() -> None:
-    life = halted_life()
+    simulation = halted_life()
     out = io.StringIO()
     view = make_listener("json", io.StringIO(), out)
     view.start(RunStart(plan(3), PROCEDURE, RUN))
-    for one in life.lines:
+    for one in simulation.lines:
         view(one)
     view.stop(
-        Halted("it halted", reference="internal-error", facts="a", meaning="b", next=("c", "d")), replay(life.lines)
+        Halted("it halted", reference="internal-error", facts="a", meaning="b", next=("c", "d")),
+        replay(simulation.lines),
     )
     heading, *events = [json.loads(entry) for entry in out.getvalue().splitlines()]
     assert (heading["event"], heading["format"]) == ("format", "runbook/events/v1")
     assert all(e["message"] for e in events)
-    assert [e["event"] for e in events] == ["start", *(one["event"] for one in life.lines), "result"]
+    assert [e["event"] for e in events] == ["start", *(one["event"] for one in simulation.lines), "result"]
     assert all({"at", "event", "run"} <= set(e) and "prev" not in e for e in events)
     assert {"step", "host"} <= set(next(e for e in events if e["event"] == "begin"))
     result = events[-1]
@@ -525,12 +534,12 @@ def test_json_is_one_line_an_event_and_a_result() -> None:
 
 
 def test_json_of_a_run_that_ended_well() -> None:
-    life = Life(plan(1))
-    life.session("forward")
+    simulation = Simulation(plan(1))
+    simulation.session("forward")
     out = io.StringIO()
     view = json_lines.JsonView(out)
     view.start(RunStart(plan(1), PROCEDURE, RUN))
-    view.stop(None, replay(life.lines))
+    view.stop(None, replay(simulation.lines))
     result = json.loads(out.getvalue().splitlines()[-1])
     assert (result["state"], result["exit_code"], result["error"]) == ("complete", 0, None)
 
@@ -562,10 +571,10 @@ def test_the_live_view_is_for_terminals_that_want_it(monkeypatch: pytest.MonkeyP
 
 def test_what_this_machine_no_longer_knows_it_does_not_tell() -> None:
     """Another machine took the run over: whether the control plane is down now, and since when, is known there."""
-    life = Life(plan(3))
-    life.session("forward", Fuse(500))
-    assert replay(life.lines).in_outage
-    for one in life.lines:
+    simulation = Simulation(plan(3))
+    simulation.session("forward", FaultInjector(500))
+    assert replay(simulation.lines).in_outage
+    for one in simulation.lines:
         one["at"] = "2026-04-09T14:00:00.000000Z"
     for refused in (
         line("superseded", 9, adopt="runbook adopt", said="a newer engine"),
@@ -573,9 +582,9 @@ def test_what_this_machine_no_longer_knows_it_does_not_tell() -> None:
     ):
         out = io.StringIO()
         view = plain_lines.PlainView(out, patience=0)
-        view.start(RunStart(life.plan, PROCEDURE, RUN, life.lines))
+        view.start(RunStart(simulation.plan, PROCEDURE, RUN, simulation.lines))
         view(refused)
-        view.stop(Halted("refused", reference="internal-error"), replay([*life.lines, refused]))
+        view.stop(Halted("refused", reference="internal-error"), replay([*simulation.lines, refused]))
         assert "[API down" not in out.getvalue(), "before it is refused nobody knows better either"
         ended = out.getvalue().splitlines()[-1]
         assert " 9 s, " in ended
@@ -583,8 +592,8 @@ def test_what_this_machine_no_longer_knows_it_does_not_tell() -> None:
 
 
 def test_the_head_does_not_date_a_run_by_a_later_command() -> None:
-    life = halted_life()
-    steady_golden(plain([]).splitlines()[0], plain([], earlier_lines=life.lines).splitlines()[0])
+    simulation = halted_life()
+    steady_golden(plain([]).splitlines()[0], plain([], earlier_lines=simulation.lines).splitlines()[0])
 
 
 def test_without_a_plan_only_real_undos_are_reported() -> None:

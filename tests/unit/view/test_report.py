@@ -18,8 +18,8 @@ from runbook.view.preview.never_restored import NEVER_RESTORED
 from runbook.view.report import document as report
 from runbook.view.report.attempts import Attempt, read_activity
 from runbook.view.report.markdown import code, escape, table
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import RUN, Life, after, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import RUN, Simulation, after, plan
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with, steady_golden
@@ -49,10 +49,10 @@ def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     everywhere(monkeypatch, "runbook.operate.consent.checking.inspect", lambda *_a, **_k: [])
 
 
-def life_with_header() -> Life:
-    life = Life(plan(3))
-    life.lines.append(line("run", 0, epoch=0, **HEADER))
-    return life
+def life_with_header() -> Simulation:
+    simulation = Simulation(plan(3))
+    simulation.lines.append(line("run", 0, epoch=0, **HEADER))
+    return simulation
 
 
 def line(event: str, at_second: float, **more: Any) -> Line:
@@ -88,10 +88,10 @@ def rows_of(text: str, title: str) -> list[list[str]]:
 
 
 def test_an_undisturbed_run() -> None:
-    life = life_with_header()
-    assert life.session("forward") == "complete"
-    history = replay(life.lines)
-    text = report.markdown(life.lines, history, life.plan)
+    simulation = life_with_header()
+    assert simulation.session("forward") == "complete"
+    history = replay(simulation.lines)
+    text = report.markdown(simulation.lines, history, simulation.plan)
     assert text.startswith(f"# Restore {RUN}\n\n**complete**")
     for told in ("ops@laptop", "0.2.0", "ab" * 32, "cd" * 32, "ef" * 32, r"INC-4711 \| x", "plans/fake.yaml"):
         assert told in text
@@ -115,18 +115,21 @@ def test_an_undisturbed_run() -> None:
 @pytest.mark.slow
 def test_a_halted_resumed_and_rolled_back_run() -> None:
     for at in range(150, 2000, 40):
-        life = life_with_header()
-        if life.session("forward", Fuse(at, "silent")).startswith("Halted") and replay(life.lines).in_outage:
+        simulation = life_with_header()
+        if (
+            simulation.session("forward", FaultInjector(at, "silent")).startswith("Halted")
+            and replay(simulation.lines).in_outage
+        ):
             break
-    halted = report.markdown(life.lines, replay(life.lines), life.plan)
+    halted = report.markdown(simulation.lines, replay(simulation.lines), simulation.plan)
     assert "**halted** during the outage" in halted
     steady_golden(outage_in(halted), lines_with(halted, "## "))
     assert re.search(r"^\| [\w ]+ \| \w+ \| m\d \| unknown: ", halted, re.MULTILINE)
     assert f"`runbook resume {RUN}`" in halted
     assert "kube-proxy" not in halted, "there is no work by hand yet"
-    life.session("forward")
-    assert life.session("backward") == "rolled-back"
-    document = report.document(life.lines, replay(life.lines), life.plan)
+    simulation.session("forward")
+    assert simulation.session("backward") == "rolled-back"
+    document = report.document(simulation.lines, replay(simulation.lines), simulation.plan)
     assert [e["epoch"] for e in document["engines"]] == [1, 2, 3]
     assert len(document["outages"]) == 2
     assert document["outage_seconds"] == pytest.approx(sum(o["seconds"] for o in document["outages"]), abs=0.01)
@@ -140,13 +143,13 @@ def test_a_halted_resumed_and_rolled_back_run() -> None:
 @pytest.mark.slow
 def test_any_journal_can_be_reported_on(kind: str) -> None:
     for at in range(0, 900, 83):
-        life = life_with_header()
-        life.session("forward", Fuse(at, kind))
-        history = replay(life.lines)
-        for known in (None, life.plan):
-            text = report.markdown(life.lines, history, known)
+        simulation = life_with_header()
+        simulation.session("forward", FaultInjector(at, kind))
+        history = replay(simulation.lines)
+        for known in (None, simulation.plan):
+            text = report.markdown(simulation.lines, history, known)
             assert text.isascii() or all(c.isprintable() or c == "\n" for c in text)
-        open_ = [s for s in report.document(life.lines, history)["steps"] if s["result"] == "not ended"]
+        open_ = [s for s in report.document(simulation.lines, history)["steps"] if s["result"] == "not ended"]
         assert len(open_) == sum(state in ("ACTING", "UNDOING") for state in history.steps.values())
 
 
@@ -374,14 +377,14 @@ def test_nothing_is_read_but_the_journal(monkeypatch: pytest.MonkeyPatch) -> Non
 
 def test_what_remains_after_a_rollback_is_what_is_there() -> None:
     """The staged snapshot is removed with the rest of what was prepared; what was discarded is kept."""
-    life = life_with_header()
-    life.session("forward")
-    kept = report.list_remaining_files(replay(life.lines), life.plan)
+    simulation = life_with_header()
+    simulation.session("forward")
+    kept = report.list_remaining_files(replay(simulation.lines), simulation.plan)
     golden(*kept)
     assert not any("discarded" in what for what in kept)
-    assert life.session("backward") == "rolled-back"
+    assert simulation.session("backward") == "rolled-back"
     run_dir = f"/var/lib/etcd-runbook/{RUN}"
-    _, *others = report.list_remaining_files(replay(life.lines), life.plan)
+    _, *others = report.list_remaining_files(replay(simulation.lines), simulation.plan)
     assert places(others) == [
         [f".{RUN}.old", "/var/lib/etcd"],
         [f".{RUN}.back-1.old", "/var/lib/etcd"],
@@ -390,14 +393,14 @@ def test_what_remains_after_a_rollback_is_what_is_there() -> None:
 
 
 def test_what_remains_after_a_swap_back_is_what_is_there() -> None:
-    life = life_with_header()
-    life.until("StartEtcd")
-    assert life.session("backward") == "rolled-back"
+    simulation = life_with_header()
+    simulation.until("StartEtcd")
+    assert simulation.session("backward") == "rolled-back"
     run_dir = f"/var/lib/etcd-runbook/{RUN}"
-    first, *others = report.list_remaining_files(replay(life.lines), life.plan)
+    first, *others = report.list_remaining_files(replay(simulation.lines), simulation.plan)
     golden(first)
     assert places([first, *others]) == [[run_dir], [f".{RUN}.discarded", "/var/lib/etcd"]]
-    on_m1 = life.world.hosts["m1"]
+    on_m1 = simulation.world.hosts["m1"]
     assert on_m1.read(f"{run_dir}/snapshot.db") is None
     assert on_m1.read(f"{run_dir}/plan.yaml") is not None
     assert on_m1.read(f"{run_dir}/discarded.db") is None, "no client ever wrote to it"
@@ -406,30 +409,37 @@ def test_what_remains_after_a_swap_back_is_what_is_there() -> None:
 @pytest.mark.slow
 def test_nothing_is_said_to_be_discarded_where_nothing_could_be_written() -> None:
     for at in range(150, 2000, 40):
-        life = life_with_header()
-        if life.session("forward", Fuse(at, "silent")).startswith("Halted") and replay(life.lines).in_outage:
+        simulation = life_with_header()
+        if (
+            simulation.session("forward", FaultInjector(at, "silent")).startswith("Halted")
+            and replay(simulation.lines).in_outage
+        ):
             break
-    assert life.session("backward") == "rolled-back"
-    assert not replay(life.lines).may_have_served
-    assert not any("discarded.db" in what for what in report.list_remaining_files(replay(life.lines), life.plan))
+    assert simulation.session("backward") == "rolled-back"
+    assert not replay(simulation.lines).may_have_served
+    assert not any(
+        "discarded.db" in what for what in report.list_remaining_files(replay(simulation.lines), simulation.plan)
+    )
 
 
 def test_of_a_run_that_another_machine_took_over_the_outage_is_told_as_far_as_known() -> None:
-    life = life_with_header()
-    life.session("forward", Fuse(500))
-    assert replay(life.lines).in_outage
-    steady_golden(outage_in(report.markdown(life.lines, replay(life.lines))))
-    lines = [*life.lines, line("superseded", 9, adopt="runbook adopt --host root@m1")]
+    simulation = life_with_header()
+    simulation.session("forward", FaultInjector(500))
+    assert replay(simulation.lines).in_outage
+    steady_golden(outage_in(report.markdown(simulation.lines, replay(simulation.lines))))
+    lines = [*simulation.lines, line("superseded", 9, adopt="runbook adopt --host root@m1")]
     steady_golden(outage_in(report.markdown(lines, replay(lines))))
 
 
 @pytest.mark.parametrize("end", ["complete", "closed"])
 def test_the_report_does_not_name_itself_as_what_to_do_next(end: str) -> None:
-    life = life_with_header()
-    life.session("forward")
+    simulation = life_with_header()
+    simulation.session("forward")
     if end == "closed":
-        life.session("finish")
-    document = report.document(life.lines, replay(life.lines), life.plan)
+        simulation.session("finish")
+    document = report.document(simulation.lines, replay(simulation.lines), simulation.plan)
     assert not [command for command in document["next"] if command.startswith("runbook report")]
     assert bool(document["next"]) == (end == "complete")
-    assert ("## Next" in report.markdown(life.lines, replay(life.lines), life.plan)) == (end == "complete")
+    assert ("## Next" in report.markdown(simulation.lines, replay(simulation.lines), simulation.plan)) == (
+        end == "complete"
+    )

@@ -19,8 +19,8 @@ from runbook.model.run_status import RUN_STATES
 from runbook.model.stakes import Loss
 from runbook.procedures.replay import replay
 from runbook.view.report import chart, document, html
-from tests.examples import examples
 from tests.support import lifelike
+from tests.support.examples import examples
 from tests.support.golden import golden
 from tests.support.report_pages import SOME, skeleton, told
 

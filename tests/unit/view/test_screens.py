@@ -17,9 +17,9 @@ from rich.text import Text
 
 from runbook.view.progress.activity import SAFE
 from runbook.view.progress.live import LiveView
-from tests import screens
 from tests.fake.sessions import RUN
-from tests.patience import patient
+from tests.support import screens
+from tests.support.patience import patient
 
 pytestmark = pytest.mark.slow
 
@@ -30,7 +30,7 @@ IDS = [f"{name}-{width}x{height}" for name, (width, height) in EVERY]
 @pytest.mark.parametrize("name", screens.SCENES)
 def test_the_screens_are_as_recorded(name: str) -> None:
     file = screens.SCREENS / f"{name}.txt"
-    assert screens.page(name) == file.read_text(encoding="utf-8"), "see python -m tests.screens"
+    assert screens.page(name) == file.read_text(encoding="utf-8"), "see python -m tests.support.screens"
 
 
 def test_no_recorded_screen_is_left_over() -> None:

@@ -21,8 +21,8 @@ from runbook.procedures.replay import replay
 from runbook.runs.directory import EngineProcess
 from runbook.runs.journal import Line
 from runbook.view import run_list, status
-from tests.fake.hosts import Fuse
-from tests.fake.sessions import RUN, Life, after, plan
+from tests.fake.hosts import FaultInjector
+from tests.fake.sessions import RUN, Simulation, after, plan
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with, steady_golden
@@ -57,10 +57,10 @@ def worded(name: str, *, undoing: bool = False) -> str:
     return host_facts.fill_in_data_labels(found.undoing_text if undoing else found.doing_text)
 
 
-def begun() -> Life:
-    life = Life(plan(3))
-    life.lines.append(line("run", **HEADER))
-    return life
+def begun() -> Simulation:
+    simulation = Simulation(plan(3))
+    simulation.lines.append(line("run", **HEADER))
+    return simulation
 
 
 def document(lines: list[Line]) -> dict[str, Any]:
@@ -75,11 +75,11 @@ def shown(lines: list[Line], made: dict[str, Any] | None = None) -> str:
 
 
 def test_a_run_that_is_complete() -> None:
-    life = begun()
-    life.session("forward")
-    for number, one in enumerate(life.lines):  # the fake's clock stands still
+    simulation = begun()
+    simulation.session("forward")
+    for number, one in enumerate(simulation.lines):  # the fake's clock stands still
         one["at"] = f"2026-04-09T14:{number // 60:02}:{number % 60:02}.000000Z"
-    made = document(life.lines)
+    made = document(simulation.lines)
     assert (made["run"], made["plan"], made["state"], made["step"]) == (RUN, "fake", "complete", "VerifyCluster")
     assert made["outage_seconds"] > 0
     assert not made["outage_running"]
@@ -92,9 +92,9 @@ def test_a_run_that_is_complete() -> None:
 def test_every_moment_of_every_fate_has_a_status() -> None:
     for kind in ("engine", "silent", "power"):
         for at in range(0, 900, 61):
-            life = begun()
-            life.session("forward", Fuse(at, kind))
-            text = shown(life.lines)
+            simulation = begun()
+            simulation.session("forward", FaultInjector(at, kind))
+            text = shown(simulation.lines)
             assert text.startswith(f"{RUN}: ")
             assert "next" in text
             assert all(c.isprintable() or c == "\n" for c in text)
@@ -102,27 +102,27 @@ def test_every_moment_of_every_fate_has_a_status() -> None:
 
 def test_a_halted_run_says_from_where_and_on_which_host() -> None:
     for at in range(150, 2000, 7):
-        life = begun()
-        life.session("forward", Fuse(at, "silent"))
-        if life.state == "halted" and replay(life.lines).current_step == "StopEtcd":
+        simulation = begun()
+        simulation.session("forward", FaultInjector(at, "silent"))
+        if simulation.state == "halted" and replay(simulation.lines).current_step == "StopEtcd":
             break
-    made = document(life.lines)
+    made = document(simulation.lines)
     assert made["state"] == "halted"
     assert made["halted_from"] == "outage"
     assert made["outage_running"]
     (silent,) = made["silent"]
     golden(made["hosts"][silent].replace(silent, "<HOST>"))
-    text = shown(life.lines, made)
+    text = shown(simulation.lines, made)
     assert "halted during the outage" in text
     assert f"runbook resume {RUN}" in text
     steady_golden(lines_with(text, "outage  "), made["means"].replace(silent, "<HOST>"))
 
 
 def test_a_rolled_back_run() -> None:
-    life = begun()
-    life.session("forward")
-    life.session("backward")
-    made = document(life.lines)
+    simulation = begun()
+    simulation.session("forward")
+    simulation.session("backward")
+    made = document(simulation.lines)
     assert made["state"] == "rolled-back"
     _, *words = host_facts.state_after_step("VerifyCluster", PROCEDURE, Generation(1, OLD_DATA))
     assert {made["hosts"][n] for n in ("m1", "m2", "m3")} == {"; ".join(words)}
@@ -186,9 +186,9 @@ def test_hostile_words_stay_words() -> None:
 
 
 def test_the_table_of_runs() -> None:
-    life = begun()
-    life.session("forward")
-    complete = run_list.build_row(replay(life.lines), is_running=False)
+    simulation = begun()
+    simulation.session("forward")
+    complete = run_list.build_row(replay(simulation.lines), is_running=False)
     broken = run_list.build_unreadable_row("other-1", Halted("journal.jsonl:3: damaged", reference="journal-damaged"))
     closed = run_list.build_row(replay([line("run", **HEADER), line("closed")]), is_running=False)
     rows = run_list.format_runs([complete, broken, closed], UNLIMITED).splitlines()
@@ -241,20 +241,20 @@ def test_what_the_state_says_is_not_said_again_of_each_host() -> None:
 
 
 def test_who_is_at_work_on_it() -> None:
-    life = begun()
-    life.session("forward")
-    history = replay(life.lines)
-    idle = document(life.lines)
+    simulation = begun()
+    simulation.session("forward")
+    history = replay(simulation.lines)
+    idle = document(simulation.lines)
     assert idle["engine"] is None
     work = EngineProcess(4711, "eve@laptop", "2026-04-09T14:02:00.000000Z")
-    busy = status.document(life.lines, history, engine=work)
+    busy = status.document(simulation.lines, history, engine=work)
     assert busy["engine"] == {"pid": 4711, "holder": "eve@laptop", "since": "2026-04-09T14:02:00.000000Z", "silent": {}}
     assert busy["next"] == [f"runbook status {RUN}"], "every other command would be refused"
-    text = shown(life.lines, busy)
+    text = shown(simulation.lines, busy)
     assert re.search(r" 4711 .* eve@laptop .* 2026-04-09 14:02:00 UTC", text.splitlines()[1])
-    assert "running now" in listed(life.lines, is_running=True)
-    nameless = status.document(life.lines, history, engine=EngineProcess())
-    steady_golden(*(shown(life.lines, made).splitlines()[1] for made in (idle, busy, nameless)))
+    assert "running now" in listed(simulation.lines, is_running=True)
+    nameless = status.document(simulation.lines, history, engine=EngineProcess())
+    steady_golden(*(shown(simulation.lines, made).splitlines()[1] for made in (idle, busy, nameless)))
 
 
 @pytest.mark.parametrize("killed_in", range(1, len(PROCEDURE.steps)))
@@ -279,23 +279,25 @@ def test_five_equal_hosts_fit_a_small_screen(monkeypatch: pytest.MonkeyPatch, ki
 
 
 def test_a_host_that_does_not_answer_the_command_is_shown() -> None:
-    life = begun()
-    life.session("forward")
+    simulation = begun()
+    simulation.session("forward")
     since = (datetime.now(UTC) - timedelta(seconds=22)).isoformat()
     engine = EngineProcess(4711, "eve@laptop", since, {"m3": since})
-    text = shown(life.lines, status.document(life.lines, replay(life.lines), engine=engine))
+    text = shown(simulation.lines, status.document(simulation.lines, replay(simulation.lines), engine=engine))
     assert re.search(r"^waiting +m3 .*\(2\d s\)", text, re.MULTILINE)
     steady_golden(lines_with(text, "waiting  "))
-    assert "\nwaiting " not in shown(life.lines, document(life.lines))
+    assert "\nwaiting " not in shown(simulation.lines, document(simulation.lines))
 
 
 def test_other_runs_are_mentioned() -> None:
-    life = begun()
+    simulation = begun()
     made = status.document(
-        life.lines, replay(life.lines), others=[{"run": "b-1", "state": "halted", "display_state": "halted"}]
+        simulation.lines,
+        replay(simulation.lines),
+        others=[{"run": "b-1", "state": "halted", "display_state": "halted"}],
     )
     assert made["others"] == [{"run": "b-1", "state": "halted", "display_state": "halted"}]
-    assert "b-1 (halted): runbook status b-1" in shown(life.lines, made)
+    assert "b-1 (halted): runbook status b-1" in shown(simulation.lines, made)
 
 
 def test_that_all_runs_are_closed_is_said() -> None:
@@ -350,14 +352,16 @@ def test_the_same_of_several_hosts_is_one_sentence() -> None:
 
 
 def test_of_a_run_that_another_machine_took_over_the_clock_stands_still() -> None:
-    life = begun()
-    life.session("forward", Fuse(500))
-    assert replay(life.lines).in_outage
-    for one in life.lines:
+    simulation = begun()
+    simulation.session("forward", FaultInjector(500))
+    assert replay(simulation.lines).in_outage
+    for one in simulation.lines:
         one["at"] = "2026-04-09T14:00:00.000000Z"
-    life.lines.append({**life.lines[-1], "event": "superseded", "adopt": "runbook adopt", "at": "2026-04-09T14:00:09Z"})
-    made = document(life.lines)
+    simulation.lines.append(
+        {**simulation.lines[-1], "event": "superseded", "adopt": "runbook adopt", "at": "2026-04-09T14:00:09Z"}
+    )
+    made = document(simulation.lines)
     assert (made["outage_seconds"], made["superseded"]) == (9.0, True)
-    golden(lines_with(shown(life.lines, made), "outage  "))
-    life.lines.append({**life.lines[-1], "event": "adopted"})
-    assert document(life.lines)["outage_seconds"] > 1_000_000
+    golden(lines_with(shown(simulation.lines, made), "outage  "))
+    simulation.lines.append({**simulation.lines[-1], "event": "adopted"})
+    assert document(simulation.lines)["outage_seconds"] > 1_000_000

@@ -22,7 +22,7 @@ from runbook.view.preview import consent
 from runbook.view.report import aftercare, document, html
 from runbook.view.status_page.content import build_content
 from tests.support.golden import golden
-from tests.support.healthy_cluster import BOUND, PLAN
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS
 from tests.support.journal_lines import HEADER, line, step
 from tests.support.journalled_findings import journalled
 from tests.support.snapshot_file import keyspace, snapshot
@@ -68,7 +68,7 @@ def checked(plan, m1=CLOSED, m2=CLOSED):
     }
     return list(
         WhatIsLost().judge(
-            plan, BOUND, SurveyAnswers({}, {KEY_LISTING.field: listings}, read_snapshot_content(plan, BOUND))
+            plan, RUN_INPUTS, SurveyAnswers({}, {KEY_LISTING.field: listings}, read_snapshot_content(plan, RUN_INPUTS))
         )
     )
 
@@ -143,7 +143,7 @@ def test_a_newer_copy_is_named_on_every_screen(plan, member, final):
     place = "host://m2/<b>$(id).db"
     plan = replace(plan, newer_copies=(NewerCopy(place, 77, "2026-04-09T15:00:00Z"), NewerCopy(plan.snapshot.source)))
     found = checked(plan, member)
-    assert place in "".join(consent.render(plan, BOUND, found, screen=Screen(80, 24)).splitlines()[-12:])
+    assert place in "".join(consent.render(plan, RUN_INPUTS, found, screen=Screen(80, 24)).splitlines()[-12:])
     history = run(found, final)
     report = document.gather_contents(history.lines, history)
     assert [one["source"] for one in report["lost"].document()["newer_copies"]] == [place]

@@ -15,10 +15,10 @@ import pytest
 from runbook.base.waits import WAITS
 from runbook.model.finding import Finding
 from runbook.view.progress import waiting
-from tests.fake.desk import Desk
-from tests.patience import patient
+from tests.fake.responder import FakeResponder
 from tests.support.patching import everywhere
-from tests.waits import set_waits
+from tests.support.patience import patient
+from tests.support.waits import set_waits
 
 
 class Terminal(io.StringIO):
@@ -98,7 +98,7 @@ def test_a_stream_that_is_gone_stops_nothing(quick: pytest.MonkeyPatch) -> None:
 def test_a_preview_with_checks_says_it_on_standard_error_alone(
     quick: pytest.MonkeyPatch, tmp_path: Path, output: str
 ) -> None:
-    desk, looks = Desk(tmp_path, quick), threading.Semaphore(0)
+    responder, looks = FakeResponder(tmp_path, quick), threading.Semaphore(0)
     everywhere(quick, "runbook.stores.copying.progress.describe_current", lambda: looks.release() or LINE)
 
     def slowly(*_: object, tell: Callable[[str], None]) -> list[Finding]:
@@ -107,7 +107,7 @@ def test_a_preview_with_checks_says_it_on_standard_error_alone(
         return []
 
     everywhere(quick, "runbook.checks.runner.inspect", slowly)
-    typed = desk.type("preview", str(desk.plan_path), "--check", "--output", output)
+    typed = responder.type("preview", str(responder.plan_path), "--check", "--output", output)
     assert LINE in typed.err.splitlines()
     assert "asking" not in typed.err, "a stage is shown only while nothing else is"
     assert "asking" not in typed.out.partition("SCRIPTS")[0].partition('"scripts"')[0]

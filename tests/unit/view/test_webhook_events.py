@@ -11,7 +11,7 @@ import pytest
 from runbook.model.step import Effect
 from runbook.runs.journal import Line
 from runbook.view.notify.events import FORMAT, EventDetector, Notification
-from tests.fake.sessions import PROCEDURE, Life, plan
+from tests.fake.sessions import PROCEDURE, Simulation, plan
 from tests.fake.sweep import no_checks
 
 AT = "2026-04-09T14:00:{:02}.000000Z"
@@ -30,11 +30,11 @@ def names(lines: Sequence[Line], earlier_lines: Sequence[Line] = ()) -> list[str
 def there_and_back() -> tuple[Line, ...]:
     """The journal of a restore, of a rollback that restores, and of the return to the restored data."""
     no_checks()
-    life = Life(plan())
-    assert life.session("forward") == "complete"
-    assert life.session("backward") == "rolled-back"
-    assert life.session("restored") == "complete"
-    return tuple(life.lines)
+    simulation = Simulation(plan())
+    assert simulation.session("forward") == "complete"
+    assert simulation.session("backward") == "rolled-back"
+    assert simulation.session("restored") == "complete"
+    return tuple(simulation.lines)
 
 
 ALL = ["outage", "complete", "outage", "rolled-back", "outage", "complete"]
@@ -54,10 +54,10 @@ def test_an_engine_that_is_killed_anywhere_repeats_and_loses_none() -> None:
 
 def test_a_rollback_in_the_middle_of_the_outage() -> None:
     no_checks()
-    life = Life(plan())
-    life.until("SwapData")
-    assert life.session("backward") == "rolled-back"
-    assert names(life.lines) == ["outage", "rolled-back"]
+    simulation = Simulation(plan())
+    simulation.until("SwapData")
+    assert simulation.session("backward") == "rolled-back"
+    assert names(simulation.lines) == ["outage", "rolled-back"]
 
 
 def state(source: str, to: str, second: int = 0, **more: str) -> Line:

@@ -16,8 +16,8 @@ from runbook.model.webhook import Fault, SecretFrom, Webhook
 from runbook.view.notify import notifier, posting
 from runbook.view.notify.events import Notification
 from runbook.view.notify.posting import PostResult, post
+from tests.support.waits import set_waits
 from tests.support.webhook_server import SECRET, Hook, accepting, dripping, endless, refusing, serving, silent
-from tests.waits import set_waits
 
 BODY = b'{"event": "complete"}'
 Serve = Callable[[Callable[[BaseHTTPRequestHandler], None]], Hook]

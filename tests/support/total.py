@@ -1,7 +1,7 @@
 """The sum of several sessions of pytest in one plain last line: N passed, N failed, N skipped.
 
-``python -m tests.total DIRECTORY``: of all result files (``--junitxml``) there. Exits with 1 where a test failed, or
-where none ran at all.
+``python -m tests.support.total DIRECTORY`` adds up all result files (``--junitxml``) there.
+It exits with 1 if a test failed, or if no test ran.
 """
 
 from __future__ import annotations

@@ -8,6 +8,6 @@ from runbook.base.waits import WAITS
 
 
 def set_waits(patch: pytest.MonkeyPatch, **seconds: float) -> None:
-    """Until the test ends: in this process, and in the commands of ``tests.launcher``, as of a ``Workstation``."""
+    """Change the waits until the test ends, in this process and in each command that ``launcher`` starts."""
     for name, value in seconds.items():
         patch.setattr(WAITS, name, value)

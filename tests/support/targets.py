@@ -88,7 +88,7 @@ ON_EVERY_SERIES: Named = {
 SKIPS = ("no file system can be mounted here", "no immutable files on this file system", "something traces already")
 """A test that is skipped for another reason fails where all tests must run."""
 
-_HOME = Path(__file__).parent
+_HOME = Path(__file__).parents[1]
 
 
 def can_boot_labs() -> bool:
@@ -167,7 +167,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     whole = not files and [Path(arg).resolve() for arg in config.args] == [_HOME]
     for table in (LABS, COSTLY, SAMPLED, ON_EVERY_SERIES) if whole else ():
         if gone := unknown_names(table, collected):
-            raise pytest.UsageError(f"tests/targets.py names tests that do not exist: {'; '.join(gone)}")
+            raise pytest.UsageError(f"tests/support/targets.py names tests that do not exist: {'; '.join(gone)}")
     chosen = {item for item in items if target_of(item) == target}
     config.hook.pytest_deselected(items=[item for item in items if item not in chosen])
     items[:] = [item for item in items if item in chosen]
@@ -204,7 +204,7 @@ def _all_must_run(target: str | None) -> bool:
 def _without_skip(report, config: pytest.Config):
     if report.skipped and _all_must_run(config.getoption("target")) and not is_excused(report):
         reason = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
-        report.outcome, report.longrepr = "failed", f"{reason}, and tests/targets.py does not allow this skip"
+        report.outcome, report.longrepr = "failed", f"{reason}, and tests/support/targets.py does not allow this skip"
     return report
 
 

@@ -34,7 +34,7 @@ RUN = "/var/lib/etcd-runbook"
 
 
 @dataclass
-class RealDesk(Keeper):
+class RealResponder(Keeper):
     """`figures` are the seconds that the table shows.
 
     Of the last outage, `seen` is the revision that clients had seen before it, and `over` when it ended.

@@ -20,7 +20,7 @@ from runbook.model.transport import Claim, RunHosts
 from runbook.operate.snapshots import approved_data
 from runbook.planfile import load as planfile
 from runbook.runs.directory import Run, all_runs
-from tests.fake.hosts import FakeHosts, Fuse
+from tests.fake.hosts import FakeHosts, FaultInjector
 from tests.fake.sessions import SHA256
 from tests.fake.world import World
 from tests.support.errors import next_steps
@@ -42,7 +42,7 @@ spec:
 
 
 @dataclass
-class Typed:
+class CommandOutput:
     """What a command printed, and its exit code."""
 
     code: int
@@ -56,12 +56,12 @@ class Typed:
 
 
 @dataclass
-class Desk:
+class FakeResponder:
     """A responder with a plan. ``findings`` is what the checks find, by their group; nothing at first."""
 
     home: Path
     patch: pytest.MonkeyPatch
-    fuse: Fuse = field(default_factory=Fuse)
+    injector: FaultInjector = field(default_factory=FaultInjector)
     findings: dict[str, list[Finding]] = field(default_factory=lambda: {"preflight": [], "verify": [], "return": []})
     silent: set[str] = field(default_factory=set)
 
@@ -116,15 +116,15 @@ class Desk:
 
         def connect(inputs: RunInputs) -> RunHosts:
             targets = [Target(plan, inputs, host) for host in (*plan.nodes, *plan.workers)]
-            return FakeHosts(self.world, targets, claim.epoch, self.fuse)
+            return FakeHosts(self.world, targets, claim.epoch, self.injector)
 
         return connect
 
-    def type(self, *words: str, code: int | None = 0) -> Typed:
+    def type(self, *words: str, code: int | None = 0) -> CommandOutput:
         """Type a command; fails where its exit code is another one."""
         self.patch.setattr("sys.argv", ["runbook", *words])
         done = CliRunner().invoke(cli, list(words), prog_name="runbook")
-        typed = Typed(done.exit_code, done.stdout, done.stderr)
+        typed = CommandOutput(done.exit_code, done.stdout, done.stderr)
         check_events(words, typed.out)
         assert code is None or typed.code == code, f"{words}: exit {typed.code}\n{typed.out}\n{typed.err}"
         return typed
@@ -134,7 +134,7 @@ class Desk:
         self.type("run", str(self.plan_path), "--yes", *options, code=code)
         return all_runs()[0]
 
-    def results(self, typed: Typed) -> list[dict[str, Any]]:
+    def results(self, typed: CommandOutput) -> list[dict[str, Any]]:
         """The result lines of a command that printed JSON."""
         lines = [json.loads(line) for line in typed.out.splitlines()]
         return [line for line in lines if line.get("event") == "result"]

@@ -1,4 +1,4 @@
-"""The live view as terminals of several sizes show it: ``python -m tests.screens`` records all screens again.
+"""The live view as terminals of several sizes show it: ``python -m tests.support.screens`` records all screens again.
 
 A scene is a part of the journal of a run on the fake hosts. The real view draws it into an emulated terminal, with a
 clock that stands still. ``tests/unit/view/test_screens.py`` compares the screens with the files in
@@ -29,9 +29,9 @@ from runbook.view.progress import activity
 from runbook.view.progress import live as live_view
 from runbook.view.progress.listener import RunStart
 from runbook.view.progress.live import LiveView
-from tests.fake.sessions import PROCEDURE, RUN, Life, plan
+from tests.fake.sessions import PROCEDURE, RUN, Simulation, plan
 
-SCREENS = Path(__file__).parent / "unit/view/screens"
+SCREENS = Path(__file__).parents[1] / "unit/view/screens"
 SIZES = ((60, 20), (80, 24), (100, 14), (120, 40))
 """Columns and lines: a narrow window, the default, a split pane, a large window."""
 START = datetime.fromisoformat("2026-04-09T14:00:00+00:00")
@@ -132,10 +132,10 @@ def timed(lines: Sequence[Line]) -> list[Line]:
 @NO_CHECKS
 def whole() -> tuple[Line, ...]:
     """The journal of an undisturbed run."""
-    life = Life(plan(3))
-    if life.session("forward") != "complete":
-        raise AssertionError(life.error)
-    return tuple(life.lines)
+    simulation = Simulation(plan(3))
+    if simulation.session("forward") != "complete":
+        raise AssertionError(simulation.error)
+    return tuple(simulation.lines)
 
 
 def until(lines: Sequence[Line], step: str, to: str) -> list[Line]:
@@ -201,37 +201,37 @@ def unreachable() -> Scene:
 @NO_CHECKS
 def undoing() -> Scene:
     """A run that was halted in the outage is rolled back."""
-    life = Life(plan(3))
-    life.until("StartEtcd")
-    before = len(life.lines)
-    if life.session("backward") != "rolled-back":
-        raise AssertionError(life.error)
-    lines = events(until(life.lines, "StartEtcd", "UNDOING"), *begins("StartEtcd", 1, "undo"))
+    simulation = Simulation(plan(3))
+    simulation.until("StartEtcd")
+    before = len(simulation.lines)
+    if simulation.session("backward") != "rolled-back":
+        raise AssertionError(simulation.error)
+    lines = events(until(simulation.lines, "StartEtcd", "UNDOING"), *begins("StartEtcd", 1, "undo"))
     return Scene(lines[before:], lines[:before], later=3)
 
 
 @NO_CHECKS
 def going_back() -> Scene:
     """A complete run is rolled back: the old data is being prepared, and the API still serves."""
-    life = Life(plan(3))
-    life.session("forward")
-    before = len(life.lines)
-    if life.session("backward") != "rolled-back":
-        raise AssertionError(life.error)
-    back = until(life.lines[before:], "SnapshotKeptData", "ACTING")
-    lines = events([*life.lines[:before], *back], *begins("SnapshotKeptData", 0))
+    simulation = Simulation(plan(3))
+    simulation.session("forward")
+    before = len(simulation.lines)
+    if simulation.session("backward") != "rolled-back":
+        raise AssertionError(simulation.error)
+    back = until(simulation.lines[before:], "SnapshotKeptData", "ACTING")
+    lines = events([*simulation.lines[:before], *back], *begins("SnapshotKeptData", 0))
     return Scene(lines[before:], lines[:before], later=3)
 
 
 @NO_CHECKS
 def catching_up() -> Scene:
     """An absent host is back, and has its pending steps done."""
-    life = Life(plan(3))
-    life.session("forward", silent=["m3"], without=["m3"])
-    before = len(life.lines)
-    if life.session("forward") != "complete":
-        raise AssertionError(life.error)
-    lines = timed([*life.lines[:before], *until(life.lines[before:], "SwapData", "ACTING")])
+    simulation = Simulation(plan(3))
+    simulation.session("forward", silent=["m3"], without=["m3"])
+    before = len(simulation.lines)
+    if simulation.session("forward") != "complete":
+        raise AssertionError(simulation.error)
+    lines = timed([*simulation.lines[:before], *until(simulation.lines[before:], "SwapData", "ACTING")])
     return Scene(lines[before:], lines[:before], later=2)
 
 

@@ -40,7 +40,7 @@ class Disk:
         pass
 
 
-class Desk:
+class InitResponder:
     """A responder: machines that answer, files, and what was asked."""
 
     def __init__(self, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -79,5 +79,5 @@ class Desk:
 
 
 @pytest.fixture
-def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    return Desk(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> InitResponder:
+    return InitResponder(tmp_path, monkeypatch)
