@@ -15,9 +15,9 @@ from runbook.base.text import printable
 from runbook.model.step import Result
 
 FUNCTIONS = load(__file__, "mounts")
-ABOVE_OR_BELOW_SCRIPT = Script("mounts.AROUND", f'{FUNCTIONS}unmounted_around "$@"\n')
+ABOVE_OR_BELOW_SCRIPT = Script("mounts.AROUND", FUNCTIONS + load(__file__, "unmounted_around"))
 """Names the disks that would hold one of the directories in its arguments, or a folder in one."""
-ABOVE_SCRIPT = Script("mounts.ABOVE", f'{FUNCTIONS}mounts=$(configured_for_backups)\nunmounted_above "$1" follow\n')
+ABOVE_SCRIPT = Script("mounts.ABOVE", FUNCTIONS + load(__file__, "unmounted_above"))
 """Names only the disks that would hold the directory in its argument. It follows a bind mount to its source."""
 TIMEOUT = 5.0
 """Timeout for both. Another mount that hangs must stop neither a restore nor a backup."""

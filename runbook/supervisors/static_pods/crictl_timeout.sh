@@ -1,5 +1,7 @@
-# Gives every call of crictl the time limit in CRICTL_SECONDS, if that is set. crictl's own default of two seconds is
-# too short for an overloaded host. A longer limit in /etc/crictl.yaml is kept, because the flag would override it.
+# Defines `crictl`, which gives every call of that program the time limit in CRICTL_SECONDS, if that is set.
+#
+# crictl's own default of two seconds is too short for an overloaded host. A longer limit in /etc/crictl.yaml is kept,
+# because the flag would override it.
 
 if [ -n "${CRICTL_SECONDS-}" ] && command -v crictl > /dev/null; then
   if [ -r /etc/crictl.yaml ]; then

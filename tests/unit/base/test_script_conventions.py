@@ -11,11 +11,7 @@ from runbook.base.shell import HIDDEN_DIRECTORIES
 from runbook.model.hidden_directories import HiddenDirectory
 
 PACKAGE = Path(runbook.__file__).parent
-TEXTS = {
-    path.relative_to(PACKAGE).as_posix(): path.read_text()
-    for path in sorted(PACKAGE.rglob("*.sh"))
-    if "static_pods/scripts" not in str(path)
-}
+TEXTS = {path.relative_to(PACKAGE).as_posix(): path.read_text() for path in sorted(PACKAGE.rglob("*.sh"))}
 
 
 def first_paragraph(text):

@@ -19,7 +19,7 @@ TAKE_BACK_SCRIPT = load(__file__, "take_back")
 
 CONFIGURE_KUBELET = _script("CONFIGURE_KUBELET")
 HAS_FILES = _script("HAS_FILES", FUNCTIONS)
-IS_BLANK_SCRIPT = Script("repair.IS_BLANK", f"{FUNCTIONS}is_blank\n")
+IS_BLANK_SCRIPT = _script("IS_BLANK", FUNCTIONS)
 ISSUE_FILES = _script("ISSUE_FILES", FUNCTIONS + TAKE_BACK_SCRIPT)
 MARK_NODE = _script("MARK_NODE")
 REGISTER_SCRIPT = Script("repair.REGISTER", MARK_NODE + load(__file__, "finalize_kubelet"))

@@ -1,3 +1,5 @@
+# Replaces the saved copy of a manifest with the changed file that is in place, and keeps the former copy.
+#
 # Arguments: manifest directory, saved copies, SHA-256 of the checked file, file. The former copy is kept next to it,
 # with a number.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`

@@ -1,6 +1,7 @@
+# Waits until the kubelet has stopped the given static pods, and fails as soon as it is clear that it will not.
+#
 # Arguments: run's directory, time limit in seconds, the output of ``park.sh``, then ``NAME``, ``NAME/PORT`` or
-# ``NAME/ADDRESS:PORT``. Waits until the kubelet has stopped these pods, and prints the components that had a manifest or
-# a pod. Fails as soon as it is clear that the kubelet does not stop them.
+# ``NAME/ADDRESS:PORT``. It prints the components that had a manifest or a pod.
 #
 # - A pod is gone if it has no ready sandbox and no running container. A missing container is not enough: in a crash
 #   loop none runs for minutes, and a kubelet that has not yet noticed the missing manifest starts the next one, on

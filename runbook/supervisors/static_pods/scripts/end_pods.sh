@@ -1,5 +1,6 @@
-# Arguments: run's directory, time limit in seconds, components whose manifests are gone. Ends their pods for good,
-# without the kubelet's help.
+# Restarts the kubelet, and ends the given static pods through the container runtime.
+#
+# Arguments: run's directory, time limit in seconds, components whose manifests are gone.
 #
 # A kubelet knows static pods only from its directory, and keeps them only in memory (pkg/kubelet/config/file.go). It
 # never runs a mirror pod, or a pod that it merely finds in the runtime (HandlePodAdditions, syncLoopIteration). So a new

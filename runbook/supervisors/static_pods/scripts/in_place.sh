@@ -1,3 +1,5 @@
+# Checks that each manifest is in place, and is identical to its saved copy.
+#
 # Arguments: manifest directory, saved copies, files. Read-only. On a fenced host, a manifest's place is behind the fence.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 

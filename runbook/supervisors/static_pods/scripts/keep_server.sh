@@ -1,3 +1,5 @@
+# Keeps a copy of the etcd server in the run's directory, because a rollback needs one to read the old data.
+#
 # Arguments: destination, the plan's etcd or "", series ("3.5") or "" for any. Copies the first suitable server: from
 # the plan, the running etcd, its image, or PATH. Each is started once, for its version. While a run prepares, only the
 # plan's etcd will do, if it names one; once a series is known, another server is better than none. The version is saved

@@ -1,3 +1,5 @@
+# Prints how a component's newest container ended, and the end of its log.
+#
 # Arguments: component, directory of saved logs. Read-only. Prints how the newest exited container ended (crictl lists
 # it first), and the end of its log; then the end of the log that was saved when this run last stopped the component.
 # shellcheck disable=SC2012 # find cannot sort by time, and the names are runbook's own

@@ -1,3 +1,5 @@
+# Checks that each manifest is in place, and is identical to its saved copy if there still is one.
+#
 # Arguments: manifest directory, saved copies, files. Read-only. After a rollback most saved copies are gone: then it is
 # enough that the file exists.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`

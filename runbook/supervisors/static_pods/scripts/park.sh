@@ -1,5 +1,7 @@
-# Arguments: manifest directory, saved copies, boot ID or "", components. Removes their manifests, but only if the saved,
-# durable copy of each is identical. Prints the components that had one. ``stop.sh`` explains the markers of a boot.
+# Removes the given components' manifests from the kubelet's directory, but only if the saved copy of each is identical.
+#
+# Arguments: manifest directory, saved copies, boot ID or "", components. Prints the components that had one.
+# ``stop.sh`` explains the markers of a boot.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu

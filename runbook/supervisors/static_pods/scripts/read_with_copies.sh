@@ -1,3 +1,5 @@
+# Prints each manifest that is in place, together with its saved copy.
+#
 # Arguments: manifest directory, saved copies, files. Read-only. Prints each file's name, then the file in place and the
 # saved copy: ``=`` and the content in base64, or ``-`` if it is missing. The name of the file in place comes last.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`

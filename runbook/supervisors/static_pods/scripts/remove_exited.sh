@@ -1,5 +1,7 @@
-# Arguments: components. Removes their exited containers: after a crash loop, the kubelet would wait up to five minutes
-# after the last exit before it starts a container of the same manifest again.
+# Removes the exited containers of the given components, so that the kubelet starts them again without delay.
+#
+# After a crash loop, the kubelet would wait up to five minutes after the last exit before it starts a container of the
+# same manifest again.
 
 set -eu
 for name in "$@"; do

@@ -1,4 +1,4 @@
-# Arguments: a component whose manifest was edited. Restarts a running kubelet, unless the component runs.
+# Restarts a running kubelet if a component whose manifest was edited does not run.
 #
 # A kubelet that has reached no API server since its start deletes no pod (``sourcesReady``). The edited pod then waits
 # for the failing one of the same name, which a new kubelet does not know.

@@ -1,4 +1,4 @@
-# Read-only. Prints the container runtime's list, and the host's uptime in seconds.
+# Prints the containers in kube-system, and the host's uptime in seconds.
 
 set -u
 crictl ps -a -o json --label io.kubernetes.pod.namespace=kube-system || exit 3

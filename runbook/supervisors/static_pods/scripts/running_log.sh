@@ -1,4 +1,4 @@
-# Arguments: a component, and a number of lines. Read-only. Prints the end of its running container's log.
+# Prints the end of the log of a component's running container.
 
 set -u
 id=$(crictl ps -q --label io.kubernetes.pod.namespace=kube-system --label "io.kubernetes.container.name=$1" | head -n 1)

@@ -1,3 +1,5 @@
+# Saves a durable copy of each manifest in the run's directory.
+#
 # Arguments: manifest directory, saved copies, files. Of a symbolic link, saves the content, and the link itself as
 # ``.FILE.link``. Among the copies, ``.FILE.fenced`` marks a manifest that a fence has hidden.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`

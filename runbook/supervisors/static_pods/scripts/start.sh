@@ -1,3 +1,5 @@
+# Starts static pods, by putting their saved manifests back into the kubelet's directory.
+#
 # Arguments: manifest directory, saved copies, run, component that must not be in place or "", `lift` or "",
 # components. The kubelet ignores dot-files, so it never reads a partial manifest. A symbolic link returns as a link if
 # its target still has the saved content. A new file gets its directory's SELinux label; `cp -a` would bring the copy's.

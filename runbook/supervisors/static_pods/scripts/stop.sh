@@ -1,3 +1,5 @@
+# Stops static pods by removing their manifests, and makes sure that the kubelet cannot start them again.
+#
 # Arguments: the texts of ``keep_logs.sh``, ``park.sh``, ``await_stopped.sh``, ``end_pods.sh`` and ``remove_exited.sh``,
 # manifest directory, saved copies, time limit, then the components as ``await_stopped.sh`` takes them.
 #

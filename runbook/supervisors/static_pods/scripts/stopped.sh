@@ -1,5 +1,7 @@
-# Arguments: manifest directory, saved copies, components. Read-only. If the manifests are parked, prints the runtime's
-# lists of containers and pods.
+# Checks that the given components' manifests are removed, and prints the containers and pods that the runtime still
+# has.
+#
+# Arguments: manifest directory, saved copies, components. Read-only.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -u

@@ -1,3 +1,5 @@
+# Prints each manifest that was changed or renamed since this run saved it.
+#
 # Arguments: manifest directory, saved copies, files. Read-only.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 

@@ -1,5 +1,6 @@
-# Arguments: a directory of manifests, etcd's data directory, components. Read-only. Prints `NAME PID` for each process
-# of theirs that is in none of the running containers that the runtime lists.
+# Prints each process of the control plane that runs outside the containers that the runtime lists.
+#
+# Arguments: a directory of manifests, etcd's data directory, components. Read-only. Each line is `NAME PID`.
 #
 # A host may have other programs of the same name. Our etcd has our database open. The others are in the host's network,
 # and their manifest has their port and credentials. A controller's address is often edited, so only the API server's counts.

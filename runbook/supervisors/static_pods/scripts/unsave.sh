@@ -1,4 +1,6 @@
-# Arguments: manifest directory, saved copies, files. A saved copy is removed only if the manifest itself is in place.
+# Removes the saved copy of each manifest, but only if the manifest itself is in place.
+#
+# Arguments: manifest directory, saved copies, files.
 # shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu

@@ -1,0 +1,5 @@
+# Prints the disks that are not mounted and would hold the given directory.
+
+directory=$1
+mounts=$(configured_for_backups)
+unmounted_above "$directory" follow

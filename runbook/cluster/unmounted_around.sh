@@ -1,0 +1,3 @@
+# Prints the disks that are not mounted and would hold one of the given directories, or a folder in it.
+
+unmounted_around "$@"

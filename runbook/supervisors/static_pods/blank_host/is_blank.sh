@@ -1,0 +1,3 @@
+# Succeeds if the host has none of kubeadm's files.
+
+is_blank
