@@ -255,7 +255,9 @@ def _validate_document(
     faults += destinations.split_destinations(tree)
     point_in_time.make_times_absolute(tree, started=started)
     values, schema_faults = check_against_schema(tree, kind)
-    faults += schema_faults
+    # Where a list has lost all its dashes, the schema's error says so, and its duplicate keys are no further error.
+    misshapen = {fault.where for fault in schema_faults if fault.where}
+    faults = [fault for fault in faults if fault.where[:-1] not in misshapen] + schema_faults
     view = PlanView(values, [fault.where for fault in faults if fault.where])
     rules_by_kind = {
         REPAIR: (repair.errors, repair.warnings),

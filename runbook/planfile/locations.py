@@ -13,7 +13,7 @@ from runbook.model.network_address import parse_ip_address
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.snapshot_url import SCHEMES, is_store_reference, parse_reference
 from runbook.planfile.characters import check_member, check_user, describe_bad_character
-from runbook.planfile.placeholders import describe_misread_source
+from runbook.planfile.placeholders import describe_misread_source, describe_slip_in_options
 
 _ADVICE_BY_FOREIGN_SCHEME = {
     "gcs": "write gs://",
@@ -145,7 +145,16 @@ def check_snapshot_url(text: str) -> str | None:
     if not fault:
         return None
     # In a URL, the options have messages of their own.
-    return describe_misread_source(text.partition("?")[0]) or fault
+    return describe_misread_source(text.partition("?")[0]) or describe_slip_in_options(text) or fault
+
+
+def check_options_of_path(text: str) -> str | None:
+    """Check what looks like options after a local path. That path is valid anyway, because a name may have a ?."""
+    location, _, query = text.partition("?")
+    if "://" in location or not re.fullmatch(r"[A-Za-z]+([=&].*)?", query):
+        return None
+    fault = _check_source(f"file:///directory?{query}")
+    return fault.removesuffix("; write a ? in a file name as %3F") if fault else None
 
 
 def _check_source(text: str) -> str | None:

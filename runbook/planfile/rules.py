@@ -5,6 +5,7 @@ A check skips values that already have an error. So each mistake is reported onc
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Collection, Iterable, Iterator
 from itertools import combinations, product
@@ -20,7 +21,7 @@ from runbook.model.services import SYSTEMD
 from runbook.model.snapshot_url import OBJECT_STORE_SCHEMES, is_store_reference
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.model.webhook import SECRET_KEYS
-from runbook.planfile.locations import parse_endpoint
+from runbook.planfile.locations import check_options_of_path, parse_endpoint
 from runbook.planfile.placeholders import describe_misread_source
 from runbook.planfile.problems import KeyPath, format_key_path, quote_value
 from runbook.planfile.schema import resolve_ref, schema
@@ -247,8 +248,8 @@ CLIENT_PORT_ADVICE = (
     "2379 is the port for clients, and peers usually have 2380; if your peers do use 2379, set clientURLs"
 )
 LOOPBACK_ADVICE = (
-    "a loopback address reaches only the host itself; use the host's own address, and advertise it in the host's "
-    "etcd.yaml (--advertise-client-urls, --initial-advertise-peer-urls)"
+    "a loopback address reaches only the host itself; use the host's own address, and advertise it in etcd's "
+    "settings on that host (--advertise-client-urls, --initial-advertise-peer-urls)"
 )
 
 
@@ -513,6 +514,7 @@ def warnings(plan: PlanView) -> Iterator[PathAndMessage]:
     """Yield warnings about settings that are allowed but rarely intended."""
     yield from _warn_nodes(plan)
     yield from _warn_restore(plan)
+    yield from _warn_of_timed_pauses(plan)
     yield from warn_sudo(plan)
     where: KeyPath = (*SPEC, "timeouts", "stop")
     text = plan.get(where, "120s")
@@ -521,6 +523,25 @@ def warnings(plan: PlanView) -> Iterator[PathAndMessage]:
             where,
             f"{text} is shorter than the {POD_GRACE_SECONDS:g} s that the kubelet gives a pod to stop; "
             "use a longer time",
+        )
+
+
+def _warn_of_timed_pauses(plan: PlanView) -> Iterator[PathAndMessage]:
+    """Warn about a pause whose message is a duration or a number, because its author expects it to end by itself."""
+    for entry in plan.entries(STEPS):
+        pause = plan.get((*entry, "pause"), "")
+        if not pause:
+            continue
+        text = pause.strip()
+        try:
+            seconds = math.ceil(parse_duration(f"{text}s" if text[-1:].isdecimal() else text))
+        except ValueError:
+            continue
+        yield (
+            (*entry, "pause"),
+            f"{quote_value(pause)} looks like a duration, but it is only the message of a pause that lasts until "
+            f"somebody types `runbook resume`; to wait, replace pause with `run: sleep {seconds}` and "
+            f"`timeout: {seconds + 60}s`",
         )
 
 
@@ -533,7 +554,7 @@ def warn_placeholders(plan: PlanView) -> Iterator[PathAndMessage]:
     undeletes = [entry for entry in plan.entries(REPAIRS) if plan.is_set((*entry, "undelete"))]
     for entry in ((*SPEC, "snapshot"), *undeletes):
         source = plan.get((*entry, "from"))
-        if source and (misreading := describe_misread_source(source, nodes)):
+        if source and (misreading := describe_misread_source(source, nodes) or check_options_of_path(source)):
             yield (*entry, "from"), f"{quote_value(source)} {misreading}"
 
 

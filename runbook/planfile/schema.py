@@ -47,6 +47,10 @@ _OTHER_WORDS = {
     "within": ("timeout",),
     "timeout": ("within",),
     "steps": ("hooks",),
+    "nodes": ("hosts", "members", "servers", "masters", "controlPlanes"),
+    "host": ("address", "ip", "hostname"),
+    "from": ("url", "source", "path", "file"),
+    "snapshot": ("backup", "source"),
     "before-outage": ("before-restore",),
     "before-controllers": ("after-outage", "after-restore"),
     "halt": ("fail", "stop", "abort"),
@@ -158,7 +162,7 @@ def _convert_error(error: ValidationError, where: KeyPath, tree: Tree, kind: str
         for key in value:
             if key not in part["properties"]:
                 child_key = (*where, key)
-                message = _describe_unknown_key(key, part["properties"], kind)
+                message = _describe_unknown_key(key, part["properties"], value, kind)
                 yield Fault(find_position(tree, child_key, key=True), child_key, message)
     elif error.validator == "required":
         missing = next(key for key in part["required"] if error.message.startswith(repr(key)))
@@ -239,6 +243,8 @@ def _describe_allowed(part: Schema) -> str:
 def _suggest_fix(node: Tree | None, part: Schema) -> str:
     """Suggest a fix for common mistakes."""
     types = _allowed_types(part)
+    if node and not isinstance(node, Scalar | Sequence) and node.items and "array" in types:
+        return "; begin each entry of the list with a dash"
     if not isinstance(node, Scalar):
         return ""
     if node.plain and _convert_scalar(node, ()) is None:
@@ -268,10 +274,12 @@ def _suggest_word(word: str, allowed: Collection[str]) -> str:
     return closest_word(word, allowed)
 
 
-def _describe_unknown_key(key: str, properties: Schema, kind: str) -> str:
+def _describe_unknown_key(key: str, properties: Schema, siblings: Collection[str], kind: str) -> str:
     """Describe an unknown key, with the closest known one, or the places that allow the key."""
     suggestion = _suggest_word(key, properties)
     parents = _parents_by_key(kind).get(key, [])
+    if suggestion in siblings and parents:  # the plan has that key already, so this one is in the wrong place
+        suggestion = ""
     if suggestion:
         hint = f"did you mean {suggestion}?"
     elif parents:

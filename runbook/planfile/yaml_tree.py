@@ -291,13 +291,24 @@ class _Builder:
             if isinstance(node, Mapping) and start == Position(mapping.position.line, mapping.position.column + 1):
                 message = "found {{, which looks like a variable, but runbook expands none; write the value itself"
         elif node.text in mapping.key_positions:
+            message = _describe_duplicate(mapping.key_positions[node.text], start, where)
             where = (*where, node.text)
-            message = f"duplicate key, first at {mapping.key_positions[node.text]}; remove one of them"
         else:
             mapping.key_positions[node.text] = start
             return node.text
         self.faults.append(Fault(start, where, message))
         return None
+
+
+def _describe_duplicate(first: Position, second: Position, where: KeyPath) -> str:
+    """In a list, a lost dash joins two entries. Removing a key would then remove a node or a step."""
+    is_list_entry = bool(where) and isinstance(where[-1], int)
+    if is_list_entry and first.column == second.column:
+        return (
+            f"duplicate key, first at {first}; if this key belongs to the next entry of the list, "
+            "that entry lacks the dash before its first key"
+        )
+    return f"duplicate key, first at {first}; remove one of them"
 
 
 def _require_depth_in_limit(depth: int, start: Position) -> None:
