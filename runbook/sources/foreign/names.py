@@ -6,16 +6,20 @@ import contextlib
 import posixpath
 import re
 from collections.abc import Callable, Iterable
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 from runbook.stores.base import StoreEntry
 
 _PAGE, _CHECKSUM = 4096, 32
 _DATE = re.compile(
     r"(?<!\d)(20\d\d)(?=([-_.]?)\d\d\2\d|/|[-_.]?\d\d/)[-_./]?(\d\d)[-_./]?(\d\d)"
-    r"(?:[-_.Tt /]{0,2}(\d\d)(?:[-_.:h]?(\d\d)(?:[-_.:m]?(\d\d)(?:\d{3})*)?)?)?(?!\d)"
+    r"(?:[-_.Tt /]{0,2}(\d\d)(?:[-_.:h]?(\d\d)(?:(?!-\d\d:\d\d)[-_.:m]?(\d\d)(?:\d{3})*)?)?)?(?!\d)"
 )
 """The month has the same sign on both sides, unless one ends a folder. `2026_02-10` is a year and a time of day."""
+_OFFSET = re.compile(
+    r"(?:[.,]\d+)?[ _]?(?P<sign>[-+])(?P<hours>0\d|1[0-4])(?:[-_.:]?(?P<minutes>00|30|45))?(?![\dA-Za-z]|[-_.:]\d)"
+)
+"""The offset from UTC after a time. No time zone has other minutes, so `-1234` is a counter or a process ID."""
 _YEAR_LAST = re.compile(
     r"(?<![\dA-Za-z])(?<![-_.]\d[-_.])(?<![-_.]\d\d[-_.])(?<!\d{3}[-_.])"
     r"(?P<first>[0-3]\d)([-_.])(?P<second>[0-3]\d)\2(?P<year>20\d\d)(?!\d)"
@@ -82,7 +86,7 @@ def is_likely(entry: StoreEntry) -> bool:
 
 
 def parse_date(name: str, day_first: bool | None = None) -> tuple[datetime, bool] | None:
-    """Return the last date in a name, as if in UTC, and whether it has a time.
+    """Return the last date in a name, and whether it has a time. A time without an offset is taken as UTC.
 
     A date counts only if its year comes first, its month is a word, or its numbers or ``day_first`` tell the day.
     """
@@ -92,11 +96,24 @@ def parse_date(name: str, day_first: bool | None = None) -> tuple[datetime, bool
     for match in reversed(list(_DATE.finditer(name))):
         year, month, day, hour, minute, second = (int(part or 0) for part in match.group(1, 3, 4, 5, 6, 7))
         with contextlib.suppress(ValueError):
-            return datetime(year, month, day, hour, minute, second, tzinfo=UTC), match[5] is not None
+            named = datetime(year, month, day, hour, minute, second, tzinfo=UTC)
+            return named - _offset_after(match), match[5] is not None
         with contextlib.suppress(ValueError):
             return datetime(year, month, day, tzinfo=UTC), False
     seconds = _UNIX_TIME.search(name)
     return (datetime.fromtimestamp(int(seconds[1]), UTC), True) if seconds else None
+
+
+def _offset_after(date: re.Match[str]) -> timedelta:
+    """Return the offset from UTC that follows a time of day; zero if there is none."""
+    offset = _OFFSET.match(date.string, date.end())
+    if not (offset and date[5]):
+        return timedelta()
+    is_counter = offset["sign"] == "-" and not offset["minutes"] and not re.search(r"T\d\d:", date[0])
+    if is_counter:
+        return timedelta()
+    length = timedelta(hours=int(offset["hours"]), minutes=int(offset["minutes"] or 0))
+    return length if offset["sign"] == "+" else -length
 
 
 def _rewrite_in_figures(date: re.Match[str]) -> str:

@@ -512,3 +512,26 @@ def test_an_archive_with_an_encrypted_snapshot_names_that_file(tmp_path):
     packed = tar({"README": b"nightly", "etcd.db.enc": b"Salted__" + bytes(range(256))})
     with (tmp_path / "out").open("w+b") as out, pytest.raises(unpacking.NoSnapshot, match=r"etcd\.db\.enc.*decrypt"):
         unpacking.unpack([packed], "backup.tar", out, str(tmp_path))
+
+
+@pytest.mark.parametrize(
+    ("name", "taken"),
+    [
+        ("etcd-backup-2026-04-09T15:28:13-05:00/snapshot.db", "20:28:13"),
+        ("etcd-2026-04-09T15:28:13.123456+05:30.db", "09:58:13"),
+        ("etcd-2026-04-09T15:28-05:00.db", "20:28:00"),
+        ("etcd-20260409T152813-0500.db", "20:28:13"),
+        ("etcd-2026-04-09_15-28-13+0200.db", "13:28:13"),
+        ("etcd-2026-04-09_15_28_13+02_00.db", "13:28:13"),
+        ("etcd 2026-04-09 15:28:13 -0500.db", "20:28:13"),
+        ("etcd-2026-04-09T15:28:13-03.db", "18:28:13"),
+        ("etcd-20260409-152813-03.db", "15:28:13"),
+        ("etcd-20260409-152813-1234.db", "15:28:13"),
+        ("etcd-2026-04-09T15:28:13-10.0.1.10.db", "15:28:13"),
+        ("etcd-20260409-152813-10.30.1.10.db", "15:28:13"),
+        ("etcd-20260409-152813-10-30-1-10.db", "15:28:13"),
+        ("prod-20260409t152813z-0500.db.zst", "15:28:13"),
+    ],
+)
+def test_an_offset_in_a_name_counts_but_no_counter_or_address(name, taken):
+    assert names.parse_date(name) == (datetime.fromisoformat(f"2026-04-09T{taken}Z"), True)
