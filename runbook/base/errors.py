@@ -212,6 +212,8 @@ class NotFound(Refused):
         self.nearest = tuple(nearest)
         self.instead: NextStep | None = None
         """The command for a namespace that exists, but has lost objects."""
+        self.forgotten: tuple[str, ...] = ()
+        """For an undelete: the objects that need a backup, because they neither exist nor are in etcd's history."""
 
 
 class Halted(RunbookError):

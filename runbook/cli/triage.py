@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import sys
 import time
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -19,12 +18,9 @@ from runbook.cli.error_advice import add_advice
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import hosts_or_this_machine, with_host_options
 from runbook.cli.options import OUTPUT, parse_since
+from runbook.cli.team_plan import with_team_plan
 from runbook.discovery.init import InitRequest, parse_login, resolve_tools_directory
-from runbook.discovery.origin import Origin
-from runbook.guidance.plan_handle import load_handle
-from runbook.hosts.connecting import require_local_node_is_here
 from runbook.model.login_options import LoginOptions
-from runbook.model.plan import RestorePlan
 from runbook.operate.planning.prepare import prepare_preview
 from runbook.planfile import load as planfile
 from runbook.stores.copying import shared_copy
@@ -121,7 +117,7 @@ def triage(
             verb="triage",
         )
         if plan:
-            request = _with_origin(request, Origin.from_plan(_load_restore_plan(plan), login_options, snapshot))
+            request = with_team_plan(request, plan, login_options)
         finder = HostFinder(discover=discover, agrees=None if exit_code else build_optional_prompt())
         report = _triage_hosts(request, finder, TriageOptions(since, deep, exit_code), out)
     code = report.monitoring_code if exit_code else 0
@@ -130,30 +126,6 @@ def triage(
     )
     if code:
         sys.exit(code)
-
-
-def _load_restore_plan(file: Path) -> RestorePlan:
-    """Its source need not exist, and may be left to ``--snapshot``. Raises PlanErrors, also for another kind."""
-    try:
-        return planfile.load(file).as_restore
-    except planfile.PlanErrors:
-        with contextlib.suppress(planfile.PlanErrors):
-            if isinstance(plan := load_handle(file), RestorePlan):
-                return plan
-        raise
-
-
-def _with_origin(request: InitRequest, origin: Origin) -> InitRequest:
-    """Fill in from the plan what was not typed. Raises Refused for a plan that is only for another machine."""
-    require_local_node_is_here(origin.plan)
-    return replace(
-        request,
-        hosts=origin.list_hosts(request.hosts),
-        ssh=origin.login,
-        snapshot=request.snapshot or origin.backups,
-        tools=request.tools or str(origin.plan.tools.upload or ""),
-        origin=origin,
-    )
 
 
 def _triage_hosts(request: InitRequest, finder: HostFinder, options: TriageOptions, out: Path | None) -> TriageReport:

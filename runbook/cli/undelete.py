@@ -2,38 +2,57 @@
 
 from __future__ import annotations
 
+import contextlib
 import shlex
-from collections.abc import Iterator
-from dataclasses import replace
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import partial as bind  # `partial` is an option
 from pathlib import Path
 
 import click
 
 from runbook.base import process
 from runbook.base.background import run_in_thread
-from runbook.base.errors import NextStep, NotFound, format_closing
+from runbook.base.errors import NextStep, NotFound, Refused, UsageError, format_closing
+from runbook.base.text import listed, visible
 from runbook.cli.log_options import with_log_options
-from runbook.cli.login_options import with_host_options
+from runbook.cli.login_options import missing_host_error, with_host_options
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option
 from runbook.cli.result import show
 from runbook.cli.run import run_plan
+from runbook.cli.team_plan import with_team_plan
 from runbook.discovery import output_file, repair_writer
 from runbook.discovery.init import InitRequest, parse_login
+from runbook.discovery.surveying import describe_missed_backups
 from runbook.model.login_options import LoginOptions
 from runbook.model.object_name import parse_objects
 from runbook.model.repairs import Undelete
+from runbook.operate.undelete import backup_search
+from runbook.operate.undelete.backup_search import BackupPlace
+from runbook.planfile import load as planfile
 from runbook.runs.directory import state_dir
 
 _FILE = click.Path(path_type=Path)
 
 
-@click.command(epilog="Example: runbook undelete namespace/shop --host cp1")
+@click.command(epilog="Example: runbook undelete namespace/shop --plan restore.yaml")
 @click.argument("names", nargs=-1, metavar="OBJECT...")
 @namespace_option("The namespace of the named objects. Alone: this namespace and its objects.")
-@with_host_options("A control plane whose API server works. With external etcd, also a member.", command_timeout=True)
 @click.option(
-    "--snapshot", default="", metavar="URL", help="Any source of `snapshot extract`. Default: etcd's history."
+    "--plan", type=_FILE, metavar="FILE", help="Take the hosts, logins, backups and keys from this restore plan."
+)
+@with_host_options(
+    "A control plane whose API server works. With external etcd, also a member. Default: those of --plan.",
+    required=False,
+    command_timeout=True,
+)
+@click.option(
+    "--snapshot",
+    default="",
+    metavar="URL",
+    help="Any source of `snapshot extract`. Default: etcd's history, then the backups of --plan and on the hosts.",
 )
 @click.option("--encryption-config", type=_FILE, help="An EncryptionConfiguration with keys that the host lacks.")
 @ENDPOINT
@@ -47,6 +66,7 @@ _FILE = click.Path(path_type=Path)
 def undelete(
     names: tuple[str, ...],
     namespace: str,
+    plan: Path | None,
     hosts: tuple[str, ...],
     login_options: LoginOptions,
     snapshot: str,
@@ -62,8 +82,11 @@ def undelete(
     """Create deleted objects again, through the API. There is no outage, and no other write is lost.
 
     OBJECT is namespace/NAME, crd/NAME, KIND/NAMESPACE/NAME, or KIND/NAME with -n. What was deleted with it comes back
-    too. Until etcd's next compaction, five to ten minutes after the deletion, no backup is needed.
+    too. Until etcd's next compaction, five to ten minutes after the deletion, no backup is needed. After
+    that, the objects are taken from the newest backup that has them, among those of --plan and those on the hosts.
     """
+    if not (plan or hosts):
+        raise missing_host_error("If you have a restore plan, give it as --plan FILE.")
     encryption_path = str(encryption_config.absolute()) if encryption_config else ""
     template = Undelete(
         "",
@@ -82,42 +105,134 @@ def undelete(
     if partial:
         arguments.append("--partial")
     request = InitRequest(hosts, parse_login(login_options), snapshot, out, verb="undelete", arguments=tuple(arguments))
-
-    def retry_command(file: Path | None) -> str:
-        return replace(request, out=file).command_line().removesuffix(" --force")
-
-    output_file.require_writable(out, force, retry_command)
+    if plan:
+        request = with_team_plan(request, plan, login_options)
+    output_file.require_writable(out, force, bind(_retry_command, request))
     process.outlive_terminal()
-    with process.interrupt_on_signals():
+    opening_backups = request.origin.opening_backups() if request.origin else contextlib.nullcontext()
+    with process.interrupt_on_signals(), opening_backups:
         # in another thread, because no store is reached from a lab's network
-        plan_text = run_in_thread(lambda: repair_writer.make_undelete_plan(request, entries)).result()
-        file = out or _default_plan_path()
-        output_file.write(file, plan_text, force, retry_command)
+        draft = run_in_thread(lambda: repair_writer.draft_undelete(request)).result()
         if not out:
-            try:
-                run_plan(file, yes, None, (), output, retry_command(None))
-            except NotFound as error:
-                file.unlink(missing_ok=True)
-                error.next = tuple(_suggest_corrections(request, error))
-                raise
+            _Undeletion(request, draft, yes, output).carry_out(entries)
             return
+        output_file.write(out, draft.render(entries), force, bind(_retry_command, request))
     note = "asks before it changes anything" if snapshot else "at once: etcd's next compaction drops the objects"
     run_step = NextStep(f"runbook run {shlex.quote(str(out))}", note)
     document = {"plan": str(out), "next": [run_step.command], "next_notes": [note]}
     show(document, "\n".join([f"Wrote {out}. Nothing was changed.", *format_closing("", "", (run_step,))]), output)
 
 
-def _suggest_corrections(request: InitRequest, error: NotFound) -> Iterator[NextStep]:
-    """Yield the command with the nearest name, and with another source. A guess never gets ``--yes``."""
-    if error.instead:
-        yield error.instead
-    elif error.nearest and error.wanted in request.arguments:
-        arguments = tuple(error.nearest[0] if argument == error.wanted else argument for argument in request.arguments)
-        yield NextStep(replace(request, arguments=arguments).command_line(), "if you meant this name")
-    yield NextStep(
-        replace(request, snapshot="URL").command_line(),
-        "if the name is right: replace URL with a backup that has the object",
-    )
+def _retry_command(request: InitRequest, file: Path | None) -> str:
+    return replace(request, out=file).command_line().removesuffix(" --force")
+
+
+@dataclass(frozen=True)
+class _Undeletion:
+    """Writes the plan and runs it. If etcd has forgotten some objects, it finds a backup and tries once more."""
+
+    request: InitRequest
+    draft: repair_writer.UndeleteDraft
+    yes: bool
+    output: str
+
+    def carry_out(self, entries: Sequence[Undelete]) -> None:
+        try:
+            self._run(entries)
+        except NotFound as error:
+            sources = self._search_backups(entries, error) if self._may_search(error) else {}
+            if not sources or sources.keys() != set(error.forgotten):
+                error.next = tuple(self._suggest_corrections(error))
+                raise
+            for target, source in sources.items():
+                click.echo(visible(f"{target} is taken from {source}"), err=True)
+            self._run([replace(entry, source=sources.get(entry.target, entry.source)) for entry in entries])
+
+    def _run(self, entries: Sequence[Undelete]) -> None:
+        file = _default_plan_path()
+        output_file.write(file, self.draft.render(entries), False, bind(_retry_command, self.request))
+        try:
+            run_plan(file, self.yes, None, (), self.output, _retry_command(self.request, None))
+        except NotFound:
+            file.unlink(missing_ok=True)
+            raise
+
+    @property
+    def _planned_backups(self) -> BackupPlace | None:
+        origin = self.request.origin
+        return backup_search.place_of_plan(origin.plan.snapshot) if origin and origin.backups else None
+
+    @property
+    def _backups(self) -> list[BackupPlace]:
+        planned = [self._planned_backups] if self._planned_backups else []
+        return list(dict.fromkeys([*planned, *backup_search.places_on_hosts(self.draft.hosts)]))
+
+    @property
+    def _requires_signature(self) -> bool:
+        if not self.request.origin:
+            return False
+        snapshot = self.request.origin.plan.snapshot
+        return bool((snapshot.base or snapshot).signed_by)
+
+    def _may_search(self, error: NotFound) -> bool:
+        """After a likely typo, the user must hear of it at once, because etcd may compact during a search."""
+        return bool(error.forgotten) and not error.nearest and not self._requires_signature
+
+    def _search_backups(self, entries: Sequence[Undelete], error: NotFound) -> dict[str, str]:
+        """Return the source for each forgotten object that a backup has. Raises Refused and UsageError."""
+        for warning in describe_missed_backups(self.draft.hosts):
+            click.echo(visible(f"warning: {warning}"), err=True)
+        if not self._backups:
+            return {}
+        click.echo(visible(f"etcd's history does not have {listed(error.forgotten)}; searching the backups"), err=True)
+        planned = self._planned_backups
+        on_hosts = [place for place in self._backups if place != planned]
+        forgotten = [
+            self.draft.with_access(replace(entry, source=planned.newest if planned else ""))
+            for entry in entries
+            if entry.target in error.forgotten
+        ]
+        plan, _ = planfile.read(self.draft.render(entries).encode(), _default_plan_path(), repairs=True)
+        search = bind(backup_search.find_sources, plan, forgotten, planned, on_hosts, sys.stderr)
+        try:
+            sources = run_in_thread(search).result()
+        except (Refused, UsageError) as trouble:
+            raise Refused(
+                f"etcd's history does not have {listed(error.forgotten)}, "
+                f"and the backups could not be searched: {trouble.message}",
+                reference=trouble.reference,
+                facts="nothing was changed",
+                meaning="the backups that could not be read may have the newest state, so no other backup was taken",
+                next=(
+                    NextStep(_retry_command(self.request, None), "after fixing the problem"),
+                    *(self._step_with(place) for place in on_hosts[:1]),
+                ),
+            ) from trouble
+        if missing := [target for target in error.forgotten if target not in sources]:
+            error.message += f"; {listed(missing)} was not found in the backups that were searched either"
+        return sources
+
+    def _suggest_corrections(self, error: NotFound) -> Iterator[NextStep]:
+        """Yield the command with the nearest name, and with another source. A guess never gets ``--yes``."""
+        request = self.request
+        if error.instead:
+            yield error.instead
+        elif error.nearest and error.wanted in request.arguments:
+            arguments = tuple(error.nearest[0] if word == error.wanted else word for word in request.arguments)
+            yield NextStep(replace(request, arguments=arguments).command_line(), "if you meant this name")
+        if self._backups and not request.snapshot and not self._may_search(error):
+            yield self._step_with(self._backups[0])
+        else:
+            yield NextStep(
+                replace(request, snapshot="URL").command_line(),
+                "if the name is right: replace URL with a backup that has the object",
+            )
+
+    def _step_with(self, place: BackupPlace) -> NextStep:
+        note = "if the name is right: looks for the object in this backup"
+        if self._requires_signature:
+            note += "; your plan requires a signature, but undelete checks none, so make sure that you can trust it"
+        return NextStep(replace(self.request, snapshot=place.newest).command_line(), note)
 
 
 def _build_entries(names: tuple[str, ...], namespace: str, template: Undelete) -> list[Undelete]:

@@ -177,7 +177,7 @@ class InitRequest:
     """The backup plan that ``snapshot`` names."""
     name: str = ""
     origin: Origin | None = field(default=None, compare=False)
-    """The PLAN of triage, or the restore plan that ``--snapshot`` names for new machines."""
+    """The restore plan of triage or undelete, or the restore plan that ``--snapshot`` names for new machines."""
     plan_facts: surveying.PlanFactsCache = field(default_factory=surveying.PlanFactsCache, compare=False)
     node_reader: NodeReader = field(default_factory=NodeReader, compare=False)
 
@@ -203,7 +203,7 @@ class InitRequest:
 
     def command_line(self) -> str:
         """Return the same command, to be typed again; it overwrites the output file."""
-        if self.origin and self.is_for_triage:
+        if self.origin and (self.is_for_triage or self.is_for_undelete):
             return self._command_line_with(self.origin)
         login = LoginOptions.from_ssh(self.ssh)
         options = {
@@ -228,15 +228,17 @@ class InitRequest:
     def _command_line_with(self, origin: Origin) -> str:
         """Name the plan, and only what it does not say."""
         plan = origin.plan
+        plan_words = (str(plan.file),) if self.is_for_triage else ("--plan", str(plan.file))
+        default_snapshot = origin.backups if self.is_for_triage else ""
         options = {
             **as_options(origin.typed_login.as_plan_values()),
             **origin.typed_login.command_timeout_option(),
-            "--snapshot": "" if self.snapshot == origin.backups else self.snapshot,
+            "--snapshot": "" if self.snapshot == default_snapshot else self.snapshot,
             "--tools": "" if self.tools == str(plan.tools.upload) else self.tools,
-            "-o": str(self.plans or ""),
+            "-o": str((self.plans if self.is_for_triage else self.out) or ""),
         }
         other_hosts = host_options(word for word in self.hosts if not find_plan_node(word))
-        return command(("runbook", self.verb, str(plan.file), *other_hosts), options)
+        return command(("runbook", self.verb, *self.arguments, *plan_words, *other_hosts), options)
 
     def command_line_for(self, hosts: Sequence[str]) -> str:
         """Return the same command for other hosts."""

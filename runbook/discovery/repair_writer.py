@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -20,6 +20,7 @@ from runbook.model.repairs import Undelete
 from runbook.model.snapshot_url import is_store_reference
 from runbook.planfile.schema import REPAIR, path_of
 from runbook.planfile.writer import MODELINE, Commented, format_document
+from runbook.survey.facts import HostFacts
 from runbook.undelete.kept_copy import KeptCopy
 
 
@@ -39,7 +40,7 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
     )
     next_triage = _render_next_triage(draft)
     spec: dict[str, Any] = {
-        "repair": [_render_repair(_with_access_to_backups(repair, draft.origin_backup)) for repair in repairs],
+        "repair": [_render_repair(repair, draft.origin_backup) for repair in repairs],
         "nodes": plan_writer.render_nodes(draft, ()),
         **({"workers": plan_writer.render_workers(draft)} if draft.readdress else {}),
         "ssh": plan_writer.render_ssh(draft),
@@ -64,23 +65,46 @@ def _render_next_triage(draft: Draft) -> dict[str, str]:
     return {key: value for key, value in values.items() if value}
 
 
-def _with_access_to_backups(repair: Repair, backup: Snapshot | None) -> Repair:
-    """Give an undelete from a store the key and the endpoint with which triage has read that store."""
-    if not (backup and isinstance(repair, Undelete) and is_store_reference(snapshot_part(repair.source))):
+def _with_access_to_backups(repair: Undelete, backup: Snapshot | None) -> Undelete:
+    """Give an undelete from a store the key and the endpoint that the team's plan has for it."""
+    if not (backup and is_store_reference(snapshot_part(repair.source))):
         return repair
     repair = replace(repair, identity_file=str(backup.identity_file or ""))
     if backup.store and backup.store.url.partition("://")[0] == repair.source.partition("://")[0]:
-        return replace(repair, store_endpoint=backup.store.endpoint, store_region=backup.store.region)
+        endpoint = repair.store_endpoint or backup.store.endpoint
+        return replace(repair, store_endpoint=endpoint, store_region=repair.store_region or backup.store.region)
     return repair
 
 
-def _render_repair(repair: Repair) -> dict[str, Any]:
+def _render_repair(repair: Repair, backup: Snapshot | None) -> dict[str, Any]:
+    if isinstance(repair, Undelete):
+        repair = _with_access_to_backups(repair, backup)
     values = {key: value for key, value in values_by_key(repair).items() if value}
     return {repair.verb: repair.target, **{key: value for key, value in values.items() if key in repair.options}}
 
 
-def make_undelete_plan(request: InitRequest, entries: Sequence[Undelete]) -> str:
-    """Ask the hosts, and return a plan with those that answer. Raises UsageError, Refused and HostLocked."""
+@dataclass(frozen=True)
+class UndeleteDraft:
+    """The hosts of an undelete. ``typed_source`` is its ``--snapshot``, as a plan has it."""
+
+    draft: Draft
+    hosts: Sequence[HostFacts]
+    typed_source: str
+
+    def render(self, entries: Sequence[Undelete]) -> str:
+        """Return the text of the plan that creates these objects again."""
+        written = f"Written by `runbook undelete` {__version__}, {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
+        repairs = [replace(entry, source=self.typed_source or entry.source) for entry in entries]
+        stacked = not (self.draft.api_hosts or self.draft.runs_as.etcd_unit)
+        return render(repairs, self.draft, f"Creates deleted objects again. {written}", stacked=stacked)
+
+    def with_access(self, entry: Undelete) -> Undelete:
+        """Return the entry with the key and the endpoint that the team's plan has for its source."""
+        return _with_access_to_backups(entry, self.draft.origin_backup)
+
+
+def draft_undelete(request: InitRequest) -> UndeleteDraft:
+    """Ask the hosts, and keep those that answer. Raises UsageError, Refused and HostLocked."""
     path, mark, query = request.snapshot.partition("?")
     is_plan_file = "://" not in path and path.endswith((".yaml", ".yml"))
     if copy := KeptCopy.from_source(request.snapshot):
@@ -98,7 +122,4 @@ def make_undelete_plan(request: InitRequest, entries: Sequence[Undelete]) -> str
         return [node for host in dict.fromkeys(answered) for node in nodes if node.host == host] or nodes
 
     draft = replace(draft, nodes=keep_answering(draft.nodes), api_hosts=keep_answering(draft.api_hosts), comments={})
-    written = f"Written by `runbook undelete` {__version__}, {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
-    repairs = [replace(entry, source=source if request.snapshot else "") for entry in entries]
-    stacked = not (draft.api_hosts or draft.runs_as.etcd_unit)
-    return render(repairs, draft, f"Creates deleted objects again. {written}", stacked=stacked)
+    return UndeleteDraft(draft, hosts, source if request.snapshot else "")

@@ -3,4 +3,5 @@
 SOURCE = "source"
 DELETED_TWICE = "deleted-twice"
 OTHER_CLUSTER = "other-cluster"
+UNKNOWN_CLUSTER = "unknown-cluster"
 MEANWHILE = "meanwhile"

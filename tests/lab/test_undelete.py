@@ -75,6 +75,20 @@ def test_a_typo_no_terminal_and_a_second_time(responder: Responder) -> None:
 
 
 @pytest.mark.long
+def test_after_a_compaction_it_finds_the_backup_on_a_host(responder: Responder) -> None:
+    on(responder, "m2", "mkdir -p /var/backups/etcd")
+    responder.etcdctl("m2", "snapshot", "save", "/var/backups/etcd/nightly.db")
+    delete(responder)
+    compact(responder)
+    try:
+        undelete(responder, "namespace/shop")
+        assert_back(responder)
+        responder.runbook("finish", "--yes")
+    finally:
+        on(responder, "m2", "rm -r /var/backups/etcd")
+
+
+@pytest.mark.long
 def test_after_a_compaction_it_takes_a_snapshot(responder: Responder) -> None:
     responder.etcdctl("m2", "snapshot", "save", "/root/nightly.db")
     responder.snapshot.write_bytes(responder.lab.exec_bytes("m2", ["cat", "/root/nightly.db"]).stdout)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -87,6 +87,17 @@ def capture_deleted_objects(
             edit_command = f"$EDITOR {shlex.quote(str(plan.file))}"
             error.next = (NextStep(edit_command, f"correct the name {error.wanted}, or its `from:`"), *error.next)
         raise
+
+
+@contextlib.contextmanager
+def open_sources(plan: Plan, stream: TextIO) -> Iterator[DeletionSources]:
+    """Yield what reads objects from any source, with the keys of the plan's host. Raises Refused."""
+    target = cluster_objects.host_of(plan, RunInputs())
+    with contextlib.closing(connect([target], READ_ONLY_CLAIM)) as hosts:
+        ask = partial(_ask_in_thread, hosts, target)
+        keys, _ = _read_keys_and_secret(ask, target)
+        with shared_copy.keeping_briefly(plan), contextlib.ExitStack() as stack:
+            yield DeletionSources(plan, keys, stack, stream, ObjectReader(ask, target))
 
 
 def capture_for_resume(plan: Plan, history: RunHistory, retry_command: str, stream: TextIO) -> Plan:

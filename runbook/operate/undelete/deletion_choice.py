@@ -91,6 +91,7 @@ class DeletionChooser:
     def _choose_for_all_entries(self, approved_copies: Mapping[str, KeptCopy]) -> list[_Choice]:
         choices = []
         refusals = []
+        forgotten = []
         for entry in cluster_objects.undelete_entries(self._plan):
             try:
                 choices.append(self._choose_for_entry(entry, approved_copies.get(entry.target)))
@@ -98,6 +99,8 @@ class DeletionChooser:
                 refusals.append(error)
                 if isinstance(error, NotFound) and not entry.source:
                     self._recent.add_suggestion(error, entry)
+                if error.reference in COMPACTION_REFUSALS and not entry.source and self._sources.is_absent(entry):
+                    forgotten.append(entry.target)
         chosen_deletions = {decision.selected.deletion for decision in choices}
         for decision in choices:
             decision.notes.extend(
@@ -107,6 +110,8 @@ class DeletionChooser:
         from_history = [decision.selected for decision in choices if not decision.entry.source]
         if from_history:
             choices[0].notes.extend(self._recent.save_and_describe(from_history))
+        if refusals and len(forgotten) == len(refusals):
+            raise _forgotten_error(refusals[0], forgotten)
         if refusals:
             raise refusals[0]
         return choices
@@ -393,3 +398,11 @@ def _describe_deletion(candidate: DeletionCandidate) -> str:
     details.append(f"with pv/{candidate.volume}" if candidate.volume else plural(count, "object"))
     origin = f"after revision {metadata.revision}" if metadata.revision else f"in {candidate.copy.path.name}"
     return f"the deletion {origin} ({', '.join(details)})"
+
+
+def _forgotten_error(first: Refused, targets: Sequence[str]) -> NotFound:
+    """Return the first refusal, with all the objects that only a backup can have."""
+    if not isinstance(first, NotFound):
+        first = NotFound(first.message, reference=first.reference, wanted=targets[0], nearest=())
+    first.forgotten = tuple(targets)
+    return first

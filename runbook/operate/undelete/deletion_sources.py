@@ -12,7 +12,7 @@ from urllib.parse import quote, unquote
 
 from runbook.base import scratch
 from runbook.base.background import run_in_thread
-from runbook.base.errors import NotFound
+from runbook.base.errors import NotFound, Refused
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import KUBE_SYSTEM
 from runbook.etcd_files.format.bolt import Database, NotBolt
@@ -104,6 +104,17 @@ class DeletionSources:
             error.message += f"; nor is it in the {_MAX_EARLIER_BACKUPS} backups back to {source}: name an older one"
             raise
 
+    def is_absent(self, entry: Undelete) -> bool:
+        """Return True if the members' data shows that the entry's object does not exist now."""
+        wanted = WantedKeys((parse_object(entry.target),))
+        try:
+            with refusing_damage():
+                history = self._open_history(_MEMBERS_URL, entry)
+                resolve_names([Index(OWN_HISTORY, history.database, wanted, self.keys)])
+        except Refused as error:
+            return isinstance(error, NotFound)
+        return False
+
     def _find_previous_backup(self, source: str, entry: Undelete) -> str:
         """Return the backup before one that was opened, if the entry leaves the choice to its store; else ""."""
         store_url, _, option = entry.source.partition("?")
@@ -163,7 +174,7 @@ class DeletionSources:
             problem = (
                 f"it is unknown whether {entry.source} is of this cluster: the UIDs of kube-system cannot be compared"
             )
-            deletion.metadata.notes.append(vars(ParcelNote("unknown-cluster", problem, _VERIFY_ADVICE)))
+            deletion.metadata.notes.append(vars(ParcelNote(note_ids.UNKNOWN_CLUSTER, problem, _VERIFY_ADVICE)))
         elif cluster_uid != source_metadata["uid"]:
             problem = (
                 f"{entry.source} is of another cluster: "

@@ -8,11 +8,17 @@ from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
+from runbook.base.errors import Refused
 from runbook.checks.undelete.beforehand import Undeletable
 from runbook.cli.main import cli
 from runbook.members.recovery.rebuild import open_database
+from runbook.operate.undelete import backup_search
 from runbook.operate.undelete.deletion_sources import DeletionSources
+from runbook.planfile import load as planfile
+from runbook.undelete.cluster_objects import undelete_entries
 from runbook.undelete.history import DeletionHistory
 from tests.support import repair_plans
 from tests.support.deleted_shop import SHOP, thing
@@ -27,10 +33,14 @@ def without_a_run(world, monkeypatch):
     def checked(plan, _, **options):
         return SimpleNamespace(findings=world.judged(Undeletable(), plan), build_refusal=lambda _: None)
 
-    def text(_, entries):
-        return repair_plans.text("; ".join(f"undelete: {one.target}" for one in entries))
+    def render(entries):
+        sources = [f", from: '{entry.source}'" if entry.source else "" for entry in entries]
+        return repair_plans.text("; ".join(f"undelete: {e.target}{s}" for e, s in zip(entries, sources, strict=True)))
 
-    monkeypatch.setattr("runbook.discovery.repair_writer.make_undelete_plan", text)
+    def draft(_):
+        return SimpleNamespace(render=render, hosts=(), with_access=lambda entry: entry)
+
+    monkeypatch.setattr("runbook.discovery.repair_writer.draft_undelete", draft)
     monkeypatch.setattr("runbook.operate.run.run_first_checks", checked)
     monkeypatch.setattr("runbook.operate.run.exclude_silent_hosts", lambda _, inputs: inputs)
     monkeypatch.setattr("runbook.operate.run._create_and_run", lambda *_: pytest.fail("a run was started"))
@@ -84,3 +94,78 @@ def test_without_a_terminal_the_objects_are_saved_and_the_copy_is_named(tmp_path
     (copy,) = tmp_path.glob("deleted/*")
     assert (result["reference"], str(copy) in done.stderr) == ("no-terminal", True)
     assert result["next"] == ["runbook undelete ns/shop --host cp1 --yes"]
+
+
+PLANNED, ON_HOST = "file:///srv/planned.db", "host://m1/var/backups/etcd.db"
+
+
+@pytest.fixture
+def team_plan(world, tmp_path, monkeypatch):
+    """The namespace blog is in two backups, of which the host's is newer. etcd has forgotten its deletion."""
+    blog = thing("Namespace", "blog")
+    world.put(blog)
+    world.backups[PLANNED] = world.database()
+    world.put(thing("Secret", "late", {"namespace": "blog"}))
+    world.backups[ON_HOST] = world.database()
+    world.delete(blog)
+    world.compact()
+    monkeypatch.setattr(backup_search, "places_on_hosts", lambda _: [backup_search.BackupPlace(ON_HOST)])
+    nodes = [{"name": "m1", "host": "cp1", "peerURLs": ["https://10.0.1.10:2380"]}]
+    spec = {"snapshot": {"from": PLANNED}, "nodes": nodes}
+    plan = {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "prod"}, "spec": spec}
+    (path := tmp_path / "restore.yaml").write_text(json.dumps(plan))
+    return path
+
+
+def with_plan(path, *words):
+    done = CliRunner().invoke(cli, ["undelete", *words, f"--plan={path}", "--output=json"])
+    written = [planfile.load(file, repairs=True) for file in path.parent.glob("plans/*")]
+    sources = [entry.source for plan in written for entry in undelete_entries(plan)]
+    return json.loads(done.stdout.splitlines()[-1]), sources
+
+
+def test_after_a_compaction_the_newest_backup_with_the_object_is_taken(world, team_plan):
+    world.put(news := thing("Namespace", "news"))
+    world.delete(news)
+    result, sources = with_plan(team_plan, "ns/blog", "ns/news")
+    assert (result["reference"], sources) == ("no-terminal", [ON_HOST, ""])
+    assert result["next"] == [f"runbook undelete ns/blog ns/news --plan {team_plan} --yes"]
+
+
+def test_a_backup_of_another_cluster_is_not_taken(world, team_plan):
+    own = world.live[b"/registry/namespaces/kube-system"]
+    world.put(thing("Namespace", "kube-system"), blog := thing("Namespace", "blog"))
+    world.backups[ON_HOST] = world.database()
+    world.put(own)
+    world.delete(blog)
+    world.compact()
+    assert with_plan(team_plan, "ns/blog")[1] == [PLANNED]
+
+
+def test_a_namespace_that_exists_is_not_filled_from_a_backup_unasked(world, team_plan):
+    world.put(thing("Namespace", "blog"))
+    result, sources = with_plan(team_plan, "ns/blog", "--yes")
+    assert (result["exit_code"], sources) == (3, [])
+    assert result["next"] == [f"runbook undelete ns/blog --plan {team_plan} --snapshot {PLANNED}"]
+
+
+def test_no_other_backup_is_taken_if_those_of_the_plan_cannot_be_read(world, team_plan, monkeypatch):
+    def open_history(_, source, entry):
+        if source == PLANNED:
+            raise Refused("no such file", reference="snapshot-unavailable")
+        return world.history(source, entry)
+
+    monkeypatch.setattr(DeletionSources, "_open_history", open_history)
+    result, sources = with_plan(team_plan, "ns/blog", "--yes")
+    assert (result["reference"], sources) == ("snapshot-unavailable", [])
+    assert result["next"][-1].endswith(f"--snapshot {ON_HOST}")
+
+
+def test_a_plan_that_requires_signatures_leaves_the_choice_to_the_user(team_plan):
+    plan = json.loads(team_plan.read_text())
+    key = Ed25519PrivateKey.generate().public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).decode()
+    plan["spec"]["snapshot"] = {"from": "file:///srv/store?latest", "require": "signed", "signedBy": [key]}
+    team_plan.write_text(json.dumps(plan))
+    result, sources = with_plan(team_plan, "ns/blog", "--yes")
+    assert (result["exit_code"], sources) == (3, [])
+    assert shlex.split(result["next"][0])[-2:] == ["--snapshot", "file:///srv/store?latest=verified"]

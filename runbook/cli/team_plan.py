@@ -1,0 +1,41 @@
+"""The team's restore plan, for the commands that take their hosts, logins and backups from it."""
+
+from __future__ import annotations
+
+import contextlib
+from dataclasses import replace
+from pathlib import Path
+
+from runbook.discovery.init import InitRequest
+from runbook.discovery.origin import Origin
+from runbook.guidance.plan_handle import load_handle
+from runbook.hosts.connecting import require_local_node_is_here
+from runbook.model.login_options import LoginOptions
+from runbook.model.plan import RestorePlan
+from runbook.planfile import load as planfile
+
+
+def with_team_plan(request: InitRequest, file: Path, typed_login: LoginOptions) -> InitRequest:
+    """Fill in from the plan what was not typed. Raises PlanErrors, and Refused if it is only for another machine."""
+    origin = Origin.from_plan(_load_restore_plan(file), typed_login, request.snapshot)
+    require_local_node_is_here(origin.plan)
+    return replace(
+        request,
+        hosts=origin.list_hosts(request.hosts),
+        ssh=origin.login,
+        # An undelete needs a backup only if etcd's own history lacks the object.
+        snapshot=request.snapshot if request.is_for_undelete else request.snapshot or origin.backups,
+        tools=request.tools or str(origin.plan.tools.upload or ""),
+        origin=origin,
+    )
+
+
+def _load_restore_plan(file: Path) -> RestorePlan:
+    """Its source need not exist, and may be left to ``--snapshot``. Raises PlanErrors, also for another kind."""
+    try:
+        return planfile.load(file).as_restore
+    except planfile.PlanErrors:
+        with contextlib.suppress(planfile.PlanErrors):
+            if isinstance(plan := load_handle(file), RestorePlan):
+                return plan
+        raise

@@ -1,0 +1,139 @@
+"""Find a backup for the objects that etcd has forgotten: among those of the team's plan, and those on the hosts."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import NamedTuple, TextIO
+from urllib.parse import quote
+
+from runbook.base.errors import NotFound, Refused, UsageError
+from runbook.base.text import visible
+from runbook.model.plan import Plan, Snapshot
+from runbook.model.recovery_url import BEFORE_DELETE
+from runbook.model.repairs import Undelete
+from runbook.model.snapshot_url import LATEST
+from runbook.operate.undelete.deleted_objects import open_sources
+from runbook.operate.undelete.deletion_sources import DeletionSources
+from runbook.planfile.sources import store_file_url
+from runbook.sources.foreign import names
+from runbook.stores.sidecar import is_name
+from runbook.survey.facts import HostFacts
+from runbook.undelete import note_ids
+
+MAX_PLACES_ON_HOSTS = 8
+"""So many of the newest backups on the hosts are read."""
+
+
+@dataclass(frozen=True)
+class BackupPlace:
+    """One backup, or a store of them."""
+
+    url: str
+    is_store: bool = False
+
+    @property
+    def newest(self) -> str:
+        """The source that means this backup, or the store's newest snapshot."""
+        return f"{self.url}?{LATEST}" if self.is_store else self.url
+
+
+class _Found(NamedTuple):
+    revision: int
+    source: str
+
+
+def place_of_plan(snapshot: Snapshot) -> BackupPlace | None:
+    """Return where a restore plan has its backups; None if it restores a member's own data."""
+    place = snapshot.place_of_backups
+    if not place:
+        return None
+    url = place if "://" in place else f"file://{quote(place)}"
+    return BackupPlace(url, is_store=bool((snapshot.base or snapshot).store))
+
+
+def places_on_hosts(hosts: Sequence[HostFacts]) -> list[BackupPlace]:
+    """Return the backups on the members' hosts, the newest first, unless an unprivileged account could write them."""
+    dated = []
+    for host in hosts:
+        if not host.setup.member:
+            continue
+        exposed_folders = {posixpath.dirname(hit.path) for hit in host.backups.backups(exposed=True)}
+        for hit in host.backups.backups():
+            folder, name = posixpath.split(hit.path)
+            folder_url = f"host://{host.label}{folder}"
+            if is_name(name) and folder not in exposed_folders:
+                place = BackupPlace(folder_url, is_store=True)
+            else:
+                place = BackupPlace(store_file_url(folder_url, name))
+            dated.append((names.time_taken(hit.entry), place))
+    dated.sort(key=lambda pair: pair[0], reverse=True)
+    return list(dict.fromkeys(place for _, place in dated))
+
+
+def find_sources(
+    plan: Plan,
+    entries: Sequence[Undelete],
+    planned: BackupPlace | None,
+    on_hosts: Sequence[BackupPlace],
+    stream: TextIO,
+) -> dict[str, str]:
+    """Return the source with the newest state of each entry's object, by its target, as far as there is one.
+
+    Raises Refused and UsageError if the ``planned`` backups cannot be read, because they may have a newer state.
+    """
+    source_by_target = {}
+    with open_sources(plan, stream) as sources:
+        for entry in entries:
+            found = [_look_in(planned, entry, sources, stream, is_planned=True)] if planned else []
+            found.append(_look_on_hosts(on_hosts, entry, sources, stream))
+            if best := max(filter(None, found), key=lambda candidate: candidate.revision, default=None):
+                source_by_target[entry.target] = best.source
+    return source_by_target
+
+
+def _look_on_hosts(
+    places: Sequence[BackupPlace], entry: Undelete, sources: DeletionSources, stream: TextIO
+) -> _Found | None:
+    for place in places[:MAX_PLACES_ON_HOSTS]:
+        try:
+            if found := _look_in(place, entry, sources, stream, is_planned=False):
+                return found
+        except (Refused, UsageError) as error:
+            _warn(f"{place.url} could not be searched for {entry.target}: {error.message}", stream)
+    if unread := places[MAX_PLACES_ON_HOSTS:]:
+        _warn(f"{unread[0].url} and any older backups on the hosts were not searched for {entry.target}", stream)
+    return None
+
+
+def _look_in(
+    place: BackupPlace, entry: Undelete, sources: DeletionSources, stream: TextIO, *, is_planned: bool
+) -> _Found | None:
+    """Return None if the place lacks the object. A backup that nobody has named must prove to be of this cluster."""
+    doubts = (note_ids.OTHER_CLUSTER,) if is_planned else (note_ids.OTHER_CLUSTER, note_ids.UNKNOWN_CLUSTER)
+    for source in _sources_in(place, entry):
+        try:
+            (deletion,) = sources.find_deletions(replace(entry, source=source))
+        except NotFound:
+            continue
+        except (Refused, UsageError):
+            if source == place.newest:
+                raise
+            continue  # the store has no log that reaches the deletion
+        if objections := [note["saw"] for note in deletion.metadata.notes if note["id"] in doubts]:
+            _warn(f"a backup is not used: {objections[0]}", stream)
+            return None
+        return _Found(deletion.metadata.revision, source)
+    return None
+
+
+def _sources_in(place: BackupPlace, entry: Undelete) -> Iterator[str]:
+    """A shipped log has the object as it was at its deletion, and a snapshot only as it was earlier."""
+    if place.is_store:
+        yield f"{place.url}?latest&until={quote(BEFORE_DELETE + entry.target, safe=':/')}"
+    yield place.newest
+
+
+def _warn(text: str, stream: TextIO) -> None:
+    print(visible(f"warning: {text}"), file=stream)
