@@ -37,7 +37,7 @@ from tools import event_reference, man_page, plan_reference, symptoms_page
 HEAD = """\
 # The checks
 
-Generated from the classes in [`runbook/checks/`](../../runbook/checks/) by `make docs`; a test keeps it in step.
+Generated from the classes in `runbook/checks/` by `make docs`; a test keeps it in step.
 
 All checks are read-only. They query all hosts at once, and appear in the order of `runbook preview --check`.
 The result of a check, for each host or for the whole plan:

@@ -14,7 +14,7 @@ Part = dict[str, Any]
 HEAD = """\
 # Events for programs
 
-Generated from [`schemas/events.schema.json`](../../schemas/events.schema.json) by `make docs`; a test keeps it in step.
+Generated from `schemas/events.schema.json` by `make docs`; a test keeps it in step.
 
 With `--output json`, `run`, `resume`, `rollback`, `finish` and `drill` print one JSON object per line while they work:
 

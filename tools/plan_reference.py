@@ -13,7 +13,7 @@ from runbook.planfile.schema import KINDS, resolve_ref, schema
 HEAD = """\
 # All keys of a plan
 
-Generated from [`schemas/`](../../schemas/) by `make docs`; a test keeps it in step. Begin with
+Generated from `schemas/` by `make docs`; a test keeps it in step. Begin with
 [the plan](../restore.md#write-the-plan).
 
 {legend}"""

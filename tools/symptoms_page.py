@@ -7,7 +7,7 @@ from runbook.triage.decision import WAYS
 HEAD = """\
 # Symptoms and causes
 
-Generated from [the catalogue](../../runbook/survey/causes/) by `make docs`; a test keeps it in step.
+Generated from the catalogue in `runbook/survey/causes/` by `make docs`; a test keeps it in step.
 
 Search this page for the message that you see. One message can have several causes:
 [`runbook triage`](../incident.md) finds out which one it is, and quotes the evidence. It names a cause by its ID.

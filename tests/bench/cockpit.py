@@ -67,8 +67,6 @@ def figures(responder: FakeResponder) -> Iterator[tuple[str, str, str, object]]:
     """Each figure: its name, before, the goal, now."""
     yield "lines of the preview", "1502", "60", lines(responder, [], "preview")
     yield "  with --check and two warnings", "-", "50", lines(responder, USUAL, "preview", "--check")
-    before = (ROOT / "README.md").read_text().partition("runbook validate plan.yaml")[0]
-    yield "words in the README before `validate`", "2467", "300", len(before.split())
     yield "lines of a run that one check refuses", "-", "8", lines(responder, [FULL], "run", "--yes", code=3)
     yield "  with two warnings", "21", "8", lines(responder, [*USUAL, FULL], "run", "--yes", code=3)
     yield "commands with the way out, 1 of 3 dead", "1 of 3", "all", ways_out(responder, "--without m3", "m3")

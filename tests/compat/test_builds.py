@@ -11,6 +11,7 @@ from tests.compat.releases import ROOT, run
 pytestmark = pytest.mark.slow
 NEEDED = ("pyproject.toml", "setup.py", ".gitattributes", "README.md", "LICENSE", "docs/runbook.1")
 NEEDED += (
+    "CHANGELOG.md",
     "plans/team/.gitignore",
     "runbook/__init__.py",
     "runbook/runs/commit.txt",

@@ -31,15 +31,14 @@ def test_a_page_works_as_printed(name):
 
 
 def type_the_recipe(reader: Reader) -> None:
-    """Type the commands of the team's page in a clone. This checkout stands for the installed package."""
+    """Type the commands of the team's page in a clone."""
     put_stand_ins(reader.home / "machine")
     reader.type("git init -q --bare origin && git clone -q origin ops && cd ops")
     reader.type("git config user.name oncall && git config user.email oncall@example.com")
-    recipe = re.findall(r"```sh\n(.*?)```", (FOLDER / "team.md").read_text(), re.DOTALL)[0].splitlines()
-    assert len(recipe) == 10
-    for command in recipe[1:]:
-        typed = re.sub(r'"\$\(pipx .*/share/doc/etcd-runbook', str(FOLDER.parent), command)
-        typed = typed.replace("s3://", "~/")
+    section = (FOLDER / "team.md").read_text().partition("\n## Set up\n")[2].partition("\n## ")[0]
+    recipe = "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL)).splitlines()
+    for command in recipe:
+        typed = command.replace("s3://", "~/")
         reader.type(f"PATH=~/machine:$PATH {typed}" if typed.startswith("sh ") else typed)
     committed = [".github/workflows/backups.yml", "prod/backup.yaml", "prod/restore.yaml"]
     assert reader.type("git --git-dir ~/origin ls-tree -r --name-only HEAD | cat") == committed

@@ -86,7 +86,12 @@ def test_the_wheel_has_the_program_its_schemas_the_plans_and_the_manual(wheel: z
     names = {name for name in wheel.namelist() if not name.startswith(info)}
     schemas = {f"runbook/{name}" for name in files("schemas")}
     plans = {f"{data}data/share/doc/etcd-runbook/{name}" for name in (*files("plans"), "plans/team/.gitignore")}
-    pages = [*ROOT.glob("docs/*.md"), *ROOT.glob("docs/reference/*.md")]
+    pages = [
+        ROOT / "CHANGELOG.md",
+        *ROOT.glob("docs/*.md"),
+        *ROOT.glob("docs/*.svg"),
+        *ROOT.glob("docs/reference/*.md"),
+    ]
     manual = {f"{data}data/share/doc/etcd-runbook/{page.relative_to(ROOT)}" for page in pages}
     assert schemas
     assert plans

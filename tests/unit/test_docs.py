@@ -8,6 +8,7 @@ import shlex
 import shutil
 import subprocess
 import textwrap
+import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -29,6 +30,7 @@ ENDS = {"|", "&&", ">", ";"}
 """Words that end a command line of ours."""
 MANUAL = (
     "on-call",
+    "terms",
     "install",
     "tutorial",
     "how-it-works",
@@ -40,6 +42,7 @@ MANUAL = (
     "team",
     "other-clusters",
     "security",
+    "support",
 )
 """The pages in their order."""
 WRITTEN = [name for name in NAMES if name.removeprefix("docs/") not in (*docs.PAGES, "reference/commands.md")]
@@ -142,15 +145,25 @@ def test_the_manual_names_every_command_and_troff_reads_it() -> None:
 
 def test_the_readme_lists_the_pages_of_the_manual() -> None:
     assert {path.stem for path in docs.FOLDER.glob("*.md")} == set(MANUAL)
-    assert re.findall(r"^\d+\. \[.*\]\(docs/(.*)\.md\)", read("README.md"), re.MULTILINE) == list(MANUAL)
+    assert re.findall(r"^\| \[.*\]\(docs/([\w-]+)\.md\)", read("README.md"), re.MULTILINE) == list(MANUAL)
 
 
-def test_the_readme_begins_with_a_valid_plan_and_its_commands(tmp_path: Path) -> None:
-    screen = "\n".join(read("README.md").splitlines()[:36])
-    (plan,) = yaml_blocks(screen)
+def test_the_index_of_the_reference_lists_its_pages() -> None:
+    pages = {path.name for path in docs.FOLDER.glob("reference/*.md")} - {"README.md"}
+    assert pages <= set(LINK.findall(read("docs/reference/README.md")))
+
+
+def test_the_readme_begins_with_commands_that_can_be_pasted() -> None:
+    introduction = read("README.md").partition("\n## ")[0]
+    assert list(lines(introduction)) == ["make demo", "make test", "pipx install ."]
+
+
+def test_the_readme_previews_runs_and_resumes_a_valid_plan(tmp_path: Path) -> None:
+    text = read("README.md")
+    (plan,) = yaml_blocks(text)
     assert not problems(plan, tmp_path)
-    verbs = [line.split()[1] for line in lines(screen)]
-    assert verbs == ["demo", "test", "validate", "preview", "run"]
+    verbs = [arguments[0] for line in lines(text) if (arguments := typed(line, "runbook"))]
+    assert verbs == ["validate", "preview", "run", "resume"]
 
 
 def test_the_readmes_dry_run_is_from_the_recorded_manual() -> None:
@@ -207,6 +220,23 @@ def test_links_lead_to_a_file_and_a_heading(name: str) -> None:
         target = (path.parent / file).resolve() if file else path
         assert target.exists(), link
         assert not anchor or anchor in anchors(target), link
+
+
+def test_the_installed_manual_links_only_to_installed_files() -> None:
+    """These files keep their relative paths when they are installed, as test_distribution.py shows."""
+    data_files = tomllib.loads(read("pyproject.toml"))["tool"]["setuptools"]["data-files"]
+    patterns = [pattern for place, group in data_files.items() if place.startswith("share/doc/") for pattern in group]
+    installed = {path.resolve() for pattern in patterns for path in ROOT.glob(pattern)}
+    targets = installed | {path.parent for path in installed}
+    dead_links = [
+        f"{path.name}: {link}"
+        for path in installed
+        if path.suffix == ".md"
+        for link in LINK.findall(CODE.sub("", path.read_text(encoding="utf-8")))
+        if "://" not in link and (path.parent / (link.partition("#")[0] or path.name)).resolve() not in targets
+    ]
+    assert (ROOT / "docs/on-call.md").resolve() in installed
+    assert dead_links == []
 
 
 @pytest.mark.parametrize("name", NAMES)

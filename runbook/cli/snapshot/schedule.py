@@ -27,7 +27,7 @@ SHARED_CREDENTIALS_WARNING = (
     "warning: the job saves and prunes with the same credentials. Anyone who steals them from the cluster can "
     "write any snapshot and delete all. Turn on the bucket's object lock, or do not allow these credentials to "
     "delete, and run `runbook snapshot prune` on another machine with other credentials; see docs/security.md, "
-    '"What write access is worth"'
+    '"Separate the credentials"'
 )
 
 
