@@ -244,7 +244,8 @@ def test_commands_can_be_typed(name: str) -> None:
     text = (ROOT / name).read_text(encoding="utf-8")
     targets = set(re.findall(r"^([a-z0-9.-]+):", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE))
     for line in lines(text):
-        if (arguments := typed(line, "runbook")) is not None:
+        filled_in = line.replace("until=TIME", "until=2026-04-09T14:05:00Z")
+        if (arguments := typed(filled_in, "runbook")) is not None:
             try:
                 parse(arguments)
             except click.UsageError as error:
