@@ -27,6 +27,7 @@ HELPER_MODULES = {
     "options",
     "output",
     "result",
+    "team_plan",
 }
 """Modules in these packages that are not verbs."""
 
