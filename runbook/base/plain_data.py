@@ -29,6 +29,8 @@ class Form:
     """Fields that are not stored."""
     renamed: Mapping[str, str] = field(default_factory=dict)
     """The field of each key whose field has another name."""
+    zero_if_unknown: str = ""
+    """Keys that are stored as 0 where their field is None."""
 
     @functools.cached_property
     def names(self) -> dict[str, str]:
@@ -38,6 +40,8 @@ class Form:
     def values(self, instance: Any) -> dict[str, Any]:
         """Return what is stored of an instance, by key."""
         stored = {key: getattr(instance, name) for key, name in self.names.items()}
+        for key in self.zero_if_unknown.split():
+            stored[key] = stored[key] or 0
         for key in self.when_set.split():
             if stored[key] == getattr(type(instance), self.names[key]):
                 del stored[key]
@@ -118,7 +122,8 @@ def _parse_union(kinds: tuple[Any, ...], value: Any, unknown: list[str], path: s
 
 def _parse_dataclass(kind: Any, value: dict[str, Any], unknown: list[str], path: str, forms: Forms | None) -> Any:
     hints = _hints(kind)
-    names = _form_of(kind, forms).names
+    form = _form_of(kind, forms)
+    names = form.names
     arguments = {}
     required = {
         class_field.name
@@ -130,6 +135,8 @@ def _parse_dataclass(kind: Any, value: dict[str, Any], unknown: list[str], path:
             arguments[name] = from_plain(hints[name], value[key], unknown, f"{path}.{key}", forms)
         elif name in required:
             raise ParseError(f"{path}.{key} is missing")
+    for key in form.zero_if_unknown.split():
+        arguments[names[key]] = arguments.get(names[key]) or None
     unknown += [f"{path}.{key}" for key in value if key not in names]
     return kind(**arguments)
 

@@ -44,9 +44,9 @@ def find_choice_warnings(
         yield from selected.choice.warnings()
     if selected.overtaken and listed and selected.choice and (best := selected.choice.ranking.chosen):
         last_write = rfc3339(best.last_write) or selected.overtaken.at
-        yield from _warn_of_newer_data(
-            store, listed, replace(selected.overtaken, at=last_write, revision=best.revision), reference.moment
-        )
+        revision = selected.overtaken.revision if best.revision is None else best.revision
+        reached = replace(selected.overtaken, at=last_write, revision=revision)
+        yield from _warn_of_newer_data(store, listed, reached, reference.moment)
     if not chosen or not listed:
         return
     yield from selected.warnings

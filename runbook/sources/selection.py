@@ -209,7 +209,7 @@ def rank_with_own(
     newest = log or newest
     older = [copy for copy in older if lineage.have_one_uid(copy, newest)]
     why = "it has a higher revision, but was taken earlier: before a restore, or from a member that was further"
-    known = [newest, *(replace(copy, withheld=why) for copy in older if copy.revision > newest.revision)]
+    known = [newest, *(replace(copy, withheld=why) for copy in older if copy.is_ahead_of(newest))]
 
     def objection(content: Content) -> str:
         return describe_other_cluster(good[0], content) or _describe_too_new(until, None, content)

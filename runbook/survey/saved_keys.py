@@ -47,6 +47,7 @@ FORMS: Forms = {
     snapshot.FoundCopy: Form(
         "source kind state reason revision last_write chosen count lacks snapshot unplanned_host",
         when_set="in_doubt strangers",
+        zero_if_unknown="revision",
     ),
     snapshot.SearchedPlace: Form("place saw limit"),
     etcd.ClusterFacts: Form(
@@ -71,7 +72,7 @@ FORMS: Forms = {
     etcd.LastHistory: Form("hosts others_had"),
     etcd.ObjectSample: Form("count kinds names"),
     etcd.SetAsideMemberData: Form("member directory revision why"),
-    etcd.OtherSource: Form("url revision what loses has_log members passed_over"),
+    etcd.OtherSource: Form("url revision what loses has_log members passed_over", zero_if_unknown="revision"),
     etcd.UnnamedMember: Form("host says shares_cluster peer_hosts source"),
     gaps.NotChecked: Form("id host why"),
     kubelet.Kubelet: Form(

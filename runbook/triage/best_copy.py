@@ -261,7 +261,8 @@ def _describe_limits(ranking: Ranking, backups: Backups) -> Iterator[str]:
 
 def _describe_set_aside(directory: SetAsideDirectory, copy: Copy) -> SetAsideMemberData:
     why = copy.unusable or ("" if directory.unplanned_host else directory.withheld)
-    return SetAsideMemberData(directory.disk.name, directory.directory, 0 if why else copy.revision, why)
+    verified_revision = None if why else copy.revision
+    return SetAsideMemberData(directory.disk.name, directory.directory, verified_revision or 0, why)
 
 
 def _describe_copies(

@@ -97,10 +97,8 @@ def offer_member_data(cluster: ClusterFacts, disks: Sequence[Disk], prefix: str 
         ):  # the freshest log does not reach back to it
             copy = make_copy(url, disk, disk)
             what = f"the data of {member.name}, which had fallen behind,"
-            yield CopyOffer(
-                copy,
-                other_source=OtherSource(url, copy.revision, what, f"every change since {member.name} fell behind"),
-            )
+            loses = f"every change since {member.name} fell behind"
+            yield CopyOffer(copy, other_source=OtherSource(url, copy.revision, what, loses))
         else:
             if member.data is MemberDataState.INTACT:
                 why = f"it is a part of {elected or 'a competing history'}"

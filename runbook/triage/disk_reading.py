@@ -135,11 +135,9 @@ def _needs_objects(cluster: ClusterFacts, visit: DiskVisit) -> bool:
     """Only the members' objects show whether a copy of another log has writes that they lack."""
     members_copy = cluster.copy_of(cluster.survivor)
     for copy in cluster.copies_newer_than(cluster.survivor):
-        is_clone = (
-            members_copy
-            and copy.revision > members_copy.revision
-            and cluster.may_be_of_other_cluster(copy, cluster.survivor)
-        )  # it has writes of its own
+        reached = members_copy.revision if members_copy else None
+        is_ahead = reached is not None and copy.revision is not None and copy.revision > reached
+        is_clone = is_ahead and cluster.may_be_of_other_cluster(copy, cluster.survivor)  # it has writes of its own
         if not (is_clone or visit.monitor):
             return True
     return bool(cluster.unexplained)

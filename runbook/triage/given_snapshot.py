@@ -76,7 +76,7 @@ def offer_named_snapshot(backups: Backups, cluster: ClusterFacts, disks: Sequenc
     if not (backups.is_named and given.url):
         return
     cluster = replace(cluster, snapshot=given)
-    copy = Copy(given.url, state=copies.CopyState.UNREAD, revision=given.revision or 0)
+    copy = Copy(given.url, state=copies.CopyState.UNREAD, revision=given.revision)
     snapshot = _open_given_snapshot(cluster, disks)
     wanted = backups.wanted
     if isinstance(snapshot, Flaw):

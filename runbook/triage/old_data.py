@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from runbook.members.recovery.disks import Disk
 from runbook.sources.copies import lineage
@@ -13,11 +14,12 @@ from runbook.survey.facts.etcd import ClusterFacts
 
 def was_saved_meanwhile(copy: Copy, serving: Copy, disks: Sequence[Disk]) -> bool:
     """Return True for a backup that is ahead only because the members have gone on since their disks were read."""
-    if copy.revision <= serving.revision or copy.unusable or not lineage.fit_one_log(copy, serving):
+    if copy.unusable or not copy.is_ahead_of(serving) or not lineage.fit_one_log(copy, serving):
         return False
     if lineage.relate(copy, serving).relation is lineage.Relation.FORKED:
         return False
-    return not 0 < max(disk.revision_now() for disk in disks) < copy.revision
+    reached = max(disk.revision_now() for disk in disks)
+    return not (reached and copy.is_ahead_of(replace(serving, revision=reached)))
 
 
 def find_unexplained_copies(member: Copy, ranking: Ranking) -> tuple[str, ...]:
@@ -50,6 +52,6 @@ def why_restore_is_needed(cluster: ClusterFacts, member: Copy, ranking: Ranking)
     if ranking.chosen and ranking.chosen != member:
         return f"the members' data has gone back in time: {ranking.chosen.source} continues it"
     replaced = (copy for copy in ranking.newer if lineage.have_one_uid(copy, member) and not copy.misfits)
-    if member.obeyed and any(copy.revision > member.revision for copy in replaced):
+    if member.obeyed and any(copy.is_ahead_of(member) for copy in replaced):
         return "the members' data was restored by hand, and a start would serve lower revisions than clients have seen"
     return ""

@@ -53,7 +53,7 @@ def apply_to_best_base(
     for base in within_reach[:_MAX_TRIES]:
         with contextlib.suppress(Refused, NotBolt, SourceError, Unreadable):
             if offer := _continue_with_log(base, logs, disks, prefix):
-                return offer if offer.copy.revision > base.copy.revision else None
+                return offer if offer.copy.is_ahead_of(base.copy) else None
     return None
 
 
@@ -64,7 +64,8 @@ def describe_unused_logs(logs: Sequence[Disk], chosen: Copy | None) -> Iterator[
         if chosen and disk.log and chosen.presence is not Presence.MEMBER and not as_copy.is_just_restored(disk):
             last_revision = max((event.revision for event in read_events(disk, uncertain=True)), default=0)
             is_of_its_log = _knows_member(chosen, disk) and chosen.is_restored >= disk.log.restored
-            goes_further = chosen.raft.index < disk.log.last_index and not 0 < last_revision <= chosen.revision
+            is_reached = chosen.revision is not None and 0 < last_revision <= chosen.revision
+            goes_further = chosen.raft.index < disk.log.last_index and not is_reached
             if not is_of_its_log or goes_further:
                 ahead.append(disk.name)
     if ahead:

@@ -171,7 +171,7 @@ class RunbookStore:
         if end.fault:
             loses += f", because {end.fault}"
             yield CopyOffer(Copy(url, state=CopyState.DAMAGED, unusable=end.fault))
-        if end.copy.revision <= newest.copy.revision:
+        if not end.copy.is_ahead_of(newest.copy):
             return
         if end.fault or not is_latest:
             url = with_option(url, f"until={end.copy.revision}")

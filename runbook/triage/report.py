@@ -99,7 +99,7 @@ class TriageReport:
         all_ways = (*self.ways, *(choice.way for choice in self.histories))
         way = newer.get(copy) or find_way_for_copy(self.situation.cluster, copy, all_ways)
         document = {key: getattr(copy, key) for key in ("source", "kind", "state", "chosen", "reason", "count")}
-        document |= {"revision": copy.revision or None, "last_write": rfc3339(copy.last_write) or None}
+        document |= {"revision": copy.revision, "last_write": rfc3339(copy.last_write) or None}
         document["newer"] = copy in newer
         if way and way.plan:
             document["plan"] = way.plan

@@ -86,7 +86,7 @@ class SwapRecord:
         """Return True for a copy from after the swap that cannot come from it: somebody may have gone back by hand."""
         if copy.unusable or copy.withheld or copy.misfits or copy.last_write <= self.at + CLOCK_TOLERANCE:
             return False
-        return any(lineage.fit_one_log(copy, source) or copy.revision < source.revision for source in sources)
+        return any(lineage.fit_one_log(copy, source) or source.is_ahead_of(copy) for source in sources)
 
     def _has_restored(self, copy: Copy) -> bool:
         if self.brought_back:

@@ -120,7 +120,7 @@ class BaseSnapshot:
         """Describe the snapshot with its log, up to this segment."""
         snapshot = copy_from_sidecar(f"{self.store.url}?latest", self.sidecar)
         return replace(
-            snapshot, revision=max(snapshot.revision, end.revision), last_write=max(snapshot.last_write, end.at)
+            snapshot, revision=max(self.sidecar.revision, end.revision), last_write=max(snapshot.last_write, end.at)
         )
 
     def end_reaching(self, later: Sidecar) -> segment.Header | None:

@@ -45,7 +45,7 @@ def describe_disk(source: str, kind: CopyKind, disk: Disk, log: Disk | None = No
     if disk.cluster_setup == BY_KUBEADM and (marks.set_up or disk.candidate().is_set_up):
         evidence = SetupEvidence.KUBEADM
     state = CopyState.UNREAD if disk.is_skimmed else CopyState.VERIFIED
-    copy = Copy(source, kind, state, disk.revision, last_write(log or disk), marks.readable_uid, evidence)
+    copy = Copy(source, kind, state, disk.revision or None, last_write(log or disk), marks.readable_uid, evidence)
     raft = raft_of(disk.position)
     if disk.log:
         raft = replace(raft, cluster_id=f"{disk.log.cluster_id:x}", restored_at=int(disk.log.restored))
@@ -78,7 +78,7 @@ def describe_restore_source(copy: Copy) -> Copy:
         return replace(copy, doubt="no etcd has run on it, and the data that it was restored from cannot be compared")
     revision = copy.revision
     if writes.bumped_to == revision:
-        compacted = writes.compacted if writes.compacted < revision else 0
+        compacted = writes.compacted if writes.compacted < writes.bumped_to else 0
         revision = max([compacted, *(written for _, written in inventory.unpack(writes.live + writes.deleted))])
         writes = replace(writes, bumped_to=0, compacted=min(writes.compacted, revision))
     return replace(copy, revision=revision, writes=writes, raft=RaftPosition(addresses=copy.raft.addresses))

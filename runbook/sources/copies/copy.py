@@ -86,14 +86,15 @@ class ObjectRevisions:
 
 @dataclass(frozen=True)
 class Copy:
-    """One candidate for a restore. ``source`` is unique among them. Figures are 0 and texts are "" if unknown."""
+    """One candidate for a restore. ``source`` is unique among them. Texts are "" if unknown."""
 
     source: str
     kind: CopyKind = CopyKind.BACKUP
     state: CopyState = CopyState.VERIFIED
-    revision: int = 0
+    revision: int | None = None
+    """None if it could not be read. Such a copy is neither older nor newer than another one."""
     last_write: int = 0
-    """In seconds since 1970: by its Leases, or else the time in the metadata file."""
+    """In seconds since 1970: by its Leases, or else the time in the metadata file. 0 if unknown."""
     uid: str = ""
     """That of the namespace kube-system."""
     evidence: SetupEvidence = SetupEvidence.KUBEADM
@@ -130,13 +131,18 @@ class Copy:
     @property
     def revision_at_log_start(self) -> int:
         """A revision that it had at least when its log began. A restore keeps the revision, and resets the index."""
-        by_index = self.revision - self.raft.index if self.raft.index else 0
+        by_index = self.revision - self.raft.index if self.raft.index and self.revision is not None else 0
         return max(by_index, self.raft.restored_at, self.writes.bumped_to if self.writes else 0)
 
     @property
     def is_restored(self) -> bool:
         """Whether it has the marks of a restore."""
-        return self.revision_at_log_start > 0 or (not self.raft.index and self.revision >= BUMP)
+        has_bump = self.revision is not None and self.revision >= BUMP
+        return self.revision_at_log_start > 0 or (has_bump and not self.raft.index)
+
+    def is_ahead_of(self, other: Copy) -> bool:
+        """Return True if both revisions are known, and this one is higher. False proves nothing."""
+        return self.revision is not None and other.revision is not None and self.revision > other.revision
 
 
 def raft_of(position: Position) -> RaftPosition:
@@ -198,7 +204,7 @@ def without_kubeadm(copy: Copy) -> Copy:
     return replace(copy, evidence=SetupEvidence.KUBEADM) if copy.evidence is SetupEvidence.WORKLOADS else copy
 
 
-def describe_copy(source: str, revision: int, last_write: int) -> str:
+def describe_copy(source: str, revision: int | None, last_write: int) -> str:
     """Name a copy with what is known of its age."""
     known = [f"revision {revision}"] if revision else []
     if last_write:

@@ -197,7 +197,8 @@ def warnings_about_skipped(reading: BackupReader, ranking: Ranking) -> Iterator[
 def warnings_about_deltas(deltas: Sequence[Backup], chosen: Copy | None) -> Iterator[ChoiceWarning]:
     """Yield a warning if another tool's delta files go beyond the chosen copy."""
     ends = {delta.place: names.delta_end(delta.entry.name) for delta in deltas}
-    if newer := [place for place, end in ends.items() if not chosen or end > chosen.revision]:
+    reached = chosen.revision if chosen else None
+    if newer := [place for place, end in ends.items() if reached is None or end > reached]:
         last = max(newer, key=ends.__getitem__)
         saw = f"runbook does not apply {plural(len(newer), 'delta file')} of etcd-backup-restore, "
         saw += f"with newer writes up to revision {ends[last]}; the last is {last}"

@@ -53,7 +53,7 @@ def find_late_files(choice: StoreChoice, chosen: Copy) -> list[Copy]:
     late = []
     for copy in choice.ranking.copies:
         file = choice.reading.file_of(copy)
-        if not file or copy.unusable or copy in named or not copy.is_restored or copy.revision >= chosen.revision:
+        if not file or copy.unusable or copy in named or not copy.is_restored or not chosen.is_ahead_of(copy):
             continue
         if int(file.backup.entry.modified_at.timestamp()) > chosen.last_write:
             late.append(copy)

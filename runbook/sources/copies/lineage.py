@@ -36,6 +36,9 @@ class Lineage:
     evidence: str
 
 
+_REVISION_UNKNOWN = Lineage(Relation.UNKNOWN, "the revision of one of them could not be read")
+
+
 def relate(first: Copy, second: Copy) -> Lineage:
     """Return the one relation that two copies have."""
     if first.history and first.history == second.history:
@@ -64,7 +67,9 @@ def has_more(copy: Copy, other: Copy) -> bool:
         Relation.CONTINUES,
     ):  # it was restored on other machines
         return False
-    return not (copy.writes and other.writes) or _has_own_writes(copy.writes, other.writes, copy.revision)
+    if copy.revision is None or not (copy.writes and other.writes):
+        return True
+    return _has_own_writes(copy.writes, other.writes, copy.revision)
 
 
 def have_one_uid(first: Copy, second: Copy) -> bool:
@@ -84,17 +89,21 @@ def have_other_addresses(first: Copy, second: Copy) -> bool:
 
 def fit_one_log(first: Copy, second: Copy) -> bool:
     """Return True unless their figures show that a restore, or a second start from old data, lies between them."""
-    earlier, later = sorted((first, second), key=lambda copy: (copy.revision, copy.raft.index))
+    if first.revision is None or second.revision is None:
+        return True
+    low, high = sorted((first.revision, second.revision))
+    is_in_order = (first.revision, first.raft.index) <= (second.revision, second.raft.index)
+    earlier, later = (first, second) if is_in_order else (second, first)
     old, new = earlier.raft, later.raft
     if old.cluster_id and new.cluster_id and old.cluster_id != new.cluster_id:
         return False
     if _have_other_members(earlier, later) or 0 < new.term < old.term:
         return False
-    if later.revision_at_log_start > earlier.revision:  # an entry adds at most one revision
+    if later.revision_at_log_start > low:  # an entry adds at most one revision
         return False
     if old.index and new.index:
-        return later.revision - earlier.revision <= new.index - old.index
-    return not spans_a_bump(later.revision, earlier.revision)
+        return high - low <= new.index - old.index
+    return not spans_a_bump(high, low)
 
 
 def continues_its_log(later: Copy, earlier: Copy) -> bool:
@@ -115,11 +124,13 @@ def is_dated_before(first: Copy, second: Copy) -> bool:
 
 def _relate_within_election(first: Copy, second: Copy) -> Lineage:
     evidence = "their logs share a request"
-    first_end = first.log_end, first.revision
-    second_end = second.log_end, second.revision
-    if first_end == second_end:
+    if first.log_end != second.log_end:
+        return Lineage(Relation.CONTINUES if first.log_end > second.log_end else Relation.PRECEDES, evidence)
+    if first.revision == second.revision:
         return Lineage(Relation.SAME, evidence)
-    return Lineage(Relation.CONTINUES if first_end > second_end else Relation.PRECEDES, evidence)
+    if first.revision is None or second.revision is None:
+        return _REVISION_UNKNOWN
+    return Lineage(Relation.CONTINUES if first.revision > second.revision else Relation.PRECEDES, evidence)
 
 
 def _describe_cluster_difference(first: Copy, second: Copy) -> str:
@@ -148,26 +159,27 @@ def _relate_by_content(first: Copy, second: Copy) -> Lineage:
         first = first.committed
     if second.committed and first.raft.term > second.raft.term:
         second = second.committed
+    if first.revision is None or second.revision is None:
+        return _REVISION_UNKNOWN
     if first.revision >= second.revision:
-        return _relate_in_order(first, second)
-    lineage = _relate_in_order(second, first)
+        return _relate_in_order(first, second, first.revision, second.revision)
+    lineage = _relate_in_order(second, first, second.revision, first.revision)
     return Lineage(Relation.PRECEDES, lineage.evidence) if lineage.relation is Relation.CONTINUES else lineage
 
 
-def _relate_in_order(later: Copy, earlier: Copy) -> Lineage:
-    """Relate two copies of which the first has no lower revision."""
-    end = earlier.revision
+def _relate_in_order(later: Copy, earlier: Copy, later_end: int, end: int) -> Lineage:
+    """Relate two copies. The first one ends at the revision ``later_end``, which is not below the other's ``end``."""
     if later.writes and earlier.writes:
         if _contradicts(later.writes, earlier.writes, end):
             return Lineage(Relation.FORKED, f"their writes up to revision {end} differ")
-        if later.revision == end:
+        if later_end == end:
             is_fork = _contradicts(earlier.writes, later.writes, end)
             return Lineage(Relation.FORKED if is_fork else Relation.SAME, f"both end at revision {end}")
     if not fit_one_log(later, earlier):
-        if _was_restored_from(later, earlier):
+        if _was_restored_from(later, earlier, later_end, end):
             return Lineage(Relation.CONTINUES, "one was restored from a state with all writes of the other")
         return Lineage(Relation.UNKNOWN, "they are of different Raft logs, as before and after a restore")
-    if later.revision == end:
+    if later_end == end:
         return Lineage(Relation.SAME, f"both end at revision {end}")
     if _may_reuse_revisions(later, earlier):
         return Lineage(Relation.UNKNOWN, "a restore without a bump may have used the same revisions again")
@@ -189,15 +201,14 @@ def _may_reuse_revisions(later: Copy, earlier: Copy) -> bool:
     return may_be_restored and is_dated_before(later, earlier)
 
 
-def _was_restored_from(later: Copy, earlier: Copy) -> bool:
+def _was_restored_from(later: Copy, earlier: Copy, later_end: int, end: int) -> bool:
     """Return True if the source of the later copy was the earlier one, or a later state of its history."""
     if not (later.is_restored and later.writes and earlier.writes):
         return False
-    end = earlier.revision
     bump = later.writes.bumped_to - end  # etcdutl marks the source's revision plus the bump
     if bump > 0 and bump % BUMP_UNIT == 0:
         return True
-    if _source_revision(later, later.writes, end) < end:
+    if _source_revision(later, later.writes, later_end, end) < end:
         return False
     # Another history may have reached that revision too.
     has_reused_revisions = earlier.is_restored and not earlier.writes.bumped_to
@@ -236,10 +247,10 @@ def _created_since(writes: ObjectRevisions, since: int) -> dict[bytes, int]:
     return {key: revision for key, revision in created.items() if revision > since}
 
 
-def _source_revision(restored: Copy, writes: ObjectRevisions, end: int) -> int:
+def _source_revision(restored: Copy, writes: ObjectRevisions, restored_end: int, end: int) -> int:
     """Return a revision that the source of a restored copy had at least, in a history that has reached ``end``."""
     has_bump = writes.bumped_to > end
-    if not (has_bump or spans_a_bump(restored.revision, end)):
+    if not (has_bump or spans_a_bump(restored_end, end)):
         return restored.revision_at_log_start
     limit = min(writes.bumped_to, end + BUMP) if has_bump else end + BUMP
     inherited = max((revision for _, revision in inventory.unpack(writes.live) if revision < limit), default=0)

@@ -54,8 +54,14 @@ class Ranking:
         if not reference.is_restored or lineage.relate(copy, reference).relation is not Relation.UNKNOWN:
             return True
         for source in self.copies:
-            is_between = copy.revision < source.revision < reference.revision and source.writes and not source.unusable
-            if is_between and lineage.continues(reference, source) and lineage.continues_its_log(source, copy):
+            is_between = source.is_ahead_of(copy) and reference.is_ahead_of(source)
+            is_read = source.writes and not source.unusable
+            if (
+                is_between
+                and is_read
+                and lineage.continues(reference, source)
+                and lineage.continues_its_log(source, copy)
+            ):
                 return False
         return True
 
@@ -127,7 +133,7 @@ def _keep_present_history(copies: Sequence[Copy], abandoned: Sequence[Copy]) -> 
     if sign is Presence.NONE:
         return anchors
     if sign is not Presence.RESTORED:
-        return [copy for copy in copies if any(lineage.continues(copy, anchor) for anchor in anchors)]
+        return [copy for copy in copies if copy in anchors or any(lineage.continues(copy, one) for one in anchors)]
     return [copy for copy in copies if copy in anchors or _may_follow_the_run(copy, anchors, abandoned)]
 
 
@@ -147,7 +153,7 @@ def _may_follow_the_run(copy: Copy, sources: Sequence[Copy], abandoned: Sequence
     """Return False for a copy from before a run's restore. The log of its source may have gone on, but was given up."""
     if any(lineage.relate(copy, source).relation is Relation.SAME for source in sources):
         return True
-    if any(copy.revision < source.revision for source in sources):
+    if any(source.is_ahead_of(copy) for source in sources):
         return False
     return not any(lineage.fit_one_log(copy, old) for old in (*sources, *abandoned))
 
@@ -167,9 +173,11 @@ def has_replaced(restored: Copy, other: Copy) -> bool:
         or lineage.is_dated_before(restored, other)
     ):
         return False
-    return not other.is_restored or (restored.revision_at_log_start or restored.revision) > (
-        other.revision_at_log_start or other.revision
-    )
+    if not other.is_restored:
+        return True
+    restored_at = restored.revision_at_log_start or restored.revision
+    other_restored_at = other.revision_at_log_start or other.revision
+    return restored_at is not None and other_restored_at is not None and restored_at > other_restored_at
 
 
 def find_history_ends(copies: Sequence[Copy]) -> list[Copy]:
@@ -191,7 +199,8 @@ def _group_histories(copies: Sequence[Copy]) -> list[list[Copy]]:
     is_one_log = len({copy.history for copy in copies}) == 1
 
     def position(copy: Copy) -> tuple[tuple[int, int], int]:
-        return copy.log_end if is_one_log else (0, 0), copy.revision
+        place = -1 if copy.revision is None else copy.revision  # only for the order of the list
+        return copy.log_end if is_one_log else (0, 0), place
 
     histories: list[list[Copy]] = []
     for copy in sorted(copies, key=position, reverse=True):

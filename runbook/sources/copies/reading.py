@@ -126,7 +126,7 @@ class _Series:
         """Return True if a file that was read has a later state of this usable copy, and may be chosen like it."""
         files = (file.copy for file in self.read.values() if not (copy.unusable or file.copy.unusable))
         alike = (other for other in files if other.evidence >= copy.evidence and (copy.withheld or not other.withheld))
-        return any(other.revision > copy.revision and lineage.continues(other, copy) for other in alike)
+        return any(other.is_ahead_of(copy) and lineage.continues(other, copy) for other in alike)
 
     def note(self, lead: BackupLead, file: ReadBackup) -> None:
         """Add a file that was read."""

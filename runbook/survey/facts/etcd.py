@@ -209,7 +209,7 @@ class OtherSource:
     """A source that is not the members' ordinary data. ``what`` names it in a sentence."""
 
     url: str
-    revision: int
+    revision: int | None
     what: str
     loses: str
     has_log: bool = False

@@ -67,13 +67,13 @@ class SnapshotCandidate:
 
 @dataclass(frozen=True)
 class FoundCopy:
-    """One entry of the ranking. ``last_write`` is in seconds since 1970; it and ``revision`` are 0 if unknown."""
+    """One entry of the ranking. ``last_write`` is in seconds since 1970, or 0 if unknown. ``revision`` None: unknown."""
 
     source: str
     kind: CopyKind
     state: CopyState
     reason: str
-    revision: int = 0
+    revision: int | None = None
     last_write: int = 0
     chosen: bool = False
     count: int = 1

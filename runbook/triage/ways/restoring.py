@@ -122,9 +122,9 @@ def describe_unverified_data(cluster: ClusterFacts) -> str:
     return f"the data of {members} was not verified, and may be newer than what a restore would use"
 
 
-def losses_after(revision: int) -> tuple[LostWrites, ...]:
-    """Return the loss of all later writes."""
-    return (LostWrites("after-revision", revision=revision),)
+def losses_after(revision: int | None) -> tuple[LostWrites, ...]:
+    """Return the loss of all later writes. If the revision is unknown, no write is promised to be kept."""
+    return (LostWrites("after-revision", revision=revision or 0),)
 
 
 def with_option(url: str, option: str) -> str:
@@ -142,8 +142,8 @@ def find_source(cluster: ClusterFacts, way: Way) -> SnapshotCandidate:
     newer = []
     for other in cluster.copies_newer_than(way.source):
         is_stranger = cluster.may_be_of_other_cluster(other, way.source)
-        newer.append(NewerCopy(other.source, other.revision, rfc3339(other.last_write), is_stranger))
-    return replace(source, newer_copies=tuple(newer), least_revision=copy.revision if copy else 0)
+        newer.append(NewerCopy(other.source, other.revision or 0, rfc3339(other.last_write), is_stranger))
+    return replace(source, newer_copies=tuple(newer), least_revision=(copy and copy.revision) or 0)
 
 
 def find_hosts_to_restore(situation: Situation) -> list[MemberFacts]:

@@ -44,7 +44,7 @@ class FromSnapshot(RestoreRule):
                 _why(cluster),
                 cluster.snapshot.url,
                 _describe_loss(cluster),
-                losses_after(cluster.snapshot.revision or 0),
+                losses_after(cluster.snapshot.revision),
                 why_not,
             )
         return replace(way, remark="; ".join(_list_remarks(cluster)))
@@ -100,7 +100,8 @@ def _describe_loss(cluster: ClusterFacts) -> str:
         loses += f", whose last write was at {rfc3339(copy.last_write)}"
     snapshot_revision = cluster.snapshot.revision or 0
     newest = max((member.revision for member in cluster.members if member.data is MemberDataState.INTACT), default=0)
-    newest = max(newest, cluster.other_source.revision if cluster.other_source else 0)
+    if cluster.other_source and cluster.other_source.revision is not None:
+        newest = max(newest, cluster.other_source.revision)
     if newest >= snapshot_revision > 0 and not cluster.copies:
         loses += f": it has revision {snapshot_revision}, and the members have {newest}"
     return loses
@@ -111,4 +112,5 @@ def _is_newer_than_the_disks(cluster: ClusterFacts) -> bool:
     source = cluster.replay or cluster.snapshot
     if copy := cluster.copy_of(source.url):
         return copy.chosen and bool(cluster.survivor or cluster.other_source)
-    return bool(cluster.other_source and cluster.other_source.revision < (source.revision or 0))
+    on_disk = cluster.other_source.revision if cluster.other_source else None
+    return on_disk is not None and source.revision is not None and on_disk < source.revision
