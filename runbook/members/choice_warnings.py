@@ -16,8 +16,8 @@ from runbook.members.followed.restoring import (
     BaseSnapshot,
     continues_by_metadata,
     describe_unread,
+    warn_of_skipped_log,
     warning_about_faulty,
-    warning_about_skipped_log,
 )
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.plan import ChoiceWarning
@@ -83,7 +83,7 @@ def _warn_of_newer_log(store: Store, listed: Catalogue, chosen: Sidecar) -> Iter
         if not end or end.revision == chosen.revision:
             return
         if fault := ReadBack(store, recent=FEW_SEGMENTS).find_fault(item.sidecar, listed):
-            yield _warning_about_broken_log(log, fault, chosen)
+            yield from _warn_of_broken_log(log, fault, chosen)
             return
     except segment.LaterSegment as error:
         yield ChoiceWarning(
@@ -94,26 +94,28 @@ def _warn_of_newer_log(store: Store, listed: Catalogue, chosen: Sidecar) -> Iter
         yield ChoiceWarning("newer-log", f"the store's shipped log may have newer writes: {error.what}", error.do)
         return
     if not continues_by_metadata(log, chosen):
-        yield warning_about_skipped_log(log, end, chosen)
+        yield from warn_of_skipped_log(log, end, chosen)
     else:
         saw = f"the store has a shipped log up to {rfc3339(end.at)} (revision {end.revision}), but ?latest=verified "
         saw += f"selects only the snapshot from {chosen.at} (revision {chosen.revision})"
         yield ChoiceWarning("newer-log", saw, f"to keep the later writes, restore from {store.url}?latest")
 
 
-def _warning_about_broken_log(log: BaseSnapshot, fault: str, chosen: Sidecar) -> ChoiceWarning:
+def _warn_of_broken_log(log: BaseSnapshot, fault: str, chosen: Sidecar) -> Iterator[ChoiceWarning]:
     """``?latest`` would be refused, so only the part before the fault is offered. Raises StoreTrouble."""
     intact, segment_fault = log.cut_at_fault()
     end = intact.end_reaching(chosen) if segment_fault else None  # without one, the base is damaged
     saw = f"the store's shipped log is broken ({fault})"
     if not end or end.revision == chosen.revision:
         saw += f", so none of its writes after {chosen.name} (revision {chosen.revision}) can be restored"
-        return ChoiceWarning("newer-log", saw, "to keep the later writes, put the intact file back from a copy")
+        yield ChoiceWarning("newer-log", saw, "to keep the later writes, put the intact file back from a copy")
+        return
     if not continues_by_metadata(intact, chosen):
-        return warning_about_skipped_log(intact, end, chosen)
+        yield from warn_of_skipped_log(intact, end, chosen)
+        return
     saw += f", but usable up to {rfc3339(end.at)} (revision {end.revision}); "
     saw += f"this source selects only the snapshot from {chosen.at} (revision {chosen.revision})"
-    return ChoiceWarning("newer-log", saw, f"to keep the later writes, restore from {intact.url_until(end)}")
+    yield ChoiceWarning("newer-log", saw, f"to keep the later writes, restore from {intact.url_until(end)}")
 
 
 def warning_about_newer_suspects(suspects: Sequence[Sidecar]) -> ChoiceWarning:

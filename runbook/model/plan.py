@@ -363,6 +363,7 @@ class Snapshot:
 
 
 CHOSEN_BY_TRIAGE = "`runbook triage` chose this source after reading the disks."
+OFFERED_BY_TRIAGE = "`runbook triage` offers this source after reading the disks, but has not chosen it."
 """A comment in the plans that triage writes."""
 NOT_FETCHED_PATH = Path("/dev/null/not-fetched")
 """The path of a snapshot that is still in its store. No file can exist there."""
@@ -635,7 +636,8 @@ class RestorePlan(Plan):
     def was_compared_with_disks(self) -> bool:
         """True if the source was chosen by triage, or is a member's own data. Only advice depends on this."""
         recovery = self.snapshot.recovery
-        return bool(recovery and recovery.member) or CHOSEN_BY_TRIAGE.encode() in self.text
+        is_from_triage = any(comment.encode() in self.text for comment in (CHOSEN_BY_TRIAGE, OFFERED_BY_TRIAGE))
+        return bool(recovery and recovery.member) or is_from_triage
 
     def as_written(self) -> Self:
         """Return the plan as it was before its snapshot was fetched from a store."""

@@ -296,7 +296,7 @@ def choose_foreign_backup(
         hidden = (warning.saw for warning in _warn_of_unseen(store_files))
         parts = (f"{what}: {saw}" if saw else what, faulty, *hidden, *store.missing_disks())
         raise NoneFits("; ".join(filter(None, parts)), "look for backups in another place")
-    rivals = [copy.source for copy in choice.ranking.newer if not lineage.have_one_uid(copy, best.copy)]
+    rivals = [copy.source for copy in choice.ranking.lacked if not lineage.have_one_uid(copy, best.copy)]
     if rivals and best.backup not in store_files.top_level_backups:
         what = (
             f"the folders of {store.url} have backups of several clusters: "

@@ -46,7 +46,7 @@ FORMS: Forms = {
     client.AdmissionWebhook: Form("name configuration service lacks_pods"),
     snapshot.FoundCopy: Form(
         "source kind state reason revision last_write chosen count lacks snapshot unplanned_host",
-        when_set="in_doubt strangers",
+        when_set="in_doubt strangers given_up older",
         zero_if_unknown="revision",
     ),
     snapshot.SearchedPlace: Form("place saw limit"),
@@ -109,7 +109,7 @@ FORMS: Forms = {
     services.LoggedError: Form("service line goes_on"),
     snapshot.SnapshotCandidate: Form(
         "url sha256 revision raw members damage hints marked_empty unread absent searched store size recipients",
-        when_set="newer_copies cluster shared is_database least_revision",
+        when_set="newer_copies cluster shared is_database least_revision other_revisions",
     ),
     plan.NewerCopy: Form("source revision last_write", when_set="other_cluster"),
     snapshot.StoreState: Form("url newest trouble failed listed option"),

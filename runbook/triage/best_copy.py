@@ -12,6 +12,7 @@ from runbook.members.recovery.history import read_events
 from runbook.sources.copies import in_store, lineage
 from runbook.sources.copies.copy import Copy, CopyKind, Presence
 from runbook.sources.copies.ranking import Ranking, rank
+from runbook.sources.copies.timing import Timing, judge_timing
 from runbook.sources.foreign.belonging import OTHER_CA
 from runbook.survey.facts.etcd import ClusterFacts, OtherSource, SetAsideMemberData
 from runbook.survey.facts.snapshot import FoundCopy, SearchedPlace, SnapshotCandidate
@@ -86,7 +87,7 @@ def with_ranked_copies(cluster: ClusterFacts, locations: CopyLocations) -> Clust
 
 def with_copies_beside_members(cluster: ClusterFacts, ranked: ClusterFacts) -> ClusterFacts:
     """Take from :func:`with_ranked_copies` only what concerns a cluster that keeps its data, if it may."""
-    is_behind = ranked.needs_restore or ranked.copies_newer_than(cluster.survivor)
+    is_behind = ranked.needs_restore or ranked.copies_lacked_by(cluster.survivor)
     if not (is_behind or any(copy.in_doubt for copy in ranked.copies)):
         return cluster
     if is_behind and not cluster.has_quorum:
@@ -248,7 +249,7 @@ def _choose_snapshot_source(best: CopyOffer | None, ranking: Ranking, backups: B
     doubts += [
         *(searched.limit for searched in backups.searched),
         *_describe_limits(ranking, backups),
-        *backups.describe_passed_over(ranking.newer),
+        *backups.describe_passed_over(ranking.lacked),
     ]
     return replace(source, damage="; ".join(filter(None, dict.fromkeys(doubts))), store=given.store)
 
@@ -276,7 +277,7 @@ def _describe_copies(
         cluster.snapshot.url,
         *(source.url for source in (cluster.other_source, cluster.replay) if source),
     }
-    planned |= {copy.source for copy in ranking.newer}
+    planned |= {copy.source for copy in ranking.lacked}
     for copy in ranking.copies:
         offer = by_source[copy.source]
         source = offer.snapshot or SnapshotCandidate(copy.source)
@@ -285,7 +286,8 @@ def _describe_copies(
                 copy.source, recipients=source.recipients, cluster=source.cluster, is_database=source.is_database
             )
         is_compared = copy.source in planned or (copy.kind is CopyKind.MEMBER and not copy.unusable)
-        lacked = ranking.newer_than(copy) if is_compared else []
+        lacked = ranking.lacked_by(copy) if is_compared else []
+        timings = {other.source: judge_timing(other, copy) for other in lacked}
         yield FoundCopy(
             source=copy.source,
             kind=copy.kind,
@@ -297,6 +299,8 @@ def _describe_copies(
             count=copy.count,
             lacks=tuple(other.source for other in lacked),
             strangers=tuple(other.source for other in lacked if lineage.may_be_two_clusters(other, copy)),
+            given_up=tuple(source for source, timing in timings.items() if timing is Timing.GIVEN_UP),
+            older=tuple(source for source, timing in timings.items() if timing is Timing.OLDER),
             snapshot=None if copy.unusable else source,
             unplanned_host=offer.unplanned_host,
             in_doubt=copy.source in in_doubt,

@@ -16,6 +16,7 @@ from runbook.members.recovery.disks import Disk, HostDisk, in_parallel, open_hos
 from runbook.model.plan import Plan
 from runbook.model.step import Result, Target
 from runbook.model.transport import Hosts
+from runbook.sources.copies.timing import Timing
 from runbook.survey import members as own_views
 from runbook.survey.cause import Cure
 from runbook.survey.discovering.cluster import is_serving_voter
@@ -134,7 +135,7 @@ def with_disks(cluster: ClusterFacts, visit: DiskVisit) -> ClusterFacts:
 def _needs_objects(cluster: ClusterFacts, visit: DiskVisit) -> bool:
     """Only the members' objects show whether a copy of another log has writes that they lack."""
     members_copy = cluster.copy_of(cluster.survivor)
-    for copy in cluster.copies_newer_than(cluster.survivor):
+    for copy in cluster.copies_lacked_by(cluster.survivor, Timing.NEWER, Timing.OLDER):
         reached = members_copy.revision if members_copy else None
         is_ahead = reached is not None and copy.revision is not None and copy.revision > reached
         is_clone = is_ahead and cluster.may_be_of_other_cluster(copy, cluster.survivor)  # it has writes of its own

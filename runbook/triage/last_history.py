@@ -35,7 +35,7 @@ def with_last_history(cluster: ClusterFacts, disks: Sequence[Disk]) -> ClusterFa
     url = f"member://{source.name}"
     keys = list(dict.fromkeys(key for name in others for key in _find_diverging_keys(by_name[name], source)))
     has_backup = any(copy.snapshot and copy.kind is not CopyKind.MEMBER for copy in cluster.copies)
-    if cluster.copies_newer_than(url) or (keys and has_backup):  # that copy may bring another history back, with a log
+    if cluster.copies_lacked_by(url) or (keys and has_backup):  # that copy may bring another history back, with a log
         return cluster
     others_had = "; ".join(_describe_lost_disk(by_name[name]) for name in others)
     if keys:

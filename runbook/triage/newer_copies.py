@@ -1,4 +1,4 @@
-"""The copies with writes that the recommendation would give up. Each is named, and gets a plan. Pure."""
+"""The copies with writes that the recommendation lacks, newer or older. Each is named, and gets a plan. Pure."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.sources.copies.copy import CopyKind
+from runbook.sources.copies.timing import Timing
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import ClusterFacts
 from runbook.survey.facts.snapshot import FoundCopy
@@ -24,27 +25,31 @@ class NewerOption:
     other_cluster: bool = False
     awaits_key: bool = False
     """Whether the cluster needs nothing, and the key is only wanted to compare the copy with it."""
+    timing: Timing = Timing.NEWER
 
     @property
     def warning(self) -> tuple[str, str]:
         """ID and text for programs."""
+        if self.timing is not Timing.NEWER:
+            return "older-history", f"the writes of an older history are in {self.copy}: {self.copy.reason}"
         warning_id = "set-aside-newer" if self.copy.kind is CopyKind.SET_ASIDE else "snapshot-newer"
         return warning_id, f"newer writes may be in {self.copy}: {self.copy.reason}"
 
 
 def find_newer_options(cluster: ClusterFacts, ways: Sequence[Way]) -> Iterator[NewerOption]:
-    """Yield them, the best first. ``ways`` begins with the recommended one."""
+    """Yield them, the newer ones first. ``ways`` begins with the recommended one."""
     first = next(way for way in ways if way.id is not Cure.FENCE)
-    for copy in _find_newer_copies(cluster, first):
+    lacked = sorted(_find_lacked_copies(cluster, first), key=lambda pair: list(Timing).index(pair[1]))
+    for copy, timing in lacked:
         way = find_way_for_copy(cluster, copy, ways)
         if not way and not why_no_restore(cluster):
             rule = FromSnapshot() if copy.kind is CopyKind.BACKUP else FromSurvivor()
             loses = "every change since that copy"
-            way = rule.offer_restore(
-                cluster, Rank.OFFER, "it may have newer writes", copy.source, loses, losses_after(copy.revision)
-            )
+            why = "it may have newer writes" if timing is Timing.NEWER else "it has the writes of an older history"
+            way = rule.offer_restore(cluster, Rank.OFFER, why, copy.source, loses, losses_after(copy.revision))
             way = replace(way, why_not=copy.reason)
-        yield NewerOption(copy, way, cluster.may_be_of_other_cluster(copy, first.source or cluster.survivor))
+        is_stranger = cluster.may_be_of_other_cluster(copy, first.source or cluster.survivor)
+        yield NewerOption(copy, way, is_stranger, timing=timing)
 
 
 def find_way_for_copy(cluster: ClusterFacts, copy: FoundCopy, ways: Sequence[Way]) -> Way | None:
@@ -53,14 +58,19 @@ def find_way_for_copy(cluster: ClusterFacts, copy: FoundCopy, ways: Sequence[Way
     return next((way for way in restores if cluster.copy_of(way.source) == copy), None)
 
 
-def _find_newer_copies(cluster: ClusterFacts, first: Way) -> list[FoundCopy]:
+def _find_lacked_copies(cluster: ClusterFacts, first: Way) -> list[tuple[FoundCopy, Timing]]:
     if cluster.undecided:
         ends = [copy for copy in cluster.copies if copy.source in cluster.undecided]
-        return ends + [copy for copy in cluster.copies if all(copy.source in end.lacks for end in ends)]
-    if cluster.copy_of(first.source):
-        return cluster.copies_newer_than(first.source)
-    if cluster.copy_of(cluster.survivor):
-        return cluster.copies_newer_than(cluster.survivor)
+        return [*((end, Timing.NEWER) for end in ends), *_find_lacked_by_all(ends, cluster.copies)]
+    if recommended := cluster.copy_of(first.source) or cluster.copy_of(cluster.survivor):
+        return list(_find_lacked_by_all([recommended], cluster.copies))
     rivals = [copy for copy in cluster.copies if copy.snapshot and (copy.kind is CopyKind.MEMBER or copy.chosen)]
-    others = (copy for copy in cluster.copies if copy.snapshot and copy not in rivals)
-    return [copy for copy in others if all(copy.source in rival.lacks for rival in rivals)]
+    return list(_find_lacked_by_all(rivals, [copy for copy in cluster.copies if copy.snapshot and copy not in rivals]))
+
+
+def _find_lacked_by_all(rivals: Sequence[FoundCopy], copies: Sequence[FoundCopy]) -> Iterator[tuple[FoundCopy, Timing]]:
+    """Yield the copies that each rival lacks. A copy counts as newer if it may be newer than any rival."""
+    for copy in copies:
+        if all(copy.source in rival.lacks for rival in rivals):
+            timings = {rival.timing_of(copy) for rival in rivals}
+            yield copy, next((timing for timing in Timing if timing in timings), Timing.NEWER)

@@ -8,7 +8,8 @@ from dataclasses import replace
 from runbook.members.recovery.disks import Disk
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import Copy, CopyKind
-from runbook.sources.copies.ranking import Ranking, has_replaced
+from runbook.sources.copies.ranking import Ranking
+from runbook.sources.copies.timing import has_replaced
 from runbook.survey.facts.etcd import ClusterFacts
 
 
@@ -25,7 +26,7 @@ def was_saved_meanwhile(copy: Copy, serving: Copy, disks: Sequence[Disk]) -> boo
 def find_unexplained_copies(member: Copy, ranking: Ranking) -> tuple[str, ...]:
     """Return the copies of this cluster with writes that the members lack, though no restore has given these up."""
     sources = []
-    for copy in ranking.newer_than(member):
+    for copy in ranking.lacked_by(member):
         # The search looks into no other hidden directory.
         is_of_a_run = copy.kind is CopyKind.SET_ASIDE and "/." in copy.source
         is_ours = lineage.have_one_uid(copy, member) and not copy.misfits
@@ -51,7 +52,7 @@ def why_restore_is_needed(cluster: ClusterFacts, member: Copy, ranking: Ranking)
         return ""
     if ranking.chosen and ranking.chosen != member:
         return f"the members' data has gone back in time: {ranking.chosen.source} continues it"
-    replaced = (copy for copy in ranking.newer if lineage.have_one_uid(copy, member) and not copy.misfits)
+    replaced = (copy for copy in ranking.lacked if lineage.have_one_uid(copy, member) and not copy.misfits)
     if member.obeyed and any(copy.is_ahead_of(member) for copy in replaced):
         return "the members' data was restored by hand, and a start would serve lower revisions than clients have seen"
     return ""

@@ -11,6 +11,7 @@ from runbook.base.redaction import redact
 from runbook.base.text import visible
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.services import ETCD
+from runbook.sources.copies.timing import Timing
 from runbook.survey.analyzing import Analysis
 from runbook.survey.cause import Cure, Problem
 from runbook.survey.causes.services import NO_CONTAINER
@@ -63,7 +64,7 @@ class TriageReport:
         cluster = self.situation.cluster
         warnings = (
             *self.warnings,
-            *(option.warning for option in self.newer_options),
+            *(option.warning for option in self.newer_options if option.timing is not Timing.GIVEN_UP),
             *find_problem_warnings(situation),
         )
         return {
@@ -95,15 +96,16 @@ class TriageReport:
         }
 
     def _copy_document(self, copy: FoundCopy) -> dict[str, Any]:
-        newer = {option.copy: option.way for option in self.newer_options}
+        option = next((option for option in self.newer_options if option.copy == copy), None)
         all_ways = (*self.ways, *(choice.way for choice in self.histories))
-        way = newer.get(copy) or find_way_for_copy(self.situation.cluster, copy, all_ways)
+        way = (option and option.way) or find_way_for_copy(self.situation.cluster, copy, all_ways)
         document = {key: getattr(copy, key) for key in ("source", "kind", "state", "chosen", "reason", "count")}
         document |= {"revision": copy.revision, "last_write": rfc3339(copy.last_write) or None}
-        document["newer"] = copy in newer
+        document["newer"] = bool(option and option.timing is Timing.NEWER)
+        document["given_up"] = bool(option and option.timing is Timing.GIVEN_UP)
         if way and way.plan:
             document["plan"] = way.plan
-        if way and copy in newer:
+        if way and option:
             document["steps"] = _way_document(way)["steps"]
         return document
 

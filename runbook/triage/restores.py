@@ -21,8 +21,9 @@ from runbook.discovery.planned_paths import with_planned_credentials
 from runbook.hosts.commands import ssh_command
 from runbook.members.recovery import early_copy
 from runbook.model.network_address import host_and_port, is_self_address, parse_ip_address
-from runbook.model.plan import CHOSEN_BY_TRIAGE
+from runbook.model.plan import CHOSEN_BY_TRIAGE, OFFERED_BY_TRIAGE
 from runbook.sources.copies import search
+from runbook.sources.copies.timing import Timing
 from runbook.stores.sidecar import is_name
 from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts, HostFacts
@@ -101,6 +102,8 @@ def _describe_search(cluster: ClusterFacts) -> str:
 def with_key_to_compare(newer_copy: NewerOption) -> NewerOption:
     """For a cluster that needs nothing: if this machine cannot decrypt the copy, ask only for its key."""
     way, snapshot = newer_copy.way, newer_copy.copy.snapshot
+    if newer_copy.timing is Timing.GIVEN_UP:
+        return newer_copy
     if way and snapshot and (step := _step_to_fetch_key(snapshot, way, "compares the backup with the cluster")):
         return replace(newer_copy, way=replace(way, steps=(step,)), awaits_key=True)
     return newer_copy
@@ -276,7 +279,9 @@ def _draft_plan(
     if request.origin and not request.moved_hosts:  # a move issues certificates beside the one that the plan names
         plan_hosts = with_planned_credentials(request.origin.plan, plan_hosts)
     source = restoring.find_source(cluster, way)
-    generated = make_plan_from(init, plan_hosts, replace(source, hints=(CHOSEN_BY_TRIAGE, *source.hints)))
+    copy = cluster.copy_of(way.source)
+    comment = OFFERED_BY_TRIAGE if copy and not copy.chosen else CHOSEN_BY_TRIAGE
+    generated = make_plan_from(init, plan_hosts, replace(source, hints=(comment, *source.hints)))
     return _DraftedPlan(file, init, plan_hosts, generated, source.size)
 
 

@@ -172,7 +172,7 @@ class _Planner:
     def _plan_newer_copy(self, newer_copy: NewerOption, number: int) -> NewerOption:
         if not newer_copy.way or newer_copy.way.steps:
             return newer_copy
-        plan_name = f"newer-{number}"
+        plan_name = f"{newer_copy.timing}-{number}"
         writer = self._make_writer(plan_name, is_shown=False) if number <= _CHECKED_COPIES else self.writer
         newer_copy = restores.with_plan_for_newer(newer_copy, writer, self.request, self.seen, plan_name)
         if not newer_copy.way:

@@ -10,10 +10,11 @@ from itertools import takewhile
 
 from runbook.base.errors import NextStep, RepeatCommand
 from runbook.base.layout import Screen
-from runbook.base.text import listed, plural, printable
+from runbook.base.text import list_first_few, listed, plural, printable
 from runbook.model.services import COMPONENTS
 from runbook.sources import newer_copies
 from runbook.sources.copies.copy import CopyKind, CopyState
+from runbook.sources.copies.timing import Timing
 from runbook.survey.analyzers.api import REFUSED_WRITE
 from runbook.survey.cause import COMMAND_DETAIL, Cure, InspectionStep, Layer, Problem
 from runbook.survey.facts.etcd import NOT_NAMED, ClusterFacts, MemberDataState
@@ -141,7 +142,10 @@ class VerdictScreen:
             yield from self._format_labelled("Lost:", way.loses)
         if not options_above:
             yield from self._format_options()
-        yield from self._format_newer_copies()
+        yield from self._format_rival_copies()
+        yield from self._format_lacked_copies("Newer:", Timing.NEWER)
+        yield from self._format_lacked_copies("Older:", Timing.OLDER)
+        yield from self._format_given_up_copies(with_plans=options_above)
         yield from self._format_unread_files()
         yield from self._format_deletion()
         yield from self._format_labelled(
@@ -299,28 +303,42 @@ class VerdictScreen:
                 title += f" by a restore of {way.source}"
             yield from self._format_option("Or:", f"{title} ({way.why_not})", way)
 
-    def _format_newer_copies(self) -> Iterator[str]:
-        """Yield the copies with writes that the recommendation gives up. Only the best one has its steps."""
+    def _format_rival_copies(self) -> Iterator[str]:
+        """Yield the last copy of each history, if a person must choose."""
         rivals = [option for option in self.newer_options if option.copy.source in self.situation.cluster.undecided]
         for option in rivals:
             yield from self._format_labelled("Either:" if option is rivals[0] else "Or:", f"restore {option.copy}")
             yield from self._format_commands(option.way.steps if option.way else ())
-        remaining = self.newer_options[len(rivals) :]
-        if not remaining:
+
+    def _select_copies(self, timing: Timing) -> list[NewerOption]:
+        undecided = self.situation.cluster.undecided
+        return [one for one in self.newer_options if one.timing is timing and one.copy.source not in undecided]
+
+    def _format_given_up_copies(self, *, with_plans: bool) -> Iterator[str]:
+        """Yield the copies that a restore gave up. Few people want them back, so only ``--explain`` has their plans."""
+        if with_plans:
+            yield from self._format_lacked_copies("Older:", Timing.GIVEN_UP)
+        elif given_up := self._select_copies(Timing.GIVEN_UP):
+            places = list_first_few([option.copy.source for option in given_up], 1)
+            yield from self._format_labelled("Older:", f"a restore gave up the history in {places}; see --explain")
+
+    def _format_lacked_copies(self, label: str, timing: Timing) -> Iterator[str]:
+        """Yield the copies with writes that the recommendation lacks. Only the best one has its steps."""
+        if not (options := self._select_copies(timing)):
             return
-        best, *others = remaining
+        best, *others = options
         plan = f". Its plan is {best.way.plan}" if best.way and best.way.plan else ""
         unread = " could not be compared with the cluster without the age key; so far," if best.awaits_key else ":"
         finding = f"{best.copy}{unread} {best.copy.reason}"
         if best.way and plan and self._omits_plan(best.way):
-            yield from self._format_labelled("Newer:", f"{finding}; --explain has its steps")
-            yield from self._format_labelled("Newer:", listed(map(_name_copy, others)))
+            yield from self._format_labelled(label, f"{finding}; --explain has its steps")
+            yield from self._format_labelled(label, listed(map(_name_copy, others)))
             return
-        yield from self._format_labelled("Newer:", f"{finding}{plan}")
+        yield from self._format_labelled(label, f"{finding}{plan}")
         if best.way:
             steps = _steps_before_plan(best.way) if plan and not best.copy.unplanned_host else best.way.steps
             yield from self._format_commands(step for step in steps if step not in self.ways[0].steps)
-        yield from self._format_labelled("Newer:", listed(map(_describe_with_plan, others)))
+        yield from self._format_labelled(label, listed(map(_describe_with_plan, others)))
 
     def _omits_plan(self, way: Way) -> bool:
         """If only some options kept their plans, those would look like the way forward."""

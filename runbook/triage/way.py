@@ -13,6 +13,7 @@ from runbook.base.text import list_first_few
 from runbook.model.repair import Repair
 from runbook.sources import newer_copies
 from runbook.sources.copies.copy import CopyKind
+from runbook.sources.copies.timing import Timing
 from runbook.survey.cause import Cure, Need, Problem
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
 from runbook.survey.facts.gaps import Blocker
@@ -155,7 +156,7 @@ def with_proven_loss(way: Way, situation: Situation) -> Way:
         and way.loses in (WayRule.lost, ONLY_EDITS)
         and not (cluster.has_quorum or only_writes_files)
     )
-    if starts and (writes := describe_newer_writes(cluster, cluster.survivor)):
+    if starts and (writes := describe_lacked_writes(cluster, cluster.survivor)):
         edits = "; also the later edits of these manifests" if way.loses == ONLY_EDITS else ""
         return replace(way, loses=f"{writes}: they stay there, but etcd starts without them{edits}")
     if way.loses == WayRule.lost and (members := find_unverified_starters(way, situation)):
@@ -164,14 +165,19 @@ def with_proven_loss(way: Way, situation: Situation) -> Way:
     return way
 
 
-def describe_newer_writes(cluster: ClusterFacts, source: str) -> str:
-    """Name the writes in other copies that this source lacks; "" if none is known."""
-    places = []
-    for copy in cluster.copies_newer_than(source):
-        if cluster.dispute and copy.kind is CopyKind.MEMBER:  # the other side of a split brain is named as that
-            continue
-        places.append(newer_copies.name_copy(copy.source, other_cluster=cluster.may_be_of_other_cluster(copy, source)))
-    return f"the newer writes in {list_first_few(places, 2)}" if places else ""
+def describe_lacked_writes(cluster: ClusterFacts, source: str) -> str:
+    """Name the writes in other copies that this source lacks, unless a restore has given them up; "" without any."""
+    parts = []
+    for timing, writes in ((Timing.NEWER, "the newer writes"), (Timing.OLDER, "the writes of an older history")):
+        places = []
+        for copy in cluster.copies_lacked_by(source, timing):
+            if cluster.dispute and copy.kind is CopyKind.MEMBER:  # the other side of a split brain is named as that
+                continue
+            is_stranger = cluster.may_be_of_other_cluster(copy, source)
+            places.append(newer_copies.name_copy(copy.source, other_cluster=is_stranger))
+        if places:
+            parts.append(f"{writes} in {list_first_few(places, 2)}")
+    return ", and ".join(parts)
 
 
 def advise_against_old_data(situation: Situation) -> list[str]:

@@ -25,9 +25,6 @@ from runbook.stores.base import Store, StoreEntry, StoreTrouble
 from runbook.stores.sealing import Locked, Unsealable
 from runbook.stores.sidecar import Sidecar
 
-_FIRST_ENTRIES = 100
-"""So early in a restored log, the Leases may still show the time of its source, and not that of the restore."""
-
 
 def continues_by_content(log: BaseSnapshot, later: Sidecar, identities: Sequence[Any]) -> bool:
     """Return True if the intact part of a base's log continues a later snapshot.
@@ -61,8 +58,7 @@ def read_snapshot(store: Store, sidecar: Sidecar, identities: Sequence[Any]) -> 
         snapshot = read_backup(BackupLead(backup_of(store, sidecar)), identities)
     except (Locked, StoreTrouble, OSError):
         return None
-    is_just_restored = snapshot.copy.is_restored and 0 < snapshot.copy.raft.index < _FIRST_ENTRIES
-    if snapshot.copy.last_write and not is_just_restored:
+    if snapshot.copy.last_write and not snapshot.copy.is_just_restored:
         return snapshot
     return replace(snapshot, copy=replace(snapshot.copy, last_write=int(sidecar.taken_at.timestamp()), by_clock=True))
 

@@ -24,10 +24,11 @@ from runbook.model.plan import ChoiceWarning, Recovery
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.times import parse_time
-from runbook.sources.copies import late_arrivals, lineage
+from runbook.sources.copies import in_store, late_arrivals, lineage
 from runbook.sources.copies.copy import Copy, copy_from_sidecar
 from runbook.sources.copies.in_store import StoreChoice, StoreFiles, warnings_about_missing_disks
 from runbook.sources.copies.reading import ReadBackup
+from runbook.sources.copies.timing import Timing, judge_timing
 from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.selection import (
     choose_foreign_backup,
@@ -391,7 +392,7 @@ def _skip_covered_bases(newest_first: Sequence[BaseSnapshot], continues: Continu
                     proven.add(older.sidecar.name)
                     break
             else:
-                warnings = [warning_about_skipped_log(older, end, base.sidecar) for older, end in further]
+                warnings = [one for older, end in further for one in warn_of_skipped_log(older, end, base.sidecar)]
                 yield replace(base, warnings=(*base.warnings, *warnings)) if warnings else base
 
 
@@ -400,12 +401,16 @@ def _find_end_beyond(older: BaseSnapshot, base: BaseSnapshot) -> segment.Header 
     return end if end and (base.end is None or base.end.revision < end.revision) else None
 
 
-def warning_about_skipped_log(log: BaseSnapshot, end: segment.Header, chosen: Sidecar) -> ChoiceWarning:
-    """Return the warning about a log that is passed over, although it has reached the chosen snapshot's revision."""
+def warn_of_skipped_log(log: BaseSnapshot, end: segment.Header, chosen: Sidecar) -> Iterator[ChoiceWarning]:
+    """Yield a warning about a log that has reached the chosen snapshot's revision, unless a restore has given it up."""
+    timing = judge_timing(log.copy_at(end), copy_from_sidecar(chosen.name, chosen))
+    if timing is Timing.GIVEN_UP:
+        return
     saw = f"passing over the shipped log of {log.sidecar.name}, which ends at {rfc3339(end.at)} "
     saw += f"(revision {end.revision}): nothing proves that it continues {chosen.name} (revision {chosen.revision}), "
     saw += "so the log may be damaged, or the cluster may have been restored between them"
-    return ChoiceWarning("newer-copy", saw, f"to use that log instead, restore from {log.url_until(end)}")
+    warning_id = "newer-copy" if timing is Timing.NEWER else in_store.OLDER_HISTORY
+    yield ChoiceWarning(warning_id, saw, f"to use that log instead, restore from {log.url_until(end)}")
 
 
 def describe_unread(unread: Sequence[catalogue.CatalogueItem]) -> str:

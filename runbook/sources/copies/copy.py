@@ -19,6 +19,7 @@ CLOCK_TOLERANCE = 300
 """Seconds by which two machines may date the same moment."""
 BUMP = 100_000_000
 """Without a Raft index, so many revisions are taken for a restore's bump. etcd's manual suggests ten times as many."""
+_FIRST_ENTRIES = 100
 _LOOPBACK_ADDRESSES = ("//localhost:2379", "//localhost:2380", "//127.0.0.1:2379", "//127.0.0.1:2380")
 
 
@@ -139,6 +140,11 @@ class Copy:
         """Whether it has the marks of a restore."""
         has_bump = self.revision is not None and self.revision >= BUMP
         return self.revision_at_log_start > 0 or (has_bump and not self.raft.index)
+
+    @property
+    def is_just_restored(self) -> bool:
+        """Whether it is so early in a restored log that its Leases may still show the time of the restore's source."""
+        return self.is_restored and 0 < self.raft.index < _FIRST_ENTRIES
 
     def is_ahead_of(self, other: Copy) -> bool:
         """Return True if both revisions are known, and this one is higher. False proves nothing."""

@@ -14,8 +14,9 @@ from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import PACKED_SUFFIXES
 from runbook.sources.copies import before_a_time, lineage
 from runbook.sources.copies.copy import Copy, describe_copy
-from runbook.sources.copies.ranking import Ranking
+from runbook.sources.copies.ranking import Ranking, find_history_ends
 from runbook.sources.copies.reading import BackupLead, BackupReader, ReadBackup
+from runbook.sources.copies.timing import Timing
 from runbook.sources.foreign import names
 from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.opening.stored import Backup
@@ -23,6 +24,7 @@ from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sidecar import is_name
 
 UNSEARCHED = "folders-unsearched"
+OLDER_HISTORY = "older-history"
 STRANGE_OWNER = "strange-owner"
 NAME_ONE = "if one has this cluster's backups, name it instead; for a link, name its target, and mount that if need be"
 
@@ -176,6 +178,7 @@ class StoreChoice:
         return (
             *warnings_about_skipped(self.reading, self.ranking),
             *newer,
+            *warnings_about_older_histories(self.ranking),
             *warnings_about_clones(self.ranking),
             *self.store_warnings,
         )
@@ -214,7 +217,7 @@ def describe_faults(skipped: Sequence[ReadBackup]) -> str:
 
 
 def warnings_about_newer(newer: Sequence[Copy], ranking: Ranking) -> Iterator[ChoiceWarning]:
-    """Yield a warning if usable copies have writes that the chosen one lacks."""
+    """Yield a warning if usable copies may have writes from after the last write of the chosen one."""
     if newer:
         named = [
             f"{describe_copy(copy.source, copy.revision, copy.last_write)}: {ranking.explain(copy)}" for copy in newer
@@ -222,6 +225,14 @@ def warnings_about_newer(newer: Sequence[Copy], ranking: Ranking) -> Iterator[Ch
         yield ChoiceWarning(
             "newer-copy", f"newer writes may be in {list_first_few(named, 3)}", "to use such a file, name it"
         )
+
+
+def warnings_about_older_histories(ranking: Ranking) -> Iterator[ChoiceWarning]:
+    """Yield a warning about the histories that have ended earlier, unless a restore has given them up."""
+    if ends := find_history_ends(ranking.lacked_with(Timing.OLDER)):
+        named = list_first_few([describe_copy(copy.source, copy.revision, copy.last_write) for copy in ends], 3)
+        saw = f"the chosen data may lack the writes of an older history, which are in {named}"
+        yield ChoiceWarning(OLDER_HISTORY, saw, "to use such a file, name it")
 
 
 def warnings_about_clones(ranking: Ranking) -> Iterator[ChoiceWarning]:

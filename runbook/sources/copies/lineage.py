@@ -95,15 +95,22 @@ def fit_one_log(first: Copy, second: Copy) -> bool:
     is_in_order = (first.revision, first.raft.index) <= (second.revision, second.raft.index)
     earlier, later = (first, second) if is_in_order else (second, first)
     old, new = earlier.raft, later.raft
-    if old.cluster_id and new.cluster_id and old.cluster_id != new.cluster_id:
-        return False
-    if _have_other_members(earlier, later) or 0 < new.term < old.term:
+    if _have_other_cluster_ids(earlier, later) or _have_other_members(earlier, later) or 0 < new.term < old.term:
         return False
     if later.revision_at_log_start > low:  # an entry adds at most one revision
         return False
     if old.index and new.index:
         return high - low <= new.index - old.index
     return not spans_a_bump(high, low)
+
+
+def may_be_further_in_one_log(copy: Copy, other: Copy) -> bool:
+    """Return True if the first copy may have the higher revision, and no ID or bump makes that meaningless."""
+    if may_be_two_clusters(copy, other) or _have_other_members(copy, other) or _have_other_cluster_ids(copy, other):
+        return False
+    if copy.revision is None or other.revision is None:
+        return True
+    return copy.revision > other.revision and not spans_a_bump(copy.revision, other.revision)
 
 
 def continues_its_log(later: Copy, earlier: Copy) -> bool:
@@ -147,6 +154,10 @@ def _share_nothing(first: frozenset[object], second: frozenset[object]) -> bool:
 
 def _have_other_members(first: Copy, second: Copy) -> bool:
     return _share_nothing(first.raft.member_ids, second.raft.member_ids)
+
+
+def _have_other_cluster_ids(first: Copy, second: Copy) -> bool:
+    return bool(first.raft.cluster_id and second.raft.cluster_id) and first.raft.cluster_id != second.raft.cluster_id
 
 
 def _ran_apart(first: Copy, second: Copy) -> bool:

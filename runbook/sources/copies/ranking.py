@@ -13,8 +13,10 @@ from dataclasses import dataclass, replace
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import Copy, Presence, SetupEvidence
 from runbook.sources.copies.lineage import Relation
+from runbook.sources.copies.timing import Timing, has_replaced, judge_timing
 
 EMPTY = "it is of an empty cluster"
+_GIVEN_UP = "a restore gave up its history, and it has no write from after the chosen copy's last one"
 _NOT_SET_UP = "it seems to be of an empty cluster: it has workloads, but a new UID and no kubeadm-config"
 _WHY_UNRELATED = {
     Relation.FORKED: "it is of another history than the chosen copy",
@@ -34,14 +36,25 @@ class Ranking:
 
     @property
     def newer(self) -> list[Copy]:
+        """Those of the ``lacked`` copies that may have writes from after the chosen copy's last one."""
+        return self.lacked_with(Timing.NEWER)
+
+    def lacked_with(self, timing: Timing) -> list[Copy]:
+        """Return the ``lacked`` copies that have this timing. Without a chosen copy, each one may be the newest."""
+        if not self.chosen:
+            return self.lacked if timing is Timing.NEWER else []
+        return [copy for copy in self.lacked if judge_timing(copy, self.chosen) is timing]
+
+    @property
+    def lacked(self) -> list[Copy]:
         """The usable copies with writes that the chosen one lacks; without one, the end of each history."""
         return (
-            self.newer_than(self.chosen)
+            self.lacked_by(self.chosen)
             if self.chosen
             else find_history_ends([copy for copy in self.copies if not copy.unusable])
         )
 
-    def newer_than(self, reference: Copy) -> list[Copy]:
+    def lacked_by(self, reference: Copy) -> list[Copy]:
         """Return the usable copies with writes that this one lacks."""
         return [
             copy for copy in self.copies if copy != reference and not copy.unusable and self._has_more(copy, reference)
@@ -69,10 +82,14 @@ class Ranking:
         """Say why a copy was chosen, or why not."""
         if copy == self.chosen:
             return copy.obeyed or "it is the latest copy of the present history that may be chosen"
-        if copy.unusable or copy.withheld or not self.chosen:
+        if copy.unusable or not self.chosen:
             return copy.unusable or copy.withheld
         if not self._has_more(copy, self.chosen):
-            return "the chosen copy has all of its writes"
+            return copy.withheld or "the chosen copy has all of its writes"
+        if judge_timing(copy, self.chosen) is Timing.GIVEN_UP and not copy.abandoned:
+            return _GIVEN_UP
+        if copy.withheld:
+            return copy.withheld
         related = lineage.relate(copy, self.chosen)
         if related.relation is not Relation.OTHER_CLUSTER and lineage.have_other_addresses(copy, self.chosen):
             return "its members have other addresses than those of the chosen copy, so one may be of a clone"
@@ -163,21 +180,6 @@ def _keep_undefeated(rivals: Sequence[Copy]) -> list[Copy]:
     fewest = min((copy.misfits for copy in rivals), default=0)
     fitting = [copy for copy in rivals if copy.misfits == fewest]
     return [copy for copy in fitting if not any(has_replaced(other, copy) for other in fitting)] or fitting
-
-
-def has_replaced(restored: Copy, other: Copy) -> bool:
-    """Return True if the first copy is from a later restore of the other's cluster, and no date speaks against it."""
-    if (
-        not restored.is_restored
-        or lineage.may_be_two_clusters(restored, other)
-        or lineage.is_dated_before(restored, other)
-    ):
-        return False
-    if not other.is_restored:
-        return True
-    restored_at = restored.revision_at_log_start or restored.revision
-    other_restored_at = other.revision_at_log_start or other.revision
-    return restored_at is not None and other_restored_at is not None and restored_at > other_restored_at
 
 
 def find_history_ends(copies: Sequence[Copy]) -> list[Copy]:

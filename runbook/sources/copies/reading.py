@@ -309,7 +309,7 @@ class BackupReader:
     def find_doubtful(self, ranking: Ranking) -> Iterator[Copy]:
         """Yield the entries of :meth:`unread` with a file that may have writes which the chosen copy lacks."""
         best = ranking.chosen
-        is_one_history = bool(best) and not ranking.newer
+        is_one_history = bool(best) and not ranking.lacked
         with_unread = [series for series in self._series.values() if series.unread]
         for series, entry in zip(with_unread, self.unread(), strict=True):
             for lead in (lead for lead in series.unread if names.is_likely(lead.backup.entry)):

@@ -11,6 +11,7 @@ from runbook.cluster.identity import BY_KUBEADM, Setup
 from runbook.cluster.member_database import StoredMember
 from runbook.members.recovery.note_texts import PassedOver
 from runbook.model.plan import Node
+from runbook.sources.copies.timing import Timing
 from runbook.survey.facts.gaps import NotChecked
 from runbook.survey.facts.snapshot import FoundCopy, SearchedPlace, SnapshotCandidate
 
@@ -351,10 +352,16 @@ class ClusterFacts:
                 return copy
         return None
 
+    def copies_lacked_by(self, source: str, *timings: Timing) -> list[FoundCopy]:
+        """Return the usable copies with writes that this source may lack; if ``timings`` are given, only those."""
+        if not (source_copy := self.copy_of(source)):
+            return []
+        lacked = (copy for copy in self.copies if copy.source in source_copy.lacks)
+        return [copy for copy in lacked if not timings or source_copy.timing_of(copy) in timings]
+
     def copies_newer_than(self, source: str) -> list[FoundCopy]:
-        """Return the usable copies with writes that this source may lack."""
-        source_copy = self.copy_of(source)
-        return [copy for copy in self.copies if source_copy and copy.source in source_copy.lacks]
+        """Return the usable copies that may have writes from after this source's last one."""
+        return self.copies_lacked_by(source, Timing.NEWER)
 
     def may_be_of_other_cluster(self, copy: FoundCopy, source: str) -> bool:
         """Return True if such a newer copy may be of another cluster than this source."""

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from runbook.cluster.member_database import StoredMember
 from runbook.model.plan import NewerCopy
 from runbook.sources.copies.copy import CopyKind, CopyState, describe_copy
+from runbook.sources.copies.timing import Timing
 
 
 @dataclass(frozen=True)
@@ -54,7 +55,7 @@ class SnapshotCandidate:
     recipients: tuple[str, ...] = ()
     """The public keys for which it is encrypted."""
     newer_copies: tuple[NewerCopy, ...] = ()
-    """The copies that have writes which it lacks, the best first."""
+    """The copies that may have writes from after its last one, the best first."""
     cluster: str = ""
     """The hosts' name in a store that several clusters share. A plan must have that name to find the snapshot."""
     shared: bool = False
@@ -63,11 +64,13 @@ class SnapshotCandidate:
     """Whether it is the database of a data directory that triage has verified. No such file has a checksum."""
     least_revision: int = 0
     """A revision that it has reached, if only the run can tell its last one."""
+    other_revisions: tuple[int, ...] = ()
+    """The revisions of all copies with writes that it lacks, also older ones. Clients may have seen them."""
 
 
 @dataclass(frozen=True)
 class FoundCopy:
-    """One entry of the ranking. ``last_write`` is in seconds since 1970, or 0 if unknown. ``revision`` None: unknown."""
+    """One entry of the ranking. ``last_write`` is in seconds since 1970, or 0 if unknown."""
 
     source: str
     kind: CopyKind
@@ -87,6 +90,15 @@ class FoundCopy:
     """Whether it is unread, and nothing confirms that the chosen copy has its writes."""
     strangers: tuple[str, ...] = ()
     """Those in ``lacks`` that may be of another cluster."""
+    given_up: tuple[str, ...] = ()
+    older: tuple[str, ...] = ()
+    """Those in ``lacks`` that have these timings. All others may be newer."""
+
+    def timing_of(self, other: FoundCopy) -> Timing:
+        """Return the timing of a copy in ``lacks``."""
+        if other.source in self.given_up:
+            return Timing.GIVEN_UP
+        return Timing.OLDER if other.source in self.older else Timing.NEWER
 
     def __str__(self) -> str:
         return describe_copy(self.source, self.revision, self.last_write)

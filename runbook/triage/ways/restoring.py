@@ -26,7 +26,7 @@ from runbook.triage.way import (
     WayRule,
     Work,
     advise_against_old_data,
-    describe_newer_writes,
+    describe_lacked_writes,
     list_separate_cluster_losses,
 )
 
@@ -81,7 +81,7 @@ class RestoreRule(WayRule):
         if others.names and self.id in (Cure.SURVIVOR, Cure.POINT):  # the others lose all writes after their source
             loses = f"{loses}; {others.loses}"
             losses = (*losses, LostWrites("passed-over", others.names))
-        if writes := describe_newer_writes(cluster, source):
+        if writes := describe_lacked_writes(cluster, source):
             loses += f"; also {writes}"
         if separate := [member for member in cluster.members if member.has_own_cluster]:
             loses += f"; what was written to the separate cluster on {list_names(separate)} is lost"
@@ -143,7 +143,9 @@ def find_source(cluster: ClusterFacts, way: Way) -> SnapshotCandidate:
     for other in cluster.copies_newer_than(way.source):
         is_stranger = cluster.may_be_of_other_cluster(other, way.source)
         newer.append(NewerCopy(other.source, other.revision or 0, rfc3339(other.last_write), is_stranger))
-    return replace(source, newer_copies=tuple(newer), least_revision=(copy and copy.revision) or 0)
+    revisions = tuple(other.revision for other in cluster.copies_lacked_by(way.source) if other.revision is not None)
+    least_revision = (copy and copy.revision) or 0
+    return replace(source, newer_copies=tuple(newer), least_revision=least_revision, other_revisions=revisions)
 
 
 def find_hosts_to_restore(situation: Situation) -> list[MemberFacts]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from runbook.sources.copies.timing import Timing
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
 from runbook.triage.situation import Situation
@@ -94,7 +95,7 @@ def with_last_writes(way: Way, sources: Sequence[MemberFacts]) -> Way:
 
 
 def _describe_loss(cluster: ClusterFacts) -> tuple[str, tuple[LostWrites, ...]]:
-    if cluster.copies_newer_than(cluster.survivor):
+    if cluster.copies_lacked_by(cluster.survivor, Timing.NEWER, Timing.OLDER):
         return "writes that the members' disks lack", ()
     started = [member for member in cluster.voting_members if member.started]
     if cluster.complete and cluster.passed_over.names:

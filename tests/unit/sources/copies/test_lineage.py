@@ -73,7 +73,7 @@ def test_what_a_restore_by_hand_has_given_up_does_not_come_back(date):
     restored = replace(MEMBER, raft=replace(MEMBER.raft, index=8))
     accident = copy(2000, 2200, {"a": 10}, last_write=date)
     ranking = rank([restored, accident])
-    assert (ranking.chosen, ranking.newer) == (restored, [accident])
+    assert (ranking.chosen, ranking.lacked) == (restored, [accident])
 
 
 def test_an_uncommitted_write_of_a_deposed_leader_is_no_fork():
@@ -153,7 +153,7 @@ def test_a_backup_of_what_a_rollback_has_discarded_is_only_named():
     discarded = restored(1000, BUMP, OBJECTS | {"c": BUMP + 1010})
     ranking = rank(records.mark_copies([discarded, brought_back]))
     assert ranking.chosen.source == brought_back.source
-    assert [newer.source for newer in ranking.newer] == [discarded.source]
+    assert [newer.source for newer in ranking.lacked] == [discarded.source]
     since = restored(2000, 2 * BUMP + 7, {"a": 10}, ids="vw", last_write=6001)
     assert rank(records.mark_copies([discarded, brought_back, since])).chosen == since
 
@@ -161,14 +161,14 @@ def test_a_backup_of_what_a_rollback_has_discarded_is_only_named():
 def test_the_end_of_each_history_comes_before_older_copies_so_that_it_gets_a_plan():
     series = [copy(2000 + day, 2200 + day, {"a": 10, "b": 990}) for day in range(9)]
     fork = copy(1500, 1600, {"a": 10, "c": 990})
-    assert rank([MEMBER, *series, fork]).newer[:2] == [series[-1], fork]
+    assert rank([MEMBER, *series, fork]).lacked[:2] == [series[-1], fork]
 
 
 def test_what_came_before_the_source_of_a_restore_is_not_newer():
     member = restored(2000, 2 * BUMP, {"a": 10}, presence=Presence.MEMBER)
     older = copy(1000, 1100, OBJECTS)
-    assert rank([member, older]).newer == [older]
-    assert rank([member, older, LATER]).newer == []
+    assert rank([member, older]).lacked == [older]
+    assert rank([member, older, LATER]).lacked == []
 
 
 @pytest.mark.parametrize("apart", [{"ca": b"new"}, {"at": "z"}])
@@ -214,7 +214,7 @@ ABANDONED = {
 @pytest.mark.parametrize(("member", "abandoned"), ABANDONED.values(), ids=ABANDONED)
 def test_higher_revisions_do_not_let_an_abandoned_history_beat_a_member(member, abandoned):
     ranking = rank([member, abandoned])
-    assert (ranking.chosen, ranking.newer) == (member, [abandoned])
+    assert (ranking.chosen, ranking.lacked) == (member, [abandoned])
 
 
 @pytest.mark.parametrize("presence", [Presence.MEMBER, Presence.NONE])
@@ -223,7 +223,7 @@ def test_a_clone_of_the_disks_has_the_same_members_but_does_not_fit_the_hosts(pr
     original = replace(STARTED_AGAIN, presence=presence)
     clone = copy(2000, 2200, {"a": 10, "s": 1500}, at="z", ca=ca, term=3, misfits=misfits)
     ranking = rank([original, clone])
-    assert (ranking.chosen, ranking.newer) == (original, [clone])
+    assert (ranking.chosen, ranking.lacked) == (original, [clone])
 
 
 def test_an_inherited_object_is_no_trace_of_a_restore_by_hand():

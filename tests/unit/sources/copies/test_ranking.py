@@ -7,6 +7,7 @@ import pytest
 
 from runbook.sources.copies.copy import Copy, CopyKind, ObjectRevisions, SetupEvidence
 from runbook.sources.copies.ranking import rank
+from runbook.sources.copies.timing import Timing, judge_timing
 from tests.support.inventories import packed
 
 BUMP = 10**9
@@ -41,12 +42,35 @@ CASES = {
 }
 
 
-@pytest.mark.parametrize(("third", "chosen", "newer"), CASES.values(), ids=CASES)
-def test_content_decides_in_any_order(third, chosen, newer):
+@pytest.mark.parametrize(("third", "chosen", "lacked"), CASES.values(), ids=CASES)
+def test_content_decides_in_any_order(third, chosen, lacked):
     for copies in itertools.permutations([MONDAY, TUESDAY, third]):
         ranking = rank(copies)
-        assert (ranking.chosen.source, [one.source for one in ranking.newer]) == (chosen, newer)
+        assert (ranking.chosen.source, [one.source for one in ranking.lacked]) == (chosen, lacked)
         assert all(ranking.explain(one) for one in ranking.copies)
+
+
+RESTORED = copy("x", BUMP + 120, 3, {"a": 10, "b": 90})
+TIMINGS = {
+    "a restore gave it up": (TUESDAY, RESTORED, Timing.GIVEN_UP),
+    "it went on after the restored cluster's last write": (TUESDAY, replace(RESTORED, last_write=1), Timing.NEWER),
+    "it has no date": (replace(TUESDAY, last_write=0), RESTORED, Timing.NEWER),
+    "the chosen copy has no date": (TUESDAY, replace(RESTORED, last_write=0), Timing.NEWER),
+    "it continues the chosen copy despite its date": (TUESDAY, replace(MONDAY, last_write=BUMP), Timing.NEWER),
+    "only the date speaks against its revision": (TUESDAY, copy("x", 120, 3, {"a": 10, "b": 90}), Timing.NEWER),
+    "a fork that has ended earlier": (TUESDAY, copy("x", 300, 3, {"a": 10, "b": 90, "d": 110}), Timing.OLDER),
+    "the former cluster": (TUESDAY, copy("x", 50, 3, {"z": 5}, uid="rebuilt"), Timing.OLDER),
+}
+
+
+@pytest.mark.parametrize(("other", "chosen", "timing"), TIMINGS.values(), ids=TIMINGS)
+def test_only_a_copy_that_may_have_later_writes_is_newer(other, chosen, timing):
+    assert judge_timing(other, chosen) is timing
+
+
+def test_no_copy_is_said_to_have_all_writes_of_a_copy_whose_revision_is_unknown():
+    unread = Copy("unread", withheld="it was not read")
+    assert rank([unread, MONDAY]).lacked == [unread]
 
 
 def test_a_withheld_copy_cannot_make_the_others_look_empty():
@@ -63,7 +87,7 @@ def test_among_members_the_later_term_wins_and_equals_keep_their_order():
 def test_a_snapshot_that_was_saved_while_the_api_was_down_does_not_beat_the_member():
     stored = Copy("stored", revision=190, last_write=TUESDAY.last_write + 3600, by_clock=True)
     ranking = rank([stored, replace(TUESDAY, kind=CopyKind.MEMBER)])
-    assert (ranking.chosen.source, ranking.newer) == ("tuesday", [])
+    assert (ranking.chosen.source, ranking.lacked) == ("tuesday", [])
 
 
 def test_a_named_store_of_another_cluster_is_only_the_last_resort():
