@@ -58,13 +58,16 @@ class Judgement:
     newer: list[Placed]
     unread: tuple[Placed, ...] = ()
     asks: bool = False
+    older: tuple[Placed, ...] = ()
+    """The copies that ``--explain`` names as of an older history."""
 
     @classmethod
-    def of(cls, scene: Scene, source: str, text: str) -> Judgement:
+    def of(cls, scene: Scene, source: str, text: str, explained: str = "") -> Judgement:
         verdict = text.partition("Verdict:")[2]
         newer = named_in(scene, _labelled(verdict, "Newer|Either|Or"))
         unread = tuple(named_in(scene, _labelled(verdict, "Unread")))
-        return cls(scene, meant(scene, source) if source else None, newer, unread, not source)
+        older = tuple(named_in(scene, _labelled((explained or text).partition("Verdict:")[2], "Older")))
+        return cls(scene, meant(scene, source) if source else None, newer, unread, not source, older)
 
     @property
     def lacked(self) -> list[Placed]:
@@ -75,12 +78,12 @@ class Judgement:
     @property
     def unnamed(self) -> list[Placed]:
         unread = set(map(_script, self.unread))
-        return [one for one in self.lacked if one not in self.newer and _script(one) not in unread]
+        return [one for one in self.lacked if one not in (*self.newer, *self.older) and _script(one) not in unread]
 
     @property
     def hidden(self) -> list[Placed]:
         """Those of them for which the verdict does not name a copy with all of their writes either."""
-        named = [one.state.writes for one in self.newer if one in self.scene.usable]
+        named = [one.state.writes for one in (*self.newer, *self.older) if one in self.scene.usable]
         return [one for one in self.unnamed if not any(one.state.writes <= writes for writes in named)]
 
     @property
@@ -93,7 +96,9 @@ class Judgement:
         is_disobeyed = chosen and scene.given in scene.placed and not (chosen.is_disk or chosen.path == scene.given)
         member = scene.member
         is_plain = scene.has_one_history and not (scene.has_lies or scene.needs_a_person)
-        older = [one for one in (*self.newer, *self.unread) if chosen and chosen.state.continues(one.state)]
+        older = [
+            one for one in (*self.newer, *self.older, *self.unread) if chosen and chosen.state.continues(one.state)
+        ]
         is_named = chosen and scene.given and chosen.host == NAMED and chosen in scene.usable
         is_best_unread = _script(scene.best) in map(_script, self.unread)
         found = {

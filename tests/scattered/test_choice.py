@@ -52,15 +52,15 @@ def test_a_later_disk_of_another_cluster_does_not_beat_data_that_was_set_aside(t
 
 
 @pytest.mark.parametrize("restored", ["bumped", "unbumped"])
-def test_the_shipped_log_from_before_a_restore_is_named(triage, restored):
+def test_the_shipped_log_from_before_a_restore_is_named_as_older(triage, restored):
     judgement, states = judged(triage, *store(triage, "first", restored)), triage.pool.states
-    assert (judgement.chosen.state, judgement.newer[0].state) == (states[restored][-1], states["first"][-1])
+    assert (judgement.chosen.state, judgement.older[0].state) == (states[restored][-1], states["first"][-1])
 
 
 def test_a_shipped_log_at_a_higher_revision_does_not_hide_another_history(triage):
     state = triage.pool.states["first"][-1]
     before = Placed("m2/backup/etcd.db", "file", state, state.at)
-    assert judged(triage, before, *store(triage, "unbumped")).newer == [before]
+    assert judged(triage, before, *store(triage, "unbumped")).older == (before,)
 
 
 def test_a_plan_can_name_the_log_of_revisions_that_were_used_twice(triage, tmp_path):

@@ -49,7 +49,7 @@ class Triage:
             held_copy.release_all()
             shutil.rmtree(self.home)
         way, text = next(way for way in report.ways if way.id is not Cure.FENCE), report.text()
-        return Judgement.of(scene, way.source, text), text
+        return Judgement.of(scene, way.source, text, report.text(explain=True)), text
 
     def _facts(self, scene: Scene, searches: bool) -> ClusterFacts:
         names = list(self.pool.peers)

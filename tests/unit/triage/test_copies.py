@@ -163,7 +163,7 @@ def test_a_restore_does_not_hide_the_backups_from_before_it(tmp_path):
     )
     StoreFiles.from_store(LocalStore(tmp_path)).read(reading, [survivor])
     ranking = reading.rank([survivor])
-    assert (ranking.chosen, [one.revision for one in ranking.newer]) == (survivor, [9000])
+    assert (ranking.chosen, [one.revision for one in ranking.lacked]) == (survivor, [9000])
 
 
 def test_a_cluster_that_was_built_anew_does_not_hide_the_former_one(tmp_path):
