@@ -147,15 +147,16 @@ def _require_usable_members(hosts: Sequence[HostFacts], retype: api_hosts.Retype
         _require_no_k3s(hosts)
         _raise_for_missing_etcd(answering, without_member)
     _require_reachable_addresses([host for host in answering if host.setup.member])
-    names: dict[str, str] = {}
+    host_by_member: dict[str, HostFacts] = {}
     for host in answering:
         if not host.setup.member:
             continue
-        other = names.setdefault(host.setup.name, host.name)
-        if other != host.name:
+        first = host_by_member.setdefault(host.setup.name, host)
+        if (other := first.name) != host.name:
+            places = dict.fromkeys(_locate_setting(each, "name") for each in (first, host))
             raise Refused(
                 f"{other} and {host.name} are two machines, "
-                f"but both {etcd_file(host)} files have --name={host.setup.name}",
+                f"but both have the member name {host.setup.name} ({listed(places)})",
                 reference="member-name-twice",
                 facts=NO_PLAN,
                 meaning="one machine may be a copy or a replacement of the other; only one of them can be this member",
@@ -166,6 +167,11 @@ def _require_usable_members(hosts: Sequence[HostFacts], retype: api_hosts.Retype
                     ),
                 ),
             )
+
+
+def _locate_setting(host: HostFacts, name: str) -> str:
+    """Say how a member's setting is spelled, and in which of the host's files."""
+    return str(host.setup.member.locate_setting(name)) if host.setup.member else name
 
 
 def _require_clear_settings(answering: Sequence[HostFacts]) -> None:
@@ -228,7 +234,7 @@ def _require_reachable_addresses(members: Sequence[HostFacts]) -> None:
                 continue
             is_unusable = is_self_url if len(members) > 1 else check_etcd_url
             if setting and host.setup.member and any(is_unusable(url) for url in host.setup.member.urls(flag)):
-                wrong.append((host, f"{setting.spelling} is {setting.value}"))
+                wrong.append((host, f"{_locate_setting(host, flag)} is {setting.value}"))
     if wrong:
         first_host, _ = wrong[0]
         edit = _command_to_open_settings(first_host)

@@ -179,6 +179,8 @@ class Service:
     has_host_network: bool = True
     listens: tuple[str, ...] = ()
     """The addresses to which it binds, which must be the host's own."""
+    port_conflict: str = ""
+    """Two of etcd's own settings that make it listen on the same port."""
     advertises: str = ""
     """The address that an API server announces."""
     etcd_urls: tuple[str, ...] = ()

@@ -10,6 +10,7 @@ from runbook.base.redaction import redact
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError
 from runbook.cluster.host_config import MemberConfig, ServiceConfig, SettingPlace
+from runbook.cluster.listen_ports import describe_port_conflict
 from runbook.hosts.commands import read_only_script
 from runbook.model.network_address import host_and_port
 from runbook.model.services import ETCD
@@ -71,6 +72,7 @@ def with_settings(service: Service, config: ServiceConfig | None) -> Service:
         image=config.image,
         version=config.version,
         listens=tuple(dict.fromkeys(filter(None, listens))),
+        port_conflict=redact(describe_port_conflict(config)) if service.name == ETCD else "",
         advertises=config.flag("advertise-address"),
         etcd_urls=tuple(map(redact, etcd_urls)),
         places=_locate_settings(config),

@@ -133,7 +133,7 @@ FORMS: Forms = {
         "version memory_limit has_host_network listens advertises etcd_urls missing probes at_boot running frozen age "
         "restarts switched_off has_container has_image node_name differences exit log uncontained before_crictl "
         "access flag_error flag_files flag_doubts",
-        when_set="places",
+        when_set="port_conflict places",
     ),
     observation.MissingFile: Form("path named_by is_mounted is_volume is_tls wanted found"),
     observation.Access: Form("user owner uid gid denials has_log unknown_user unknown_group untested"),

@@ -16,7 +16,7 @@ from runbook.survey import logs, service_access
 from runbook.survey.cause import Cure, LogKind, Need, Problem, ProblemSeverity
 from runbook.survey.causes import services as causes
 from runbook.survey.causes.exits import FILE_MISSING, FLAG_INVALID
-from runbook.survey.causes.machine import ADDRESS_MISSING
+from runbook.survey.causes.machine import ADDRESS_MISSING, PORT_IN_USE
 from runbook.survey.moved_hosts import find_moved_hosts
 from runbook.survey.service_view import ServiceView
 
@@ -34,6 +34,7 @@ def find_problems(view: ServiceView) -> Iterator[Problem]:
         _judge_files,
         service_access.find_problems,
         _judge_listen_addresses,
+        _judge_ports,
         _judge_network,
         _judge_probes,
     ):
@@ -224,6 +225,18 @@ def _judge_listen_addresses(view: ServiceView) -> Iterator[Problem]:
         prevents=frozenset({Need.START_ETCD if service.name == ETCD else Need.START_API}),
         consequences=(*problem.consequences, *consequences),
     )
+
+
+def _judge_ports(view: ServiceView) -> Iterator[Problem]:
+    """The log only says that the address is in use, as if another process had it."""
+    host = view.host.name
+    if conflict := view.service.port_conflict:
+        evidence = f"etcd on {host} is set to listen twice on the same port: {conflict}"
+        remedy = (
+            f"remove one of these two URLs, or give it a port of its own, in {view.locate_settings(conflict)} on "
+            f"{host}; the usual ports are 2379 for clients, 2380 for peers and 2381 for metrics"
+        )
+        yield view.report_start_obstacle(PORT_IN_USE, evidence, remedy)
 
 
 def _judge_network(view: ServiceView) -> Iterator[Problem]:

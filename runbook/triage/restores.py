@@ -200,7 +200,7 @@ def _plan_restore(way: Way, writer: PlanWriter, request: InitRequest, seen: Sequ
     if setting.preparation.by_hand:
         return replace(way, plan="", steps=work_first)
     way = writer.with_run(
-        way, setting.preparation.repairs, f"before-{plan_name}", "puts etcd.yaml right, and starts the kubelets"
+        way, setting.preparation.repairs, f"before-{plan_name}", "corrects etcd's settings, and starts the kubelets"
     )
     if way.blocked_by:
         return replace(way, steps=(*way.steps, next_triage))

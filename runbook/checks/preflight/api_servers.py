@@ -43,7 +43,7 @@ STOP_API_SERVER = "move its kube-apiserver.yaml out of the manifests directory u
 class ApiServerManifest(Surveyed, id="ApiServerManifest"):
     """Each API server has the planned port and the planned etcd."""
 
-    advice = "Correct the node's `apiServer` in the plan, or `kube-apiserver.yaml` on the host."
+    advice = "Correct the node's `apiServer` in the plan, or the API server's settings on the host."
     if_ignored = (
         "the run replaces the data of an etcd that this API server does not use, "
         "or waits for it in vain with the cluster down"

@@ -408,12 +408,15 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
             )
 
     def _warn_of_unknown_version(self, plan: Plan, node: Node) -> Finding:
-        show_container = runtime_command(node, "crictl", "ps", "--name", "etcd")
         show_tool = ssh_command(node, plan.tools.etcdutl, "version")
-        saw = "etcd's version is unknown: neither the image in etcd.yaml nor the etcd member shows it"
-        do = (
-            f"compare the version in the etcd container's image with that of etcdutl: {show_container}, and {show_tool}"
-        )
+        if unit := plan.runs_as.etcd_unit:
+            origin = f"the program that {unit} starts"
+            show_origin = ssh_command(node, "systemctl", "cat", unit)
+        else:
+            origin = "the image in etcd.yaml"
+            show_origin = runtime_command(node, "crictl", "ps", "--name", "etcd")
+        saw = f"etcd's version is unknown: neither {origin} nor the etcd member shows it"
+        do = f"compare the version of {origin} with that of etcdutl: {show_origin}, and {show_tool}"
         return self.warns(node.name, saw, do)
 
     def _judge_versions(self, node: Node, server: Version, tool_versions: Sequence[Version], evidence: str) -> Finding:

@@ -25,7 +25,7 @@ _ESTIMATE_FITS = 0.95
 class Quota(DiskSpace, id="Quota"):
     """The snapshot is below etcd's quota on every host."""
 
-    advice = "Raise `--quota-backend-bytes` in `etcd.yaml`."
+    advice = "Raise `--quota-backend-bytes` in etcd's settings."
     if_ignored = "the restored etcd raises NOSPACE, and refuses every write"
     collectors = (CONFIG, *DiskSpace.collectors)
     slow = True

@@ -503,7 +503,7 @@ def test_when_two_words_mean_one_machine(differs: dict[str, str], *, one: bool) 
 
 def test_two_machines_of_one_name_are_refused() -> None:
     machines = cluster(m2={"files": edited("m2", "etcd.yaml", ("--name=m2", "--name=m1"))})
-    with pytest.raises(Refused, match="--name=m1") as caught:
+    with pytest.raises(Refused, match="member name m1") as caught:
         drafted(machines)
     golden(caught.value.reference, caught.value.message)
 
