@@ -4,5 +4,8 @@
 # the function has succeeded, it is the new one. A symbolic link has no data to sync, and may lead nowhere.
 
 commit_file() {
-  { [ -L "$1" ] || sync -d -- "$1"; } && mv -T -- "$1" "$2" && sync -d -- "${2%/*}/"
+  commit_part=$1
+  commit_target=$2
+  { [ -L "$commit_part" ] || sync -d -- "$commit_part"; } && mv -T -- "$commit_part" "$commit_target" &&
+    sync -d -- "${commit_target%/*}/"
 }

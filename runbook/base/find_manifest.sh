@@ -14,18 +14,22 @@
 #
 # `is_pod_of PROGRAM FILE` wants the program as a name in sed's first line, and as a command, in any directory, in the
 # second. A back-reference in the program's place would take sed many seconds for a long manifest.
-# shellcheck disable=SC2034,SC2016 # the script that follows reads the name; `$` is sed's
+# shellcheck disable=SC2016 # the `$` in single quotes is not meant for this shell
 
 find_manifest() {
-  manifest_name=$2
-  if [ -n "$3" ] && [ -s "$3/.$2.name" ]; then
-    manifest_name=$(cat -- "$3/.$2.name") || exit 70
-  elif [ -n "$3" ] && [ -e "$3/$2" ]; then
+  manifest_directory=$1
+  usual_name=$2
+  saved_copies=$3
+  manifest_name=$usual_name
+  if [ -n "$saved_copies" ] && [ -s "$saved_copies/.$usual_name.name" ]; then
+    manifest_name=$(cat -- "$saved_copies/.$usual_name.name") || exit 70
+  elif [ -n "$saved_copies" ] && [ -e "$saved_copies/$usual_name" ]; then
     :
-  elif [ -d "$1" ] && [ ! -e "$1/$2" ] && [ ! -e "$1/.$2.fenced" ]; then
-    for candidate in "$1"/.*.fenced "$1"/* "$1"/.*.removed; do
+  elif [ -d "$manifest_directory" ] && [ ! -e "$manifest_directory/$usual_name" ] &&
+    [ ! -e "$manifest_directory/.$usual_name.fenced" ]; then
+    for candidate in "$manifest_directory"/.*.fenced "$manifest_directory"/* "$manifest_directory"/.*.removed; do
       [ -f "$candidate" ] || continue
-      is_pod_of "${2%.yaml}" "$candidate" || continue
+      is_pod_of "${usual_name%.yaml}" "$candidate" || continue
       manifest_name=${candidate##*/}
       case $manifest_name in
         .*.fenced) manifest_name=${candidate##*/.}; manifest_name=${manifest_name%.fenced} ;;
@@ -36,8 +40,11 @@ find_manifest() {
   fi
 }
 is_pod_of() {
-  starts_it="(command|args): (- )?(\S*\/)?$1 "
-  matched=$(sed -nE "$reduce_to_words; / name: $1 .*\n.* $starts_it/=" -- "$2" 2> /dev/null) || matched=
+  pod_program=$1
+  pod_file=$2
+  starts_it="(command|args): (- )?(\S*\/)?$pod_program "
+  matched=$(sed -nE "$reduce_to_words; / name: $pod_program .*\n.* $starts_it/=" -- "$pod_file" 2> /dev/null) ||
+    matched=
   [ -n "$matched" ]
 }
 reduce_to_words='

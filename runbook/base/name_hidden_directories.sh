@@ -3,8 +3,8 @@
 # `name_hidden_directories TAG` sets them. TAG is the run's ID, with `.back-N` for a rollback that restores. Each name is
 # used in etcd's data directory, and in a separate WAL directory. Released versions have left these names on disks, so
 # they never change. model/hidden_directories.py has the same names for Python.
-: for callers "${restoring_name-}" "${restored_name-}" "${old_name-}" "${discarded_name-}" "${staging_name-}"
-: for callers "${new_wal_name-}" "${trash_name-}"
+: for callers "${discarded_name-}" "${new_wal_name-}" "${old_name-}" "${restored_name-}" "${restoring_name-}"
+: for callers "${staging_name-}" "${trash_name-}"
 
 old_ending=.old
 discarded_ending=.discarded

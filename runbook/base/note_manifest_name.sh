@@ -2,11 +2,13 @@
 # that name is FILE.
 #
 # It is called before the copy is saved.
-# shellcheck disable=SC2154 # find_manifest.sh sets the name
+: from find_manifest.sh "${manifest_name-}"
 
 note_manifest_name() {
-  if [ "$manifest_name" != "$2" ]; then
-    [ -s "$1/.$2.name" ] || printf %s "$manifest_name" > "$1/.$2.name"
-    sync -d -- "$1/.$2.name" "$1"
+  note_directory=$1
+  noted_file=$2
+  if [ "$manifest_name" != "$noted_file" ]; then
+    [ -s "$note_directory/.$noted_file.name" ] || printf %s "$manifest_name" > "$note_directory/.$noted_file.name"
+    sync -d -- "$note_directory/.$noted_file.name" "$note_directory"
   fi
 }

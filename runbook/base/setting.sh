@@ -3,7 +3,7 @@
 #
 # Otherwise `value` stays. Read-only. It starts no program, and needs no parser on the host. Of a file named *.toml,
 # only the top level counts.
-# shellcheck disable=SC2034
+: for callers "${value-}"
 
 setting() {
   key=$1

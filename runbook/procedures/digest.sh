@@ -2,4 +2,5 @@
 #
 # Argument: file. Read-only. Prefers openssl: if present, it is several times faster than sha256sum on many hosts.
 
-openssl dgst -sha256 -r -- "$1" 2>/dev/null || sha256sum -- "$1"
+file=$1
+openssl dgst -sha256 -r -- "$file" 2>/dev/null || sha256sum -- "$file"

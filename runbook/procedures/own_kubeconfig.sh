@@ -4,9 +4,14 @@
 # server, the name in its certificate. If kubectl cannot use the original, the step gets that one. It may need none, and
 # otherwise shows kubectl's error.
 
-rm -f -- "$2" "$2.lock"
+original=$1
+kubeconfig=$2
+server=$3
+server_name=$4
+rm -f -- "$kubeconfig" "$kubeconfig.lock"
 {
-  kubectl config view --kubeconfig "$1" --raw --minify --flatten > "$2" &&
-    cluster=$(kubectl config view --kubeconfig "$2" -o 'jsonpath={.clusters[0].name}') &&
-    kubectl config set-cluster --kubeconfig "$2" --server "$3" --tls-server-name "$4" -- "$cluster" > /dev/null
-} || ln -sf -- "$1" "$2"
+  kubectl config view --kubeconfig "$original" --raw --minify --flatten > "$kubeconfig" &&
+    cluster=$(kubectl config view --kubeconfig "$kubeconfig" -o 'jsonpath={.clusters[0].name}') &&
+    kubectl config set-cluster --kubeconfig "$kubeconfig" --server "$server" --tls-server-name "$server_name" \
+      -- "$cluster" > /dev/null
+} || ln -sf -- "$original" "$kubeconfig"

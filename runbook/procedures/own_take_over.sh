@@ -4,8 +4,9 @@
 # Argument: the beginning of the names of the step's marker files.
 
 set -eu
-[ ! -e "$1.taken" ] || exit 0
-touch -- "$1.began"
-sync -d -- "$1.began" "${1%/*}"
-touch -- "$1.taken"
-sync -d -- "$1.taken" "${1%/*}"
+step=$1
+[ ! -e "$step.taken" ] || exit 0
+touch -- "$step.began"
+sync -d -- "$step.began" "${step%/*}"
+touch -- "$step.taken"
+sync -d -- "$step.taken" "${step%/*}"

@@ -33,7 +33,7 @@ def no_settling() -> None:
 
 def no_marker() -> None:
     """A restore that was cut off is taken for a whole one."""
-    _cut("RESTORED", 'grep -qxF -- "$5" "$1/restored"', lines=1)
+    _cut("RESTORED", 'grep -qxF -- "$sha256" "$marks/restored"', lines=1)
 
 
 def local_success_forgotten() -> None:
@@ -48,12 +48,12 @@ def own_beginning_not_durable() -> None:
 
 def no_aside_marker() -> None:
     """The swap does not note that the old data has been put aside."""
-    _cut("SWAP", 'touch -- "$4/old-aside"', lines=2)
+    _cut("SWAP", 'touch -- "$marks/old-aside"', lines=2)
 
 
 def no_swapped_marker_in_probe() -> None:
     """The swap counts as done without its marker."""
-    _cut("SWAPPED", '[ -e "$4/swapped" ]', lines=1)
+    _cut("SWAPPED", '[ -e "$marks/swapped" ]', lines=1)
 
 
 def no_barrier() -> None:
@@ -172,7 +172,7 @@ def markers_in_the_wrong_order() -> None:
     Either of the two safeguards is enough.
     """
     scripts.MOVE_DIRECTORY = _replaced(scripts.MOVE_DIRECTORY, BLOCK_AGAIN, '[ "$from" = "$new" ]')
-    origin, move = '  if [ -d "$new" ]; then touch -- "$dir/from-new"; fi\n', '  touch -- "$dir/moving"\n'
+    origin, move = '  if [ -d "$new" ]; then touch -- "$marks/from-new"; fi\n', '  touch -- "$marks/moving"\n'
     scripts.MOVE_DIRECTORY = _replaced(scripts.MOVE_DIRECTORY, origin + move, move + origin)
 
 

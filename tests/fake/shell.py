@@ -467,6 +467,8 @@ class Shell:
         if isinstance(part, Sum):
             return str(self._sum(part.words))
         value = self._variable(part.name)
+        if part.is_required and not value:
+            raise _Unset(part.name)
         if part.fallback:
             return value or self._join(part.fallback)
         if value is None:

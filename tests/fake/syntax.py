@@ -49,6 +49,8 @@ class Parameter:
     name: str
     cut: str = ""
     fallback: tuple[str | Parameter | Captured | Sum, ...] = ()
+    is_required: bool = False
+    """``${name:?}``: an empty value ends the shell."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,6 +110,8 @@ def _braced(text: str) -> Parameter:
     rest = text[name.end() :]
     if rest.startswith(":-"):
         return Parameter(name[0], fallback=tuple(_parts(rest[2:])) or ("",))
+    if rest == ":?":
+        return Parameter(name[0], is_required=True)
     if rest == "-":
         return Parameter(name[0], fallback=("",))
     if rest not in ("", "%/*", "##*/", "##*/.") and not re.fullmatch(r"%\.\w+", rest):

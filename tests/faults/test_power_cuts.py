@@ -22,7 +22,7 @@ import runbook
 from runbook.base.files import replace_file
 from runbook.base.shell import load
 from runbook.cluster.repair_files import UNRENEW_SCRIPT
-from runbook.procedures.etcd.repair.scripts import REISSUE, RENEW
+from runbook.procedures.etcd.repair.scripts import BRING_BACK, REISSUE, RENEW
 from runbook.supervisors.kubeadm.scripts import MAKE_WAY
 from runbook.supervisors.static_pods.blank_host import ISSUE_FILES, UNISSUE
 from runbook.supervisors.systemd import scripts as systemd
@@ -244,7 +244,7 @@ def data_of_a_replaced_member(h):
     h.step(script(f"{REPAIR}/move_log", f"{REPAIR}/set_aside"), h.data, h.wal, old, h.run / "aside")
     h.has("old", old / "member/snap/db", old / "wal/0.wal", old / "wal/1.wal")
     h.prepare("mkdir data/etcd/member; echo learner > wal/wal/0.wal")
-    h.step(script(f"{REPAIR}/move_log", f"{REPAIR}/bring_back"), h.data, h.wal, old, h.run / "aside")
+    h.step(BRING_BACK, h.data, h.wal, old, h.run / "aside")
     h.serves("old")
     h.has("learner", h.data / ".r.1.old.discarded/wal/0.wal")
 

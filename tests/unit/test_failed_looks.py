@@ -90,7 +90,9 @@ LOOKS = {
     "a deletion": Look("find_deletion", "0 /key ~/data/member/wal/0.wal", "", nothing=1),
     "used bytes": Look("measure", "0 0:~/lock", "3 3 0"),
     "a log's age": Look("log_written", "~/data/member/wal", "\n"),
-    "backups": Look("mounts writers search", "backups ~/none 0 - ~/saved - 3 99", "etcd.yaml|slow"),
+    "backups": Look(
+        "name_hidden_directories mounts writers search", "backups ~/none 0 - ~/saved - 3 99", "etcd.yaml|slow"
+    ),
     "certificates": Look("kubeconfig read_certificates", "~/ca.crt", "YQ=="),
     "a store": Look("list_store", "~/saved", "etcd.yaml"),
     "a store's tree": Look("list_tree", "~/data 3", "snap/db"),

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Literal
 
-from runbook.base.shell import Script, load
+from runbook.base.shell import HIDDEN_DIRECTORIES, Script, load
 from runbook.base.text import list_first_few, listed
 from runbook.cluster import mounts, writers
 from runbook.cluster.commands import script
@@ -33,7 +33,9 @@ WORK_DIRECTORIES = ("/root", "/home/*", "/opt", "/tmp", "/var/tmp")  # noqa: S10
 SEARCHED_PLACES = f"etcd's data directory, and names like /var/backups or /etcd-backup in /{listed(_PARENTS)}"
 MAX_FILES = 4000
 """Files that one host lists."""
-SEARCH_SCRIPT = Script("copies.SEARCH", mounts.FUNCTIONS + writers.FUNCTIONS + load(__file__, "search"))
+SEARCH_SCRIPT = Script(
+    "copies.SEARCH", HIDDEN_DIRECTORIES + mounts.FUNCTIONS + writers.FUNCTIONS + load(__file__, "search")
+)
 _LINE = re.compile(r"(?P<what>[a-z]+) (?:(?P<at>\d{1,10})(?:\.\d+)? )?(?:(?P<size>\d{1,18}) )?(?P<path>/.*)", re.ASCII)
 _TIMEOUT = 20.0
 

@@ -10,16 +10,29 @@
 #   more COUNT PATH                            a folder with so many further files
 # Lines of copies may have the mark of writers.sh. mounts.sh adds the disks that are not mounted.
 # shellcheck disable=SC2016 # awk expands its own $
+: from mounts.sh unmounted_around
+: from must.sh must
+: from name_hidden_directories.sh "${discarded_ending-}" "${old_ending-}"
+: from writers.sh mark_exposed
 
 export LC_ALL=C
-data=${2%/} etcd_user=$3 workspaces=$4 for_backups=$5 for_work=$6 depth=$7 most=$8 unprintable='*[[:cntrl:]]*'
+action=$1
+data_dir=$2
+etcd_user=$3
+workspaces=$4
+for_backups=$5
+for_work=$6
+depth=$7
+most=$8
+data=${data_dir%/} unprintable='*[[:cntrl:]]*'
 line_feed='
 '
 
 # Argument: patterns. Prints the directories and links that they match.
 matching() (
+  patterns=$1
   IFS=$line_feed
-  for place in $1; do
+  for place in $patterns; do
     case $place in *[[:cntrl:]]*) continue ;; esac
     if [ -d "$place" ] || [ -L "$place" ]; then printf '%s\n' "$place"; fi
   done
@@ -91,8 +104,8 @@ of_runs() {
       -o \( -name swapped -o -name entered \) -printf 'swap %T@ 0 %p\n' \
       -o -name history.db -printf 'history %T@ %s %p\n' \)
   done
-  for path in "$data"/.*.old "${data%/*}"/.*.old; do
-    case $path in *.[0-9].old | *.[0-9][0-9].old | *[[:cntrl:]]*) continue ;; esac
+  for path in "$data"/.*"$old_ending" "${data%/*}"/.*"$old_ending"; do
+    case $path in *.[0-9]"$old_ending" | *.[0-9][0-9]"$old_ending" | *[[:cntrl:]]*) continue ;; esac
     if [ -d "$path/member" ]; then stat -c 'old %Y 0 %n' -- "$path"; fi
   done
 }
@@ -100,7 +113,9 @@ of_runs() {
 # A directory has the mark of writers.sh if its database or a file of its log does.
 set_aside() {
   {
-    for parent in "$data" "${data%/*}"; do printf '%s\n' "$parent"/.*.old/member "$parent"/.*.discarded/member; done
+    for parent in "$data" "${data%/*}"; do
+      printf '%s\n' "$parent"/.*"$old_ending"/member "$parent"/.*"$discarded_ending"/member
+    done
     printf '%s\n' "$data"* "${data%/*}"/*etcd*
     matching "$for_backups$line_feed$for_work"
   } | must awk '!seen[$0]++' | while IFS= read -r top; do
@@ -123,4 +138,4 @@ set_aside() {
     of_runs | mark_exposed "$data" "$etcd_user"
 }
 
-"$1"
+"$action"

@@ -3,6 +3,7 @@
 # Exit code 3: the file does not exist.
 
 set -u
-[ -f "$1" ] || { echo "there is no such file" >&2; exit 3; }
-stat -L -c '%a %d %i %s %Y %Z %y' -- "$1" || exit 4
-od -A n -t x1 -j 16 -N 4 -- "$1" | tr -d ' \n'
+snapshot=$1
+[ -f "$snapshot" ] || { echo "there is no such file" >&2; exit 3; }
+stat -L -c '%a %d %i %s %Y %Z %y' -- "$snapshot" || exit 4
+od -A n -t x1 -j 16 -N 4 -- "$snapshot" | tr -d ' \n'

@@ -329,6 +329,8 @@ TEXTS_IN_SMALL = [
     "set -e\n[ -n x ] && [ -n '' ]\necho g",
     'set -u\necho "$1" \'$1\' "a${2}b" ${3:-$1/x}',
     "set -u\necho $9",
+    'set -u\nx=${9-} # it\'s optional\n# echo no\necho "$x ${1-}" a#b',
+    'x=a\necho "${x:?}"\nx=\necho "${x:?}"\necho no',
     'x=$1\nshift 2\necho "$x" "$@"',
     'for f in "$@"; do\n  [ "$f" != b ] || continue\n  echo "$f"\ndone',
     'set -e\nfor f in "$@"; do [ "$f" = a ] || { echo "not a: $f"; exit 3; }; done',

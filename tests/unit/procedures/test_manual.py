@@ -115,7 +115,9 @@ def test_the_card_ends_where_a_rollback_ends(tmp_path: Path, cut: str, wal: bool
     tree(tmp_path, n)
     words, member = swap_words(n), tmp_path / "data/member"
     old, new = tmp_path / f"data/.{RUN}.old/member", tmp_path / f"data/.{RUN}.discarded/member"
-    script = scripts.SWAP.replace('if [ ! -e "$4/swapped" ]', "exit 0\nif true") if cut == "between" else scripts.SWAP
+    script = (
+        scripts.SWAP.replace('if [ ! -e "$marks/swapped" ]', "exit 0\nif true") if cut == "between" else scripts.SWAP
+    )
     assert sh(script, *words, root=tmp_path).returncode == 0
     if cut == "back again":
         text = scripts.SWAP_BACK.split("rm -f --")[0]

@@ -2,6 +2,7 @@
 #
 # Further arguments: how the paths of the edited ConfigMaps begin, then kubectl with its flags. An empty file means that
 # its ConfigMap stays as it is.
+: from patiently.sh patiently
 
 edited=$1
 shift

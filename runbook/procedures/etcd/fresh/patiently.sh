@@ -4,7 +4,8 @@
 # its first seconds, and an object may change between reading and writing it.
 
 set -u
-end=$(( $(cut -d. -f1 /proc/uptime) + $1 ))
+patience=$1
+end=$(( $(cut -d. -f1 /proc/uptime) + patience ))
 shift
 give_up() { printf '%s\n' "$said" >&2; exit 1; }
 patiently() {

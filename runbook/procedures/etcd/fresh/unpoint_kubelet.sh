@@ -3,6 +3,7 @@
 # Argument: the copy of kubelet.conf that exists if the run has changed that file.
 
 set -eu
-[ -e "$1" ] || exit 0
+kept_copy=$1
+[ -e "$kept_copy" ] || exit 0
 systemctl restart kubelet
-rm -f -- "$1"
+rm -f -- "$kept_copy"

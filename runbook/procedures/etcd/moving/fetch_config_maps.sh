@@ -2,6 +2,8 @@
 #
 # Further arguments: a directory, NAMESPACE/NAME of ConfigMaps in one word, then kubectl with its flags. The file has
 # `{}` if the ConfigMap does not exist.
+: from commit_file.sh commit_file
+: from patiently.sh patiently
 
 into=$1 maps=$2
 shift 2

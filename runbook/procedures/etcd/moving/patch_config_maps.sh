@@ -3,12 +3,19 @@
 # Further arguments: those of fetch_config_maps.sh, and before kubectl the directory of the first versions, and a file
 # that exists if /etc/hosts has changed. kube-proxy reads its ConfigMap only at its start, and its pod has a copy of
 # /etc/hosts.
+: from patiently.sh patiently
 
-from=$(readlink -f -- "$1") maps=$2 kept=$3 hosts=$4
+directory=$1
+maps=$2
+kept=$3
+hosts=$4
+from=$(readlink -f -- "$directory")
 shift 4
 exists() {
-  text=$(cat -- "$1")
-  [ -n "$text" ] || { echo "the host has lost runbook's working copy $1, perhaps in a power cut" >&2; exit 1; }
+  working_copy=$1
+  text=$(cat -- "$working_copy")
+  [ -n "$text" ] ||
+    { echo "the host has lost runbook's working copy $working_copy, perhaps in a power cut" >&2; exit 1; }
   [ "$text" != '{}' ]
 }
 for map in $maps; do

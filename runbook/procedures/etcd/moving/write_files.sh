@@ -2,6 +2,7 @@
 #
 # Arguments: a list, the directory for the first versions. Each line has the SHA-256 that a file must still have, its
 # new text in base64, and its path. The last line is `end`. The list may have keys, so it is removed.
+: from replace_file.sh keep_in replace_file
 
 set -eu
 umask 077

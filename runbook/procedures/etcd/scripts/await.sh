@@ -5,7 +5,8 @@
 
 set -u
 mark=$1
-end=$(( $(cut -d. -f1 /proc/uptime) + $2 ))
+seconds=$2
+end=$(( $(cut -d. -f1 /proc/uptime) + seconds ))
 shift 2
 [ -e "$mark" ] || exit 0
 while ! "$@" > /dev/null; do

@@ -8,7 +8,13 @@
 # Each member is asked to compact, because the answer waits only for that member's own disk.
 
 set -eu
-compact=$1 defragment=$2 figures=$3 bump=$4 urls=$5 own=--endpoints=$6
+compact=$1
+defragment=$2
+figures=$3
+bump=$4
+urls=$5
+own_url=$6
+own=--endpoints=$own_url
 shift 6
 alarms=$("$@" "$own" --command-timeout=15s alarm list)
 case $alarms in *CORRUPT*) "$@" "$own" --command-timeout=15s alarm disarm ;; esac

@@ -4,13 +4,16 @@
 # directory that this run's swap noted.
 
 set -u
-[ -e "$4/swapped" ] || { echo "the new data was not moved into etcd's data directory"; exit 1; }
-here=$(stat -c '%i %W' -- "$1/member" 2>/dev/null)
-[ -n "$here" ] || { echo "$1/member is missing"; exit 1; }
-mine=$(cat -- "$4/swapped")
+data=$1
+wal_dir=$2
+marks=$4
+[ -e "$marks/swapped" ] || { echo "the new data was not moved into etcd's data directory"; exit 1; }
+here=$(stat -c '%i %W' -- "$data/member" 2>/dev/null)
+[ -n "$here" ] || { echo "$data/member is missing"; exit 1; }
+mine=$(cat -- "$marks/swapped")
 if [ "$here" != "$mine" ]; then
-  echo "$1/member is not the data that this run put there"
+  echo "$data/member is not the data that this run put there"
   exit 1
 fi
-wal=${2:-$1/member/wal}
+wal=${wal_dir:-$data/member/wal}
 ls "$wal"/*.wal > /dev/null 2>&1 || { echo "no WAL in $wal"; exit 1; }

@@ -4,7 +4,8 @@
 # because a member serves nothing while it defragments. One that does not answer is left out.
 
 set -u
-urls=$(printf '%s\n' "$1" | tr , ' ')
+urls_with_commas=$1
+urls=$(printf '%s\n' "$urls_with_commas" | tr , ' ')
 shift
 followers='' leaders=''
 for url in $urls; do

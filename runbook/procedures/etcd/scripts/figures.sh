@@ -3,6 +3,7 @@
 # Arguments: etcdutl, generation directory, etcdctl command. The status is a lower bound of etcd's last revision. The
 # outage needs both, so their directory is synced too. The figures are written last: they mark the step as done, and
 # after that the status would not be saved any more.
+: from commit_file.sh commit_file
 
 set -eu
 etcdutl=$1

@@ -5,6 +5,7 @@
 # into its WAL directory, so it is not enough that it owns their content.
 #
 # A directory that is reached through a link stays as it is: etcd's user may have made that link.
+: from commit_file.sh commit_file
 
 set -eu
 directory=$1

@@ -8,7 +8,8 @@ set -u
 dir=$1
 port=$2
 peers=$3
-end=$(( $(cut -d. -f1 /proc/uptime) + $4 ))
+seconds=$4
+end=$(( $(cut -d. -f1 /proc/uptime) + seconds ))
 shift 4
 status=
 [ -z "$(ss -Hltn sport = ":$port" || echo unknown)" ] || status=$("$@" 2>/dev/null | tr ',{}' '\n\n\n')

@@ -3,18 +3,27 @@
 # Arguments: lock, run, holder, run directory, format. ``ln`` decides between two runs that come at the same time. The
 # lock is synced: if a power failure removed it, another run could start. It names the run's directory, which otherwise
 # only the plan knows. Two further arguments are a file and the node's name, which is recorded there once.
+: from commit_file.sh commit_file
 
 set -eu
-if [ -n "${6:-}" ] && [ ! -s "$6" ]; then
-  printf '%s\n' "$7" > "$6.new"
-  commit_file "$6.new" "$6"
+lock=$1
+run=$2
+holder=$3
+run_dir=$4
+format=$5
+node_file=${6-}
+node=${7-}
+if [ -n "${node_file:-}" ] && [ ! -s "$node_file" ]; then
+  printf '%s\n' "$node" > "$node_file.new"
+  commit_file "$node_file.new" "$node_file"
 fi
-if [ ! -e "$1" ]; then
+if [ ! -e "$lock" ]; then
   since=$(date -u +%FT%TZ)
-  printf '{"run": "%s", "holder": "%s", "since": "%s", "dir": "%s", "format": "%s"}\n' "$2" "$3" "$since" "$4" "$5" > "$1.$2"
-  sync -d -- "$1.$2"
-  ln -T -- "$1.$2" "$1" || :
+  printf '{"run": "%s", "holder": "%s", "since": "%s", "dir": "%s", "format": "%s"}\n' \
+    "$run" "$holder" "$since" "$run_dir" "$format" > "$lock.$run"
+  sync -d -- "$lock.$run"
+  ln -T -- "$lock.$run" "$lock" || :
 fi
-rm -f -- "$1.$2"
-sync -d -- "${1%/*}"
-grep -qF -- "\"run\": \"$2\"," "$1"
+rm -f -- "$lock.$run"
+sync -d -- "${lock%/*}"
+grep -qF -- "\"run\": \"$run\"," "$lock"

@@ -2,6 +2,7 @@
 #
 # Arguments: WAL directory, then the words of ``log_position.sh``. Read-only. An expired lease, an election and a
 # compaction name no key. Under a prefix other than /registry, the leases show it, which every API server writes.
+: from must.sh must
 
 set -u
 export LC_ALL=C

@@ -13,6 +13,8 @@
 #
 # A mount point or a symbolic link stays where it is. Its ``member`` is renamed and blocked instead. The hidden
 # directories are then inside it, so that no data changes its file system, and their usual names are links.
+: from name_hidden_directories.sh "${discarded_name-}" "${old_ending-}" "${old_name-}" "${staging_name-}"
+: from name_hidden_directories.sh name_hidden_directories
 
 set -eu
 umask 077
@@ -21,10 +23,12 @@ planned=$2
 new=$3
 target=$4
 tag=$5
-dir=$6
+marks=$6
+name_hidden_directories "$tag"
 parent=${planned%/*}
-staging=$parent/.$tag.new
-aside=$parent/.$tag.old
+staging=$parent/$staging_name
+aside=$parent/$old_name
+# A mount point or a symbolic link cannot be renamed. Then `fixed` is set, and its `member` is moved instead.
 fixed=
 blocker=$planned
 if [ -L "$planned" ] || mountpoint -q "$planned"; then
@@ -32,65 +36,67 @@ if [ -L "$planned" ] || mountpoint -q "$planned"; then
   blocker=$planned/member
 fi
 real_staging=$staging
-if [ "$target" = "$fixed" ]; then real_staging=$fixed/.$tag.new; fi
+if [ "$target" = "$fixed" ]; then real_staging=$fixed/$staging_name; fi
 if [ "$action" = retire ]; then
-  [ ! -e "$dir/retired" ] || exit 0
-  if [ -d "$new" ]; then touch -- "$dir/from-new"; fi
-  touch -- "$dir/moving"
+  [ ! -e "$marks/retired" ] || exit 0
+  if [ -d "$new" ]; then touch -- "$marks/from-new"; fi
+  touch -- "$marks/moving"
 fi
 from=$planned
-if [ -e "$dir/from-new" ]; then from=$new; fi
+if [ -e "$marks/from-new" ]; then from=$new; fi
 old=$from
 kept=$aside
 if [ "$from" = "$fixed" ]; then
   old=$fixed/member
-  kept=$fixed/.$tag.old/member
+  kept=$fixed/$old_name/member
 fi
 created=
 like=
 block=
 
+# stage creates the directory in which the snapshot is restored, retire moves the data in use aside, and enter moves the
+# restored data to the directory that etcd is to use. unstage, unretire and leave undo them.
 case $action in
   stage)
     [ -e "$planned" ] || mkdir -p -- "$planned"
     mkdir -p -- "$real_staging"
     if [ "$target" = "$fixed" ] && [ ! -L "$staging" ]; then ln -sT -- "$real_staging" "$staging"; fi
     created=$real_staging
-    for place in "$planned" "$parent"/.*.old/member "$planned/member" "$new/member"; do
+    for place in "$planned" "$parent"/.*"$old_ending"/member "$planned/member" "$new/member"; do
       if [ -d "$place" ]; then like=$place; fi
     done ;;
   unstage)
-    if [ ! -e "$real_staging/.$tag.discarded" ]; then
+    if [ ! -e "$real_staging/$discarded_name" ]; then
       if [ -d "$real_staging" ]; then rmdir -- "$real_staging"; fi
       rm -f -- "$staging"
     fi ;;
   retire)
-    if [ -d "$from/member" ]; then touch -- "$dir/had-data"; fi
-    sync -d -- "$dir"
+    if [ -d "$from/member" ]; then touch -- "$marks/had-data"; fi
+    sync -d -- "$marks"
     if [ "$from" = "$fixed" ]; then
-      mkdir -p -- "$fixed/.$tag.old"
-      [ -L "$aside" ] || ln -sT -- "$fixed/.$tag.old" "$aside"
+      mkdir -p -- "$fixed/$old_name"
+      [ -L "$aside" ] || ln -sT -- "$fixed/$old_name" "$aside"
     fi
     if [ -d "$old" ] && [ ! -e "$kept" ]; then mv -T -- "$old" "$kept"; fi
     block=yes ;;
   unretire)
-    [ -e "$dir/moving" ] || exit 0
-    rm -f -- "$dir/retired"
-    sync -d -- "$dir"
+    [ -e "$marks/moving" ] || exit 0
+    rm -f -- "$marks/retired"
+    sync -d -- "$marks"
     if [ -f "$old" ]; then rm -f -- "$old"; fi
     if [ -e "$kept" ]; then mv -T -- "$kept" "$old"; fi
     if [ "$from" = "$fixed" ]; then
-      if [ -d "$fixed/.$tag.old" ]; then rmdir -- "$fixed/.$tag.old"; fi
+      if [ -d "$fixed/$old_name" ]; then rmdir -- "$fixed/$old_name"; fi
       rm -f -- "$aside"
     fi
-    if [ -e "$dir/had-data" ] && [ ! -d "$from/member" ]; then
+    if [ -e "$marks/had-data" ] && [ ! -d "$from/member" ]; then
       echo "the old data that was at $aside/member is missing: there is no data to put back" >&2
       exit 1
     fi
     if [ -d "$new" ] && [ -d "${blocker%/*}/" ] && [ ! -d "$blocker" ]; then block=yes; fi ;;
   enter)
-    touch -- "$dir/entering"
-    sync -d -- "$dir"
+    touch -- "$marks/entering"
+    sync -d -- "$marks"
     if [ "$target" = "$planned" ] && [ -f "$blocker" ]; then rm -f -- "$blocker"; fi
     if [ "$target" != "$fixed" ]; then
       mkdir -p -- "$target"
@@ -103,13 +109,13 @@ case $action in
     if [ -e "$real_staging/member" ]; then mv -T -- "$real_staging/member" "$target/member"; fi
     test -d "$target/member/snap" ;;
   leave)
-    if [ -e "$dir/retired" ] && [ -e "$dir/had-data" ] && [ ! -d "$aside/member" ]; then
+    if [ -e "$marks/retired" ] && [ -e "$marks/had-data" ] && [ ! -d "$aside/member" ]; then
       echo "the old data that was at $aside/member is missing: the new data was not moved away" >&2
       exit 1
     fi
-    [ -e "$dir/entering" ] || exit 0
-    rm -f -- "$dir/entered"
-    sync -d -- "$dir"
+    [ -e "$marks/entering" ] || exit 0
+    rm -f -- "$marks/entered"
+    sync -d -- "$marks"
     if [ -d "$target/member" ]; then mv -T -- "$target/member" "$real_staging/member"; fi
     if [ "$target" != "$fixed" ] && [ -d "$target" ]; then mv -T -- "$target" "$real_staging/directory"; fi
     block=yes ;;
@@ -123,15 +129,15 @@ if [ -n "$like" ]; then
 fi
 if [ -n "$block" ]; then
   echo "runbook moved etcd's data to $new. This file keeps an empty or old cluster from starting here." \
-    "Before kubeadm upgrade, set etcd.local.dataDir in the ConfigMap kubeadm-config to that path." > "$dir/blocker"
-  cp -T --remove-destination -- "$dir/blocker" "$blocker"
+    "Before kubeadm upgrade, set etcd.local.dataDir in the ConfigMap kubeadm-config to that path." > "$marks/blocker"
+  cp -T --remove-destination -- "$marks/blocker" "$blocker"
 fi
 for place in "$created" "$real_staging" "$aside" "$blocker" "$fixed" "$parent/"; do
   if [ -e "$place" ]; then sync -d -- "$place"; fi
 done
 case $action in
-  retire) touch -- "$dir/retired" ;;
-  enter) touch -- "$dir/entered" ;;
-  leave) rm -f -- "$dir/entering" ;;
+  retire) touch -- "$marks/retired" ;;
+  enter) touch -- "$marks/entered" ;;
+  leave) rm -f -- "$marks/entering" ;;
 esac
-sync -d -- "$dir"
+sync -d -- "$marks"

@@ -1,17 +1,25 @@
 # Checks the outcome of one of the moves of move_directory.sh.
 #
 # Arguments: question, parent of the data directory, tag, generation directory. Read-only.
+: from name_hidden_directories.sh "${discarded_name-}" "${old_name-}" "${staging_name-}" name_hidden_directories
 
 set -u
-case $1 in
+question=$1
+parent=$2
+tag=$3
+marks=$4
+name_hidden_directories "$tag"
+staging=$parent/$staging_name
+old=$parent/$old_name
+case $question in
   entered)
-    [ -e "$4/entered" ] || { echo "the new data was not moved to its directory"; exit 1; } ;;
+    [ -e "$marks/entered" ] || { echo "the new data was not moved to its directory"; exit 1; } ;;
   unstaged)
-    [ ! -e "$2/.$3.new/.$3.discarded" ] || exit 0
-    if [ -e "$2/.$3.new" ] || [ -L "$2/.$3.new" ]; then echo "$2/.$3.new is still there"; exit 1; fi ;;
+    [ ! -e "$staging/$discarded_name" ] || exit 0
+    if [ -e "$staging" ] || [ -L "$staging" ]; then echo "$staging is still there"; exit 1; fi ;;
   kept)
-    if [ -e "$4/retired" ] && [ -e "$4/had-data" ] && [ ! -d "$2/.$3.old/member" ]; then
-      echo "the old data that was at $2/.$3.old/member is gone: put it back there"
+    if [ -e "$marks/retired" ] && [ -e "$marks/had-data" ] && [ ! -d "$old/member" ]; then
+      echo "the old data that was at $old/member is gone: put it back there"
       exit 1
     fi ;;
 esac

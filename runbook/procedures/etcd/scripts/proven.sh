@@ -5,10 +5,12 @@
 # Otherwise it is hashed anew.
 
 set -u
+file=$1
+sha256=$2
 boot=$(cat -- /proc/sys/kernel/random/boot_id 2>/dev/null)
-is=$(stat -c '%i %s %y %z' -- "$1" 2>/dev/null)
-if [ -n "$boot" ] && [ -n "$is" ] && [ "$(cat -- "$1.proven" 2>/dev/null)" = "$2 $boot $is" ]; then
-  echo "$2 $1"
+is=$(stat -c '%i %s %y %z' -- "$file" 2>/dev/null)
+if [ -n "$boot" ] && [ -n "$is" ] && [ "$(cat -- "$file.proven" 2>/dev/null)" = "$sha256 $boot $is" ]; then
+  echo "$sha256 $file"
 else
-  openssl dgst -sha256 -r -- "$1" 2>/dev/null || sha256sum -- "$1"
+  openssl dgst -sha256 -r -- "$file" 2>/dev/null || sha256sum -- "$file"
 fi

@@ -3,5 +3,6 @@
 # The marker comes last, because restarting a kubelet twice does no harm.
 
 set -eu
+marker=$1
 systemctl restart kubelet
-touch -- "$1"
+touch -- "$marker"

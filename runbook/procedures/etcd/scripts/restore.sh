@@ -11,50 +11,55 @@
 # they are removed, the marker first. The marker is written last: only it shows that the restore is complete.
 # A missing WAL directory gets the data's owner, and etcd's user can pass through any parent that is created.
 # shellcheck disable=SC3067 # dash, bash and BusyBox ash all have `test -O`
+: from commit_file.sh commit_file
+: from name_hidden_directories.sh "${new_wal_name-}" "${restored_name-}" "${restoring_name-}" name_hidden_directories
 
 set -eu
-dir=$1
+generation=$1
 data=$2
 wal=$3
-run=$4
+tag=$4
 sha256=$5
 owner=$6
 shift 6
-rm -f -- "$dir/restored" "$dir/.restored"
-sync -d -- "$dir"
+name_hidden_directories "$tag"
+rm -f -- "$generation/restored" "$generation/.restored"
+sync -d -- "$generation"
 umask 022
 mkdir -p -m 700 -- "$data"
 if [ -n "$wal" ] && [ ! -e "$wal" ]; then
   like=$data
   if [ -e "$data/member" ]; then like=$data/member; fi
-  mkdir -p -m 700 -- "${wal%/*}/.$run.wal"
-  chown -h --reference="$like" -- "${wal%/*}/.$run.wal"
-  mv -T -- "${wal%/*}/.$run.wal" "$wal"
+  mkdir -p -m 700 -- "${wal%/*}/$new_wal_name"
+  chown -h --reference="$like" -- "${wal%/*}/$new_wal_name"
+  mv -T -- "${wal%/*}/$new_wal_name" "$wal"
   sync -d -- "${wal%/*}/"
 fi
 umask 077
-rm -rf -- "$data/.$run.restoring" "$data/.$run.restored"
-mkdir -m 700 -- "$data/.$run.restoring"
-exec 7< "$data/.$run.restoring"
+# etcd's user could replace a path in its directory with a link. So the work is done in a directory that is held open.
+rm -rf -- "$data/${restoring_name:?}" "$data/${restored_name:?}"
+mkdir -m 700 -- "$data/$restoring_name"
+exec 7< "$data/$restoring_name"
 if [ -n "$wal" ]; then
-  rm -rf -- "$wal/.$run.restoring" "$wal/.$run.restored"
-  mkdir -m 700 -- "$wal/.$run.restoring"
-  exec 8< "$wal/.$run.restoring"
+  rm -rf -- "$wal/${restoring_name:?}" "$wal/${restored_name:?}"
+  mkdir -m 700 -- "$wal/$restoring_name"
+  exec 8< "$wal/$restoring_name"
 fi
 at=7
 for place in "$data" "$wal"; do
   if [ -n "$place" ]; then
     opened=$(readlink -- "/proc/self/fd/$at")
     parent=$(readlink -f -- "$place")
-    if [ ! -O "/proc/self/fd/$at" ] || [ "$opened" != "$parent/.$run.restoring" ]; then
-      echo "$place/.$run.restoring was replaced by another user while it was being used" >&2
+    if [ ! -O "/proc/self/fd/$at" ] || [ "$opened" != "$parent/$restoring_name" ]; then
+      echo "$place/$restoring_name was replaced by another user while it was being used" >&2
       exit 1
     fi
   fi
   at=8
 done
+# etcdutl restores the snapshot into the directories that are open as descriptors 7 and 8.
 "$@"
-snapshot=$dir/snapshot.db
+snapshot=$generation/snapshot.db
 boot=$(cat -- /proc/sys/kernel/random/boot_id 2>/dev/null || :)
 is=$(stat -c '%i %s %y %z' -- "$snapshot")
 if [ -z "$boot" ] || [ "$(cat -- "$snapshot.proven" 2>/dev/null || :)" != "$sha256 $boot $is" ]; then
@@ -84,12 +89,12 @@ for place in "$data" "$wal"; do
         chcon -h -R --reference="$like" -- "$new"
       fi
     fi
-    mv -T -- "$new" "$place/.$run.restored"
-    rmdir -- "$place/.$run.restoring"
-    sync -f -- "$place/.$run.restored"
+    mv -T -- "$new" "$place/$restored_name"
+    rmdir -- "$place/$restoring_name"
+    sync -f -- "$place/$restored_name"
     sync -d -- "$place"
   fi
   at=8
 done
-printf '%s\n' "$sha256" > "$dir/.restored"
-commit_file "$dir/.restored" "$dir/restored"
+printf '%s\n' "$sha256" > "$generation/.restored"
+commit_file "$generation/.restored" "$generation/restored"

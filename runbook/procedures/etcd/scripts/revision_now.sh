@@ -5,9 +5,11 @@
 # revision.
 
 set -u
-rev=$(tr ',{}' '\n\n\n' < "$1" | sed -n 's/^ *"revision": *\([0-9][0-9]*\) *$/\1/p')
-[ -n "$rev" ] || { echo "no revision in $1" >&2; exit 3; }
-echo "$(( rev + $2 ))"
+figures=$1
+bump=$2
+rev=$(tr ',{}' '\n\n\n' < "$figures" | sed -n 's/^ *"revision": *\([0-9][0-9]*\) *$/\1/p')
+[ -n "$rev" ] || { echo "no revision in $figures" >&2; exit 3; }
+echo "$(( rev + bump ))"
 shift 2
 status=$("$@" endpoint status -w json | tr ',{}' '\n\n\n')
 now=$(echo "$status" | sed -n 's/^ *"revision": *\([0-9][0-9]*\) *$/\1/p' | sort -n | head -n 1)

@@ -3,6 +3,8 @@
 # Arguments: etcdutl, snapshot. Read-only. Prints three lines: SHA-256 and name, size, etcdutl's JSON.
 
 set -u
-openssl dgst -sha256 -r -- "$2" 2>/dev/null || sha256sum -- "$2" || exit 1
-stat -c %s -- "$2" || exit 1
-"$1" snapshot status "$2" -w json
+etcdutl=$1
+snapshot=$2
+openssl dgst -sha256 -r -- "$snapshot" 2>/dev/null || sha256sum -- "$snapshot" || exit 1
+stat -c %s -- "$snapshot" || exit 1
+"$etcdutl" snapshot status "$snapshot" -w json

@@ -4,42 +4,62 @@
 # between (``old-aside``), new data in place (``swapped``). ``swapped`` has the inode and the birth time of the new
 # data, so that a later run's data is recognised even if it got an inode that `finish` had freed. On a file system
 # without birth times, stat always prints 0 or -, and the inode decides alone.
+: from commit_file.sh commit_file
+: from name_hidden_directories.sh "${old_name-}" "${restored_name-}" name_hidden_directories
 
 set -eu
-if [ ! -e "$4/old-aside" ]; then
-  mkdir -p -m 700 -- "$1/.$3.old"
-  if [ -e "$1/member" ]; then
-    touch -- "$4/had-member"
-    sync -d -- "$4"
-    mv -T -- "$1/member" "$1/.$3.old/member"
+data=$1  # etcd's data directory; the data itself is in its subdirectory `member`
+wal=$2   # etcd's separate directory for the write-ahead log (WAL), or "" if the log is inside `member`
+tag=$3   # the run's ID, which makes the names of the hidden directories unique
+marks=$4 # a directory of this run, whose marker files record how far the swap has come
+name_hidden_directories "$tag"
+old=$data/$old_name
+old_wal=$wal/$old_name
+restored=$data/$restored_name
+restored_wal=$wal/$restored_name
+
+# etcd is stopped while this runs. The script can be repeated after an interruption at any point, because the markers
+# say which half is done. Each move is a rename within one file system, and `sync -d` makes it survive a power cut.
+
+# First half: move the old data aside. `had-member` and `had-wal` record that there was old data to bring back.
+if [ ! -e "$marks/old-aside" ]; then
+  mkdir -p -m 700 -- "$old"
+  if [ -e "$data/member" ]; then
+    touch -- "$marks/had-member"
+    sync -d -- "$marks"
+    mv -T -- "$data/member" "$old/member"
   fi
-  sync -d -- "$1" "$1/.$3.old"
-  if [ -n "$2" ]; then
-    if ls "$2"/*.wal > /dev/null 2>&1; then
-      touch -- "$4/had-wal"
-      sync -d -- "$4"
+  sync -d -- "$data" "$old"
+  if [ -n "$wal" ]; then
+    if ls "$wal"/*.wal > /dev/null 2>&1; then
+      touch -- "$marks/had-wal"
+      sync -d -- "$marks"
     fi
-    mkdir -p -m 700 -- "$2/.$3.old"
-    find -H "$2" -mindepth 1 -maxdepth 1 ! -name '.*' ! -name lost+found -exec mv -t "$2/.$3.old" -- {} +
-    sync -d -- "$2" "$2/.$3.old"
-    if ls "$2"/*.wal > /dev/null 2>&1; then
-      echo "an old WAL file is still in $2" >&2
+    mkdir -p -m 700 -- "$old_wal"
+    # Everything except the hidden directories and lost+found. -H follows a WAL directory that is a symbolic link.
+    find -H "$wal" -mindepth 1 -maxdepth 1 ! -name '.*' ! -name lost+found -exec mv -t "$old_wal" -- {} +
+    sync -d -- "$wal" "$old_wal"
+    if ls "$wal"/*.wal > /dev/null 2>&1; then
+      echo "an old WAL file is still in $wal" >&2
       exit 1
     fi
   fi
-  touch -- "$4/old-aside"
-  sync -d -- "$4"
+  touch -- "$marks/old-aside"
+  sync -d -- "$marks"
 fi
-if [ ! -e "$4/swapped" ]; then
-  if [ -e "$1/.$3.restored/member" ]; then
-    mv -T -- "$1/.$3.restored/member" "$1/member"
+
+# Second half: move the restored data, which restore.sh has prepared, into its place.
+if [ ! -e "$marks/swapped" ]; then
+  if [ -e "$restored/member" ]; then
+    mv -T -- "$restored/member" "$data/member"
   fi
-  sync -d -- "$1" "$1/.$3.restored"
-  if [ -n "$2" ]; then
-    find -H "$2/.$3.restored" -mindepth 1 -maxdepth 1 -exec mv -t "$2" -- {} +
-    sync -d -- "$2" "$2/.$3.restored"
+  sync -d -- "$data" "$restored"
+  if [ -n "$wal" ]; then
+    find -H "$restored_wal" -mindepth 1 -maxdepth 1 -exec mv -t "$wal" -- {} +
+    sync -d -- "$wal" "$restored_wal"
   fi
-  test -d "$1/member/snap"
-  stat -c '%i %W' -- "$1/member" > "$4/swapped.part"
-  commit_file "$4/swapped.part" "$4/swapped"
+  test -d "$data/member/snap"
+  # The marker holds the inode and birth time of the restored data, so that later checks can recognise that data.
+  stat -c '%i %W' -- "$data/member" > "$marks/swapped.part"
+  commit_file "$marks/swapped.part" "$marks/swapped"
 fi

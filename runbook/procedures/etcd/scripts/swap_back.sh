@@ -3,70 +3,94 @@
 #
 # Arguments: data directory, WAL directory or "", tag, generation directory. ``find -H``: a WAL directory may be a
 # symbolic link, which find alone would not follow.
+: from name_hidden_directories.sh "${discarded_name-}" "${old_name-}" name_hidden_directories
 
 set -eu
-if [ -e "$4/old-aside" ]; then
-  if [ -e "$4/had-member" ]; then
-    if [ ! -e "$1/.$3.old/member" ]; then
-      if [ ! -e "$4/new-away" ]; then
-        echo "the old data that was at $1/.$3.old/member is missing: the new data was not moved away" >&2
+data=$1  # etcd's data directory; the data itself is in its subdirectory `member`
+wal=$2   # etcd's separate directory for the write-ahead log (WAL), or "" if the log is inside `member`
+tag=$3   # the run's ID, which makes the names of the hidden directories unique
+marks=$4 # a directory of this run, whose marker files record how far the swap has come
+name_hidden_directories "$tag"
+old=$data/$old_name
+old_wal=$wal/$old_name
+discarded=$data/$discarded_name
+discarded_wal=$wal/$discarded_name
+
+# etcd is stopped while this runs. The script undoes a complete or a partial swap, and can itself be repeated after an
+# interruption at any point. "New data" is the restored data. These markers tell what has happened so far:
+#   had-member, had-wal   swap.sh has found old data, or old files in the separate WAL directory
+#   old-aside             swap.sh has moved all old data aside, so whatever it put in place afterwards is new data
+#   swapped               swap.sh has moved all new data into its place
+#   new-away              this script has moved the new data away, so whatever is in place now is old data
+if [ -e "$marks/old-aside" ]; then
+  # First, refuse if the old data is lost. It may be missing from its hidden directory only if an earlier attempt of
+  # this script has already moved it back.
+  if [ -e "$marks/had-member" ]; then
+    if [ ! -e "$old/member" ]; then
+      if [ ! -e "$marks/new-away" ]; then
+        echo "the old data that was at $old/member is missing: the new data was not moved away" >&2
         exit 1
       fi
-      if [ ! -e "$1/member" ]; then
-        echo "the old data that was at $1/.$3.old/member is missing: there is no data to put back" >&2
+      if [ ! -e "$data/member" ]; then
+        echo "the old data that was at $old/member is missing: there is no data to put back" >&2
         exit 1
       fi
     fi
   fi
-  if [ -e "$4/had-wal" ]; then
-    ls "$2/.$3.old"/*.wal > /dev/null 2>&1 || {
-      if [ ! -e "$4/new-away" ]; then
-        echo "the old WAL that was in $2/.$3.old is missing: the new data was not moved away" >&2
+  if [ -e "$marks/had-wal" ]; then
+    ls "$old_wal"/*.wal > /dev/null 2>&1 || {
+      if [ ! -e "$marks/new-away" ]; then
+        echo "the old WAL that was in $old_wal is missing: the new data was not moved away" >&2
         exit 1
       fi
-      ls "$2"/*.wal > /dev/null 2>&1 || {
-        echo "the old WAL that was in $2/.$3.old is missing: there is no WAL to put back" >&2
+      ls "$wal"/*.wal > /dev/null 2>&1 || {
+        echo "the old WAL that was in $old_wal is missing: there is no WAL to put back" >&2
         exit 1
       }
     }
   fi
-  if [ ! -e "$4/new-away" ]; then
-    mkdir -p -m 700 -- "$1/.$3.discarded"
-    if [ -e "$1/member" ]; then
-      mv -T -- "$1/member" "$1/.$3.discarded/member"
+  # Second, move the new data away. It is kept until `runbook finish`.
+  if [ ! -e "$marks/new-away" ]; then
+    mkdir -p -m 700 -- "$discarded"
+    if [ -e "$data/member" ]; then
+      mv -T -- "$data/member" "$discarded/member"
     fi
-    sync -d -- "$1" "$1/.$3.discarded"
-    if [ -n "$2" ]; then
-      mkdir -p -m 700 -- "$2/.$3.discarded"
-      find -H "$2" -mindepth 1 -maxdepth 1 ! -name '.*' ! -name lost+found -exec mv -t "$2/.$3.discarded" -- {} +
-      sync -d -- "$2" "$2/.$3.discarded"
-      if ls "$2"/*.wal > /dev/null 2>&1; then
-        echo "a new WAL file is still in $2" >&2
+    sync -d -- "$data" "$discarded"
+    if [ -n "$wal" ]; then
+      mkdir -p -m 700 -- "$discarded_wal"
+      find -H "$wal" -mindepth 1 -maxdepth 1 ! -name '.*' ! -name lost+found -exec mv -t "$discarded_wal" -- {} +
+      sync -d -- "$wal" "$discarded_wal"
+      if ls "$wal"/*.wal > /dev/null 2>&1; then
+        echo "a new WAL file is still in $wal" >&2
         exit 1
       fi
     fi
-    touch -- "$4/new-away"
-    sync -d -- "$4"
+    touch -- "$marks/new-away"
+    sync -d -- "$marks"
   fi
 fi
-if [ -e "$1/.$3.old/member" ]; then
-  mv -T -- "$1/.$3.old/member" "$1/member"
+
+# Third, move the old data back. Without `old-aside`, this is the part that an interrupted swap had already moved.
+if [ -e "$old/member" ]; then
+  mv -T -- "$old/member" "$data/member"
 fi
-sync -d -- "$1"
-if [ -n "$2" ]; then
-  if [ -d "$2/.$3.old" ]; then
-    find -H "$2/.$3.old" -mindepth 1 -maxdepth 1 -exec mv -t "$2" -- {} +
-    sync -d -- "$2"
-    rmdir -- "$2/.$3.old"
+sync -d -- "$data"
+if [ -n "$wal" ]; then
+  if [ -d "$old_wal" ]; then
+    find -H "$old_wal" -mindepth 1 -maxdepth 1 -exec mv -t "$wal" -- {} +
+    sync -d -- "$wal"
+    rmdir -- "$old_wal"
   fi
 fi
-if [ -d "$1/.$3.old" ]; then
-  rmdir -- "$1/.$3.old"
-  sync -d -- "$1"
+if [ -d "$old" ]; then
+  rmdir -- "$old"
+  sync -d -- "$data"
 fi
-rm -f -- "$4/old-aside"
-sync -d -- "$4"
-rm -f -- "$4/swapped" "$4/swapped.part"
-rm -f -- "$4/new-away"
-rm -f -- "$4/had-member" "$4/had-wal"
-sync -d -- "$4"
+
+# Last, remove the markers. `old-aside` goes first: if it outlasted `new-away`, a repetition would discard the old data.
+rm -f -- "$marks/old-aside"
+sync -d -- "$marks"
+rm -f -- "$marks/swapped" "$marks/swapped.part"
+rm -f -- "$marks/new-away"
+rm -f -- "$marks/had-member" "$marks/had-wal"
+sync -d -- "$marks"

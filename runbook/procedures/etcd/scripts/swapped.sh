@@ -1,12 +1,20 @@
 # Checks that the restored data has been moved into its place completely.
 #
 # Arguments: data directory, WAL directory or "", tag, generation directory. Read-only.
+: from name_hidden_directories.sh "${restored_name-}" name_hidden_directories
 
 set -u
-[ -e "$4/swapped" ] || { echo "the new data was not moved into etcd's data directory"; exit 1; }
-[ -d "$1/member/snap" ] || { echo "$1/member/snap is missing"; exit 1; }
-[ ! -e "$1/.$3.restored/member" ] || { echo "$1/.$3.restored/member was not moved"; exit 1; }
-wal=${2:-$1/member/wal}
+data=$1
+wal_dir=$2
+tag=$3
+marks=$4
+name_hidden_directories "$tag"
+restored=$data/$restored_name
+restored_wal=$wal_dir/$restored_name
+[ -e "$marks/swapped" ] || { echo "the new data was not moved into etcd's data directory"; exit 1; }
+[ -d "$data/member/snap" ] || { echo "$data/member/snap is missing"; exit 1; }
+[ ! -e "$restored/member" ] || { echo "$restored/member was not moved"; exit 1; }
+wal=${wal_dir:-$data/member/wal}
 ls "$wal"/*.wal > /dev/null 2>&1 || { echo "no WAL in $wal: never start etcd on it"; exit 1; }
-[ -n "$2" ] || exit 0
-if ls "$2/.$3.restored"/*.wal > /dev/null 2>&1; then echo "a WAL file in $2/.$3.restored was not moved"; exit 1; fi
+[ -n "$wal_dir" ] || exit 0
+if ls "$restored_wal"/*.wal > /dev/null 2>&1; then echo "a WAL file in $restored_wal was not moved"; exit 1; fi

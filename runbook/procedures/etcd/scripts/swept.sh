@@ -2,14 +2,21 @@
 #
 # Arguments: run directory or "", data directory, WAL directory or "", run, the data directory's parent or "".
 # Read-only.
+: from name_hidden_directories.sh "${hidden_prefix-}" name_hidden_directories
 
 set -u
-if [ -n "$1" ]; then
-  [ ! -e "$1" ] || { echo "$1 is still there"; exit 1; }
+run_dir=$1
+data=$2
+wal=$3
+run=$4
+data_parent=$5
+name_hidden_directories "$run"
+if [ -n "$run_dir" ]; then
+  [ ! -e "$run_dir" ] || { echo "$run_dir is still there"; exit 1; }
 fi
-for dir in "$2" "$3" "$5"; do
+for dir in "$data" "$wal" "$data_parent"; do
   if [ -n "$dir" ]; then
-    for child in "$dir/.$4".*; do
+    for child in "$dir/$hidden_prefix".*; do
       [ ! -e "$child" ] || { echo "$child is still there"; exit 1; }
     done
   fi

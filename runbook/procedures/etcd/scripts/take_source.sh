@@ -11,6 +11,7 @@
 # commits them. Without a record, the database is ahead of the log, and is taken alone.
 # shellcheck disable=SC2062 # the pattern is quoted; the paths after it are meant to expand
 # shellcheck disable=SC2086 # `calm` is a command with options or empty
+: from commit_file.sh commit_file
 
 set -eu
 umask 077
@@ -39,8 +40,10 @@ stop() {
   rm -rf -- "$work"
 }
 fail() {
-  echo "$1" >&2
-  exit "${2:-1}"
+  message=$1
+  exit_code=${2-}
+  echo "$message" >&2
+  exit "${exit_code:-1}"
 }
 ask() {
   env -i PATH="$PATH" HOME=/ "$etcdctl" --endpoints=unix://client:1 --dial-timeout=2s "$@"
@@ -80,7 +83,8 @@ from=${wal:-$data/member/wal}
 
 # Room: what is copied, and the snapshot; nothing is left to the last byte, for a cluster may be serving from this disk.
 room() {
-  stat -f -c '%S %a %b' -- "$1" | {
+  directory=$1
+  stat -f -c '%S %a %b' -- "$directory" | {
     read -r block free all
     keep=$(( all * block / 20 ))
     [ "$keep" -le 1073741824 ] || keep=1073741824
@@ -89,7 +93,11 @@ room() {
   }
 }
 require_room() {
-  [ "$needs_room" = no ] || [ "$(room "$2")" -ge "$3" ] || fail "no room for $1 in $2: $3 bytes are needed. Free space \
+  what=$1
+  where=$2
+  needed_bytes=$3
+  [ "$needs_room" = no ] || [ "$(room "$where")" -ge "$needed_bytes" ] ||
+    fail "no room for $what in $where: $needed_bytes bytes are needed. Free space \
 there, or roll back with --ignore-check disk-space; a disk that fills up can stop the etcd that serves" 28
 }
 database=$(stat -L -c %s -- "$data/member/snap/db")

@@ -3,5 +3,7 @@
 # Arguments: work directory, snapshot. Read-only.
 
 set -u
-[ -s "$2" ] || { echo "$2 is missing"; exit 1; }
-[ ! -e "$1" ] || { echo "$1 is still there"; exit 1; }
+work=$1
+snapshot=$2
+[ -s "$snapshot" ] || { echo "$snapshot is missing"; exit 1; }
+[ ! -e "$work" ] || { echo "$work is still there"; exit 1; }

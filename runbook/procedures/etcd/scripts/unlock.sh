@@ -4,10 +4,12 @@
 # run.
 
 set -eu
-rm -f -- "$1.$2"
-if [ -e "$1" ]; then
-  if grep -qF -- "\"run\": \"$2\"," "$1"; then
-    rm -- "$1"
-    sync -d -- "${1%/*}"
+lock=$1
+run=$2
+rm -f -- "$lock.$run"
+if [ -e "$lock" ]; then
+  if grep -qF -- "\"run\": \"$run\"," "$lock"; then
+    rm -- "$lock"
+    sync -d -- "${lock%/*}"
   fi
 fi

@@ -4,14 +4,16 @@
 # shellcheck disable=SC2062 # the pattern is quoted; the paths after it are meant to expand
 
 set -eu
-while left=$(grep -lszxF "-e--data-dir=$1/data" /proc/[0-9]*/cmdline || :) && [ -n "$left" ]; do
+work=$1
+snapshot=$2
+while left=$(grep -lszxF "-e--data-dir=$work/data" /proc/[0-9]*/cmdline || :) && [ -n "$left" ]; do
   for found in $left; do
     pid=${found%/*}
     kill -9 "${pid##*/}" 2>/dev/null || :
   done
   sleep 0.1
 done
-rm -rf -- "$1"
-[ ! -d "${1%/*}" ] || sync -d -- "${1%/*}"
-rm -f -- "$2" "$2.taking" "$2.taking.part"
-sync -d -- "${2%/*}"
+rm -rf -- "$work"
+[ ! -d "${work%/*}" ] || sync -d -- "${work%/*}"
+rm -f -- "$snapshot" "$snapshot.taking" "$snapshot.taking.part"
+sync -d -- "${snapshot%/*}"

@@ -5,7 +5,9 @@
 # refuse to stop pods.
 
 set -eu
-[ -e "$1" ] || exit 0
-[ ! -e "$2" ] || exit 0
+api_ready=$1
+woken=$2
+[ -e "$api_ready" ] || exit 0
+[ ! -e "$woken" ] || exit 0
 systemctl restart kubelet
-touch -- "$2"
+touch -- "$woken"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from runbook.base.shell import Script, load, load_folder
+from runbook.base.shell import HIDDEN_DIRECTORIES, Script, load, load_folder
 from runbook.cluster.file_edits import REPLACE_FILE
 from runbook.cluster.repair_files import CERTIFICATES
 
@@ -15,7 +15,7 @@ _MEMBERS, _MOVE_LOG = load(__file__, "members"), load(__file__, "move_log")
 _IDENTITY = load(__file__, "identity")
 
 ADD_LEARNER = _script("ADD_LEARNER", _MEMBERS)
-BRING_BACK = _script("BRING_BACK", _MOVE_LOG)
+BRING_BACK = _script("BRING_BACK", HIDDEN_DIRECTORIES + _MOVE_LOG)
 COMPARE_CLUSTER = _script("COMPARE_CLUSTER", _IDENTITY)
 COMPARE_LEARNER = _script("COMPARE_LEARNER", _MEMBERS)
 DROP_LEARNER = _script("DROP_LEARNER", _MEMBERS)

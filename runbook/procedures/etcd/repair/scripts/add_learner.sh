@@ -1,5 +1,5 @@
 # Adds the member to etcd as a learner, which has no vote and so cannot cost the quorum.
-# shellcheck disable=SC2154 # members.sh sets the variables
+: from members.sh "${id-}" "${own-}" "${urls-}" "${who-}" again look
 
 while :; do
   if look "$@"; then

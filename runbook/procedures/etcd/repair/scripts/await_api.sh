@@ -5,6 +5,10 @@
 # waited for then, unless it was ready before its restart.
 
 set -u
+was_ready=$1
+etcd_seconds=$2
+patience=$3
+words=$4
 now() { cut -d. -f1 /proc/uptime; }
 first() { # runs the first so many words
   count=$1 total=$(( $# - 1 ))
@@ -16,7 +20,7 @@ first() { # runs the first so many words
   shift "$total"
   "$@"
 }
-was_ready=$1 end=$(( $(now) + $2 )) patience=$3 words=$4
+end=$(( $(now) + etcd_seconds ))
 shift 4
 until [ -e "$was_ready" ] || first "$words" "$@" > /dev/null 2>&1; do
   [ "$(now)" -lt "$end" ] || exit 0

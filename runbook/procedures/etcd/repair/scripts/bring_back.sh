@@ -1,21 +1,28 @@
 # Moves the data that set_aside.sh has hidden back into etcd's data directory, and keeps the data that it replaces.
 #
 # Arguments as for set_aside.sh. While the marker exists, the data in place is a learner's.
+: from move_log.sh move_log
+: from name_hidden_directories.sh "${discarded_ending-}"
 
 set -eu
-if [ -e "$4" ]; then
-  mkdir -p -m 700 -- "$3.discarded"
-  if [ -e "$1/member" ]; then mv -T -- "$1/member" "$3.discarded/member"; fi
-  move_log "$2" "$3.discarded/wal"
-  sync -d -- "$3.discarded" "$1"
-  rm -f -- "$4"
-  sync -d -- "${4%/*}"
+data=$1
+wal=$2
+old=$3
+marker=$4
+discarded=$old$discarded_ending
+if [ -e "$marker" ]; then
+  mkdir -p -m 700 -- "$discarded"
+  if [ -e "$data/member" ]; then mv -T -- "$data/member" "$discarded/member"; fi
+  move_log "$wal" "$discarded/wal"
+  sync -d -- "$discarded" "$data"
+  rm -f -- "$marker"
+  sync -d -- "${marker%/*}"
 fi
-[ -d "$3" ] || exit 0
-if [ -n "$2" ] && [ -d "$3/wal" ]; then
-  move_log "$3/wal" "$2"
-  rmdir -- "$3/wal"
+[ -d "$old" ] || exit 0
+if [ -n "$wal" ] && [ -d "$old/wal" ]; then
+  move_log "$old/wal" "$wal"
+  rmdir -- "$old/wal"
 fi
-if [ -e "$3/member" ]; then mv -T -- "$3/member" "$1/member"; fi
-rmdir -- "$3"
-sync -d -- "$1"
+if [ -e "$old/member" ]; then mv -T -- "$old/member" "$data/member"; fi
+rmdir -- "$old"
+sync -d -- "$data"

@@ -2,7 +2,8 @@
 #
 # Arguments: the file of note_cluster.sh, the repair's snapshot, then etcdctl with its flags. Without a note, as in a
 # run of 0.3.0, the snapshot must have the UID, or this ends with 4. Read-only.
-# shellcheck disable=SC2154 # identity.sh sets `identity` and `key`
+: from identity.sh "${identity-}" "${key-}" identify
+: from must.sh must
 
 note=$1 snapshot=$2
 shift 2

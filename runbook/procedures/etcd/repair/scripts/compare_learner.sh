@@ -4,7 +4,8 @@
 #
 # A learner gives no hash, only its status and serializable reads (``isRPCSupportedForLearner`` in etcd's v3rpc). A write
 # that it has missed leaves it at a lower revision, and gives each later write another one.
-# shellcheck disable=SC2154 # members.sh sets the variables
+: from members.sh "${client-}" "${id-}" "${learner-}" "${own-}" "${who-}" again look
+: from must.sh must
 
 field() { sed -n "s/^\"$1\" : \([0-9]*\)\$/\1/p"; }
 status() { "$@" endpoint status -w fields; }

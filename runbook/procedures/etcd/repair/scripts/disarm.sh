@@ -8,7 +8,12 @@
 # and defragmentation.
 
 set -u
-compact=$1 defragment=$2 failed=$3 urls=$4 own=--endpoints=$5
+compact=$1
+defragment=$2
+failed=$3
+urls=$4
+own_url=$5
+own=--endpoints=$own_url
 shift 5
 disarm() {
   "$@" "$own" --command-timeout=15s alarm disarm || exit 1

@@ -1,5 +1,5 @@
 # Removes the member from etcd if it is still a learner.
-# shellcheck disable=SC2154 # members.sh sets the variables
+: from members.sh "${id-}" "${learner-}" "${own-}" again look
 
 while :; do
   if look "$@"; then

@@ -2,6 +2,7 @@
 #
 # It sets `key` to the namespace's key, and `identity` to etcd's answer for it. No quorum is needed. Only with another
 # --etcd-prefix are all keys listed. Read-only.
+: from must.sh must
 
 set -u
 identify() {

@@ -2,7 +2,9 @@
 #
 # Arguments: `exists` or `missing`, a file, then a command.
 
-if [ -e "$2" ]; then found=exists; else found=missing; fi
-[ "$found" = "$1" ] || exit 0
+wanted=$1
+file=$2
+if [ -e "$file" ]; then found=exists; else found=missing; fi
+[ "$found" = "$wanted" ] || exit 0
 shift 2
 exec "$@"

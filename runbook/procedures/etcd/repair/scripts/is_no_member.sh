@@ -3,7 +3,7 @@
 # Somebody may have joined the host by hand while the run was halted. The host's own client port comes before etcdctl.
 # Only a running etcd matters, and a removed one may end at any moment. Without an answer, it fails only if it is given
 # time to try again.
-# shellcheck disable=SC2154 # members.sh sets the variables
+: from members.sh "${id-}" "${patience-}" "${who-}" again look
 
 port=$1
 shift

@@ -3,6 +3,8 @@
 # Arguments: the copy's path, the member's database, then etcdctl. A plain copy needs no quorum and no certificate. It is
 # consistent if nothing was committed meanwhile: each commit changes one of the first two pages, which have at most
 # 64 KiB each. An etcd that keeps committing is asked for a snapshot instead.
+: from commit_file.sh commit_file
+: from must.sh must
 
 set -eu
 umask 077

@@ -3,10 +3,15 @@
 # Each script has the arguments: seconds to keep trying, a member's name or ID, its peer URLs or "", a serving member's
 # client URL, then etcdctl with its flags, but without an endpoint. The member list decides what is left to do, because
 # etcd refuses a repeated add, remove or promote.
-# shellcheck disable=SC2034 # the script that follows reads the variables
+: for callers "${client-}" "${learner-}"
 
 set -u
-patience=$1 end=$(( $(cut -d. -f1 /proc/uptime) + $1 )) who=$2 urls=$3 own=--endpoints=$4
+patience=$1
+who=$2
+urls=$3
+serving_url=$4
+end=$(( $(cut -d. -f1 /proc/uptime) + patience ))
+own=--endpoints=$serving_url
 shift 4
 # Sets `id` ("" if there is no such member), `client` and `learner`. Fails if etcd gives no list.
 look() {

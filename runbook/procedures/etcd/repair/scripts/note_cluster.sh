@@ -1,7 +1,8 @@
 # Records in a file, once, which cluster this member has, if the member answers.
 #
 # Arguments: a file, then etcdctl with its flags.
-# shellcheck disable=SC2154 # identity.sh sets `identity`
+: from commit_file.sh commit_file
+: from identity.sh "${identity-}" identify
 
 note=$1
 shift

@@ -1,7 +1,7 @@
 # Promotes the learner to a voting member, once it has applied all that this member had at the start.
 #
 # etcd alone would promote it at 90 % of the leader's log.
-# shellcheck disable=SC2154 # members.sh sets the variables
+: from members.sh "${client-}" "${id-}" "${learner-}" "${own-}" "${who-}" again look
 
 applied() { "$@" endpoint status -w fields | sed -n 's/^"RaftAppliedIndex" : \([0-9]*\)$/\1/p'; }
 goal=

@@ -4,6 +4,8 @@
 # CA. Makes all files, and only then puts them in place. OLD.trust exists if etcd's CA is among them.
 # OLD.absent gets an empty file for each one that the host did not have.
 # The first directory has the keys of the CAs, so it is removed in any case.
+: from renewable.sh certificate_in has_begun is_signed_by key_of
+: from replace_file.sh keep_in replace_file
 
 set -eu
 umask 077
@@ -23,8 +25,13 @@ while IFS=$(printf '\t') read -r kind file ca signs subject usages names; do
     text=$(openssl x509 -in "$ca" -noout -text) # kubeadm gives all keys of a cluster the same algorithm
     curve=$(printf '%s\n' "$text" | sed -n 's/.*NIST CURVE: //p')
     bits=$(printf '%s\n' "$text" | sed -n 's/.*Public-Key: (\([0-9]*\) bit).*/\1/p')
-    if [ -n "$curve" ]; then set -- EC "ec_paramgen_curve:$curve"; else set -- RSA "rsa_keygen_bits:${bits:-2048}"; fi
-    openssl genpkey -algorithm "$1" -pkeyopt "$2" -out "$(key_of "$new")" 2> /dev/null || fail "openssl makes no key"
+    if [ -n "$curve" ]; then
+      algorithm=EC key_option=ec_paramgen_curve:$curve
+    else
+      algorithm=RSA key_option=rsa_keygen_bits:${bits:-2048}
+    fi
+    openssl genpkey -algorithm "$algorithm" -pkeyopt "$key_option" -out "$(key_of "$new")" 2> /dev/null ||
+      fail "openssl makes no key"
     printf '%s\n' basicConstraints=critical,CA:FALSE keyUsage=critical,digitalSignature,keyEncipherment \
       authorityKeyIdentifier=keyid "extendedKeyUsage=$usages" "${names:+subjectAltName=$names}" > "$work/extensions"
     said=$(openssl req -new -key "$(key_of "$new")" -subj "$subject" |

@@ -1,7 +1,7 @@
 # Removes the member from etcd.
 #
 # A leader first hands over, which saves an election; any other member refuses.
-# shellcheck disable=SC2154 # members.sh sets the variables
+: from members.sh "${client-}" "${id-}" "${own-}" again look
 
 while :; do
   if look "$@"; then

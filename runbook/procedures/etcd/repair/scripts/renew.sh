@@ -6,27 +6,35 @@
 # The key stays, so one rename renews a certificate. etcd reads both files for each new connection: with a new key, a
 # crash between the two would cut the member off. Only a key of etcd that is lost is made anew: the settings name it,
 # or it is the health check's. It gets its name last, so a repetition makes another one.
-# shellcheck disable=SC2034 # renewable.sh reads the variables
+: from commit_file.sh commit_file
+: from kubeconfig.sh in_kubeconfig
+: from renewable.sh certificate_files certificate_in is_pem key_of of_kubelet renewed signer_of with_certificate
+: from replace_file.sh keep_in
+: for renewable.sh "${configs-}" "${pki-}"
 
 set -eu
 umask 077
 of_etcd=$1 pki=$2 configs=$3 old=$4 kubelet=$5 settings=${6:-}
 is_lost() {
-  [ -n "$settings" ] && [ "${1%/*}" = "$of_etcd" ] && [ "${1##*.}" = key ] && [ ! -e "$1" ] || return 1
-  [ "${1##*/}" = healthcheck-client.key ] || grep -qxF -- "$1" "$settings"
+  key_file=$1
+  [ -n "$settings" ] && [ "${key_file%/*}" = "$of_etcd" ] && [ "${key_file##*.}" = key ] && [ ! -e "$key_file" ] ||
+    return 1
+  [ "${key_file##*/}" = healthcheck-client.key ] || grep -qxF -- "$key_file" "$settings"
 }
 # Arguments: a certificate, a file. Writes FILE.part, and reads the certificate back from it.
 write_beside() {
-  cp -a -- "$2" "$2.part" || return 1
-  if is_pem "$2"; then
-    with_certificate "$1" "$2" > "$2.part" || return 1
+  new_certificate=$1
+  certificate_file=$2
+  cp -a -- "$certificate_file" "$certificate_file.part" || return 1
+  if is_pem "$certificate_file"; then
+    with_certificate "$new_certificate" "$certificate_file" > "$certificate_file.part" || return 1
   else
-    with_certificate "$1" "$2" > "$old/certificate.part" || return 1
-    rm -f -- "$2.part.lock" # of a kubectl that was killed
-    kubectl config set-credentials --kubeconfig "$2.part" --client-certificate "$old/certificate.part" --embed-certs \
-      -- "$(in_kubeconfig "$2" '.users[0].name')" > /dev/null 2>&1 || return 1
+    with_certificate "$new_certificate" "$certificate_file" > "$old/certificate.part" || return 1
+    rm -f -- "$certificate_file.part.lock" # of a kubectl that was killed
+    kubectl config set-credentials --kubeconfig "$certificate_file.part" --client-certificate "$old/certificate.part" \
+      --embed-certs -- "$(in_kubeconfig "$certificate_file" '.users[0].name')" > /dev/null 2>&1 || return 1
   fi
-  [ "$(certificate_in "$2.part")" = "$1" ]
+  [ "$(certificate_in "$certificate_file.part")" = "$new_certificate" ]
 }
 mkdir -p -- "$old"
 files=$(certificate_files) kubelets=$(of_kubelet)

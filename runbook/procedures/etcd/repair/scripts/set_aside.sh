@@ -2,12 +2,17 @@
 #
 # Arguments: data directory, WAL directory or "", hidden directory for the old data, marker. A separate WAL goes there
 # too: an etcd that creates its log first deletes that whole directory (``renameWAL`` in etcd's wal.go).
+: from move_log.sh move_log
 
 set -eu
-[ ! -e "$4" ] || exit 0
-mkdir -p -m 700 -- "$1" "$3"
-if [ -e "$1/member" ]; then mv -T -- "$1/member" "$3/member"; fi
-move_log "$2" "$3/wal"
-sync -d -- "$3" "$1"
-touch -- "$4"
-sync -d -- "${4%/*}"
+data=$1
+wal=$2
+old=$3
+marker=$4
+[ ! -e "$marker" ] || exit 0
+mkdir -p -m 700 -- "$data" "$old"
+if [ -e "$data/member" ]; then mv -T -- "$data/member" "$old/member"; fi
+move_log "$wal" "$old/wal"
+sync -d -- "$old" "$data"
+touch -- "$marker"
+sync -d -- "${marker%/*}"

@@ -1,4 +1,6 @@
 # Prints a CA's certificate, and also its private key if the host has it.
 
-cat -- "$1" || exit 1
-[ ! -e "$2" ] || { echo; cat -- "$2"; }
+certificate=$1
+key=$2
+cat -- "$certificate" || exit 1
+[ ! -e "$key" ] || { echo; cat -- "$key"; }

@@ -2,7 +2,8 @@
 #
 # Before etcdctl, it takes a file for the URLs that the member had, and `back` or "". With `back`, the member gets those
 # again, and the file is removed.
-# shellcheck disable=SC2154 # members.sh sets the variables
+: from commit_file.sh commit_file
+: from members.sh "${id-}" "${learner-}" "${list-}" "${own-}" "${who-}" again look
 
 kept=$1 back=$2 wanted=$urls
 shift 2

@@ -2,6 +2,7 @@
 #
 # Arguments: the snapshot's final path, then etcdutl. The snapshot is there with ``.new`` appended. It gets its name if
 # it has the SHA-256 at its end, and bbolt finds no fault in it.
+: from commit_file.sh commit_file
 
 set -eu
 file=$1

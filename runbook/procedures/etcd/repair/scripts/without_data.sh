@@ -2,7 +2,8 @@
 #
 # Arguments: WAL directory, command.
 
-for file in "$1"/*.wal; do
+wal=$1
+for file in "$wal"/*.wal; do
   [ ! -e "$file" ] || exit 0
 done
 shift

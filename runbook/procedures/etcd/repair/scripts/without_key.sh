@@ -2,7 +2,8 @@
 #
 # Arguments: the directory of etcd's certificates, command.
 
-for stem in "$1/server" "$1/peer"; do
+directory=$1
+for stem in "$directory/server" "$directory/peer"; do
   if [ -e "$stem.crt" ] && [ ! -e "$stem.key" ]; then
     shift
     exec "$@"
