@@ -2,6 +2,7 @@
 #
 # Arguments: a file, a place in the run's directory, and perhaps a condition for `test`. The copy is empty if the file
 # is missing or the condition is false.
+: from commit_file.sh commit_file
 
 set -eu
 file=$1

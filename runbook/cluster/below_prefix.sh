@@ -3,6 +3,7 @@
 # Arguments: the API servers' --etcd-prefix, or `?` to find it; ends of keys, separated by spaces; options of `get`;
 # then etcdctl with its flags. No quorum is needed. Read-only.
 # shellcheck disable=SC2086 # the options are words
+: from find_prefix.sh find_prefix
 
 set -uf
 prefix=$1 ends=$2 options=$3

@@ -5,7 +5,10 @@
 #   unmounted ...                      see mounts.sh; that disk would hold the data or the log
 #   database                           the data directory has a database
 #   open LINK PATH same|other          a database that the running etcd has open, and whether it is that one
-# shellcheck disable=SC2034,SC2016 # mounts.sh reads `root` and `mounts`; awk expands its own $
+# shellcheck disable=SC2016 # the `$` in single quotes is not meant for this shell
+: from mounts.sh configured unmounted_above
+: from must.sh must no_answer
+: for mounts.sh "${mounts-}" "${root-}"
 
 export LC_ALL=C
 data=$1 wal=$2 port=$3 root=${4:-}

@@ -4,6 +4,7 @@
 # condition of begin_edit.sh. The text `unchanged` means just that, but only if the copy has the file's text.
 # The new file is written under a hidden name, which the kubelet ignores.
 # An undo finds nothing to change if the edit was cut off, and must still remove its partial files.
+: from commit_file.sh commit_file
 
 set -eu
 file=$1

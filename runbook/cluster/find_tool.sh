@@ -7,7 +7,12 @@
 #
 # The script that follows sets ``manifests``, the kubelet's directory, and calls ``read_image`` first. If that is
 # empty, etcd has no image, and only the host's own programs count.
-# shellcheck disable=SC2154,SC2086,SC2034 # it also reads `tool`, `origin` and `version`; $labels has several words
+# shellcheck disable=SC2086 # some variables hold several words, and are split on purpose
+: from callers "${manifests-}"
+: from find_manifest.sh "${manifest_name-}" find_manifest
+: from in_yaml.sh in_yaml
+: from runtime_store.sh "${value-}" store_of
+: for callers "${origin-}" "${tool-}" "${unfit-}"
 
 labels='--label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.container.name=etcd'
 # A new machine's kubelet names no runtime yet. Since version 29, Docker keeps its images in containerd.
@@ -38,7 +43,8 @@ etcd_containers() {
   containerd containers list "$filter"',labels."io.kubernetes.pod.uid"~="^[0-9a-f]{32}$"' | tail -n +2
 }
 layers_of() {
-  lower=$(containerd snapshots mounts / "$1" | sed -n 's/.*lowerdir=\([^, ]*\).*/\1/p')
+  layered_container=$1
+  lower=$(containerd snapshots mounts / "$layered_container" | sed -n 's/.*lowerdir=\([^, ]*\).*/\1/p')
   [ -n "$lower" ] && printf '%s\n' "$lower" | tr : '\n' | in_layers
 }
 of_containerd() {
@@ -50,12 +56,14 @@ of_containerd() {
   done
 }
 is_static() {
-  described=$(crictl inspect -o json "$1" 2> /dev/null) || return 1
+  static_candidate=$1
+  described=$(crictl inspect -o json "$static_candidate" 2> /dev/null) || return 1
   printf '%s\n' "$described" | grep -Eq '^ *"io.kubernetes.pod.uid": *"[0-9a-f]+-'
   [ $? = 1 ]
 }
 beside_process() {
-  pid=$(crictl inspect -o go-template --template '{{.info.pid}}' "$1" 2> /dev/null)
+  running_container=$1
+  pid=$(crictl inspect -o go-template --template '{{.info.pid}}' "$running_container" 2> /dev/null)
   exe=$(readlink "/proc/$pid/exe") && printf '%s\n' "/proc/$pid/root${exe%/*}"
 }
 of_running() {
@@ -99,25 +107,30 @@ search_image() {
 }
 # Arguments: name, path. Succeeds if the program runs on this host.
 runs() {
-  case $1 in etcd) word=--version ;; *) word=version ;; esac
-  version=$(env -i "$2" "$word" 2> /dev/null < /dev/null | sed -n 's/^etcd[ctlu]* [Vv]ersion: v\{0,1\}//p')
-  tool=$2
+  runs_name=$1
+  runs_path=$2
+  case $runs_name in etcd) word=--version ;; *) word=version ;; esac
+  version=$(env -i "$runs_path" "$word" 2> /dev/null < /dev/null | sed -n 's/^etcd[ctlu]* [Vv]ersion: v\{0,1\}//p')
+  tool=$runs_path
   [ -n "$version" ]
 }
 in_image() {
+  image_program=$1
   search_image
   origin=image
   for directory in $directories; do
-    if [ -f "$directory/$1" ] && runs "$1" "$directory/$1"; then return 0; fi
+    if [ -f "$directory/$image_program" ] && runs "$image_program" "$directory/$image_program"; then return 0; fi
   done
   return 1
 }
 # A path in the plan is somebody's choice, and is left to the checks. etcdutl has --bump-revision since 3.5.10.
 fitting() {
+  fitting_name=$1
+  fitting_path=$2
   origin=host
-  path=$(command -v -- "$2") || return 1
-  runs "$1" "$path"
-  case $2 in /*) return 0 ;; esac
+  path=$(command -v -- "$fitting_path") || return 1
+  runs "$fitting_name" "$path"
+  case $fitting_path in /*) return 0 ;; esac
   [ -n "$manifests" ] || return 0
   case $series:$version in 3:3.[0-4].*) return 1 ;; esac
   case $version in 3.5.[0-9]) return 1 ;; "${series:-none}".*) ;; *) return 1 ;; esac
@@ -126,14 +139,16 @@ fitting() {
 # Kubernetes' images of etcd 3.5 have no etcdutl, but etcdctl 3.5 has the same commands for snapshots. A tool of the
 # host that does not fit is the last choice, and sets ``unfit``: the checks then say what is wrong with it.
 choose() {
+  wanted_tool=$1
+  planned_path=$2
   unfit=
-  if fitting "$1" "$2" || in_image "$1"; then return 0; fi
-  if [ "$1" = etcdutl ] && { in_image etcdctl || fitting etcdctl etcdctl; }; then
+  if fitting "$wanted_tool" "$planned_path" || in_image "$wanted_tool"; then return 0; fi
+  if [ "$wanted_tool" = etcdutl ] && { in_image etcdctl || fitting etcdctl etcdctl; }; then
     case $version in 3.5.*) return 0 ;; esac
   fi
   origin=host unfit=yes
-  path=$(command -v -- "$2") || return 1
-  runs "$1" "$path" || :
+  path=$(command -v -- "$planned_path") || return 1
+  runs "$wanted_tool" "$path" || :
 }
 # Succeeds if the image's tag says that its tools fit. Only then may the checks leave a host's own unjudged.
 promising() { [ -n "$series" ] && case ${image%%@*} in *:3.5.[0-9] | *:v3.5.[0-9] | *3.5.[0-9]-*) false ;; esac; }

@@ -4,7 +4,10 @@
 # for it. Links each tool of the host there, and copies each one of etcd's image: a run removes etcd's containers, and
 # their layers are then out of reach. An image without a container is mounted for the copy, at a new target each
 # time: containerd 2.3 refuses one that it has used before.
-# shellcheck disable=SC2154,SC2034 # find_tool.sh sets `tool`, `origin`, `unfit` and `image`, and reads the others
+: from commit_file.sh commit_file
+: from find_tool.sh "${image-}" "${origin-}" "${tool-}" "${unfit-}" choose containerd fitting in_layers promising
+: from find_tool.sh read_image unopened
+: for find_tool.sh "${directories-}" "${manifests-}"
 
 to=$1 manifests=$2 unjudged=
 shift 2
@@ -20,23 +23,25 @@ trap 'exit 143' HUP INT TERM
 unmount
 read_image
 while [ $# -gt 1 ]; do
-  if [ ! -x "$to/$1" ]; then
+  name=$1
+  planned=$2
+  if [ ! -x "$to/$name" ]; then
     target=$to/image.$(cut -c 1-8 /proc/sys/kernel/random/uuid)
-    if ! fitting "$1" "$2" && unopened && mkdir -m 700 -- "$target"; then
+    if ! fitting "$name" "$planned" && unopened && mkdir -m 700 -- "$target"; then
       ! promising || unjudged=yes # the checks have counted on the image, and left the host's tools out
       containerd images mount "$image" "$target" > /dev/null && directories=$(printf '%s\n' "$target" | in_layers)
     fi
-    if ! choose "$1" "$2" || { [ -n "$unfit" ] && [ -n "$unjudged" ]; }; then
-      echo "neither this host nor etcd's image has a fitting $1: set spec.tools.upload to a directory that has it" >&2
+    if ! choose "$name" "$planned" || { [ -n "$unfit" ] && [ -n "$unjudged" ]; }; then
+      echo "neither this host nor etcd's image has a fitting $name: set spec.tools.upload to a directory that has it" >&2
       exit 1
     fi
-    rm -f -- "$to/$1.part" || exit 1
+    rm -f -- "$to/$name.part" || exit 1
     if [ "$origin" = host ]; then
-      ln -s -- "$tool" "$to/$1.part" || exit 1
+      ln -s -- "$tool" "$to/$name.part" || exit 1
     else
-      { cp -- "$tool" "$to/$1.part" && chmod 700 -- "$to/$1.part"; } || exit 1
+      { cp -- "$tool" "$to/$name.part" && chmod 700 -- "$to/$name.part"; } || exit 1
     fi
-    commit_file "$to/$1.part" "$to/$1" || exit 1
+    commit_file "$to/$name.part" "$to/$name" || exit 1
   fi
   shift 2
 done

@@ -1,3 +1,4 @@
 # Prints a file if it exists.
 
-[ ! -e "$1" ] || cat -- "$1"
+file=$1
+[ ! -e "$file" ] || cat -- "$file"

@@ -3,7 +3,10 @@
 
 # Arguments: a file, a Go template. Prints nothing if kubectl fails, because its error may quote a key.
 in_yaml() {
-  [ -f "$1" ] || return 1
-  parsed=$(kubectl patch --kubeconfig /dev/null --local -f - --type merge -p '{}' -o "go-template=$2" < "$1" 2> /dev/null) &&
+  yaml_file=$1
+  yaml_template=$2
+  [ -f "$yaml_file" ] || return 1
+  parsed=$(kubectl patch --kubeconfig /dev/null --local -f - --type merge -p '{}' \
+    -o "go-template=$yaml_template" < "$yaml_file" 2> /dev/null) &&
     printf '%s\n' "$parsed"
 }

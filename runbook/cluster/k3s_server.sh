@@ -2,6 +2,7 @@
 #
 # Each line is "rancher PROGRAM WORD VALUE". Their settings hold tokens and passwords, so only paths are printed. If
 # systemd does not answer, nothing is: the unit may name other directories.
+: from must.sh must no_answer
 
 # Succeeds for the directory in which RKE2 has static pods, among them an etcd.yaml.
 of_rke2() { case ${1%/} in */agent/pod-manifests) [ -d /etc/rancher/rke2 ] ;; *) false ;; esac; }
@@ -9,21 +10,30 @@ of_rke2() { case ${1%/} in */agent/pod-manifests) [ -d /etc/rancher/rke2 ] ;; *)
   export LC_ALL=C
   # Name, short option, variable. The unit's options override the files of settings, and those the environment.
   setting() {
+    long_option=$1
+    short_option=$2
+    setting_variable=$3
     {
       for f in "/etc/default/$unit" "/etc/sysconfig/$unit" "/etc/systemd/system/$unit.service.env" \
         "/usr/local/lib/systemd/system/$unit.env"; do
-        sed -n "s/^${prefix}_$3=//p" "$f"
+        sed -n "s/^${prefix}_$setting_variable=//p" "$f"
         echo
       done
       for f in "/etc/rancher/$program/config.yaml" "/etc/rancher/$program/config.yaml.d"/*; do
         # YAML, or the JSON that Rancher writes
-        case $f in *.yaml | *.yml) sed -n -e "s/^[\"']\{0,1\}$1[\"']\{0,1\}: *//p" -e "s/^  *\"$1\": *//p" "$f" ;; esac
+        case $f in *.yaml | *.yml) sed -n -e "s/^[\"']\{0,1\}${long_option}[\"']\{0,1\}: *//p" \
+          -e "s/^  *\"$long_option\": *//p" "$f" ;; esac
         echo
       done
-      printf '%s\n' "$started" | must tr ' =' '[\n*]' | must sed -n -e "/^--$1\$/{n;p;}" -e "/^$2\$/{n;p;}"
+      printf '%s\n' "$started" | must tr ' =' '[\n*]' |
+        must sed -n -e "/^--$long_option\$/{n;p;}" -e "/^$short_option\$/{n;p;}"
     } 2> /dev/null | must grep . | must tail -n 1 | must sed -e 's/[[:space:]]#.*//' -e 's/[,[:space:]]*$//' | must tr -d "\"'"
   }
-  tell() { [ -z "$2" ] || printf 'rancher %s %s %s\n' "$program" "$1" "$2"; }
+  tell() {
+    told_word=$1
+    told_value=$2
+    [ -z "$told_value" ] || printf 'rancher %s %s %s\n' "$program" "$told_word" "$told_value"
+  }
   for program in k3s rke2; do
     [ -d "/etc/rancher/$program" ] || [ -d "/var/lib/rancher/$program" ] || continue
     if [ "$program" = k3s ]; then unit=k3s prefix=K3S; else unit=rke2-server prefix=RKE2; fi

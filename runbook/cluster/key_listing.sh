@@ -7,13 +7,18 @@
 # and for at most ten thousand keys. Prints each key's place below /registry, its two revisions, and the rest of it.
 # If /registry has no key, prints the cluster's own prefix, and lists that instead.
 # For the current revision, also prints the first keys on either side of the prefix, in quotes.
+: from find_prefix.sh find_prefix
 
 set -u
 own=$1 before=$2 seconds=$3 rev=$4 skipped=$5
 shift 5
 command -v -- "$1" > /dev/null || { echo "none $1 is not installed on the host"; exit 0; }
 if open=$(ss -Hltn sport = ":${own##*:}" 2> /dev/null) && [ -z "$open" ]; then echo closed; exit 0; fi
-figure() { case $1 in *"\"$2\" : "*) rest=${1#*"\"$2\" : "} && echo "${rest%%[[:space:]]*}" ;; esac; }
+figure() {
+  answer=$1
+  field=$2
+  case $answer in *"\"$field\" : "*) rest=${answer#*"\"$field\" : "} && echo "${rest%%[[:space:]]*}" ;; esac
+}
 namespace() { "$@" get /registry/namespaces/kube-system --consistency=s --print-value-only --hex 2> /dev/null; }
 ours=$("$@" --endpoints="$own" endpoint status -w fields 2> /dev/null)
 size=$(figure "$ours" DBSize) leader=$(figure "$ours" Leader) reached=$(figure "$ours" Revision)

@@ -1,5 +1,7 @@
 # Defines `key_names FILE`, which prints the names in an EncryptionConfiguration, and never a key.
 # shellcheck disable=SC2016 # the variables are the template's
+: from in_yaml.sh in_yaml
+: from must.sh must
 
 # A name that ends like base64 may be a key in the wrong place.
 key_names() {

@@ -1,13 +1,16 @@
 # Defines functions that read a kubeconfig on the host, so that its private key never leaves the host.
-# shellcheck disable=SC2034 # the scripts read the variables
+: for callers "${cluster-}" "${server-}" "${trusts-}"
 
 # Arguments: a kubeconfig, a JSONPath. Only the current context counts. An error might quote a key, so none is shown.
 in_kubeconfig() {
-  [ -f "$1" ] || return 0
-  kubectl config view --kubeconfig "$1" --raw --minify -o "jsonpath={$2}" 2> /dev/null || :
+  queried_config=$1
+  json_path=$2
+  [ -f "$queried_config" ] || return 0
+  kubectl config view --kubeconfig "$queried_config" --raw --minify -o "jsonpath={$json_path}" 2> /dev/null || :
 }
 # kubectl takes long to start, so it is spared for a file that has kubeadm's layout line by line. Fails for any other.
 in_kubeadms_layout() {
+  laid_out_config=$1
   awk 'n == 9 && $0 == "    namespace: default" || n == 13 && $0 == "preferences: {}" { next }
     { is[++n] = $NF }
     /-data: / && ($NF !~ "^[A-Za-z0-9+/]+=?=?$" || length($NF) % 4) { layout = "invalid" }
@@ -20,18 +23,19 @@ in_kubeadms_layout() {
       if (layout != usual || is[1] != "v1" || is[13] != "Config") exit 1
       if (is[6] != is[9] || is[10] != is[15] || is[11] != is[12]) exit 1
       print is[5] "|" (data ? "" : is[17]) "|" is[4] "|" (data ? is[17] : "") "|" is[6]
-    }' 2> /dev/null < "$1"
+    }' 2> /dev/null < "$laid_out_config"
 }
 # Sets `cluster`, `server`, `trusts` (the CA), and `embedded` or `named` (the certificate or its file); "" if unknown.
 read_kubeconfig() {
-  [ -f "$1" ] && fields=$(in_kubeadms_layout "$1") ||
-    fields=$(in_kubeconfig "$1" ".clusters[0].cluster.server}|{.users[0].user.client-certificate}|{\
+  kubeconfig_file=$1
+  [ -f "$kubeconfig_file" ] && fields=$(in_kubeadms_layout "$kubeconfig_file") ||
+    fields=$(in_kubeconfig "$kubeconfig_file" ".clusters[0].cluster.server}|{.users[0].user.client-certificate}|{\
 .clusters[0].cluster.certificate-authority-data}|{.users[0].user.client-certificate-data}|{.clusters[0].name")
   server=${fields%%|*} fields=${fields#*|}
   named=${fields%%|*} fields=${fields#*|}
   trusts=${fields%%|*} fields=${fields#*|}
   embedded=${fields%%|*} cluster=${fields#*|}
-  case $named in "" | /*) ;; *) named=${1%/*}/$named ;; esac
+  case $named in "" | /*) ;; *) named=${kubeconfig_file%/*}/$named ;; esac
 }
 embedded_certificate() (read_kubeconfig "$1" && printf %s "$embedded")
 # Prints the file with a kubeconfig's certificate: the one that it names, or else the kubeconfig itself.

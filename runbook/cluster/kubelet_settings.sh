@@ -3,6 +3,7 @@
 # Read-only. `read_unit` and `read_process` set `flags`, with a flag and its value on each line; the first also sets
 # `program`.
 # shellcheck disable=SC2016 # awk expands its own $
+: from must.sh must
 
 # Turns the unit's properties and its files of variables into the command line. A unit that replaces kubeadm's command
 # keeps kubeadm's variables, without using them. Another program than the kubelet may use any of them.

@@ -3,6 +3,7 @@
 # Arguments: CA, certificate and key, each perhaps "", then client URLs of etcd. Read-only. Prints `member URL ID` for the
 # member that answers there, `refused URL -` for a closed port, and nothing if neither is known, as without curl.
 # The metrics need no quorum, no user of etcd, and no etcdctl, which the host of an API server lacks.
+: from must.sh must
 
 ca=$1 certificate=$2 key=$3
 shift 3

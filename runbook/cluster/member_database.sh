@@ -5,11 +5,14 @@
 #
 # For a cluster that can no longer list its members. The file is only read, and its free pages are searched too.
 # With -z, grep skips the empty pages. It would otherwise read them into memory as one line, which takes far longer.
+: from must.sh must
 
 export LC_ALL=C
-{ timeout "${2:-4}" grep -z -a -o -E \
+database=$1
+seconds=${2-}
+{ timeout "${seconds:-4}" grep -z -a -o -E \
   '\{"id":[0-9]+,"peerURLs":\[("[^"{}]*"(,"[^"{}]*")*)?\](,"isLearner":(true|false))?(,"name":"[^"{}]*")?'\
 '(,"clientURLs":\[("[^"{}]*"(,"[^"{}]*")*)?\])?\}' \
-  -- "$1"
-  [ "$?" -le 1 ] || [ ! -e "$1" ] || echo late
+  -- "$database"
+  [ "$?" -le 1 ] || [ ! -e "$database" ] || echo late
 } | must tr '\0' '\n' | must sort -u | awk 'NR <= 200 { print } NR == 201 { print "late" }'

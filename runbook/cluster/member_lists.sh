@@ -8,25 +8,29 @@
 #   foreign URL         the server there has a certificate of another CA
 #
 # etcdctl lists members only with a quorum. The peer port lists them without one, even before etcd serves clients.
+: from must.sh must
 
 set -fu
 peers=$1 clients=$2 ca=$3 cert=$4 key=$5
 shift 5
 at_peer_port() {
+  peer_url=$1
   if command -v curl > /dev/null; then
-    curl -qsgf --http1.1 --noproxy '*' --max-time 3 --cacert "$ca" --cert "$cert" --key "$key" "$1/members"
+    curl -qsgf --http1.1 --noproxy '*' --max-time 3 --cacert "$ca" --cert "$cert" --key "$key" "$peer_url/members"
   else
     printf 'GET /members HTTP/1.0\r\n\r\n' |
-      timeout 3 openssl s_client -quiet -verify_return_error -CAfile "$ca" -cert "$cert" -key "$key" -connect "${1#*://}"
+      timeout 3 openssl s_client -quiet -verify_return_error -CAfile "$ca" -cert "$cert" -key "$key" \
+        -connect "${peer_url#*://}"
   fi
 }
 print_list() {
+  asked_url=$1
   hosts=$(must grep -o '"peerURLs":\[\("[^"]*",\?\)*' | must grep -o '://[^"/ ]*' |
     must sed 's|^://||; s|:[0-9]*$||; s|[][]||g')
   [ -n "$hosts" ] || return 0
   hosts=$(for host in $hosts; do echo "$host"; timeout 2 getent ahosts -- "$host" | must cut -d' ' -f1; done |
     must sort -u | must tr '\n' ' ')
-  printf 'list %s %s\n' "$1" "$hosts"
+  printf 'list %s %s\n' "$asked_url" "$hosts"
 }
 ip -o addr 2> /dev/null | while read -r _ _ _ address _; do echo "own ${address%/*}"; done
 for url in $peers; do

@@ -4,6 +4,7 @@
 # tabs between the fields:
 #   unmounted POINT FILE auto|noauto   FILE puts a disk at POINT
 # shellcheck disable=SC2016 # awk expands its own $
+: from must.sh must no_answer
 
 root='' tab=$(printf '\t')
 
@@ -42,22 +43,27 @@ is_mounted() {
 
 # Arguments: POINT, FILE and OPTIONS.
 name_if_unmounted() {
-  case ,$3, in *,x-systemd.automount,*) when=auto ;; *,noauto,*) when=noauto ;; *) when=auto ;; esac
-  is_mounted "$1" "$3" || printf 'unmounted\t%s\t%s\t%s\n' "$1" "$2" "$when"
+  disk_point=$1
+  disk_file=$2
+  disk_options=$3
+  case ,$disk_options, in *,x-systemd.automount,*) when=auto ;; *,noauto,*) when=noauto ;; *) when=auto ;; esac
+  is_mounted "$disk_point" "$disk_options" || printf 'unmounted\t%s\t%s\t%s\n' "$disk_point" "$disk_file" "$when"
 }
 
 # Sets `real` to a path without links. Most have none, and need no program.
 resolve() {
-  real=$1 part=$1
-  case $1/ in
+  unresolved=$1
+  real=$unresolved part=$unresolved
+  case $unresolved/ in
     [!/]* | *//* | */.*) ;;
     *) while [ -n "$part" ] && [ ! -L "$part" ]; do part=${part%/*}; done ;;
   esac
-  [ -z "$part" ] || real=$(must readlink -m -- "$1")
+  [ -z "$part" ] || real=$(must readlink -m -- "$unresolved")
 }
 
 # Arguments: a path, and whether to follow a bind mount to its source. Unrelated mount points are left alone, because
 # that would hang on a dead NFS server.
+# The function calls itself, which would overwrite a named variable, so its two arguments stay numbered.
 unmounted_above() {
   resolve "$1"
   printf '%s\n' "$mounts" | while IFS=$tab read -r point file source options; do

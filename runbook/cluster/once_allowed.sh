@@ -5,8 +5,9 @@
 # reports it. A script around this one may set other seconds in the environment.
 
 set -u
+seconds=$1
 IFS=. read -r now _ < /proc/uptime
-until=$(( now + ${RUNBOOK_ALLOWED_WITHIN:-$1} ))
+until=$(( now + ${RUNBOOK_ALLOWED_WITHIN:-$seconds} ))
 shift
 exec 3>&1
 while :; do

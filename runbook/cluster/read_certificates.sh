@@ -5,7 +5,9 @@
 # later the certificate's file if it names one. Of a file that is printed twice, the second text counts.
 #
 # They are parsed on the responder's machine: openssl would need several starts for each.
-# shellcheck disable=SC2154,SC2086 # kubeconfig.sh sets the variables; the lines of a public key are joined
+# shellcheck disable=SC2086 # some variables hold several words, and are split on purpose
+: from kubeconfig.sh "${embedded-}" "${fields-}" "${named-}" "${server-}" "${trusts-}" read_kubeconfig
+: from must.sh must
 
 export LC_ALL=C
 is_readable() { [ -n "$all_read" ] || cat -- "$@" < /dev/null > /dev/null 2>&1 || [ $? != 1 ]; }
@@ -19,13 +21,14 @@ show_pems() {
 }
 # openssl ends with 1 for a damaged key. Any other failure says nothing about the key.
 show_key() {
-  is_readable "$1" || { echo "half " && return; } # openssl would try for ever
-  half=$(openssl pkey -in "$1" -passin pass: -pubout 2> /dev/null)
+  key_file=$1
+  is_readable "$key_file" || { echo "half " && return; } # openssl would try for ever
+  half=$(openssl pkey -in "$key_file" -passin pass: -pubout 2> /dev/null)
   case $? in
     0) half=${half#*KEY-----} && echo "half $(printf %s ${half%%-*})" && return ;;
     1) echo "half " ;;
   esac
-  sum=$(must sed -n '/-----BEGIN/,/-----END/p' "$1" | must tr -d '\r' | must sha256sum)
+  sum=$(must sed -n '/-----BEGIN/,/-----END/p' "$key_file" | must tr -d '\r' | must sha256sum)
   echo "sum ${sum%% *}"
 }
 show_kubeconfig() {

@@ -3,7 +3,9 @@
 #
 # They need those of kubeconfig.sh, and `of_kubeadm`, which prints kubeadm's files. The script that follows sets
 # `of_etcd`, `pki` and `configs`, the three directories. Read-only, and the same with OpenSSL 1.1.1 to 3.6.
-# shellcheck disable=SC2154
+: from callers "${configs-}" "${of_etcd-}" "${pki-}"
+: from kubeconfig.sh certificate_file_of embedded_certificate
+: from must.sh must
 
 # A kubelet that rotates its certificate has it in a file of its own. Before the first rotation, its kubeconfig has it.
 of_kubelet() { certificate_file_of "$configs/kubelet.conf"; }
@@ -26,10 +28,15 @@ if_due() { [ -z "$(certificate_in "$1")" ] || lasts "$1" 2592000 || printf '%s\n
 is_pem() { must grep -q '^-----BEGIN' -- "$1"; }
 pem_in() { if is_pem "$1"; then must cat -- "$1"; else embedded_certificate "$1" | must base64 -d; fi; }
 certificate_in() {
-  [ -f "$1" ] || return 0
-  pem_in "$1" | must sed -n '1,/^-----END CERTIFICATE/{/^-----BEGIN CERTIFICATE/,/^-----END/p;}'
+  certificate_holder=$1
+  [ -f "$certificate_holder" ] || return 0
+  pem_in "$certificate_holder" | must sed -n '1,/^-----END CERTIFICATE/{/^-----BEGIN CERTIFICATE/,/^-----END/p;}'
 }
-lasts() { left=$(seconds_left "$(certificate_in "$1")") && [ "$left" -gt "$2" ]; }
+lasts() {
+  lasting_file=$1
+  lasting_seconds=$2
+  left=$(seconds_left "$(certificate_in "$lasting_file")") && [ "$left" -gt "$lasting_seconds" ]
+}
 key_of() { case $1 in *.pem) printf '%s\n' "${1%.pem}-key.pem" ;; *) printf '%s\n' "${1%.crt}.key" ;; esac; }
 
 # Loading the host's trust store would take four fifths of each call, and nothing here needs it.
@@ -42,9 +49,11 @@ end_of() { end=$(x509 "$1" -noout -enddate) && LC_ALL=C date -u -d "${end#*=}" +
 seconds_left() { end=$(end_of "$1") && echo $(( end - $(date +%s) )); }
 # Argument: a CA's file. Fails, and prints why, if the CA is not valid yet: then nobody accepts what it signs.
 has_begun() {
-  start=$(x509 "$(certificate_in "$1")" -noout -startdate) && start=$(LC_ALL=C date -u -d "${start#*=}" +%s) || return 0
+  begun_ca=$1
+  start=$(x509 "$(certificate_in "$begun_ca")" -noout -startdate) && start=$(LC_ALL=C date -u -d "${start#*=}" +%s) ||
+    return 0
   [ "$start" -gt "$(date +%s)" ] || return 0
-  echo "$1 is not valid before $(date -u -d "@$start" '+%F %T') UTC: wait for that time, or correct the host's clock"
+  echo "$begun_ca is not valid before $(date -u -d "@$start" '+%F %T') UTC: wait for that time, or correct the host's clock"
   return 1
 }
 public_key() { x509 "$1" -noout -pubkey; }
@@ -52,15 +61,18 @@ USES=subjectAltName,keyUsage,extendedKeyUsage,basicConstraints
 identity() { x509 "$1" -noout -subject -issuer -ext "$USES"; }
 # Only -trusted keeps OpenSSL from the host's trust store. Of a CA's file, only the first certificate signs.
 is_signed_by() {
-  [ -f "$2" ] || return 1
-  printf '%s\n' "$1" | openssl verify -no_check_time -partial_chain -trusted /dev/fd/3 > /dev/null 2>&1 3<< CA
-$(certificate_in "$2")
+  signed_text=$1
+  signing_ca=$2
+  [ -f "$signing_ca" ] || return 1
+  printf '%s\n' "$signed_text" | openssl verify -no_check_time -partial_chain -trusted /dev/fd/3 > /dev/null 2>&1 3<< CA
+$(certificate_in "$signing_ca")
 CA
 }
 # Prints the file of the CA that has signed the certificate. So nothing is signed that it had not signed.
 signer_of() {
+  issued_text=$1
   for ca in "$of_etcd/ca.crt" "$of_etcd/ca.pem" "$pki/ca.crt" "$pki/front-proxy-ca.crt"; do
-    if is_signed_by "$1" "$ca"; then
+    if is_signed_by "$issued_text" "$ca"; then
       printf '%s\n' "$ca"
       return 0
     fi
@@ -70,16 +82,21 @@ signer_of() {
 # Further arguments: its CA's file, and a new public key if it gets one. Prints the certificate, signed again for a year,
 # or for as long as it had left. If the result could not take its place, prints the reason instead, and fails.
 renewed() {
-  has_begun "$2" || return 1
-  days=$(( $(seconds_left "$1" || echo 0) / 86400 + 1 )) for_key=${3:-$(public_key "$1")}
+  former_text=$1
+  renewing_ca=$2
+  new_public_key=${3-}
+  has_begun "$renewing_ca" || return 1
+  days=$(( $(seconds_left "$former_text" || echo 0) / 86400 + 1 ))
+  for_key=${new_public_key:-$(public_key "$former_text")}
   [ "$days" -gt 365 ] || days=365
-  if ! made=$(signed_again "$1" "$2" "$for_key" "$days"); then
-    echo "openssl cannot sign it with $(key_of "$2")"
-  elif ! is_signed_by "$made" "$2" || [ "$(identity "$made")" != "$(identity "$1")" ]; then
+  if ! made=$(signed_again "$former_text" "$renewing_ca" "$for_key" "$days"); then
+    echo "openssl cannot sign it with $(key_of "$renewing_ca")"
+  elif ! is_signed_by "$made" "$renewing_ca" || [ "$(identity "$made")" != "$(identity "$former_text")" ]; then
     echo "openssl would change its issuer, its names or its usages"
   elif [ "$(public_key "$made")" != "$for_key" ]; then
     echo "openssl would change its key"
-  elif new_end=$(end_of "$made") && [ "$new_end" -ge "$(end_of "$1")" ] && [ "$new_end" -gt "$(date +%s)" ]; then
+  elif new_end=$(end_of "$made") && [ "$new_end" -ge "$(end_of "$former_text")" ] &&
+    [ "$new_end" -gt "$(date +%s)" ]; then
     printf '%s\n' "$made"
     return 0
   else
@@ -92,14 +109,19 @@ renewed() {
 # OpenSSL 1.1.1 and 3.0 cannot sign a certificate that has an issuer. So it becomes a request, with the CA's key in place
 # of its own private key, and its public key and its extensions are given again.
 signed_again() {
-  signs=$(key_of "$2")
-  x509 "$1" -signkey "$signs" | openssl_x509 -x509toreq -signkey "$signs" | sed -n '/^-----BEGIN/,$p' |
-    openssl_x509 -req -CA "$2" -CAkey "$signs" -set_serial "0x$(openssl rand -hex 8)" -days "$4" -sha256 \
-      -force_pubkey /dev/fd/3 -extfile /dev/fd/4 3<< KEY 4<< EXTENSIONS
-$3
+  again_text=$1
+  again_ca=$2
+  again_key=$3
+  again_days=$4
+  again_names=${5-}
+  signs=$(key_of "$again_ca")
+  x509 "$again_text" -signkey "$signs" | openssl_x509 -x509toreq -signkey "$signs" | sed -n '/^-----BEGIN/,$p' |
+    openssl_x509 -req -CA "$again_ca" -CAkey "$signs" -set_serial "0x$(openssl rand -hex 8)" -days "$again_days" \
+      -sha256 -force_pubkey /dev/fd/3 -extfile /dev/fd/4 3<< KEY 4<< EXTENSIONS
+$again_key
 KEY
 authorityKeyIdentifier=keyid
-$(extensions "$1" | sed "/^subjectAltName/s/\$/${5:+,$5}/")
+$(extensions "$again_text" | sed "/^subjectAltName/s/\$/${again_names:+,$again_names}/")
 EXTENSIONS
 }
 extensions() {
@@ -110,6 +132,8 @@ extensions() {
 }
 # Arguments: a certificate, a file. Prints the file's PEM text with that certificate first; a chain or a key stays.
 with_certificate() {
-  printf '%s\n' "$1"
-  pem_in "$2" | must sed '0,/^-----END CERTIFICATE/{/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/d;}'
+  first_text=$1
+  pem_file=$2
+  printf '%s\n' "$first_text"
+  pem_in "$pem_file" | must sed '0,/^-----END CERTIFICATE/{/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/d;}'
 }

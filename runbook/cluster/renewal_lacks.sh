@@ -2,7 +2,9 @@
 #
 # Arguments: the three directories of renewable.sh, then files that must be among the renewed ones if they have expired.
 # As a trial, each certificate is signed once, in memory.
-# shellcheck disable=SC2034 # renewable.sh reads the variables
+: from must.sh must
+: from renewable.sh certificate_files certificate_in has_begun key_of lasts renewed signer_of
+: for renewable.sh "${of_etcd-}" "${pki-}"
 
 of_etcd=$1 pki=$2 configs=$3
 shift 3

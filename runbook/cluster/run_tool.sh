@@ -11,10 +11,16 @@
 #
 # If the image's etcdctl does not run on the host, it runs in the container. It does not start if a variable there sets
 # the same option as a flag.
-# shellcheck disable=SC2154,SC2086,SC2034 # find_tool.sh sets `tool` and `labels`, and reads `manifests`
+# shellcheck disable=SC2086 # some variables hold several words, and are split on purpose
+: from find_tool.sh "${labels-}" "${unfit-}" any_image choose read_image
+: for find_tool.sh "${manifests-}"
 
-name=$1 manifests=$2 port=$3 own=${4%%[[:cntrl:]]*}
-known=${4#"$own"}
+name=$1
+manifests=$2
+port=$3
+planned=$4
+own=${planned%%[[:cntrl:]]*}
+known=${planned#"$own"}
 shift 4
 tool_with_birth() {
   pid=${tool#/proc/} status=

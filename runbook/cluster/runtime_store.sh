@@ -1,5 +1,6 @@
 # Defines `store_of RUNTIME`, which sets `value` to the directory of a container runtime's images.
-# shellcheck disable=SC2034
+: from setting.sh setting
+: for callers "${value-}"
 
 store_of() {
   case $1 in

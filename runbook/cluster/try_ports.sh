@@ -3,17 +3,20 @@
 # Arguments: timeout in seconds, then pairs of host and port. Prints for each pair: bash's exit code (124: no answer in
 # time), host, port, and bash's message in English.
 # shellcheck disable=SC2016  # bash expands $0 and $1
+: from must.sh no_answer
 
 export LC_ALL=C
 command -v bash > /dev/null || { echo none; exit 0; }
 patience=$1
 shift
 while [ $# -gt 1 ]; do
+  host=$1
+  port=$2
   {
-    said=$(timeout "$patience" bash -c 'exec 3<> "/dev/tcp/$0/$1"' "$1" "$2" 2>&1)
+    said=$(timeout "$patience" bash -c 'exec 3<> "/dev/tcp/$0/$1"' "$host" "$port" 2>&1)
     code=$?
     case $code in 0 | 1 | 124 | 143) ;; *) no_answer bash ;; esac
-    printf '%s %s %s %s\n' "$code" "$1" "$2" "${said##*[[:cntrl:]]}"
+    printf '%s %s %s %s\n' "$code" "$host" "$port" "${said##*[[:cntrl:]]}"
   } &
   shift 2
 done

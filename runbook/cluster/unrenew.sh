@@ -2,20 +2,25 @@
 #
 # Arguments: the directory with the old files, the step's marker. A certificate is never put back if it has expired, or
 # if somebody has changed its key since. DIRECTORY.back gets an empty file for each one that is, under the same path.
+: from commit_file.sh commit_file
+: from must.sh must
+: from renewable.sh certificate_in lasts public_key
 
 set -eu
-if [ -d "$1" ]; then
-  must find "$1" -type f ! -name '*.part' | while IFS= read -r old; do
-    real=${old#"$1"}
+kept=$1
+marker=$2
+if [ -d "$kept" ]; then
+  must find "$kept" -type f ! -name '*.part' | while IFS= read -r old; do
+    real=${old#"$kept"}
     rm -f -- "$real.part" "$real.part.lock"
     if cmp -s -- "$old" "$real" || ! lasts "$old" 0; then continue; fi
     [ "$(public_key "$(certificate_in "$old")")" = "$(public_key "$(certificate_in "$real")")" ] || continue
-    mkdir -p -- "$1.back${real%/*}"
-    touch -- "$1.back$real"
-    sync -d -- "$1.back${real%/*}"
+    mkdir -p -- "$kept.back${real%/*}"
+    touch -- "$kept.back$real"
+    sync -d -- "$kept.back${real%/*}"
     cp -a -- "$old" "$real.part"
     commit_file "$real.part" "$real"
   done
 fi
-rm -f -- "$2"
-[ ! -d "${2%/*}" ] || sync -d -- "${2%/*}"
+rm -f -- "$marker"
+[ ! -d "${marker%/*}" ] || sync -d -- "${marker%/*}"

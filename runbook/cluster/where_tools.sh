@@ -2,19 +2,28 @@
 #
 # Arguments: the kubelet's directory, then pairs of a program and the plan's name or path for it. Read-only. Prints a line
 # for each one that a run would find: program, origin, version or -, path or -. The server etcd is always the image's.
-# shellcheck disable=SC2154,SC2034 # find_tool.sh sets `tool`, `origin`, `version` and `unfit`, and reads `manifests`
+: from find_tool.sh "${origin-}" "${tool-}" "${unfit-}" "${version-}" choose in_image promising read_image unopened
+: for find_tool.sh "${manifests-}"
 
 manifests=$1
 shift
 taken() {
-  if [ "$1" = etcd ]; then in_image etcd; else choose "$1" "$2" && ! { [ -n "$unfit" ] && promising && unopened; }; fi
+  taken_name=$1
+  taken_path=$2
+  if [ "$taken_name" = etcd ]; then
+    in_image etcd
+  else
+    choose "$taken_name" "$taken_path" && ! { [ -n "$unfit" ] && promising && unopened; }
+  fi
 }
 read_image
 while [ $# -gt 1 ]; do
-  if taken "$1" "$2"; then
-    printf '%s %s %s %s\n' "$1" "$origin" "${version:--}" "$tool"
+  name=$1
+  planned=$2
+  if taken "$name" "$planned"; then
+    printf '%s %s %s %s\n' "$name" "$origin" "${version:--}" "$tool"
   elif unopened; then
-    printf '%s unopened - -\n' "$1"
+    printf '%s unopened - -\n' "$name"
   fi
   shift 2
 done

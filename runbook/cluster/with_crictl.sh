@@ -2,6 +2,7 @@
 #
 # Arguments: the directory with the uploaded crictl, then a command.
 
-PATH=$PATH:$1
+uploads=$1
+PATH=$PATH:$uploads
 shift
 exec "$@"

@@ -10,6 +10,7 @@
 #
 # An API server whose etcd has started again empty may hang too, or refuse the admin. It has no Node to show but those in
 # its cache, and these come at once. The exit code 69 says that a longer wait is of no use.
+: from find_prefix.sh find_prefix
 
 ports=$1 about=$2 count=$3
 shift 3

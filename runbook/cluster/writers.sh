@@ -1,5 +1,6 @@
 # Defines functions that tell which accounts could have written a file.
 # shellcheck disable=SC2016 # awk expands its own $
+: from must.sh must
 
 # Arguments: directories. Prints the user IDs of root, of the login, and of these directories' owners.
 privileged_users() {
@@ -8,7 +9,8 @@ privileged_users() {
 }
 # Argument: a user ID. Prints the ID of the group that has this user's name and no other member, if there is one.
 private_group() {
-  account=$(getent passwd "$1") account=${account%%:*}
+  private_user=$1
+  account=$(getent passwd "$private_user") account=${account%%:*}
   getent group "$account" | NAME=$account awk -F : '$4 == "" || $4 == ENVIRON["NAME"] { print $3 }'
 }
 # Reads lines that end with an absolute path. Prints a row for each part of these paths, and of their links' targets.
@@ -30,10 +32,12 @@ parts_of_paths() {
 # written that file, a folder above it or a link on the way, the line gets `exposed`, the reason and a tab in front.
 # In a sticky folder, nobody can replace another's file.
 mark_exposed() {
+  etcd_directory=$1
+  etcd_uid=$2
   lines=$(must cat)
   [ -n "$lines" ] || return 0
   {
-    for user in $({ echo "$2"; privileged_users "$1" "$1/member"; } | sort -u); do
+    for user in $({ echo "$etcd_uid"; privileged_users "$etcd_directory" "$etcd_directory/member"; } | sort -u); do
       printf 'user\t%s\t%s\n' "$user" "$(private_group "$user")"
     done
     printf '%s\n' "$lines" | parts_of_paths

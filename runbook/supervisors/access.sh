@@ -13,14 +13,18 @@
 # The kernel decides, so ACLs count. Root opens each file, and the user asks about the open one. So a closed directory
 # hides nothing behind it, and the directories above a pod's volume do not count.
 # shellcheck disable=SC2016 # the inner shell expands its own $
+: from must.sh must no_answer
 
 set -u
 user=$1 group=$2 further=$3 login=$4 limited=$5
 shift 5
 group_id() { case $1 in *[!0-9]*) getent group -- "$1" | cut -d : -f 3 | grep . ;; *) echo "$1" ;; esac; }
 unknown() {
-  getent "$1" 0 > /dev/null || no_answer getent
-  printf 'no-%s\t%s\n' "$2" "$3"
+  database=$1
+  kind=$2
+  unknown_name=$3
+  getent "$database" 0 > /dev/null || no_answer getent
+  printf 'no-%s\t%s\n' "$kind" "$unknown_name"
   exit 0
 }
 case $user in *[!0-9]*) uid=$(id -u -- "$user" 2> /dev/null) || unknown passwd user "$user" ;; *) uid=$user ;; esac
@@ -56,15 +60,19 @@ lacks() {
   [ $? = 9 ]
 }
 report() {
-  owner=$(stat -L -c '%u %g %a' -- "$2" 2> /dev/null) || owner='0 0 0'
+  lack=$1
+  reported_path=$2
+  owner=$(stat -L -c '%u %g %a' -- "$reported_path" 2> /dev/null) || owner='0 0 0'
   # shellcheck disable=SC2086 # three fields
-  printf 'denied\t%s\t%s\t%s\t%s\t%s\t%s\n' "$number" "$1" $owner "$(must readlink -m -- "$2")"
+  printf 'denied\t%s\t%s\t%s\t%s\t%s\t%s\n' "$number" "$lack" $owner "$(must readlink -m -- "$reported_path")"
 }
 passable=
 walk() {
-  above=$2
+  walk_top=$1
+  walk_path=$2
+  above=$walk_path
   while above=${above%/*} && [ -n "$above" ]; do
-    case $above/ in "${1%/}"/*) ;; *) break ;; esac
+    case $above/ in "${walk_top%/}"/*) ;; *) break ;; esac
     case $passable in *"<$above>"*) continue ;; esac
     if lacks "$above" -x; then report enter "$above"; else passable="$passable<$above>"; fi
   done
@@ -81,12 +89,16 @@ content() {
 }
 # Arguments: one of etcd's directories, and the one from which restored data would take its owner.
 directory() {
-  if [ ! -e "$1" ]; then
-    report exist "$1"
-  elif lacks "$1" -r -w -x; then
-    report write "$1"
+  etcd_directory=$1
+  owner_source=$2
+  if [ ! -e "$etcd_directory" ]; then
+    report exist "$etcd_directory"
+  elif lacks "$etcd_directory" -r -w -x; then
+    report write "$etcd_directory"
   fi
-  if [ -d "$2" ] && [ "$(must stat -L -c %u -- "$2")" != "$uid" ]; then report own "$2"; fi
+  if [ -d "$owner_source" ] && [ "$(must stat -L -c %u -- "$owner_source")" != "$uid" ]; then
+    report own "$owner_source"
+  fi
 }
 
 number=0 log=

@@ -2,6 +2,7 @@
 #
 # `joined` makes one line of a value that klog has spread over several, between `=<` and `>`.
 # shellcheck disable=SC2016 # awk expands its own $
+: from must.sh must
 
 joined() {
   must awk 'open && /^[ \t]/ { open = $1 != ">"; sub(/^[ \t]+/, ""); printf " %s", $0; next }

@@ -2,18 +2,21 @@
 #
 # Arguments: the first three of lift.sh. Read-only.
 
-for hidden in "$1"/.*.fenced; do
-  [ -n "$1" ] && [ -e "$hidden" ] || continue
+manifests=$1
+units=$2
+fenced_by_run=$3
+for hidden in "$manifests"/.*.fenced; do
+  [ -n "$manifests" ] && [ -e "$hidden" ] || continue
   f=${hidden##*/.}
   f=${f%.fenced}
-  [ -z "$3" ] || [ -e "$3/$f" ] || continue
+  [ -z "$fenced_by_run" ] || [ -e "$fenced_by_run/$f" ] || continue
   echo "$f is fenced"
 done
-for fence in "$2"/*.d/zz-runbook-fence.*; do
+for fence in "$units"/*.d/zz-runbook-fence.*; do
   [ -e "$fence" ] || continue
   directory=${fence%/*}
   unit=${directory##*/}
   unit=${unit%.d}
-  [ -z "$3" ] || [ -e "$3/$unit" ] || continue
+  [ -z "$fenced_by_run" ] || [ -e "$fenced_by_run/$unit" ] || continue
   echo "$unit is fenced"
 done

@@ -5,32 +5,36 @@
 # ignores until the unit is started, so that a repetition finds it. A unit that this run has found stopped stays so.
 
 set -eu
-for hidden in "$1"/.*.fenced; do
-  [ -n "$1" ] && [ -e "$hidden" ] || continue
+manifests=$1
+units=$2
+fenced_by_run=$3
+saved=$4
+for hidden in "$manifests"/.*.fenced; do
+  [ -n "$manifests" ] && [ -e "$hidden" ] || continue
   f=${hidden##*/.}
   f=${f%.fenced}
-  [ -z "$3" ] || [ -e "$3/$f" ] || continue
-  if [ -e "$1/$f" ]; then rm -f -- "$hidden"; else mv -T -- "$hidden" "$1/$f"; fi
-  sync -d -- "$1"
+  [ -z "$fenced_by_run" ] || [ -e "$fenced_by_run/$f" ] || continue
+  if [ -e "$manifests/$f" ]; then rm -f -- "$hidden"; else mv -T -- "$hidden" "$manifests/$f"; fi
+  sync -d -- "$manifests"
 done
-for fence in "$2"/*.d/zz-runbook-fence.*; do
+for fence in "$units"/*.d/zz-runbook-fence.*; do
   [ -e "$fence" ] || continue
   directory=${fence%/*}
   unit=${directory##*/}
   unit=${unit%.d}
-  [ -z "$3" ] || [ -e "$3/$unit" ] || continue
+  [ -z "$fenced_by_run" ] || [ -e "$fenced_by_run/$unit" ] || continue
   lifted=$directory/zz-runbook-fence.lifted
   [ "$fence" = "$lifted" ] || mv -T -- "$fence" "$lifted"
   systemctl daemon-reload
-  if [ -z "$3" ] || ! grep -qx -e inactive -e failed -- "$3/$unit"; then
+  if [ -z "$fenced_by_run" ] || ! grep -qx -e inactive -e failed -- "$fenced_by_run/$unit"; then
     systemctl reset-failed -- "$unit" 2> /dev/null || :
     systemctl start --no-block -- "$unit"
   fi
   rm -f -- "$lifted"
-  if rmdir -- "$directory" 2> /dev/null; then sync -d -- "$2"; else sync -d -- "$directory"; fi
+  if rmdir -- "$directory" 2> /dev/null; then sync -d -- "$units"; else sync -d -- "$directory"; fi
 done
-for mark in "$4"/.*.fenced; do
+for mark in "$saved"/.*.fenced; do
   [ -e "$mark" ] || continue
   rm -f -- "$mark"
-  sync -d -- "$4"
+  sync -d -- "$saved"
 done

@@ -3,7 +3,11 @@
 # Arguments: the three directories of renewable.sh, the directory for the old files or "" for a trial, then pairs of a
 # certificate and names. A certificate keeps its key and its other names, so that it is valid at the old and at the new
 # address.
-# shellcheck disable=SC2034 # renewable.sh reads the variables
+: from must.sh must
+: from renewable.sh certificate_in has_begun is_signed_by key_of public_key seconds_left signed_again signer_of
+: from renewable.sh with_certificate x509
+: from replace_file.sh keep_in replace_file
+: for renewable.sh "${configs-}" "${of_etcd-}" "${pki-}"
 
 set -euf
 umask 077
@@ -12,15 +16,19 @@ shift 4
 fail() { echo "$1" >&2; exit 1; }
 # Arguments: a certificate, names. Prints those that it lacks.
 lacking() {
-  for name in $(printf '%s' "$2" | must tr , ' '); do
+  checked_text=$1
+  checked_names=$2
+  for name in $(printf '%s' "$checked_names" | must tr , ' '); do
     case $name in IP:*) option=-checkip ;; *) option=-checkhost ;; esac
-    x509 "$1" -noout "$option" "${name#*:}" | grep -q 'does match' || printf '%s\n' "$name"
+    x509 "$checked_text" -noout "$option" "${name#*:}" | grep -q 'does match' || printf '%s\n' "$name"
   done | must paste -s -d , -
 }
 command -v openssl > /dev/null || fail "the program openssl is missing"
 while [ "$#" -gt 0 ]; do
-  file=$1 was=$(certificate_in "$1")
-  names=$(lacking "$was" "$2")
+  file=$1
+  wanted_names=$2
+  was=$(certificate_in "$file")
+  names=$(lacking "$was" "$wanted_names")
   shift 2
   [ -n "$was" ] || fail "$file has no certificate"
   [ -n "$names" ] || continue

@@ -2,10 +2,15 @@
 #
 # Arguments: the manifest directory, then kubectl with its flags or nothing. The ConfigMaps need kubectl. If they cannot
 # be read, it prints why.
+: from show.sh say show
 
 manifests=$1
 shift
-text() { say text - "$(printf %s "$2" | base64 -w 0)" "$1"; }
+text() {
+  text_name=$1
+  text_content=$2
+  say text - "$(printf %s "$text_content" | base64 -w 0)" "$text_name"
+}
 config_map() {
   name=$1 key=$2
   shift 2

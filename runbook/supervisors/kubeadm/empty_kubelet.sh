@@ -2,9 +2,11 @@
 #
 # Argument: the file of note_kubelet.sh. Nothing is removed while a volume is mounted there: its data is not this run's.
 # shellcheck disable=SC2086 # the IDs are single words
+: from must.sh must
 
 set -eu
-[ -e "$1" ] || exit 0
+noted_names=$1
+[ -e "$noted_names" ] || exit 0
 systemctl stop kubelet
 running=$(crictl ps -q)
 [ -z "$running" ] || crictl stop --timeout 2 $running > /dev/null || :
@@ -17,9 +19,9 @@ running=$(crictl ps -q)
 top=$(readlink -f /var/lib/kubelet)
 mounted() { must cut -d ' ' -f 2 /proc/self/mounts | must sed 's|$|/|' | must grep -F -- "$1" | must sort -r; }
 for entry in "$top"/* "$top"/.[!.]*; do
-  if [ ! -e "$entry" ] || must grep -qxF -- "${entry##*/}" "$1"; then continue; fi
+  if [ ! -e "$entry" ] || must grep -qxF -- "${entry##*/}" "$noted_names"; then continue; fi
   mounted "$entry/" | while IFS= read -r point; do umount -- "$point" || :; done
   [ -z "$(mounted "$entry/")" ] || { echo "unmount these first:" "$(mounted "$entry/")" >&2; exit 1; }
   rm -rf --one-file-system -- "$entry"
 done
-rm -f -- "$1"
+rm -f -- "$noted_names"

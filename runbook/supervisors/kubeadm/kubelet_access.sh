@@ -6,7 +6,12 @@
 # other hosts do the same.
 
 set -u
-issued=$1 certificate=$2 end=$(( $(cut -d. -f1 /proc/uptime) + $3 )) name=$4 binding=$5
+issued=$1
+certificate=$2
+seconds=$3
+name=$4
+binding=$5
+end=$(( $(cut -d. -f1 /proc/uptime) + seconds ))
 shift 5
 [ -e "$issued/done" ] || exit 0
 case $(openssl x509 -noout -subject -nameopt RFC2253 -in "$certificate" 2> /dev/null) in *[=,\ ]O=*) exit 0 ;; esac

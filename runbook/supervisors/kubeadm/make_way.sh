@@ -2,7 +2,9 @@
 #
 # Further arguments: the input of issue_files.sh, that script's directory, one for files that are in the way, then the
 # paths that the plan lists. It fails if the bundle would write a path that the plan does not list.
-# shellcheck disable=SC2154 # blank_host.sh sets the variables
+: from blank_host.sh "${PODS-}" "${manifests-}"
+: from commit_file.sh commit_file
+: from take_back.sh take_back
 
 set -eu
 umask 077
@@ -10,15 +12,17 @@ pack=$1 work=$2 kept=$3
 shift 3
 take_back "$manifests" "$work" # what an earlier try has written is not in the way
 set_aside() {
-  if [ -e "$kept$1" ] || [ -L "$kept$1" ]; then
-    cmp -s -- "$1" "$kept$1" || { echo "$1 is in the way again, and $kept$1 is kept already; move it away" >&2; exit 1; }
+  in_the_way=$1
+  if [ -e "$kept$in_the_way" ] || [ -L "$kept$in_the_way" ]; then
+    cmp -s -- "$in_the_way" "$kept$in_the_way" ||
+      { echo "$in_the_way is in the way again, and $kept$in_the_way is kept already; move it away" >&2; exit 1; }
   fi
-  mkdir -p -- "$kept${1%/*}"
-  cp -aT -- "$1" "$kept/.part"
-  commit_file "$kept/.part" "$kept$1"
+  mkdir -p -- "$kept${in_the_way%/*}"
+  cp -aT -- "$in_the_way" "$kept/.part"
+  commit_file "$kept/.part" "$kept$in_the_way"
   sync -f -- "$kept"
-  rm -f -- "$1"
-  sync -d -- "${1%/*}/"
+  rm -f -- "$in_the_way"
+  sync -d -- "${in_the_way%/*}/"
 }
 while read -r kind data path; do
   case $kind in

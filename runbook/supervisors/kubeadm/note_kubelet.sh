@@ -1,6 +1,8 @@
 # Records the names in the kubelet's directory before the kubelet's first start, so that a rollback can leave them.
+: from commit_file.sh commit_file
 
 set -eu
-[ ! -e "$1" ] || exit 0
-if [ -d /var/lib/kubelet ]; then ls -A /var/lib/kubelet/; fi > "$1.part"
-commit_file "$1.part" "$1"
+note=$1
+[ ! -e "$note" ] || exit 0
+if [ -d /var/lib/kubelet ]; then ls -A /var/lib/kubelet/; fi > "$note.part"
+commit_file "$note.part" "$note"

@@ -5,10 +5,11 @@
 
 set -eu
 umask 077
+configuration=$1
 work=$(mktemp -d)
 trap 'rm -rf -- "$work"' EXIT
 mkdir -- "$work/out"
-printf %s "$1" > "$work/kubeadm.yaml"
+printf %s "$configuration" > "$work/kubeadm.yaml"
 export KUBEADM_INIT_DRYRUN_DIR="$work/out"
 kubeadm init phase control-plane all --dry-run --config "$work/kubeadm.yaml" > /dev/null
 kubeadm init phase etcd local --dry-run --config "$work/kubeadm.yaml" > /dev/null

@@ -3,8 +3,10 @@
 # Arguments: the directory of issue_files.sh, the kubelet's directory.
 
 set -eu
-[ -e "$1/created" ] || exit 0
+work=$1
+manifests=$2
+[ -e "$work/created" ] || exit 0
 while IFS= read -r file; do
-  case $file in "$2"/.*.removed) rm -f -- "$file" ;; esac
-done < "$1/created"
-sync -d -- "$2"
+  case $file in "$manifests"/.*.removed) rm -f -- "$file" ;; esac
+done < "$work/created"
+sync -d -- "$manifests"

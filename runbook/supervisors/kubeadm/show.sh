@@ -6,7 +6,13 @@
 set -u
 NEWLINE='
 '
-say() { printf '%s %s :%s %s\n' "$1" "$2" "$3" "$4"; }
+say() {
+  line_kind=$1
+  line_detail=$2
+  line_content=$3
+  line_path=$4
+  printf '%s %s :%s %s\n' "$line_kind" "$line_detail" "$line_content" "$line_path"
+}
 # Prints the modes of a file, and of the directories above it.
 modes() {
   above=$1
@@ -15,16 +21,19 @@ modes() {
 }
 # Arguments: the kind of the line, the most bytes to print, a path.
 show() {
-  case $3 in *"$NEWLINE"*) return ;; esac
-  if [ ! -e "$3" ]; then
-    say absent - '' "$3"
-  elif [ ! -f "$3" ]; then
-    say other - '' "$3"
-  elif [ "$(stat -L -c %s -- "$3")" -gt "$2" ]; then
-    say large - '' "$3"
-  elif content=$(base64 -w 0 < "$3"); then
-    say "$1" "$(modes "$3")" "$content" "$3"
+  shown_kind=$1
+  shown_limit=$2
+  shown_path=$3
+  case $shown_path in *"$NEWLINE"*) return ;; esac
+  if [ ! -e "$shown_path" ]; then
+    say absent - '' "$shown_path"
+  elif [ ! -f "$shown_path" ]; then
+    say other - '' "$shown_path"
+  elif [ "$(stat -L -c %s -- "$shown_path")" -gt "$shown_limit" ]; then
+    say large - '' "$shown_path"
+  elif content=$(base64 -w 0 < "$shown_path"); then
+    say "$shown_kind" "$(modes "$shown_path")" "$content" "$shown_path"
   else
-    say unreadable - '' "$3"
+    say unreadable - '' "$shown_path"
   fi
 }

@@ -5,11 +5,13 @@
 # A manifest that a fence hides is printed under its own name, after a line of the kind `fenced`.
 # A line of the kind `runs` has a program, and the name of its manifest if that is not kubeadm's.
 # shellcheck disable=SC2209  # the words file, link and directory, not the commands
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
+: from must.sh must
 
+manifests=$1
 # A failing disk may refuse a single file. The kubelet cannot read that one either.
 is_readable() { head -c 1048576 -- "$@" < /dev/null > /dev/null 2>&1 || [ $? != 1 ]; }
-cd -- "$1" || exit 3
+cd -- "$manifests" || exit 3
 for program in etcd kube-apiserver kube-controller-manager kube-scheduler; do
   find_manifest . "$program.yaml" ""
   [ "$manifest_name" = "$program.yaml" ] || printf 'runs :%s %s\n' "$program" "$(printf %s "$manifest_name" | must base64 -w 0)"

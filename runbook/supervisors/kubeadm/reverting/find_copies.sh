@@ -5,10 +5,14 @@
 # A static pod runs as root, so only files count that nobody else can have written.
 
 export LC_ALL=C
-live=$1 top=${1%/*}
+live=$1
+top=${live%/*}
 shift
 files() { # PLACE DEPTH
-  timeout 3 find -H "$1" -xdev -maxdepth "$2" \( -name 'kubeadm-*dryrun*' -o -name 'kubeadm-upgraded-*' \) -prune -o \
+  searched=$1
+  depth=$2
+  timeout 3 find -H "$searched" -xdev -maxdepth "$depth" \
+    \( -name 'kubeadm-*dryrun*' -o -name 'kubeadm-upgraded-*' \) -prune -o \
     -type f -uid "$(id -u)" ! -perm /022 -size -256k -size +0 ! -name '*.sw?' ! -name '*.fenced' ! -name '*.removed' \
     \( -name '*etcd*' -o -name '*api*' -o -name '*controller*' -o -name '*scheduler*' \) \
     \( -name '*.y*ml*' -o -name '*.bak*' -o -name '*.back*' -o -name '*.orig' -o -name '*.old' \) \

@@ -1,4 +1,5 @@
 # Prints the host's name and addresses, the kubelet's version, and the running etcd containers.
+: from must.sh must
 
 echo "name $(uname -n)"
 ! command -v ip > /dev/null || must ip -o addr show | must sed -n 's/.* inet6* \([^ /]*\).*/address \1/p'

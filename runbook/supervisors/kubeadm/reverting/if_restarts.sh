@@ -2,11 +2,15 @@
 #
 # Arguments: the text of the script that saves manifests, the manifests directory, where to save, a component, then a
 # command.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -eu
-[ -e "${3%/*}/former/$4.restarts" ] || exit 0
-find_manifest "$2" "$4.yaml" "$3"
-if [ -e "$2/$manifest_name" ]; then sh -c "$1" runbook "$2" "$3" "$4.yaml"; fi
+save=$1
+manifests=$2
+saved=$3
+component=$4
+[ -e "${saved%/*}/former/$component.restarts" ] || exit 0
+find_manifest "$manifests" "$component.yaml" "$saved"
+if [ -e "$manifests/$manifest_name" ]; then sh -c "$save" runbook "$manifests" "$saved" "$component.yaml"; fi
 shift 4
 exec "$@"

@@ -1,6 +1,7 @@
 # Prints the other data directories on this host whose database was written later than that of the given one.
 #
 # Arguments: a data directory, then other directories. Read-only. Its neighbours are searched too.
+: from must.sh must
 
 own=$1
 shift

@@ -2,11 +2,14 @@
 #
 # Arguments: pairs of a path and a component. Of a directory, that component's manifest is meant. Read-only. Prints a line
 # for each pair: `missing`, or `own` or `shared` (others than root can write to it) with the content in base64.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
+: from must.sh must
 
 while [ $# -gt 1 ]; do
-  file=$1
-  [ ! -d "$file" ] || { find_manifest "$1" "$2.yaml" ""; file=$1/$manifest_name; }
+  path=$1
+  component=$2
+  file=$path
+  [ ! -d "$file" ] || { find_manifest "$path" "$component.yaml" ""; file=$path/$manifest_name; }
   shift 2
   if [ ! -f "$file" ]; then echo missing; continue; fi
   kind=own

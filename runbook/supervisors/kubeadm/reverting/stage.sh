@@ -3,11 +3,16 @@
 # Arguments: the manifests directory, the run's directory, `stacked` or "", then pairs of a path and a component. The
 # copies are in ``former``. ``NAME.restarts`` marks the pods to restart: those that change, and those that depend on
 # them. They have cached the old state, or wait in the kubelet's back-off.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from commit_file.sh commit_file
+: from find_manifest.sh "${manifest_name-}" find_manifest
+: from note_manifest_name.sh note_manifest_name
 
 set -eu
 umask 077
-live=$1 former=$2/former stacked=$3
+live=$1
+run_dir=$2
+stacked=$3
+former=$run_dir/former
 shift 3
 rm -rf -- "$former"
 mkdir -- "$former"

@@ -2,13 +2,15 @@
 #
 # Arguments: the manifests directory, the run's directory. Read-only. Such a manifest is neither the former one nor the
 # replaced one.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
-for mark in "$2"/former/*.restarts; do
+manifests=$1
+run_dir=$2
+for mark in "$run_dir"/former/*.restarts; do
   f=${mark##*/}
   f=${f%.restarts}.yaml
-  find_manifest "$1" "$f" "$2/replaced"
-  file=$1/$manifest_name
-  [ ! -e "$file" ] || cmp -s -- "$file" "$2/former/$f" || cmp -s -- "$file" "$2/replaced/$f" ||
+  find_manifest "$manifests" "$f" "$run_dir/replaced"
+  file=$manifests/$manifest_name
+  [ ! -e "$file" ] || cmp -s -- "$file" "$run_dir/former/$f" || cmp -s -- "$file" "$run_dir/replaced/$f" ||
     echo "$file was changed after this run"
 done

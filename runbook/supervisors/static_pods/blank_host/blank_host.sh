@@ -1,8 +1,7 @@
 # Defines functions for a host that has lost kubeadm's files.
 #
 # Each script begins with the arguments: manifest directory, and the three directories of renewable.sh. Read-only.
-# shellcheck disable=SC2034 # the script that follows reads the variables
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 manifests=$1 of_etcd=$2 pki=$3 configs=$4
 shift 4

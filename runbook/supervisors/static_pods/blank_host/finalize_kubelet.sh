@@ -1,7 +1,7 @@
 # Makes the kubelet's kubeconfig name the certificate that the kubelet rotates.
 #
 # Follows mark_node.sh.
-# shellcheck disable=SC2154 # mark_node.sh sets `work`
+: from mark_node.sh "${work-}" again
 
 [ "$(cat -- "${work%/*}/rotateCertificates")" = true ] || exit 0
 until [ -e /var/lib/kubelet/pki/kubelet-client-current.pem ]; do

@@ -2,7 +2,9 @@
 #
 # Further arguments: the file of `Newcomer.pack`, a directory for this step. The manifests stay hidden, as after a
 # removal, so nothing starts. kubeadm cannot continue what it has half written, so each try begins afresh.
-# shellcheck disable=SC2154 # blank_host.sh sets the variables
+: from blank_host.sh "${configs-}" "${manifests-}" "${of_etcd-}" "${pki-}" is_blank issued_files
+: from commit_file.sh commit_file
+: from take_back.sh take_back
 
 set -eu
 pack=$1 work=$2
@@ -10,10 +12,12 @@ take_back "$manifests" "$work"
 is_blank || { rm -rf -- "$pack" "$work"; exit 0; }
 mkdir -p -m 700 -- "$work"
 target() {
-  case $1 in
-    manifest) printf '%s\n' "$manifests/.$2.removed" ;;
-    config) printf '%s\n' "$work/$2" ;;
-    *) printf '%s\n' "$2" ;;
+  target_kind=$1
+  target_path=$2
+  case $target_kind in
+    manifest) printf '%s\n' "$manifests/.$target_path.removed" ;;
+    config) printf '%s\n' "$work/$target_path" ;;
+    *) printf '%s\n' "$target_path" ;;
   esac
 }
 {

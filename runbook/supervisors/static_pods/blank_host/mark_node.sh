@@ -4,11 +4,15 @@
 # registration.py writes the settings that this script and finalize_kubelet.sh read.
 
 set -u
-work=$1 end=$(( $(cut -d. -f1 /proc/uptime) + $2 )) name=$3
+work=$1
+seconds=$2
+name=$3
+end=$(( $(cut -d. -f1 /proc/uptime) + seconds ))
 shift 3
 [ -e "$work/done" ] || exit 0
 again() {
-  [ "$(cut -d. -f1 /proc/uptime)" -lt "$end" ] || { echo "$1" >&2; exit 1; }
+  reason=$1
+  [ "$(cut -d. -f1 /proc/uptime)" -lt "$end" ] || { echo "$reason" >&2; exit 1; }
   sleep 0.5
 }
 until node=$("$@" get --raw "/api/v1/nodes/$name" 2>&1); do again "the node is not registered: $node"; done

@@ -1,7 +1,7 @@
 # Puts the other static pods in place that issue_files.sh has hidden, such as kube-vip.
 #
 # A manifest that the host has under the same name stays.
-# shellcheck disable=SC2154 # blank_host.sh sets the variables
+: from blank_host.sh "${PODS-}" "${manifests-}"
 
 set -eu
 for hidden in "$manifests"/.*.yaml.removed; do

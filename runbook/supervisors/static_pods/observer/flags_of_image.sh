@@ -4,7 +4,10 @@
 #
 # Only this very image counts: a container from before an upgrade has another etcd. containerd shows an image's layers
 # only through a container or a mount, so without a container of the image there is no answer.
-# shellcheck disable=SC2154,SC2086 # find_tool.sh sets `labels`, which has several words
+# shellcheck disable=SC2086 # some variables hold several words, and are split on purpose
+: from find_tool.sh "${described-}" "${labels-}" beside_process etcd_containers is_static layers_of may_be
+: from find_tool.sh of_crio_image of_docker_image
+: from try_flags.sh try_flags
 
 image=$1 program=$2
 shift 2

@@ -8,8 +8,10 @@
 addresses=" 127.0.0.1/ ::1/ $(ip -o addr show 2> /dev/null)"
 left=$# fates=
 while [ "$left" -gt 1 ]; do
+  address=$1
+  url=$2
   case $addresses in
-    *" $1/"*) fates="$fates asked" && set -- "$@" -o /dev/null --url "$2" ;;
+    *" $address/"*) fates="$fates asked" && set -- "$@" -o /dev/null --url "$url" ;;
     *) fates="$fates foreign" ;;
   esac
   shift 2

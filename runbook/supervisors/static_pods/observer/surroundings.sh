@@ -6,7 +6,7 @@
 #   process NAME STATE WORDS     a process of that name in the host's network, with its command line in base64
 #   backup DIRECTORY             the manifests that `kubeadm upgrade` has saved, oldest first
 #   left DIRECTORY               the new manifests of its last run, if that has changed only etcd
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 directory=$1
 shift

@@ -1,7 +1,7 @@
 # Checks that each manifest that was in place before this run is in place again.
 #
 # Arguments: manifest directory, saved copies, components. Read-only.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 from=$1 saved=$2
 shift 2

@@ -6,7 +6,7 @@
 # server (``sourcesReady``). The old etcd keeps the ports and the database's lock, so that may be never. The proof of an
 # edit is a second ready sandbox; crictl lists the newest first. It is waited for only if the manifest's file has
 # changed since the newest sandbox was created.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -eu
 from=$1

@@ -1,7 +1,7 @@
 # Removes the hidden manifests that retire.sh or issue_files.sh has left.
 #
 # Arguments: manifest directory, files.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -eu
 from=$1

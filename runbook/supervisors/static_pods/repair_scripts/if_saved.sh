@@ -2,6 +2,7 @@
 #
 # Arguments: saved copies, command.
 
-[ -d "$1" ] || exit 0
+saved=$1
+[ -d "$saved" ] || exit 0
 shift
 exec "$@"

@@ -3,7 +3,10 @@
 # Arguments: manifest directory, saved copies, where etcd.yaml was moved or "", files. A manifest that this run has
 # parked keeps its copy. ``.FILE.was`` marks those that a rollback puts back, and ``.FILE.fenced`` those whose place is
 # behind a fence. A manifest directory that was renamed is created again.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from commit_file.sh commit_file
+: from find_manifest.sh "${manifest_name-}" find_manifest
+: from note_manifest_name.sh note_manifest_name
+: from repair_sources.sh source_of
 
 set -eu
 from=$1 saved=$2 elsewhere=$3

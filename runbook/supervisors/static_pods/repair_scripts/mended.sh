@@ -3,18 +3,22 @@
 # Arguments: etcd.yaml, etcd's configuration file or "", WAL directory, the members that an etcd without a log must join
 # or "". Prints a line with these members if there is no log, then the file with etcd's settings. Without a log and
 # without members, nothing may start, so it prints nothing. Read-only.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
-from=${1%/*}
-find_manifest "$from" "${1##*/}" ""
+etcd_manifest=$1
+config=$2
+wal=$3
+members_to_join=$4
+from=${etcd_manifest%/*}
+find_manifest "$from" "${etcd_manifest##*/}" ""
 file=$from/$manifest_name
 [ -e "$file" ] || [ ! -e "$from/.$manifest_name.fenced" ] || file=$from/.$manifest_name.fenced
 members=
-for log in "$3"/*.wal; do break; done
+for log in "$wal"/*.wal; do break; done
 if [ ! -e "$log" ]; then
-  [ -n "$4" ] || exit 0
-  members=$4
+  [ -n "$members_to_join" ] || exit 0
+  members=$members_to_join
 fi
 [ -f "$file" ] || { echo "$file is missing"; exit 1; }
 printf '%s\n' "$members"
-cat -- "${2:-$file}"
+cat -- "${config:-$file}"

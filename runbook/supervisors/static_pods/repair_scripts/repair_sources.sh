@@ -3,17 +3,21 @@
 # It looks in the kubelet's directory, behind a fence, where the plan says that somebody has moved etcd.yaml, and for a
 # file hidden since a removal. Another manifest beside the moved etcd.yaml counts if only root can have written it: that
 # may be in /tmp.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 source_of() {
-  if [ "$2" != etcd.yaml ] && [ -n "$3" ]; then
-    case $(stat -c '%u %A' -- "${3%/*}/$2" 2> /dev/null) in
-      "0 -"????[!w]??[!w]*) set -- "$1" "$2" "${3%/*}/$2" ;;
-      *) set -- "$1" "$2" "" ;;
+  source_directory=$1
+  source_name=$2
+  moved_to=$3
+  if [ "$source_name" != etcd.yaml ] && [ -n "$moved_to" ]; then
+    case $(stat -c '%u %A' -- "${moved_to%/*}/$source_name" 2> /dev/null) in
+      "0 -"????[!w]??[!w]*) moved_to=${moved_to%/*}/$source_name ;;
+      *) moved_to= ;;
     esac
   fi
-  find_manifest "$1" "$2" ""
-  for place in "$1/$manifest_name" "$1/.$manifest_name.fenced" "$3" "$1/.$manifest_name.removed"; do
+  find_manifest "$source_directory" "$source_name" ""
+  for place in "$source_directory/$manifest_name" "$source_directory/.$manifest_name.fenced" "$moved_to" \
+    "$source_directory/.$manifest_name.removed"; do
     if [ -f "$place" ]; then
       printf '%s\n' "$place"
       return 0

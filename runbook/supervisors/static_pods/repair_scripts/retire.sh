@@ -2,15 +2,20 @@
 # node again.
 #
 # Arguments: manifest directory, saved copies. The kubelet ignores dot-files.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from commit_file.sh commit_file
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -eu
-for saved in "$2"/*.yaml; do
+manifests=$1
+copies=$2
+for saved in "$copies"/*.yaml; do
   f=${saved##*/}
-  find_manifest "$1" "$f" "$2"
-  if [ ! -e "$saved" ] || [ -e "$1/$manifest_name" ] || [ -e "$1/.$manifest_name.fenced" ]; then continue; fi
-  cp -p -- "$saved" "$1/.$f.part"
-  commit_file "$1/.$f.part" "$1/.$manifest_name.removed"
-  rm -f -- "$2/.$f.was"
-  sync -d -- "$2"
+  find_manifest "$manifests" "$f" "$copies"
+  if [ ! -e "$saved" ] || [ -e "$manifests/$manifest_name" ] || [ -e "$manifests/.$manifest_name.fenced" ]; then
+    continue
+  fi
+  cp -p -- "$saved" "$manifests/.$f.part"
+  commit_file "$manifests/.$f.part" "$manifests/.$manifest_name.removed"
+  rm -f -- "$copies/.$f.was"
+  sync -d -- "$copies"
 done

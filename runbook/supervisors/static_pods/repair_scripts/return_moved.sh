@@ -2,6 +2,8 @@
 #
 # Arguments: manifest directory, where etcd.yaml was moved, files. The kubelet ignores dot-files, so it never reads a
 # partial manifest.
+: from commit_file.sh commit_file
+: from repair_sources.sh source_of
 
 set -eu
 from=$1 elsewhere=$2

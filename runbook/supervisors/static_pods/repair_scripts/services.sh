@@ -8,13 +8,15 @@
 # and the kubelet then takes minutes to start etcd.
 
 set -eu
-containers() { crictl ps -q --label io.kubernetes.pod.namespace=kube-system --label "io.kubernetes.container.name=$1"; }
 renewed=$1
+found_stopped=$2
+drop_replaced=$3
+from=$4
+containers() { crictl ps -q --label io.kubernetes.pod.namespace=kube-system --label "io.kubernetes.container.name=$1"; }
 if ! systemctl is-active --quiet kubelet; then
-  touch -- "$2"
-  sync -d -- "${2%/*}"
+  touch -- "$found_stopped"
+  sync -d -- "${found_stopped%/*}"
 fi
-drop_replaced=$3 from=$4
 shift 4
 verb=start
 [ ! -e "$renewed" ] || verb=restart

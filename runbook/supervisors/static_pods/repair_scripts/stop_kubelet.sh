@@ -3,6 +3,7 @@
 # Argument: the file that services.sh creates if it has found the kubelet stopped.
 
 set -eu
-[ -e "$1" ] || exit 0
+found_stopped=$1
+[ -e "$found_stopped" ] || exit 0
 systemctl stop kubelet
-rm -f -- "$1"
+rm -f -- "$found_stopped"

@@ -2,7 +2,8 @@
 #
 # Arguments: manifest directory, saved copies, SHA-256 of the checked file, file. The former copy is kept next to it,
 # with a number.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from commit_file.sh commit_file
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -eu
 from=$1

@@ -1,7 +1,7 @@
 # Checks that each manifest is in place, and is identical to its saved copy.
 #
 # Arguments: manifest directory, saved copies, files. Read-only. On a fenced host, a manifest's place is behind the fence.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -u
 from=$1

@@ -6,7 +6,9 @@
 # last, so it marks a complete copy.
 #
 # The last argument is the kubelet's directory, for find_tool.sh: on a fenced host, only the manifest names the image.
-# shellcheck disable=SC2034,SC2154 # find_tool.sh reads `manifests`, and sets `space` and `tool`
+: from commit_file.sh commit_file
+: from find_tool.sh "${space-}" "${tool-}" in_image is_static read_image unopened
+: for find_tool.sh "${manifests-}"
 
 set -u
 to=$1
@@ -14,7 +16,8 @@ own=$2
 series=$3
 manifests=$4
 fits() {
-  read -r _ _ version < "$1" || return 1
+  version_file=$1
+  read -r _ _ version < "$version_file" || return 1
   [ -n "$version" ] || return 1
   [ -z "$series" ] || case $version in "$series".*) ;; *) return 1 ;; esac
 }
@@ -28,6 +31,7 @@ unmount() {
 }
 refused=
 keep() {
+  kept_origin=$1
   chmod 700 -- "$to.part"
   if [ ! -x "$to.part" ]; then
     rm -f -- "$to.part"
@@ -37,7 +41,7 @@ keep() {
   env -i "$to.part" --version < /dev/null > "$to.version.part" || :
   grep -q "^etcd Version: " "$to.version.part" || : > "$to.version.part"
   if ! fits "$to.version.part"; then
-    refused="$refused; from $1: $(head -n 1 "$to.version.part" | grep . || echo 'no etcd server')"
+    refused="$refused; from $kept_origin: $(head -n 1 "$to.version.part" | grep . || echo 'no etcd server')"
     rm -f -- "$to.part" "$to.version.part"
     return
   fi
@@ -46,16 +50,17 @@ keep() {
   exit 0
 }
 from_image() {
+  mounted_image=$1
   [ -n "$space" ] && command -v ctr > /dev/null || return 0
   # containerd 2.3 refuses a target that it has used before.
   target=$to.image.$(cut -c 1-8 /proc/sys/kernel/random/uuid)
   mkdir -p -m 700 -- "$target"
   found=
-  if ctr -n "$space" images mount "$1" "$target" > /dev/null; then
+  if ctr -n "$space" images mount "$mounted_image" "$target" > /dev/null; then
     if cp -- "$target/usr/local/bin/etcd" "$to.part"; then found=yes; fi
   fi
   unmount
-  if [ -n "$found" ]; then keep "the image $1"; fi
+  if [ -n "$found" ]; then keep "the image $mounted_image"; fi
 }
 trap unmount EXIT
 trap 'exit 143' HUP INT TERM

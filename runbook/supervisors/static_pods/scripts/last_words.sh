@@ -5,14 +5,16 @@
 # shellcheck disable=SC2012 # find cannot sort by time, and the names are runbook's own
 
 set -u
+component=$1
+logs=$2
 for id in $(crictl ps -a -q --state exited --label io.kubernetes.pod.namespace=kube-system \
-  --label "io.kubernetes.container.name=$1"); do
+  --label "io.kubernetes.container.name=$component"); do
   crictl inspect -o json "$id"
   echo ----
   crictl logs --tail 500 "$id" 2>&1 | tail -c 65536
   break
 done
-kept=$(ls -1t -- "$2/$1".*.log 2>/dev/null | head -n 1)
+kept=$(ls -1t -- "$logs/$component".*.log 2>/dev/null | head -n 1)
 if [ -n "$kept" ]; then
   printf '\n---- kept\n'
   tail -c 65536 -- "$kept"

@@ -2,7 +2,7 @@
 #
 # Arguments: manifest directory, saved copies, files. Read-only. After a rollback most saved copies are gone: then it is
 # enough that the file exists.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -u
 from=$1

@@ -2,7 +2,7 @@
 #
 # Arguments: manifest directory, saved copies, boot ID or "", components. Prints the components that had one.
 # ``stop.sh`` explains the markers of a boot.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -eu
 umask 077

@@ -2,7 +2,8 @@
 #
 # Arguments: manifest directory, saved copies, files. Read-only. Prints each file's name, then the file in place and the
 # saved copy: ``=`` and the content in base64, or ``-`` if it is missing. The name of the file in place comes last.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
+: from must.sh must
 
 set -u
 from=$1

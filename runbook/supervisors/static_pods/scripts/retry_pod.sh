@@ -4,5 +4,7 @@
 # for the failing one of the same name, which a new kubelet does not know.
 
 set -eu
-running=$(crictl ps -q --label io.kubernetes.pod.namespace=kube-system --label "io.kubernetes.container.name=$1")
+component=$1
+running=$(crictl ps -q --label io.kubernetes.pod.namespace=kube-system \
+  --label "io.kubernetes.container.name=$component")
 if [ -z "$running" ]; then systemctl try-restart kubelet; fi

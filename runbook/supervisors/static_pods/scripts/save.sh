@@ -2,7 +2,9 @@
 #
 # Arguments: manifest directory, saved copies, files. Of a symbolic link, saves the content, and the link itself as
 # ``.FILE.link``. Among the copies, ``.FILE.fenced`` marks a manifest that a fence has hidden.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from commit_file.sh commit_file
+: from find_manifest.sh "${manifest_name-}" find_manifest
+: from note_manifest_name.sh note_manifest_name
 
 set -eu
 from=$1

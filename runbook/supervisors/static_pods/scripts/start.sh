@@ -5,7 +5,8 @@
 # its target still has the saved content. A new file gets its directory's SELinux label; `cp -a` would bring the copy's.
 #
 # Without `lift`, a manifest that this run has taken from behind a fence returns there.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from commit_file.sh commit_file
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -eu
 from=$1

@@ -12,7 +12,7 @@
 # ``NAME.stopping.BOOT`` exists from before the removal until the proof. A reboot restarts the kubelet too, so the marker
 # counts only during one boot. A run of 0.3.0 has ``etcd-unseen`` instead, or a time in ``kubelet-refuses``.
 # shellcheck disable=SC2086 # the names of components are single words
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -eu
 umask 077

@@ -2,7 +2,7 @@
 # has.
 #
 # Arguments: manifest directory, saved copies, components. Read-only.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -u
 from=$1

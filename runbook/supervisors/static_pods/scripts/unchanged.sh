@@ -1,7 +1,7 @@
 # Prints each manifest that was changed or renamed since this run saved it.
 #
 # Arguments: manifest directory, saved copies, files. Read-only.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -u
 from=$1

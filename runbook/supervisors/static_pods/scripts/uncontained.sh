@@ -6,7 +6,9 @@
 # and their manifest has their port and credentials. A controller's address is often edited, so only the API server's counts.
 # If the manifest cannot be parsed, the process counts as ours.
 # shellcheck disable=SC3013 # dash, bash and BusyBox have -ef
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
+: from in_yaml.sh in_yaml
+: from must.sh must
 
 set -u
 manifests=$1 data=$2

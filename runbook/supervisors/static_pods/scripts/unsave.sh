@@ -1,7 +1,7 @@
 # Removes the saved copy of each manifest, but only if the manifest itself is in place.
 #
 # Arguments: manifest directory, saved copies, files.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 set -eu
 from=$1

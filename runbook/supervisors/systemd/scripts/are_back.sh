@@ -2,7 +2,9 @@
 #
 # Arguments: saved copies, unit. Read-only.
 
-if [ -e "$1/.$2.held" ] && [ ! -e "$1/.$2.retired" ]; then
-  echo "this run has stopped $2, and not started it again"
+saved=$1
+name=$2
+if [ -e "$saved/.$name.held" ] && [ ! -e "$saved/.$name.retired" ]; then
+  echo "this run has stopped $name, and not started it again"
   exit 1
 fi

@@ -2,6 +2,7 @@
 #
 # Arguments: the members to join or "", then those of ``read.sh``, which follows. etcd's configuration file is printed
 # as it is.
+: from edited.sh edited
 
 members=$1
 shift

@@ -2,7 +2,7 @@
 #
 # Arguments: saved copies; `enabled`, `present` or `unchanged`; units. Read-only. Except with `unchanged`, the unit must
 # not be held; with `enabled`, the copy must exist.
-# shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
+: from units.sh "${hold-}" "${unit-}" changed look_at unchanged
 
 saved=$1
 wanted=$2

@@ -1,7 +1,8 @@
 # Stops the units, waits for their end, and kills those that take too long.
 #
 # The units are the arguments. The script before sets `grace`, the seconds until SIGKILL, and `limit`.
-# shellcheck disable=SC2154,SC2086 # the names of units are single words
+# shellcheck disable=SC2086 # some variables hold several words, and are split on purpose
+: from callers "${grace-}" "${limit-}"
 
 now() { cut -d . -f 1 /proc/uptime; }
 systemctl stop --no-block -- "$@" || exit 1

@@ -1,7 +1,10 @@
 # Gives each unit a drop-in that keeps it from starting on a fenced host, and records the state that the unit had.
 #
 # Arguments: the run's directory for what it fences, seconds until SIGKILL, time limit, units. ``end_units.sh`` follows.
-# shellcheck disable=SC2154,SC2034,SC2016 # units.sh sets `unit` and `fence`; end_units.sh reads the times
+# shellcheck disable=SC2016 # the `$` in single quotes is not meant for this shell
+: from fact.sh fact
+: from units.sh "${fence-}" "${unit-}" "${units-}" look_at put
+: for end_units.sh "${grace-}" "${limit-}"
 
 ours=$1 grace=$2 limit=$3
 shift 3

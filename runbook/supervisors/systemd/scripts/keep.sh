@@ -1,9 +1,11 @@
 # Records whether a unit is held stopped because an earlier run has removed its member.
 #
 # Arguments: saved copies, unit. No rollback of this run starts such a unit. ``save.sh`` follows.
-# shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
+: from units.sh "${hold-}" "${unit-}" look_at
 
-look_at "$2"
-if [ -e "$hold" ] && [ ! -e "$1/.$unit.held" ]; then
-  mkdir -p -m 700 -- "$1" && touch -- "$1/.$unit.retired" && sync -d -- "$1" || exit 1
+saved=$1
+kept_unit=$2
+look_at "$kept_unit"
+if [ -e "$hold" ] && [ ! -e "$saved/.$unit.held" ]; then
+  mkdir -p -m 700 -- "$saved" && touch -- "$saved/.$unit.retired" && sync -d -- "$saved" || exit 1
 fi

@@ -2,11 +2,16 @@
 #
 # Arguments: unit, destination, the plan's etcd or "", series ("3.5") or "" for any. Copies the first suitable server:
 # the plan's, the running one, the unit's, or one on PATH. The version is saved last, so it marks a complete copy.
+: from commit_file.sh commit_file
+: from units.sh look_at process program
 
-to=$2 own=$3 series=$4
+name=$1
+to=$2
+own=$3
+series=$4
 fits() { grep -qs "^etcd Version: ${series:+$series\\.}" -- "$1"; }
 fits "$to.version" && exit 0
-look_at "$1"
+look_at "$name"
 if [ -n "$own" ] && [ -z "$series" ]; then
   set -- "$(command -v -- "$own")"
 else

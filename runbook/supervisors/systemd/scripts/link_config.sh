@@ -2,9 +2,12 @@
 #
 # Arguments: saved copies, unit, a path in the run's directory. No plan names the file, so it is edited through the
 # link.
-# shellcheck disable=SC2154 # units.sh sets `unit`
+: from units.sh "${unit-}" config_file look_at
 
-look_at "$2"
-rm -f -- "$3" || exit 1
+saved=$1
+name=$2
+link=$3
+look_at "$name"
+rm -f -- "$link" || exit 1
 file=$(config_file)
-[ ! -e "$1/.$unit.held" ] || [ -z "$file" ] || ln -s -- "$file" "$3"
+[ ! -e "$saved/.$unit.held" ] || [ -z "$file" ] || ln -s -- "$file" "$link"

@@ -2,4 +2,6 @@
 #
 # Arguments: those of ``start.sh``, which follows, for one unit.
 
-if [ ! -e "$1/.$5.held" ] || [ -e "$1/.$5.retired" ]; then exit 0; fi
+saved=$1
+put_back_unit=$5
+if [ ! -e "$saved/.$put_back_unit.held" ] || [ -e "$saved/.$put_back_unit.retired" ]; then exit 0; fi

@@ -2,18 +2,35 @@
 #
 # Arguments: units; or `+` and a program, for all units that may start it. Read-only. Prints lines of `unit-KIND`, a
 # name and a content, both in base64. Of a process's variables, it prints only etcd's.
-# shellcheck disable=SC2154,SC2094 # units.sh sets `facts` and `unit`; `say` writes no file
+# shellcheck disable=SC2094 # `say` writes no file
+: from callers shown
+: from fact.sh fact
+: from must.sh must
+: from units.sh "${facts-}" "${unit-}" "${units-}" config_files look_at process program unit_files variable_files
 
-say() { printf 'unit-%s %s %s\n' "$1" "$(printf '%s' "$2" | must base64 -w 0)" "$(must head -c 1048576 | must base64 -w 0)"; }
+say() {
+  line_kind=$1
+  line_name=$2
+  printf 'unit-%s %s %s\n' "$line_kind" "$(printf '%s' "$line_name" | must base64 -w 0)" \
+    "$(must head -c 1048576 | must base64 -w 0)"
+}
 files() {
+  kind_if_read=$1
+  kind_if_unread=$2
   while IFS= read -r file; do
-    if [ -f "$file" ] && [ -r "$file" ]; then shown "$1" < "$file" | say "$1" "$file"; else say "$2" "$file" < /dev/null; fi
+    if [ -f "$file" ] && [ -r "$file" ]; then
+      shown "$kind_if_read" < "$file" | say "$kind_if_read" "$file"
+    else
+      say "$kind_if_unread" "$file" < /dev/null
+    fi
   done
 }
 starting() {
+  started_program=$1
   for directory in "$units" /run/systemd/system /usr/local/lib/systemd/system /lib/systemd/system \
     /usr/lib/systemd/system; do
-    grep -lsE "^ *ExecStart *=.*$1|^[^#;]*bin/$1( |\$)" "$directory"/*.service "$directory"/*.service.d/*.conf "$directory"/*.wants/*@*.service
+    grep -lsE "^ *ExecStart *=.*$started_program|^[^#;]*bin/$started_program( |\$)" "$directory"/*.service \
+      "$directory"/*.service.d/*.conf "$directory"/*.wants/*@*.service
   done | must sed -e 's|\.d/[^/]*$||' -e 's|.*/||' | must grep -v '@\.service$' | must sort -u | head -n 8
 }
 read_unit() {

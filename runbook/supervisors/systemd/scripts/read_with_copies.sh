@@ -2,7 +2,8 @@
 #
 # Arguments: saved copies, units. Read-only. Prints each unit's name, then the text of its files and the saved copy:
 # ``=`` and the content in base64, or ``-`` if it is missing.
-# shellcheck disable=SC2154 # units.sh sets `unit`
+: from must.sh must
+: from units.sh "${unit-}" look_at settings
 
 saved=$1
 shift

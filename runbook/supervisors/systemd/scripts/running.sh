@@ -1,7 +1,8 @@
 # Checks that each of the given units has a process.
 #
 # Read-only. A unit has its process before it is active.
-# shellcheck disable=SC2154 # units.sh sets `unit`
+: from fact.sh fact
+: from units.sh "${unit-}" look_at
 
 for name in "$@"; do
   look_at "$name"

@@ -1,4 +1,8 @@
 # Prints the end of what a unit's running process has logged.
+: from fact.sh fact
+: from units.sh look_at
 
-look_at "$1"
-[ "$(fact MainPID)" = 0 ] || journalctl -q --no-pager -b -o cat -n "$2" "_SYSTEMD_UNIT=$1" "_PID=$(fact MainPID)"
+name=$1
+lines=$2
+look_at "$name"
+[ "$(fact MainPID)" = 0 ] || journalctl -q --no-pager -b -o cat -n "$lines" "_SYSTEMD_UNIT=$name" "_PID=$(fact MainPID)"

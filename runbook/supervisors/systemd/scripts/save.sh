@@ -1,7 +1,9 @@
 # Saves a durable copy of each unit's files in the run's directory.
 #
 # Arguments: saved copies, units.
-# shellcheck disable=SC2154 # units.sh sets `unit`
+: from commit_file.sh commit_file
+: from fact.sh fact
+: from units.sh "${unit-}" copy_files look_at settings
 
 saved=$1
 shift

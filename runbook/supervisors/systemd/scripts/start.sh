@@ -3,7 +3,8 @@
 # Arguments: saved copies, generation directory or "", a unit that must still be held or "", `lift` or "", units.
 # With the directory, this undoes ``stop.sh``: a unit that was down before stays down. No start waits, because etcd
 # reports to systemd only once it has a quorum. Without `lift`, a fence stays, and one that this run has lifted returns.
-# shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
+: from fact.sh fact
+: from units.sh "${fence-}" "${hold-}" "${unit-}" "${units-}" changed look_at put unchanged
 
 saved=$1 marks=$2 unless=$3 lift=$4
 shift 4

@@ -2,7 +2,9 @@
 #
 # Arguments: saved copies, generation directory, run, seconds until SIGKILL, time limit, units. ``UNIT.was`` in the
 # generation's directory has the state in which this generation first found the unit. ``end_units.sh`` follows.
-# shellcheck disable=SC2154,SC2034 # units.sh sets `unit` and `hold`; end_units.sh reads the times
+: from fact.sh fact
+: from units.sh "${hold-}" "${unit-}" "${units-}" changed look_at put unchanged
+: for end_units.sh "${grace-}" "${limit-}"
 
 saved=$1 marks=$2 run=$3 grace=$4 limit=$5
 shift 5

@@ -1,7 +1,8 @@
 # Checks that each of the given units is stopped, and that a drop-in keeps it from starting.
 #
 # Arguments: saved copies, units. Read-only.
-# shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
+: from fact.sh fact
+: from units.sh "${hold-}" "${unit-}" is_down look_at
 
 saved=$1
 shift

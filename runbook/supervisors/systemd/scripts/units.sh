@@ -9,7 +9,11 @@
 # themselves. ``.UNIT.held`` has the drop-in's text, from before the drop-in exists until systemd was told to start the
 # unit. ``.UNIT.made`` says that the drop-in's directory is the run's. A fence is a second such drop-in, and
 # ``.UNIT.fenced`` has its text once the run has lifted it.
-# shellcheck disable=SC2154,SC2034 # the scripts set `saved`, and read `hold`
+: from callers "${saved-}"
+: from commit_file.sh commit_file
+: from fact.sh fact
+: from must.sh must
+: for fact.sh "${facts-}"
 
 set -u
 units=$1
