@@ -1,15 +1,17 @@
 # Takes a snapshot with etcdctl, sends it to runbook, and leaves nothing on the host.
 #
 # Arguments: see Taking._words.
-# shellcheck disable=SC2034 # `over` is only waited for
 # shellcheck disable=SC2086 # each of these is a process ID or empty, or the words of a command
+: from prelude.sh frame
 
 dir=$1 name=$2 need=$3 limit=$4 beat=$5 stall=$6 utl=$7 bring=$8
 shift 8
 watched=0 watcher=
 refuse() {
-  printf '%s\n' "$2" >&2
-  frame "$1" 0
+  outcome=$1
+  reason=$2
+  printf '%s\n' "$reason" >&2
+  frame "$outcome" 0
   exit 0
 }
 busy() {
@@ -150,4 +152,4 @@ wait "$sending" || exit 1
 [ "$packer" = cat ] || printf .
 moved
 # The uploaded tools are still needed to count the objects. After that, runbook closes the connection.
-[ -z "$bring" ] || { watch_for true; read -r over; }
+[ -z "$bring" ] || { watch_for true; read -r _; }

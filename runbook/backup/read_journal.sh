@@ -4,5 +4,7 @@
 # copy arrives before its next command.
 
 set -eu
-cd -- "$1"
-[ ! -e "$2" ] || cat -- "$2"
+run_dir=$1
+journal=$2
+cd -- "$run_dir"
+[ ! -e "$journal" ] || cat -- "$journal"

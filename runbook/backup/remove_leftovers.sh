@@ -2,6 +2,9 @@
 #
 # Argument: directory for snapshots that are being taken.
 
-[ -d "$1" ] || exit 0
-( exec 9<"$1" && flock -n 9 && rm -rf "$1"/*.taking && rmdir "$1" && rmdir "${1%/*}" ) 2>/dev/null
+directory=$1
+[ -d "$directory" ] || exit 0
+(
+  exec 9<"$directory" && flock -n 9 && rm -rf "$directory"/*.taking && rmdir "$directory" && rmdir "${directory%/*}"
+) 2>/dev/null
 :

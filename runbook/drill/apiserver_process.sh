@@ -1,4 +1,5 @@
 # Prints the process ID of the running API server.
+: from must.sh must
 
 set -eu
 for id in $(must crictl ps -q --label io.kubernetes.pod.namespace=kube-system \

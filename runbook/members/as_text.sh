@@ -1,6 +1,7 @@
 # Defines `as_text`, which prints its input in base64.
 #
 # If the host can compress it first, `gzip:` stands before that.
+: from must.sh must
 
 as_text() {
   packer='cat'

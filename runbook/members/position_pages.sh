@@ -5,8 +5,9 @@
 # overwrites the older of the two meta pages, so that one shows whether there was one meanwhile.
 
 set -u
-stat -L -c %s -- "$1" || exit 1
-DATABASE=$1 awk '
+database=$1
+stat -L -c %s -- "$database" || exit 1
+DATABASE=$database awk '
 function fetch(at, count,    command, line, hex) {
   if (++loads > 200) exit 1
   command = sprintf("exec od -An -v -tx1 -j %.0f -N %d -- \"$DATABASE\"", at, count)

@@ -2,5 +2,6 @@
 #
 # Argument: directory of the store. Exit code 3: no such directory.
 
-cd -- "$1" 2>/dev/null || { echo "there is no directory $1" >&2; exit 3; }
+directory=$1
+cd -- "$directory" 2>/dev/null || { echo "there is no directory $directory" >&2; exit 3; }
 find . -maxdepth 1 -type f ! -name '.*.part' -printf '%s %T@ %f\n'

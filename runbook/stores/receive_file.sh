@@ -1,7 +1,7 @@
 # Writes the data that follows the script into a temporary file in a store's directory.
 #
 # Arguments: directory, file name. name_file.sh completes the file.
-# shellcheck disable=SC2154 # prelude.sh comes first and sets `nonce`
+: from prelude.sh "${nonce-}" frame
 
 dir=$1 name=$2
 cd -- "$dir" 2>/dev/null || { echo "there is no directory $dir" >&2; frame gone 0; exit 0; }

@@ -1,4 +1,6 @@
 # Durably removes a file from a store's directory.
 
-cd -- "$1" 2>/dev/null || exit 3
-rm -f -- "$2" && { sync -d . 2>/dev/null || sync; }
+directory=$1
+name=$2
+cd -- "$directory" 2>/dev/null || exit 3
+rm -f -- "$name" && { sync -d . 2>/dev/null || sync; }

@@ -3,8 +3,10 @@
 # Arguments: directory, random word. It writes random bytes, because a full disk with compression still has room for
 # zeros.
 
-cd -- "$1" 2>/dev/null || { echo "there is no directory $1" >&2; exit 3; }
-part=.trial.$2.part linked=.trial.$2.2.part
+directory=$1
+word=$2
+cd -- "$directory" 2>/dev/null || { echo "there is no directory $directory" >&2; exit 3; }
+part=.trial.$word.part linked=.trial.$word.2.part
 trap 'rm -f -- "$part" "$linked"' EXIT
 trap 'exit 1' HUP INT TERM PIPE
 head -c 1048576 /dev/urandom >"$part" && { sync -d "$part" 2>/dev/null || sync; } && ln -- "$part" "$linked"

@@ -4,9 +4,12 @@
 # which a failure is tried again, and kubectl. A line of the list has a wave, an object's word and its form. A wave that
 # ends with ? may leave objects behind. Further words in the line are objects without which this one is not created. The
 # waves `ready` and `bound` create nothing: they have pods or claims to wait for, each with further seconds.
+: from must.sh must no_answer
 
-cd "$1" || exit
-list=$2 patience=$3
+run_dir=$1
+list=$2
+patience=$3
+cd "$run_dir" || exit
 shift 3
 tab=$(printf '\t')
 printed='jsonpath={.apiVersion}/{.kind}/{.metadata.namespace}/{.metadata.name}{"\t"}{.metadata.uid}{"\n"}'
@@ -57,7 +60,8 @@ missing() {
 }
 # Prints this run's objects that still need the request with this tag.
 without() {
-  awk -F '\t' -v tag="$1" -v sent="done.$1" '
+  request=$1
+  awk -F '\t' -v tag="$request" -v sent="done.$request" '
     BEGIN { while ((getline <"created") > 0) uid[$1] = $2; while ((getline <sent) > 0) delete uid[$1] }
     $1 == tag && ($2 in uid) { print $2 "\t" uid[$2] }' needs
 }

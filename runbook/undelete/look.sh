@@ -9,7 +9,8 @@ shift 3
 tab=$(printf '\t')
 # Prints the index's items, field managers or scopes for this purpose.
 indexed() {
-  gzip -dc "$dir/objects.gz" 2>/dev/null | awk -F '\t' -v tag="$1" -v purpose=",$purpose," '
+  index_tag=$1
+  gzip -dc "$dir/objects.gz" 2>/dev/null | awk -F '\t' -v tag="$index_tag" -v purpose=",$purpose," '
     $0 == "end" { whole = 1; exit }
     $1 == tag && index("," $2 ",", purpose) { print (tag == "item" ? $1 FS $3 : tag == "fields" ? $1 FS $3 FS $4 : $3 FS $4 FS $5) }
     END { if (!whole) exit 9 }' && return

@@ -1,6 +1,7 @@
 # Prints the host's free space and inodes, and the files in etcd's directories.
 #
 # Arguments: etcd's directories, or "".
+: from say.sh say
 
 for dir in "$@"; do
   [ -n "$dir" ] || continue

@@ -1,10 +1,17 @@
 # Prints the API server's encryption providers and the names of their keys, and never a key.
 #
 # Arguments: directories of manifests, the run's copies of them or "".
-# shellcheck disable=SC2034,SC2154 # say.sh comes first and sets `cap`; the end of each script reads `worst`
+: from find_manifest.sh "${manifest_name-}" find_manifest
+: from in_yaml.sh in_yaml
+: from key_names.sh key_names
+: from must.sh must
+: from say.sh "${cap-}"
+: for diagnose/questions.py "${worst-}"
 
+manifests=$1
+copies=${2-}
 found=
-for dir in "$1" ${2:+"$2"}; do
+for dir in "$manifests" ${copies:+"$copies"}; do
   find_manifest "$dir" kube-apiserver.yaml ""
   file=$dir/$manifest_name
   [ -f "$file" ] || { printf '%s: the file does not exist\n' "$file"; continue; }

@@ -1,5 +1,6 @@
 # Prints the host's system, user, uptime and memory.
-# shellcheck disable=SC2034 # the end of each script reads `worst`
+: from say.sh say
+: for diagnose/questions.py "${worst-}"
 
 say uname -a
 say id

@@ -1,6 +1,6 @@
 # Prints the kubelet's log, from journald or from a file.
 # shellcheck disable=SC2043 # one file so far
-# shellcheck disable=SC2154 # say.sh comes first and sets `cap`
+: from say.sh "${cap-}" have say
 
 if have journalctl && [ -d /run/systemd/system ]; then
   say journalctl -u kubelet -n 20000 --no-pager -o short-iso

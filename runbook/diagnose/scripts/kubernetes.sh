@@ -1,6 +1,7 @@
 # Prints the API server's version and readiness, the nodes, and the pods in kube-system.
 #
 # Arguments: kubectl with its flags. kubectl would cache answers in root's home, even with --raw, so it gets none.
+: from say.sh say
 
 say "$@" --cache-dir /dev/null get --raw /version
 say "$@" --cache-dir /dev/null get --raw '/readyz?verbose'

@@ -2,8 +2,10 @@
 #
 # Arguments: container, seconds to list containers, bytes of each log but the newest, workspace, run or "" for all. The
 # newest container comes first, the logs that runs saved come last.
-# shellcheck disable=SC2034 # the end of each script reads `worst`
 # shellcheck disable=SC2086 # without a run, * matches all of them
+: from must.sh must
+: from say.sh by_age say
+: for diagnose/questions.py "${worst-}"
 
 name=$1 list=$2 earlier=$3 workspace=$4 run=$5
 lines=20000

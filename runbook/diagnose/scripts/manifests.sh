@@ -1,7 +1,8 @@
 # Prints the static pod manifests, and a run's copies of them.
 #
 # Arguments: directory of the kubelet's manifests, and that of a run's copies.
-# shellcheck disable=SC2034 # the end of each script reads `worst`
+: from say.sh say
+: for diagnose/questions.py "${worst-}"
 
 say ls -la -- "$@"
 for dir in "$@"; do

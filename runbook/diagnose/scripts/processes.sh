@@ -1,5 +1,6 @@
 # Prints the running processes of the control plane, the kubelet and the container runtime, with their flags.
-# shellcheck disable=SC2034 # the end of each script reads `worst`
+: from say.sh say
+: for diagnose/questions.py "${worst-}"
 
 say ps -ww -o pid,lstart,args -C etcd,kube-apiserver,kube-scheduler,kube-controller,kubelet,containerd,crio,dockerd
 worst=0

@@ -1,7 +1,9 @@
 # Prints the host's lock, and the commands of a run with their output, in order.
 #
 # Arguments: workspace, lock, run or "" for the two newest.
-# shellcheck disable=SC2034 # the end of each script reads `worst`
+: from must.sh must
+: from say.sh by_age keep say
+: for diagnose/questions.py "${worst-}"
 
 workspace=$1 lock=$2 run=$3
 say ls -la -- "$workspace"

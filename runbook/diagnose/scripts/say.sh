@@ -1,7 +1,8 @@
 # Defines `say COMMAND...`, which prints a command and the end of its output, within a time limit.
 #
 # Arguments: seconds for each command, bytes of each; the rest is for the script that follows.
-# shellcheck disable=SC2034 # the end of each script reads `worst`
+: from must.sh must no_answer
+: for diagnose/questions.py "${worst-}"
 
 limit=$1 cap=$2
 shift 2

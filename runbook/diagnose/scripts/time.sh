@@ -1,4 +1,5 @@
 # Prints the host's clock, and the state of its synchronization.
+: from say.sh have say
 
 say date -u '+%Y-%m-%d %H:%M:%S.%N UTC'
 for tool in timedatectl chronyc ntpq; do

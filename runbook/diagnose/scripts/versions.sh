@@ -1,6 +1,7 @@
 # Prints the version of each of the given programs.
 #
 # A missing program is not an error.
+: from say.sh have say
 
 for tool in "$@"; do
   have "$tool" || { printf '\n%s is not installed on this host\n' "$tool"; continue; }

@@ -1,11 +1,13 @@
 # Causes one fault on a host of a game day's lab, or starts its kubelet again.
+: from must.sh must
 
 set -eu
+action=$1
 manifests=/etc/kubernetes/manifests
 stop() {
   for container in $(must crictl ps -q --name "^$1\$"); do crictl stop --timeout 0 "$container" || :; done # it may have ended
 }
-case $1 in
+case $action in
   stop) systemctl stop kubelet; stop etcd ;;
   start) systemctl start kubelet ;;
   remove) rm -rf /var/lib/etcd/member ;;

@@ -1,7 +1,7 @@
 # Prints the bytes that identify the kind of a file, and whether its beginning is binary.
 #
 # The caller sets `f` to the file's path.
-# shellcheck disable=SC2154 # the caller sets `f`
+: from snapshot_checksums.sh "${f-}"
 
 bytes() { od -A n -v -t x1 "$@" 2> /dev/null | tr -d ' \n'; }
 echo "magic $(bytes -j 16 -N 4 -- "$f")"

@@ -1,5 +1,7 @@
 # Prints the size of a file, or nothing if it does not exist.
 
 set -u
-cd -- "$1" 2>/dev/null || exit 0
-[ ! -f "$2" ] || stat -c %s -- "$2"
+directory=$1
+file=$2
+cd -- "$directory" 2>/dev/null || exit 0
+[ ! -f "$file" ] || stat -c %s -- "$file"

@@ -1,5 +1,8 @@
 # Defines functions that guard a run: its flock, its epoch, the host's lock, and the files of each command.
-# shellcheck disable=SC2154 # remote_script sets `beat`, `tail` and `format`, the script after this one sets `f`
+: from callers "${f-}"
+: from commit_file.sh commit_file
+: from prelude.sh frame
+: from remote_script.py "${beat-}" "${format-}" "${tail-}"
 
 dir=$1 run=$2 epoch=$3 owner=$4 known=$5 public=$6 lock=$7 void=$8
 shift 8
@@ -8,15 +11,18 @@ answer() {
   exit 0
 }
 refuse() {
-  printf '%s\n' "$2" >&2
-  answer "$1"
+  refusal_code=$1
+  refusal_reason=$2
+  printf '%s\n' "$refusal_reason" >&2
+  answer "$refusal_code"
 }
 fsync() { sync -d "$@" 2>/dev/null || sync; }
 for tool in flock timeout setsid; do
   command -v "$tool" >/dev/null || refuse 127 "$tool is missing on this host (packages util-linux and coreutils)"
 done
 enter() {
-  cd "$dir" 2>/dev/null || refuse "$1" "the run's directory $dir does not exist on this host"
+  code_if_missing=$1
+  cd "$dir" 2>/dev/null || refuse "$code_if_missing" "the run's directory $dir does not exist on this host"
   same_format
   [ -d commands ] || mkdir commands 2>/dev/null || [ -d commands ] ||
     refuse 1 "cannot write to $dir on this host; nothing was started"

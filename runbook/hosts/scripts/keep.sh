@@ -1,7 +1,9 @@
 # Writes the host's copies of the journal and the plan, unless a newer runbook process controls the run.
 #
 # This works also while a command runs, because the copies have a separate flock.
-# shellcheck disable=SC2154 # remote_script sets `wait`, guard.sh sets `dir`
+: from commit_file.sh commit_file
+: from guard.sh "${dir-}" answer claim enter fsync refuse
+: from remote_script.py "${wait-}"
 
 enter 95
 (: >>copies.lock) 2>/dev/null || refuse 1 "cannot write to $dir on this host"

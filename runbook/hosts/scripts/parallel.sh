@@ -3,6 +3,7 @@
 # Descriptor 5 is the script's output. A stage keeps its output in memory, because a question may write no file, and
 # prints it when the stage before has sent a line. A stage that dies sends none, so no answer takes the place of
 # another.
+: from prelude.sh frame
 
 exec 5>&1
 parallel() {

@@ -1,6 +1,7 @@
 # Defines `frame`, and sets PATH, the locale and the umask for every script that runbook sends.
 #
 # Only runtime.sh comes before it.
+: from runtime.sh "${news-}"
 
 # Only absolute directories of the login's PATH count.
 absolute=
@@ -18,8 +19,10 @@ umask 077
 nonce=$1
 shift
 frame() {
-  printf '\n%s %s %s\n' "$nonce" "$1" "$2"
-  printf '\n%s %s %s\n' "$nonce" "$1" "$2" >&2
+  frame_name=$1
+  frame_value=$2
+  printf '\n%s %s %s\n' "$nonce" "$frame_name" "$frame_value"
+  printf '\n%s %s %s\n' "$nonce" "$frame_name" "$frame_value" >&2
 }
 # sudo hands its own streams to the command, unless it records them: then it puts pipes in between.
 streams=0

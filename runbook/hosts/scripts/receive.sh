@@ -4,7 +4,9 @@
 # shellcheck disable=SC2015 # without a complete record, there must be none
 # shellcheck disable=SC2016 # `feed` is a script for another shell
 # shellcheck disable=SC2094 # `feed` only looks at the size of the part
-# shellcheck disable=SC2154 # remote_script sets `wait`, `counted`, `continues` and `unpackers`, prelude.sh sets `nonce`
+: from guard.sh "${dir-}" answer await_flock busy claim enter fsync intend owned record report
+: from prelude.sh "${nonce-}" frame
+: from remote_script.py "${continues-}" "${counted-}" "${unpackers-}" "${wait-}"
 
 key=$1 intent=$2 dest=$3 size=$4 sha=$5 mode=$6 from=$7 limit=$8 stall=$9
 shift 9
@@ -23,8 +25,10 @@ prove() {
     printf '%s %s %s\n' "$sha" "$boot" "$is" >"$dest.proven" || rm -f "$dest.proven"
 }
 finish() {
-  printf '%s\n' "$2" >"$f.err"
-  record "$1"
+  exit_code=$1
+  message=$2
+  printf '%s\n' "$message" >"$f.err"
+  record "$exit_code"
   report
 }
 # Passes standard input on for the part. A sender that is cut off leaves this side waiting for hours, so a watcher in
@@ -104,8 +108,9 @@ sum=$(digest <"$part")
 sum=${sum%% *}
 wait "$!" || fed=1
 failed() {
+  failure=$1
   rm -f "$part"
-  finish 1 "$1"
+  finish 1 "$failure"
 }
 if [ "$fed" = 0 ] && [ "$sum" = "$sha" ] && [ "$got" = "$size" ]; then
   { chmod "$mode" "$part" && mv -f -T "$part" "$dest"; } || failed "cannot rename $part to $dest"

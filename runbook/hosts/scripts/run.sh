@@ -1,5 +1,6 @@
 # Starts a command detached from the connection, or finds it again, and waits for its end.
-# shellcheck disable=SC2154 # remote_script sets `wait`
+: from guard.sh answer await_flock busy claim enter intend owned report tails
+: from remote_script.py "${wait-}"
 
 key=$1 intent=$2 runner=$3 limit=$4 kill=$5
 shift 5

@@ -6,7 +6,9 @@
 #
 # A flag overrides the drop-ins of --config-dir, which override --config. kubeadm copies instance-config.yaml into that file.
 # systemd reads a unit's drop-ins in the order of their names, and of equal names only that in the first directory.
-# shellcheck disable=SC3012,SC2162,SC2086,SC2016,SC2034 # `read` joins continued lines; words are split on purpose
+# shellcheck disable=SC3012,SC2162,SC2086,SC2016 # `read` joins continued lines; words are split on purpose
+: from setting.sh setting
+: for prelude.sh "${news-}"
 
 assign() {
   for word; do

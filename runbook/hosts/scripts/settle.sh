@@ -1,7 +1,8 @@
 # Lists the commands that were started here, once no other runbook process can start one.
 #
 # Prevented starts are left out.
-# shellcheck disable=SC2154 # remote_script sets `wait`
+: from guard.sh answer await_flock busy claim enter
+: from remote_script.py "${wait-}"
 
 enter 95
 await_flock "$wait" || busy

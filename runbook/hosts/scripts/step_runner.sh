@@ -8,11 +8,12 @@ shift 6
 # Appends the input to a file until that has enough. dd writes each read at once, and reads nothing ahead.
 # That of uutils must not get the file itself: it would truncate it, or with conv=notrunc hold short reads back.
 fill() {
+  filled=$1
   size=0
   while [ "$size" -lt "$keep" ]; do
     before=$size
-    dd bs=16384 count=16 | cat >>"$1" || return
-    size=$(wc -c <"$1") && [ "$size" -gt "$before" ] || return
+    dd bs=16384 count=16 | cat >>"$filled" || return
+    size=$(wc -c <"$filled") && [ "$size" -gt "$before" ] || return
   done
 }
 # Reads to the end even if the disk is full, so that the command never fails for its output.

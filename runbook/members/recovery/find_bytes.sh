@@ -4,7 +4,9 @@
 # bytes. With `offset`, print where they first are.
 
 set -u
-wanted=$1 bytes=$(printf '%b' "$2")
+wanted=$1
+escaped_bytes=$2
+bytes=$(printf '%b' "$escaped_bytes")
 shift 2
 [ "$wanted" = offset ] || exec grep -q -F -e "$bytes" -- "$@"
 grep -a -b -o -m 1 -F -e "$bytes" -- "$1" | head -n 1 | cut -d : -f 1

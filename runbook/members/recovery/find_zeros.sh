@@ -2,7 +2,9 @@
 #
 # Arguments: a file, and a length.
 
+file=$1
+length=$2
 sector=$(printf '%0512d' 0)
-found=$({ head -c "$2" -- "$1" || head -c 512 /dev/zero; } | { tr '0\000' '.0' || echo "$sector"; } |
+found=$({ head -c "$length" -- "$file" || head -c 512 /dev/zero; } | { tr '0\000' '.0' || echo "$sector"; } |
   grep -a -c -F -e "$sector")
 [ "$found" != 0 ] || echo none

@@ -2,9 +2,11 @@
 #
 # Argument: run directory. Read-only. Prints the format, the epoch, the engines that claimed the host, the copies with
 # their sizes, and the intents of commands. Void intents are left out: their commands never started.
+: from must.sh must
 
 set -u
-cd -- "$1" 2>/dev/null || { echo gone; exit 0; }
+run_dir=$1
+cd -- "$run_dir" 2>/dev/null || { echo gone; exit 0; }
 [ ! -f format ] || { printf 'format '; must head -c 200 format | must head -n 1; echo; }
 [ ! -f epoch ] || { printf 'epoch '; must head -c 200 epoch | must head -n 1; echo; }
 [ ! -f claims ] || { must head -c 65536 claims | must sed 's/^/claim /'; echo; }

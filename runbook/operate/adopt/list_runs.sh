@@ -1,9 +1,11 @@
 # Prints the host's lock and the directories of its runs.
 #
 # Arguments: lock, workspaces. Read-only. Both are in base64, so that no name breaks the format.
+: from must.sh must
 
 set -u
-if [ -e "$1" ]; then printf 'lock '; must head -c 4096 -- "$1" | must base64 | must tr -d '\n'; echo; fi
+lock=$1
+if [ -e "$lock" ]; then printf 'lock '; must head -c 4096 -- "$lock" | must base64 | must tr -d '\n'; echo; fi
 shift
 for dir in "$@"; do
   for run in "$dir"/*/; do

@@ -4,8 +4,10 @@
 # disk also has the copy that the secret protects, so the secret is a random one in memory.
 
 set -u
-file=$2
-if [ "$1" = local ]; then
+where=$1
+etcd_key=$2
+file=$etcd_key
+if [ "$where" = local ]; then
   file=/run/runbook-copies.key
   [ "$(stat -f -c %T /run)" = tmpfs ] || exit 1
   umask 077

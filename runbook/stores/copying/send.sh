@@ -6,12 +6,12 @@
 #   range PATH FIRST END    any bytes of a file, in one piece
 #   snapshot HOST:PORT CA CERTIFICATE KEY
 #   a task of on_host.py
-# shellcheck disable=SC2034 # `go` is only waited for
+: from prelude.sh frame
 
 program=$1 order=$2 known=$3 task=$4
 shift 4
 frame ready 0
-read -r go || exit 0
+read -r _ || exit 0
 exec < /dev/null
 
 packer=
@@ -31,19 +31,25 @@ in_python() {
 }
 
 range() {
-  tail -c "+$(($2 + 1))" -- "$1" | head -c "$(($3 - $2))"
+  range_file=$1
+  range_first=$2
+  range_end=$3
+  tail -c "+$((range_first + 1))" -- "$range_file" | head -c "$((range_end - range_first))"
 }
 
 unknown_blocks() {
-  at=$2
-  while [ "$at" -lt "$3" ]; do
-    end=$((at + 1048576 < $3 ? at + 1048576 : $3))
-    sum=$(range "$1" "$at" "$end" | sha256sum | cut -c 1-32)
+  block_file=$1
+  first_byte=$2
+  end_byte=$3
+  at=$first_byte
+  while [ "$at" -lt "$end_byte" ]; do
+    end=$((at + 1048576 < end_byte ? at + 1048576 : end_byte))
+    sum=$(range "$block_file" "$at" "$end" | sha256sum | cut -c 1-32)
     case $known in
       *"${sum:-none}"*) printf '=%s' "$sum" ;;
       *)
-        [ "$(range "$1" "$at" "$end" | wc -c)" -eq "$((end - at))" ] || break
-        range "$1" "$at" "$end" | $packer ;;
+        [ "$(range "$block_file" "$at" "$end" | wc -c)" -eq "$((end - at))" ] || break
+        range "$block_file" "$at" "$end" | $packer ;;
     esac
     at=$end
   done
@@ -61,8 +67,13 @@ decode() {
 
 # Unlike etcdctl, etcd's JSON gateway needs no file on the host.
 snapshot() {
-  printf 'POST /v3/maintenance/snapshot HTTP/1.0\r\nHost: %s\r\nContent-Length: 2\r\n\r\n{}' "$1" |
-    openssl s_client -quiet -verify_return_error -connect "$1" -CAfile "$2" -cert "$3" -key "$4" 2> /dev/null
+  address=$1
+  ca=$2
+  certificate=$3
+  key=$4
+  printf 'POST /v3/maintenance/snapshot HTTP/1.0\r\nHost: %s\r\nContent-Length: 2\r\n\r\n{}' "$address" |
+    openssl s_client -quiet -verify_return_error -connect "$address" -CAfile "$ca" -cert "$certificate" \
+      -key "$key" 2> /dev/null
 }
 
 blobs() {
