@@ -19,7 +19,19 @@ spec:
       oldServers: ["10.0.1.10:6443", "10.0.1.11:6443", "10.0.1.12:6443"]    # none of them may answer
       removeNodes: [cp1, cp2, cp3]      # deleted from the restored cluster
       taint: true                       # keep ordinary pods off the new Nodes
-      newManifests: []                  # those that the backup lacks, so that kubeadm writes them
+      newManifests: [kube-apiserver]    # those that the backup lacks, so that kubeadm writes them; none for a bundle
+      fromMirrorPods:                   # only with newManifests: what the snapshot's mirror pods add, as `init` lists it
+        - manifest: /etc/kubernetes/manifests/kube-apiserver.yaml
+          checksum: "0000000000000000000000000000000000000000000000000000000000000000"
+          images: []
+          flags: ["--audit-log-path"]
+          removedFlags: []
+          env: [HTTPS_PROXY]
+          hostPaths: [/var/log/audit]
+          emptyDirs: []
+          hostAliases: []
+          probes: []
+      quotaBackendBytes: 0              # etcd's quota on the new machines; 0 keeps the quota of the manifest
       files:                            # all of the bundle's files, except kubeadm's four manifests
         - /etc/kubernetes/pki/ca.crt
         - /etc/kubernetes/pki/ca.key

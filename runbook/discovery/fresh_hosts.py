@@ -34,7 +34,7 @@ from runbook.sources.download import UNAVAILABLE, backup_of, locate
 from runbook.sources.opening.flaws import Use
 from runbook.sources.opening.opener import Download, open_snapshot
 from runbook.stores.sealing import Locked
-from runbook.supervisors.kubeadm import control_plane, needs, new_manifests
+from runbook.supervisors.kubeadm import carry_over, control_plane, needs, new_manifests
 from runbook.supervisors.kubeadm.archived_bundle import NoKeys
 from runbook.supervisors.kubeadm.control_plane import ControlPlane
 from runbook.supervisors.kubeadm.lost_host import BY_HAND
@@ -182,13 +182,12 @@ def make_draft(backup: LostCluster, hosts: Sequence[HostFacts], source: Snapshot
         old_servers=tuple(ApiServer(address, plane.api_address.secure_port).socket for address in lost),
         taint=not old_nodes or any(node.tainted for node in old_nodes),
         new_manifests=plane.bundle.new_manifests,
+        from_mirror_pods=plane.bundle.mirrored if plane.bundle.lost_host else None,
     )
     if plane.bundle.new_manifests:
-        draft.warn("new manifests", new_manifests.describe(plane.bundle.new_manifests))
-    if lost_settings := "; ".join(new_manifests.find_lost_settings(plane.bundle)):
-        draft.warn("new manifests", f"the old control plane had more than the new manifests: {lost_settings}")
+        _warn_of_new_manifests(draft, draft.fresh_hosts, plane.bundle)
     new_addresses = {host_of(node.peer_urls[0]) for node in draft.nodes}
-    if stale := plane.files_naming(sorted({*lost} - new_addresses)):
+    if stale := _find_stale_files(plane, {*lost} - new_addresses):
         draft.warn(
             "files", f"{listed(stale)}: the address of a lost machine stays in there; correct it on the new ones"
         )
@@ -202,6 +201,29 @@ def make_draft(backup: LostCluster, hosts: Sequence[HostFacts], source: Snapshot
     if secret := settings.oldest_secret(backup.secrets):
         draft.secrets = [secret]
     return draft
+
+
+def _warn_of_new_manifests(draft: Draft, fresh_hosts: FreshHosts, bundle: Bundle) -> None:
+    draft.warn("new manifests", new_manifests.describe(fresh_hosts))
+    if bundle.mirrored:
+        draft.warn(
+            "mirror pods",
+            f"review fromMirrorPods ({listed(entry.name for entry in bundle.mirrored)}), and remove what you do not "
+            "recognise: these pods run as root, and anybody who could create pods in kube-system could forge one",
+        )
+    if left_out := "; ".join(carry_over.describe_left_out(bundle)):
+        draft.warn("mirror pods", f"the new machines do not get {left_out}; {carry_over.SUPPLY_BY_HAND}")
+
+
+def _find_stale_files(plane: ControlPlane, lost_addresses: set[str]) -> list[str]:
+    """In a manifest from a mirror pod, each new machine gets its own address in place of that host's address."""
+    mirrored = {entry.manifest for entry in plane.bundle.mirrored}
+    naming_other_hosts = plane.files_naming(sorted(lost_addresses - {plane.address}))
+    return [
+        path
+        for path in plane.files_naming(sorted(lost_addresses))
+        if path not in mirrored or path in naming_other_hosts
+    ]
 
 
 def _require_fresh_hosts(old_address: str, hosts: Sequence[HostFacts], typed_command: str) -> None:

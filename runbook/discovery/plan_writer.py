@@ -105,6 +105,11 @@ def render_hosts(draft: Draft, surveyed: Sequence[HostFacts]) -> dict[str, Any]:
 
 def _render_fresh_hosts(draft: Draft, fresh_hosts: FreshHosts) -> dict[str, Any]:
     new_manifests = Commented(list(fresh_hosts.new_manifests), draft.notes("new manifests"))
+    entries = [
+        {key: value for key, value in values_by_key(entry).items() if value}
+        for entry in fresh_hosts.from_mirror_pods or ()
+    ]
+    mirrored = Commented(entries, draft.notes("mirror pods"))
     return {
         "endpoint": Commented(fresh_hosts.endpoint, draft.notes("endpoint")),
         "oldEndpoint": fresh_hosts.old_endpoint,
@@ -114,6 +119,7 @@ def _render_fresh_hosts(draft: Draft, fresh_hosts: FreshHosts) -> dict[str, Any]
         ),
         "taint": Commented(fresh_hosts.taint, behind="as the old control planes had it"),
         **({"newManifests": new_manifests} if fresh_hosts.new_manifests else {}),
+        **({"fromMirrorPods": mirrored} if fresh_hosts.from_mirror_pods is not None else {}),
         "files": Commented(list(fresh_hosts.files), draft.notes("files"), behind="from the bundle"),
     }
 

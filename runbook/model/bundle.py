@@ -5,6 +5,8 @@ from __future__ import annotations
 import posixpath
 from dataclasses import dataclass, field
 
+from runbook.model.mirrored_pod import MirroredPod
+
 FILE_MODES = (0o600, 0o644, 0o700, 0o755)
 
 
@@ -24,13 +26,18 @@ class File:
 
 @dataclass(frozen=True)
 class LostHost:
-    """A control plane as a snapshot shows it. ``pods`` has the name and the JSON of each static pod's mirror."""
+    """A control plane as a snapshot shows it."""
 
     name: str
     address: str
     port: int
     """Of its API server."""
-    pods: tuple[tuple[str, str], ...] = field(default=(), repr=False)
+    api_server: str = field(default="", repr=False)
+    """The JSON of the API server's mirror pod, whoever owns it; "" if there is none."""
+    manifests: tuple[tuple[str, str], ...] = field(default=(), repr=False)
+    """The name and the JSON of each manifest, as far as the mirror pods that the host's Node owns show them."""
+    passed_over: tuple[tuple[str, str], ...] = ()
+    """The name of a static pod, and a description of something about it that ``manifests`` does not have."""
 
 
 @dataclass(frozen=True)
@@ -58,6 +65,8 @@ class Bundle:
     """Set if the backup lacks manifests: kubeadm writes them for this host."""
     new_manifests: tuple[str, ...] = ()
     """The names of those that it has written."""
+    mirrored: tuple[MirroredPod, ...] = ()
+    """What the manifests have got from the lost host's mirror pods."""
 
     @property
     def pki(self) -> str:

@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 
 from runbook.base.ip_versions import with_port
 from runbook.model.bundle import Bundle
+from runbook.model.mirrored_pod import MirroredPod
 from runbook.model.network_address import host_and_port, normalize_host
 from runbook.model.own_step import OwnStep
 from runbook.model.plan_keys import derived_from, key
@@ -393,6 +394,10 @@ class FreshHosts:
     taint: bool = True
     new_manifests: tuple[str, ...] = ()
     """The pods whose manifests the backup lacks, so that kubeadm writes them."""
+    from_mirror_pods: tuple[MirroredPod, ...] | None = None
+    """What the new machines get from the snapshot's mirror pods. None in a plan of 0.8.0 or earlier."""
+    quota_backend_bytes: int = 0
+    """The quota of etcd on the new machines; 0 leaves it as the manifest has it."""
 
     @property
     def changes_endpoint(self) -> bool:

@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from runbook.base.plain_data import Form, Forms, to_plain
 from runbook.model import plan as model
+from runbook.model.mirrored_pod import MirroredPod
 from runbook.model.own_step import OwnStep
 from runbook.model.repairs import repairs_for_journal
 from runbook.model.webhook import SecretFrom, Webhook
@@ -62,7 +63,11 @@ FORMS: Forms = {
     ),
     model.NewerCopy: Form("source revision last_write", when_set="other_cluster"),
     model.Cluster: Form("token bump_revision mark_compacted", left_out="bump_may_grow"),
-    model.FreshHosts: Form("endpoint old_endpoint files remove_nodes old_servers taint", when_set="new_manifests"),
+    model.FreshHosts: Form(
+        "endpoint old_endpoint files remove_nodes old_servers taint",
+        when_set="new_manifests from_mirror_pods quota_backend_bytes",
+    ),
+    MirroredPod: Form("manifest checksum images flags removed_flags env host_paths empty_dirs host_aliases probes"),
     model.Move: Form("node old_address"),
 }
 # The releases have digested these keys although they were empty.

@@ -12,6 +12,7 @@ from urllib.parse import unquote
 from runbook.model import repairs
 from runbook.model.durations import parse_duration
 from runbook.model.host_paths import separate_wal_dir
+from runbook.model.mirrored_pod import MirroredPod
 from runbook.model.network_address import parse_ip_address
 from runbook.model.object_name import rbac_path, secret_path
 from runbook.model.own_step import OwnStep
@@ -94,12 +95,24 @@ def _build_repair_plan(cluster_plan: Plan, spec: Values, base: Path) -> RepairPl
     return replace(plan, triage_plan=triage.get("plan", ""), triage_snapshot=triage.get("snapshot", ""), repair=entries)
 
 
+def _with_tuples(values: Values) -> Values:
+    return {key: tuple(value) if isinstance(value, list) else value for key, value in values.items()}
+
+
+def _build_fresh_hosts(values: Values) -> FreshHosts:
+    fields = values_by_field(FreshHosts, _with_tuples(values))
+    if entries := fields.get("from_mirror_pods"):
+        fields["from_mirror_pods"] = tuple(
+            MirroredPod(**values_by_field(MirroredPod, _with_tuples(entry))) for entry in entries
+        )
+    return FreshHosts(**fields)
+
+
 def _build_restore_plan(cluster_plan: Plan, spec: Values, base: Path) -> RestorePlan:
     cluster_fields = values_by_field(Cluster, spec.get("cluster", {}))
     restore_fields = values_by_field(RestorePlan, spec.get("restore", {}))
     if fresh_values := restore_fields.pop("fresh_hosts", None):
-        lists: Values = {key: tuple(value) for key, value in fresh_values.items() if isinstance(value, list)}
-        restore_fields["fresh_hosts"] = FreshHosts(**values_by_field(FreshHosts, fresh_values | lists))
+        restore_fields["fresh_hosts"] = _build_fresh_hosts(fresh_values)
     moves = restore_fields.pop("readdress", ())
     snapshot_values = dict(spec["snapshot"])
     newer_copies = snapshot_values.pop("newerCopies", ())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 import shlex
 from pathlib import Path
 
@@ -157,3 +158,45 @@ def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(responder: Keepe
     assert responder.status()["next"][0] == SUSPEND
     responder.lab.exec("m1", ["sh", "-c", 'k=$(command -v kubectl); mv "$k.real" "$k"'], check=True)
     responder.runbook("resume")
+
+
+def test_data_above_the_quota_is_refused_and_the_halt_of_an_ignored_check_names_nospace(responder: Keeper) -> None:
+    on(responder, "kubeadm reset --force")
+    plan = init(responder)["plan"]
+    plan["spec"]["restore"]["freshHosts"]["quotaBackendBytes"] = 10000
+    responder.plan.write_text(yaml.safe_dump(plan))
+    empty = on(responder, FILES)
+    responder.runbook("run", responder.plan, "--yes", code=3)
+    assert "quotaBackendBytes" in responder.blocker("Quota", "reject every write")["do"]
+    assert on(responder, FILES) == empty
+
+    said = responder.runbook("run", responder.plan, "--yes", "--ignore-check", "quota", code=4).stderr
+    print(said)
+    (disarm, accept), *_ = re.findall(
+        r"NOSPACE.*?machine: (.*? alarm disarm) .*?((?: ?--accept-manifest m\d)+)", " ".join(said.split())
+    )
+    raise_quota = "sed 's/quota-backend-bytes=10000/quota-backend-bytes=100000000/' etcd.yaml > .new; mv .new etcd.yaml"
+    on(responder, f"cd {MANIFESTS}; {raise_quota}")
+    on(responder, "until pgrep -f 'quota-backend-bytes=10000000[0]'; do sleep 0.5; done")
+    responder.lab.exec("m1", ["sh", "-c", disarm], check=True)
+    responder.runbook("resume", *accept.split())
+    responder.put("/probe", "written")
+    assert responder.get("m2", "/probe").strip().endswith("written")
+
+
+def test_a_resolv_conf_that_the_machines_lack_is_refused_until_they_have_their_own(responder: Keeper) -> None:
+    missing = "/run/systemd/resolve/resolv.conf"
+    configuration = f"apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nresolvConf: {missing}\n"
+    metadata = {"name": "kubelet-config", "namespace": "kube-system"}
+    config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"kubelet": configuration}}
+    responder.put("/registry/configmaps/kube-system/kubelet-config", json.dumps(config_map))
+    responder.save()
+    on(responder, "kubeadm reset --force")
+    init(responder)
+    responder.runbook("run", responder.plan, "--yes", code=3)
+    assert responder.blocker("MachinePrograms", missing)["ignorable"]
+    on(
+        responder,
+        "echo KUBELET_EXTRA_ARGS=--resolv-conf=/etc/resolv.conf > /etc/default/kubelet",
+    )
+    responder.runbook("preview", "--check", responder.plan)

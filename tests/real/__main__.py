@@ -27,7 +27,7 @@ FILES = (
     "upgrades.py",
     "histories.py",
     "salvage.py",
-    *("layouts.py", "units.py", "fresh_hosts.py"),
+    *("layouts.py", "units.py", "fresh_hosts.py", "hand_edits.py"),
     "addresses.py",
     "outages/scenarios.py",
     "large.py",

@@ -140,7 +140,7 @@ def test_snapshot_and_pki(responder: RealResponder) -> None:
     (advice,) = [line for line in verdict.splitlines() if line.lstrip().startswith("runbook init --fresh-hosts")]
     new.paste(f"cd {responder.home} && {advice}")
     preview = " ".join(new.runbook("preview", "--check", responder.home / "new-machines.yaml", code=3).stdout.split())
-    for words in (encryption.FILE, "edits by hand are lost", "the static pod kube-vip"):
+    for words in (encryption.FILE, "the static pod kube-vip is added", customs.SETTINGS):
         assert words in preview
     assert [sh(whole, host, FILES) for host in new.lab.nodes] == empty
 
@@ -156,6 +156,7 @@ def test_snapshot_and_pki(responder: RealResponder) -> None:
         assert whose(whole, host, token) == "system:serviceaccount:default:default"
         secret = Api(whole, host).get("/api/v1/namespaces/default/secrets/known")
         assert base64.b64decode(secret["data"]["value"]) == b"value"
+        assert customs.fifth_pod(whole, host)
     assert (sh(whole, worker, STAYS), ready_condition(new.api, worker)) == (container, ready_since)
     new.runbook("finish", "--yes")
     assert json.loads(new.runbook("triage", *new.hosts(), "--output=json").stdout)["recommended"] == "nothing"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 
+import yaml
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from runbook.lab.layout import Host
@@ -42,3 +43,13 @@ DATA = snapshot(keyspace([(7, b"/registry" + fit.PUBLISHED_CAS_KEY.encode(), PUB
 def bundle(changed: dict[str, bytes] | None = None) -> Bundle:
     files = tuple(File(f"{TOP}/{name}", data) for name, data in (OURS | (changed or {})).items())
     return Bundle("m1", f"{TOP}/manifests", files, CLUSTER)
+
+
+def mounting(name: str, path: str, kind: str) -> dict[str, bytes]:
+    """Return the manifest of this pod with one more volume, as a file of a bundle."""
+    file = f"manifests/{name}.yaml"
+    unknown_pod = {"kind": "Pod", "metadata": {"name": name}, "spec": {"containers": [{"name": name, "image": name}]}}
+    pod = yaml.safe_load(OURS[file]) if file in OURS else unknown_pod
+    pod["spec"].setdefault("volumes", []).append({"name": "added", "hostPath": {"path": path, "type": kind}})
+    pod["spec"]["containers"][0].setdefault("volumeMounts", []).append({"name": "added", "mountPath": path})
+    return {file: json.dumps(pod).encode()}

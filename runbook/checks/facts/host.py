@@ -155,6 +155,6 @@ def bundled_control_plane(plan: Plan) -> ControlPlane | None:
     """Return what the bundle says; None if it was not fetched or is unusable, which other findings report."""
     bundle = plan.as_restore.snapshot.bundle
     try:
-        return control_plane.parse_control_plane(bundle) if bundle else None
+        return control_plane.parse_as_planned(bundle, plan.fresh_hosts) if bundle else None
     except ParseError:
         return None

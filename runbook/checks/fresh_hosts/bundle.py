@@ -16,13 +16,14 @@ from runbook.checks.surveyed import (
 )
 from runbook.members.nodes import read_nodes
 from runbook.model import check_ids
+from runbook.model.bundle import Bundle
 from runbook.model.check import Answers
 from runbook.model.finding import ADVICE_FOR_LATER, Finding
 from runbook.model.network_address import parse_ip_address
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.supervisors import flag_table
-from runbook.supervisors.kubeadm import fit, kubelet, new_manifests
+from runbook.supervisors.kubeadm import carry_over, fit, kubelet, new_machine, new_manifests
 from runbook.supervisors.kubeadm.control_plane import ControlPlane, address_of
 
 NO_BUNDLE = UnreadSnapshot(Obstacle.NOT_WHOLE, "the bundle was not fetched")
@@ -75,15 +76,22 @@ class BundleFits(LookingCheck[BundleComparison | UnreadSnapshot], id=check_ids.B
         if plane and (withheld := "; ".join(kubelet.settings_not_passed_on(plane.bundle, plane.address))):
             do = f"give each new machine its own version of what it needs of these: {withheld}"
             yield self.warns("", f"the new machines do not get {withheld}", do, ADVICE_FOR_LATER)
-        if plane and (lost := "; ".join(new_manifests.find_lost_settings(plane.bundle))):
-            do = f"add to the new machines' manifests what the cluster needs of these: {lost}"
-            yield self.warns("", f"the old control plane had more than the new manifests: {lost}", do, ADVICE_FOR_LATER)
+        if plane and source.bundle and source.bundle.lost_host:
+            yield from self._judge_mirror_pods(plan, source.bundle)
         if plane and (doubts := list(flag_table.describe_doubts(plane.member.command_line, plane.member.version))):
             saw = f"etcd may not start with the manifest in {name}: {printable('; '.join(doubts))}"
             yield self.warns("", saw, "use another snapshot, unless you know that its etcd takes these flags")
         if comparison.nodes and (oddities := list(_find_odd_removals(plan, comparison.nodes))):
             do = "correct spec.restore.freshHosts.removeNodes, unless you mean that"
             yield self.warns("", "; ".join(oddities), do)
+
+    def _judge_mirror_pods(self, plan: Plan, bundle: Bundle) -> Iterator[Finding]:
+        left_out = "; ".join(carry_over.describe_left_out(bundle))
+        if plan.required_fresh_hosts.from_mirror_pods is None:
+            saw = new_manifests.WITHOUT_LIST + (f"; the new machines do not get {left_out}" if left_out else "")
+            yield self.warns("", saw, f"to keep what the snapshot's mirror pods record, {WRITE_PLAN_AGAIN}")
+        elif left_out:
+            yield self.warns("", f"the new machines do not get {left_out}", carry_over.SUPPLY_BY_HAND)
 
     def _judge_fit(self, plan: Plan, name: str, verdict: fit.BundleFit, plane: ControlPlane | None) -> Finding:
         if verdict.faults or not plane:
@@ -122,6 +130,8 @@ def _find_differences(plan: Plan, plane: ControlPlane) -> Iterator[str]:
         yield f"the plan does not list {listed(unlisted)}"
     if lacking := sorted({*fresh_hosts.files} - {*plane.files}):
         yield f"the bundle does not have {listed(lacking)}"
+    elif unknown_pods := [name for name in new_machine.other_pods(plan) if name not in plane.pods]:
+        yield f"the backup has its own manifests, so fromMirrorPods cannot add {listed(unknown_pods)}"
     if set(fresh_hosts.new_manifests) != set(plane.bundle.new_manifests):
         yield f"newManifests must be [{', '.join(plane.bundle.new_manifests)}]"
     if fresh_hosts.old_endpoint != plane.endpoint:

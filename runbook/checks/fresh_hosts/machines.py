@@ -18,16 +18,22 @@ from runbook.hosts.commands import is_node, read_only_command, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered, plan_hosts
 from runbook.model.finding import ADVICE_FOR_LATER, Finding, Rank
 from runbook.model.plan import Node, Plan
+from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.supervisors.kubeadm import new_machine
+from runbook.supervisors.kubeadm import kubelet, mounted_paths, new_machine
 from runbook.supervisors.kubeadm.control_plane import ControlPlane
+from runbook.supervisors.kubeadm.mounted_paths import MountedPath, PathKind
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 ABSENT_PATHS_SCRIPT = shell("absent_paths", "fresh.ABSENT")
+_PROVIDE_RESOLV_CONF = (
+    "create the file, for example by starting systemd-resolved; or add --resolv-conf=/etc/resolv.conf to "
+    "KUBELET_EXTRA_ARGS in /etc/default/kubelet (on Red Hat's systems, /etc/sysconfig/kubelet)"
+)
 
 
 class NewMachines(Check, id="NewMachines"):
-    """Each host is empty, and has the volumes that the manifests expect."""
+    """Each host is empty, and has the files that the manifests mount."""
 
     advice = "Use a new machine, or empty this one with `kubeadm reset`."
     if_ignored = "the pod that needs the path does not start, and the run halts"
@@ -37,8 +43,7 @@ class NewMachines(Check, id="NewMachines"):
         """Files of a cluster, pods, open ports, and missing volumes."""
         if not is_node(target):
             return ()
-        plane = bundled_control_plane(target.plan)
-        expected = read_only_script(ABSENT_PATHS_SCRIPT, *(plane.expected_paths if plane else ()))
+        expected = read_only_script(ABSENT_PATHS_SCRIPT, *_find_expected_paths(target.plan))
         return [
             new_machine.leftovers_question(target),
             new_machine.ready_pods_question(),
@@ -48,15 +53,40 @@ class NewMachines(Check, id="NewMachines"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A rollback removes all pods, so the host must have none of its own."""
+        expected = _find_expected_paths(plan)
         for node, (files, pods, sockets, absent) in hosts_that_answered(answers, plan.nodes):
             findings = [
                 self.blocks(node.name, *fault)
                 for fault in _find_signs_of_use(Target(plan, inputs, node), files, pods, sockets)
             ]
-            if paths := absent.out.split():
-                saw = f"the manifests need {printable(listed(paths))}, which neither the host nor the bundle has"
-                findings.append(self.predicts(node.name, saw, "create them on the host"))
+            missing = [expected[path] for path in absent.out.splitlines() if path in expected]
+            findings += self._judge_missing(plan, node, missing)
             yield from findings or [self.ok(node.name, "the host has no file and no pod of a cluster")]
+
+    def _judge_missing(self, plan: Plan, node: Node, missing: Sequence[MountedPath]) -> Iterator[Finding]:
+        """Only a file of etcd or of the API server blocks. One finding names all paths of a pod that are of a kind."""
+        groups: dict[tuple[str, PathKind, bool], list[str]] = {}
+        for mounted in missing:
+            groups.setdefault((mounted.pod or "kubeadm", mounted.kind, mounted.is_vital), []).append(mounted.path)
+        for (pod, kind, is_vital), paths in groups.items():
+            shown = printable(listed(paths))
+            if kind is PathKind.SOCKET:
+                saw = f"{pod} uses the socket {shown}, which the host does not have yet"
+                do = "install and start the program that creates the socket, unless it is one of the plan's static pods"
+                yield self.warns(node.name, saw, do)
+                continue
+            saw = f"{pod} needs {shown}, which neither the host nor the backup has"
+            if kind is PathKind.SETTINGS:
+                saw = f"{pod} mounts the directory {shown}, which will be empty: neither the host nor the backup has it"
+            elif pod in COMPONENTS and not is_vital:
+                saw = f"{saw}; the run halts if {pod} does not start"
+            do = mounted_paths.say_where_to_put(paths, is_bundle=not plan.required_fresh_hosts.new_manifests)
+            yield self.predicts(node.name, saw, do) if is_vital else self.warns(node.name, saw, do)
+
+
+def _find_expected_paths(plan: Plan) -> dict[str, MountedPath]:
+    plane = bundled_control_plane(plan)
+    return {mounted.path: mounted for mounted in mounted_paths.find_expected(plane)} if plane else {}
 
 
 def _find_signs_of_use(target: Target, files: Result, pods: Result, sockets: Result) -> Iterator[tuple[str, str]]:
@@ -89,13 +119,17 @@ class MachineAnswers(newcomers.KubeadmAnswers):
 
     kubelet_enabled: Result
     images: Result
+    missing_resolv_conf: Result
 
 
 def _ask_new_machine(visit: Visit) -> Collecting[MachineAnswers]:
+    plane = bundled_control_plane(visit.target.plan)
+    resolv_conf = kubelet.resolv_conf(plane.bundle, plane.address) if plane else ""
     answers = yield {
         **newcomers.KUBEADM_QUESTIONS,
         "kubelet_enabled": read_only_command("systemctl", "is-enabled", "kubelet"),
         "images": new_machine.images_question(),
+        "missing_resolv_conf": read_only_script(ABSENT_PATHS_SCRIPT, *filter(None, [resolv_conf])),
     }
     return MachineAnswers(**answers)
 
@@ -106,7 +140,7 @@ MACHINE_ANSWERS = Fact(
 
 
 class MachinePrograms(Surveyed, id="MachinePrograms"):
-    """Each host has kubeadm and a kubelet of the cluster's version, the other programs, and the images."""
+    """Each host has the cluster's version of kubeadm and the kubelet, other programs, the images, and `resolvConf`."""
 
     advice = "Install what the message names."
     if_ignored = "a step fails on that host, or its control plane does not start"
@@ -132,6 +166,10 @@ class MachinePrograms(Surveyed, id="MachinePrograms"):
     def _judge_node(self, node: Node, answers: MachineAnswers, plane: ControlPlane) -> Iterator[Finding]:
         for saw, do in newcomers.find_new_machine_faults(node, answers, plane.api.version, plane.bundle):
             yield self.blocks(node.name, saw, do)
+        has_own_flag = "--resolv-conf" in answers.kernel.out.split()
+        if (resolv_conf := printable(answers.missing_resolv_conf.out)) and not has_own_flag:
+            saw = f"the cluster's kubelet configuration has resolvConf: {resolv_conf}, but the host lacks that file"
+            yield self.blocks(node.name, f"{saw}, so its kubelet would start no pod", _PROVIDE_RESOLV_CONF)
         if answers.kubelet_enabled.out.strip() == "disabled":
             do = "type `systemctl enable kubelet` there"
             yield self.warns(node.name, "the kubelet does not start at a boot", do, ADVICE_FOR_LATER, rank=Rank.MINOR)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 
 from runbook.base.text import size
@@ -18,6 +19,7 @@ from runbook.model.plan import Node, Plan, Worker
 from runbook.model.repairs import NOSPACE
 from runbook.model.step import RunInputs, Target
 
+_GIB = 1 << 30
 _ESTIMATE_FITS = 0.95
 """The share of the quota up to which an estimated size is trusted to fit."""
 
@@ -25,7 +27,7 @@ _ESTIMATE_FITS = 0.95
 class Quota(DiskSpace, id="Quota"):
     """The snapshot is below etcd's quota on every host."""
 
-    advice = "Raise `--quota-backend-bytes` in etcd's settings."
+    advice = "Raise `--quota-backend-bytes` in etcd's settings. For new machines, set `quotaBackendBytes` in the plan."
     if_ignored = "the restored etcd raises NOSPACE, and refuses every write"
     collectors = (CONFIG, *DiskSpace.collectors)
     slow = True
@@ -87,10 +89,10 @@ class Quota(DiskSpace, id="Quota"):
         subject = "without its history, the snapshot is about" if is_defragmented else "the snapshot is"
         saw = f"{subject} {size(octets)}, etcd's quota (--quota-backend-bytes) is {size(quota)}"
         do = f"raise {location} (8 GiB at most): {edit}"
+        if plan.fresh_hosts:  # the machines have no manifest yet
+            do = f"set spec.restore.freshHosts.quotaBackendBytes in the plan, for example to {_suggest_quota(octets)}"
         if octets <= quota * 9 // 10:
             return self.ok(node.name, saw)
-        if plan.fresh_hosts:  # nobody can edit the bundle's manifest beforehand
-            return self.warns(node.name, f"{saw}: etcd may reject writes", f"once the host has the file, {do}")
         if is_defragmented and octets >= quota * _ESTIMATE_FITS:
             return self.blocks(node.name, f"{saw}: its alarm NOSPACE would come back", do)
         if octets >= quota:
@@ -98,3 +100,9 @@ class Quota(DiskSpace, id="Quota"):
         if not is_defragmented:
             do = f"defragment etcd after the restore, or {do}"
         return self.warns(node.name, f"{saw}: the restored cluster would have less than 10 % left", do)
+
+
+def _suggest_quota(octets: int) -> int:
+    """Return whole GiB: twice the data, but above the 8 GiB that etcd recommends only what the data needs."""
+    wanted = min(2 * octets, max(8 * _GIB, octets * 5 // 4))
+    return math.ceil(wanted / _GIB) * _GIB

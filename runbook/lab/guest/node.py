@@ -52,21 +52,22 @@ class NodeStatus(threading.Thread):
 
     def post(self, api: Api) -> None:
         """Post one heartbeat. Raises OSError if no API server accepts it."""
-        if not api.put(f"/api/v1/nodes/{self.node}/status", self.node_object()):
+        status, node = api.request("PUT", f"/api/v1/nodes/{self.node}/status", self.node_object())
+        if status >= 300:
             raise OSError("the API server refused the node's status")
         lease = {"holderIdentity": self.node, "leaseDurationSeconds": 40, "renewTime": rfc3339(micro=True)}
         meta = {"name": self.node, "namespace": "kube-node-lease"}
         path = f"/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{self.node}"
         api.put(path, {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": meta, "spec": lease})
         pods = self.describe()
-        self.post_mirrors(api, _from_source(pods, "file"))
+        self.post_mirrors(api, _from_source(pods, "file"), node["metadata"]["uid"])
         self.post_statuses(api, _from_source(pods, "api"))
 
-    def post_mirrors(self, api: Api, pods: list[tuple[Json, list[Json]]]) -> None:
+    def post_mirrors(self, api: Api, pods: list[tuple[Json, list[Json]]], node_uid: str) -> None:
         """Post the static pods' mirrors, and delete those of removed pods."""
         current = {}
         for pod, containers in pods:
-            mirror = mirror_pod(pod, containers, self.node)
+            mirror = mirror_pod(pod, containers, self.node, node_uid)
             name = mirror["metadata"]["name"]
             current[name] = mirror["metadata"]["namespace"]
             api.put(f"/api/v1/namespaces/{current[name]}/pods/{name}", mirror)
@@ -135,15 +136,16 @@ def host_address() -> str:
     return ""
 
 
-def mirror_pod(pod: Json, containers: list[Json], node: str) -> Json:
-    """Return the API's mirror of a static pod."""
+def mirror_pod(pod: Json, containers: list[Json], node: str, node_uid: str) -> Json:
+    """Return the API's mirror of a static pod. Its owner is the Node."""
     meta = pod["metadata"]
     annotations = {**meta["annotations"], "kubernetes.io/config.mirror": meta["uid"]}
+    owner = {"apiVersion": "v1", "kind": "Node", "name": node, "uid": node_uid, "controller": True}
     return {
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {key: meta[key] for key in ("name", "namespace", "labels") if key in meta}
-        | {"annotations": annotations},
+        | {"annotations": annotations, "ownerReferences": [owner]},
         "spec": {**pod["spec"], "nodeName": node},
         "status": pod_status(pod, containers),
     }

@@ -326,6 +326,9 @@ def fetch_snapshot(
                 )
             if bundle.lost_host:
                 bundle = _add_new_manifests(plan, bundle)
+                is_resumed = bool(run_sha256)  # before a run starts, a check warns
+                if stream and is_resumed and plan.required_fresh_hosts.from_mirror_pods is None:
+                    waiting.say(stream, f"warning: {new_manifests.WITHOUT_LIST}")
             fetched_source = replace(fetched_source, bundle=bundle)
     _require_same_sha256(snapshot_url, copy.facts.sha256, run_sha256)
     return replace(plan, snapshot=fetched_source)
@@ -335,7 +338,7 @@ def _add_new_manifests(plan: RestorePlan, bundle: Bundle) -> Bundle:
     """Raises SnapshotUnavailable."""
     with contextlib.closing(host_connector(plan, READ_ONLY_CLAIM)(RunInputs())) as hosts:
         try:
-            return new_manifests.add_to(bundle, hosts, [node.name for node in plan.nodes])
+            return new_manifests.add_to(bundle, hosts, [node.name for node in plan.nodes], plan.fresh_hosts)
         except new_manifests.NotWritten as error:
             raise SnapshotUnavailable(error.what, error.do) from error
 

@@ -122,8 +122,8 @@ def _with_configured_pki(bundle: Bundle) -> Bundle:
     return replace(bundle, files=files, etcd_pki=f"{pki}/etcd")
 
 
-def keep_needed_files(bundle: Bundle) -> Bundle:
-    """Return the bundle with its manifests, and only the files that they and kubeadm need."""
+def keep_needed_files(bundle: Bundle, also: Sequence[str] = ()) -> Bundle:
+    """Return the bundle with its manifests, the files that they and kubeadm need, and ``also`` these files."""
     manifests = [file for file in bundle.files if bundle.pod_name(file.path)]
     others = [file for file in bundle.files if not bundle.pod_name(file.path)]
     if etcd := needs.parse_pods(bundle).get(ETCD):
@@ -135,7 +135,7 @@ def keep_needed_files(bundle: Bundle) -> Bundle:
     volumes = [need.path for need in all_needs if need.kind in (NeedKind.CONFIGURATION, NeedKind.REQUIRED)]
     mounted = (needs.Need(file.path, NeedKind.OPTIONAL) for file in others if needs.is_within(file.path, *volumes))
     named |= {need.path for need in needs.worth_copying(bundle, mounted, all_needs)}
-    wanted = sorted((file for file in others if file.path in named), key=lambda file: file.path)
+    wanted = sorted((file for file in others if file.path in named or file.path in also), key=lambda file: file.path)
     return capture.within_limit(replace(bundle, files=(*manifests, *wanted)))
 
 

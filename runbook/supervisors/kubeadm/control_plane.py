@@ -11,9 +11,8 @@ from runbook.base.yaml_edit import edit_yaml
 from runbook.cluster.host_config import ApiServerConfig, MemberConfig
 from runbook.model.bundle import Bundle
 from runbook.model.network_address import host_and_port, is_loopback, parse_ip_address
-from runbook.model.plan import ApiServer, Node, Paths
+from runbook.model.plan import ApiServer, FreshHosts, Node, Paths
 from runbook.model.services import API_SERVER, COMPONENTS, ETCD
-from runbook.supervisors.kubeadm import needs
 from runbook.supervisors.static_pods import blank_host, edits, host_config, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
@@ -65,9 +64,10 @@ class ControlPlane:
 
     @property
     def files(self) -> tuple[str, ...]:
-        """The paths at which a new machine gets the bundle's files, without kubeadm's four manifests."""
+        """The paths at which a new machine gets the backup's files, without kubeadm's four manifests."""
         plain_files = [file.path for file in self.bundle.files if not self.bundle.pod_name(file.path)]
-        return (*plain_files, *(f"{self.bundle.manifests}/{name}.yaml" for name in self.pods if name not in COMPONENTS))
+        not_copied = (*COMPONENTS, *(entry.name for entry in self.bundle.mirrored))
+        return (*plain_files, *(f"{self.bundle.manifests}/{name}.yaml" for name in self.pods if name not in not_copied))
 
     @property
     def images(self) -> list[str]:
@@ -75,15 +75,6 @@ class ControlPlane:
         return sorted(
             {container.image for pod in self.pods.values() for container in (*pod.init_containers, *pod.containers)}
         )
-
-    @property
-    def expected_paths(self) -> list[str]:
-        """The volumes and the vital files that the kubelet, the bundle and kubeadm do not provide."""
-        provided = [*self.files, *blank_host.issued_files(self.pki), blank_host.SUPER_ADMIN, self.paths.data_dir]
-        volumes = (volume for pod in self.pods.values() for volume in pod.volumes.values())
-        paths = {path.rstrip("/") for path, kind in volumes if kind in ("File", "Directory")}
-        paths |= {need.path for need in needs.missing_files(self.bundle) if need.is_vital}
-        return sorted(path for path in paths if not any(needs.is_within(file, path) for file in provided))
 
     def files_naming(self, addresses: Sequence[str]) -> list[str]:
         """Return the files with one of these addresses, without those that a new machine gets with its own."""
@@ -154,6 +145,15 @@ def parse_control_plane(bundle: Bundle) -> ControlPlane:
     return ControlPlane(
         bundle, pods, member, host_config.api_server_config(pods[API_SERVER], bundle.manifests), endpoint
     )
+
+
+def parse_as_planned(bundle: Bundle, planned: FreshHosts | None) -> ControlPlane:
+    """Read the bundle, with the quota that a plan for new machines sets. Raises ParseError."""
+    etcd = bundle.pods.get(ETCD)
+    if etcd and planned and planned.quota_backend_bytes:
+        edited = replace(etcd, content=edits.with_quota(etcd.text, planned.quota_backend_bytes).encode())
+        bundle = replace(bundle, files=tuple(edited if file is etcd else file for file in bundle.files))
+    return parse_control_plane(bundle)
 
 
 def address_of(node: Node) -> str:

@@ -77,6 +77,16 @@ def takes_patches(bundle: Bundle, address: str) -> bool:
     return bool(texts) and not any("providerID" in text or whole_word(address).search(text) for text in texts)
 
 
+def resolv_conf(bundle: Bundle, address: str) -> str:
+    """Return the file from which another host's kubelet takes its DNS settings; "" if unknown or the host's usual one.
+
+    ``address`` is that of the bundle's host.
+    """
+    if takes_patches(bundle, address) and any("resolvConf" in patch.text for patch in patches(bundle)):
+        return ""
+    return read_setting(bundle.kubelet_configuration, "resolvConf")
+
+
 def settings_not_passed_on(bundle: Bundle, address: str, has: Collection[str] = ()) -> Iterator[str]:
     """Yield the settings that another host does not get, unless it ``has`` them. A flag may be one machine's own."""
     flags = {name: value for name, value in added_flags(bundle).items() if name not in has}

@@ -5,35 +5,40 @@ from __future__ import annotations
 import contextlib
 import json
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
 
 from runbook.base.errors import Refused
+from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.cluster.kubernetes import KubeNode, parse_node
 from runbook.etcd_files.objects.index import Index, WantedKeys
 from runbook.model.bundle import Bundle, LostHost
 from runbook.model.network_address import host_of, parse_ip_address
 from runbook.model.plan import ApiServer
-from runbook.model.services import API_SERVER, ETCD, KUBE_SYSTEM
+from runbook.model.services import API_SERVER, COMPONENTS, ETCD, KUBE_SYSTEM
+from runbook.planfile.formats import check_object_name
+from runbook.planfile.locations import check_host_path
 from runbook.stores.bundles import NoBundle
-from runbook.supervisors.kubeadm import needs
+from runbook.supervisors.kubeadm import hand_edits, mirror_pods, needs
+from runbook.supervisors.kubeadm.mirror_pods import Json
 from runbook.supervisors.static_pods import host_config, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 BY_HAND = "make a new cluster with the old keys and `kubeadm init`, and restore into it without --fresh-hosts"
 """The way if kubeadm cannot write manifests that work."""
-_MIRROR = "kubernetes.io/config.mirror"
 
 
 def read(bundle: Bundle, index: Index, etcd_prefix: str) -> LostHost:
     """Return the host of the bundle's manifests, if it has some, or else the first one. Raises NoBundle and NotBolt."""
     own_pods = needs.parse_pods(bundle)
     own_address = _find_address(own_pods)
-    nodes = [node for node in _read_nodes(index, etcd_prefix) if node.control_plane]
-    nodes.sort(key=lambda node: (own_address not in node.addresses, not node.ready))
-    node = nodes[0] if nodes else None
-    mirrors = dict(_read_mirrors(index, etcd_prefix, node.name)) if node else {}
-    pods = parse_mirrors(mirrors) | own_pods
-    address = own_address or _find_address(pods) or (node.internal if node else "")
+    nodes = [(node, body) for node, body in _read_nodes(index, etcd_prefix) if node.control_plane]
+    nodes.sort(key=lambda pair: (own_address not in pair[0].addresses, not pair[0].ready))
+    all_pods = index.with_wanted(WantedKeys(prefix=f"{etcd_prefix}/pods/".encode()))
+    hosts = [_read_static_pods(all_pods, node.name, body) for node, body in nodes]
+    first = hosts[0] if hosts else _StaticPods("lost")
+    pods = _parse_mirrors(first.mirrors) | own_pods
+    address = own_address or _find_address(pods) or (nodes[0][0].internal if nodes else "")
     if not parse_ip_address(address):
         raise NoBundle(
             f"{bundle.name} has no manifests, and the snapshot shows no Node of a control plane",
@@ -42,11 +47,64 @@ def read(bundle: Bundle, index: Index, etcd_prefix: str) -> LostHost:
     listens = (
         host_config.api_server_config(pods[API_SERVER], bundle.manifests).listen_address if API_SERVER in pods else None
     )
-    port = (listens or ApiServer()).secure_port
-    return LostHost(node.name if node else "lost", address, port, tuple(mirrors.items()))
+    differences = (difference for other in hosts[1:] for difference in _find_differences(first, other))
+    return LostHost(
+        first.host,
+        address,
+        (listens or ApiServer()).secure_port,
+        api_server=first.mirrors.get(API_SERVER, ""),
+        manifests=tuple((name, json.dumps(manifest)) for name, manifest in first.manifests.items()),
+        passed_over=tuple((name, printable(text)) for name, text in (*first.unusable, *differences)),
+    )
 
 
-def parse_mirrors(mirrors: Mapping[str, str]) -> dict[str, StaticPod]:
+@dataclass
+class _StaticPods:
+    """The static pods of one host, by name. ``mirrors`` has the JSON of each mirror pod in kube-system."""
+
+    host: str
+    mirrors: dict[str, str] = field(default_factory=dict)
+    manifests: dict[str, Json] = field(default_factory=dict)
+    unusable: list[tuple[str, str]] = field(default_factory=list)
+
+
+def _read_static_pods(pods: Index, host: str, node: Json) -> _StaticPods:
+    found = _StaticPods(host)
+    for namespace, name, mirror in _read_mirrors(pods, host):
+        if namespace == KUBE_SYSTEM:
+            found.mirrors[name] = json.dumps(mirror, default=str)
+        try:
+            found.manifests[name] = _restore_manifest(namespace, name, mirror, node)
+        except ParseError as error:
+            found.unusable.append((name, f"the mirror pod {namespace}/{name}-{host}, because {error}"))
+    return found
+
+
+def _restore_manifest(namespace: str, name: str, mirror: Json, node: Json) -> Json:
+    """Raises ParseError if the mirror pod cannot be trusted or used."""
+    if namespace != KUBE_SYSTEM:
+        raise ParseError(f"it is not in {KUBE_SYSTEM}")
+    if not mirror_pods.is_owned_by(mirror, node):
+        raise ParseError("its Node is not its owner, so it may be forged")
+    if check_object_name(name) or check_host_path(f"/{name}.yaml"):
+        raise ParseError("its name cannot be the name of a file")
+    return mirror_pods.restore_manifest(name, mirror)
+
+
+def _find_differences(first: _StaticPods, other: _StaticPods) -> Iterator[tuple[str, str]]:
+    """All new machines are copies of the first host. Yield what only the other host had."""
+    for name, manifest in other.manifests.items():
+        if name not in first.manifests:
+            if name not in COMPONENTS:
+                yield name, f"the static pod {name}, which {other.host} had and {first.host} did not"
+        elif name in COMPONENTS:
+            usual = hand_edits.list_portable_flags(first.manifests[name])
+            own = hand_edits.list_portable_flags(manifest)
+            if flags := listed(flag for flag in own if own[flag] != usual.get(flag)):
+                yield name, f"{name}'s {flags} as on {other.host}, which differed from {first.host}"
+
+
+def _parse_mirrors(mirrors: Mapping[str, str]) -> dict[str, StaticPod]:
     """Return the pods that can be parsed, by name."""
     pods = {}
     for name, text in mirrors.items():
@@ -62,22 +120,20 @@ def _find_address(pods: Mapping[str, StaticPod]) -> str:
     return next(filter(parse_ip_address, addresses), "")
 
 
-def _read_nodes(index: Index, etcd_prefix: str) -> Iterator[KubeNode]:
+def _read_nodes(index: Index, etcd_prefix: str) -> Iterator[tuple[KubeNode, Json]]:
     nodes = index.with_wanted(WantedKeys(prefix=f"{etcd_prefix}/minions/".encode()))
     for key in sorted(nodes.live):
         with contextlib.suppress(Refused, ParseError):
-            yield parse_node(Untrusted(nodes.object(key).body, "Node"))
+            body = nodes.object(key).body
+            yield parse_node(Untrusted(body, "Node")), body
 
 
-def _read_mirrors(index: Index, etcd_prefix: str, node: str) -> Iterator[tuple[str, str]]:
-    """A mirror's name is that of its static pod, and then the Node's."""
-    prefix = f"{etcd_prefix}/pods/{KUBE_SYSTEM}/"
-    pods = index.with_wanted(WantedKeys(prefix=prefix.encode()))
-    for key in sorted(pods.live):
-        if not key.endswith(f"-{node}".encode()):
-            continue
+def _read_mirrors(pods: Index, host: str) -> Iterator[tuple[str, str, Json]]:
+    """Yield the namespace, the static pod's name and the mirror pod, whose own name ends with that of the Node."""
+    for key in sorted(key for key in pods.live if key.endswith(f"-{host}".encode())):
         with contextlib.suppress(Refused, ParseError):
             body = pods.object(key).body
-            if Untrusted(body, "Pod").optional_child("metadata").optional_child("annotations").text(_MIRROR, ""):
-                name = key.decode(errors="replace").removeprefix(prefix).removesuffix(f"-{node}")
-                yield name, json.dumps(body, default=str)
+            annotations = Untrusted(body, "Pod").optional_child("metadata").optional_child("annotations")
+            if annotations.text(mirror_pods.MIRROR_ANNOTATION, ""):
+                namespace, _, name = key.removeprefix(pods.wanted.prefix).decode(errors="replace").partition("/")
+                yield namespace, name.removesuffix(f"-{host}"), body

@@ -13,7 +13,7 @@ from runbook.cluster.tools import with_crictl
 from runbook.model.plan import Plan
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Action, Command, Probe, Target, Upload, probe
-from runbook.supervisors.kubeadm import control_plane, kubelet, scripts
+from runbook.supervisors.kubeadm import control_plane, kubelet, mounted_paths, scripts
 from runbook.supervisors.kubeadm.capture import API_REQUEST_SECONDS
 from runbook.supervisors.kubeadm.newcomer import Newcomer
 from runbook.supervisors.kubeadm.registration import work_directory
@@ -22,10 +22,17 @@ from runbook.supervisors.static_pods import scripts as pods
 
 
 def other_pods(plan: Plan) -> list[str]:
-    """Return the names of the bundle's static pods besides kubeadm's four, such as kube-vip."""
+    """Return the names of the static pods besides kubeadm's four, such as kube-vip."""
     directory = plan.nodes[0].paths.manifests
-    paths = (path for path in plan.required_fresh_hosts.files if posixpath.dirname(path) == directory)
+    paths = (path for path in _listed_files(plan) if posixpath.dirname(path) == directory)
     return [posixpath.basename(path).removesuffix(".yaml") for path in paths]
+
+
+def _listed_files(plan: Plan) -> list[str]:
+    """Return the files from the backup and the manifests from mirror pods, without kubeadm's four manifests."""
+    fresh_hosts = plan.required_fresh_hosts
+    mirrored = (entry.manifest for entry in fresh_hosts.from_mirror_pods or () if not entry.is_component)
+    return list(dict.fromkeys([*fresh_hosts.files, *mirrored]))
 
 
 def written_files(plan: Plan) -> list[str]:
@@ -36,7 +43,7 @@ def written_files(plan: Plan) -> list[str]:
     issued = blank_host.issued_files(pki)
     if other_pods(plan):  # one of them may mount it
         issued.append(blank_host.SUPER_ADMIN)
-    return sorted({*plan.required_fresh_hosts.files, *manifests, *issued, *blank_host.KUBELET_FILES})
+    return sorted({*_listed_files(plan), *manifests, *issued, *blank_host.KUBELET_FILES})
 
 
 def leftovers_question(target: Target) -> Command:
@@ -78,7 +85,7 @@ def write_files(target: Target) -> list[Action]:
             pack,
             work_directory(target),
             path_in_run_dir(target, "in-the-way"),
-            *target.plan.required_fresh_hosts.files,
+            *_listed_files(target.plan),
             timeout=timeout,
         ),
         script(blank_host.ISSUE_FILES, *directories, pack, work_directory(target), timeout=3 * timeout),
@@ -93,8 +100,8 @@ def _pack(target: Target, runtime: str) -> str:
     bundle = target.plan.as_restore.snapshot.bundle
     if not bundle:
         raise ParseError("the bundle was not fetched")
-    plane = control_plane.parse_control_plane(bundle)
     fresh_hosts = target.plan.required_fresh_hosts
+    plane = control_plane.parse_as_planned(bundle, fresh_hosts)
     port = target.node.api_server.secure_port
     given = plane.with_endpoint(fresh_hosts.endpoint)
     newcomer = Newcomer(
@@ -105,6 +112,7 @@ def _pack(target: Target, runtime: str) -> str:
         port,
         parse_runtime_socket(runtime),
         fresh_hosts.taint,
+        tuple(mounted_paths.find_directories(plane)),
     )
     return newcomer.pack()
 

@@ -1,6 +1,7 @@
 """Let a new machine's kubeadm write the manifests that a backup lacks, from the configuration in the snapshot.
 
-It writes them for the lost host, in a dry run. From then on, they are checked and adapted like those of any bundle.
+It writes them for the lost host, in a dry run, and :mod:`carry_over` adds what the mirror pods record. From then on,
+they are checked and adapted like those of any bundle.
 """
 
 from __future__ import annotations
@@ -8,7 +9,7 @@ from __future__ import annotations
 import base64
 import json
 import posixpath
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -18,19 +19,25 @@ from runbook.base.untrusted import ParseError
 from runbook.base.yaml_edit import edit_yaml
 from runbook.cluster.commands import script
 from runbook.model.bundle import Bundle, File, LostHost
+from runbook.model.mirrored_pod import MirroredPod
+from runbook.model.plan import FreshHosts
 from runbook.model.services import API_SERVER, COMPONENTS
 from runbook.model.step import Result
 from runbook.model.transport import Hosts
-from runbook.supervisors.kubeadm import archived_bundle, kubelet, lost_host, needs, scripts
+from runbook.supervisors.kubeadm import archived_bundle, carry_over, kubelet, needs, scripts
+from runbook.supervisors.static_pods import pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 TIMEOUT = 60.0
 _ENCRYPTION = "encryption-provider-config"
-_FLAGS_OF_ONE_HOST = ("name", "initial-cluster", "initial-cluster-state", "initial-cluster-token")
+WITHOUT_LIST = (
+    f"the plan has no {carry_over.PLAN_KEY}, so the new machines get kubeadm's own manifests: edits by hand "
+    f"are lost, except for --{_ENCRYPTION}, and so are other static pods"
+)
 
 
 class NotWritten(Exception):
-    """No machine's kubeadm has written the manifests: ``what`` went wrong, and what to ``do``."""
+    """The missing manifests could not be written: ``what`` went wrong, and what to ``do``."""
 
     def __init__(self, what: str, do: str) -> None:
         super().__init__(f"{what}; {do}")
@@ -38,14 +45,34 @@ class NotWritten(Exception):
         self.do = do
 
 
-def add_to(bundle: Bundle, hosts: Hosts, names: Sequence[str]) -> Bundle:
-    """Return the bundle with the manifests from the first of these hosts that writes them. Raises NotWritten."""
+def add_to(bundle: Bundle, hosts: Hosts, names: Sequence[str], planned: FreshHosts | None = None) -> Bundle:
+    """Return the bundle with the manifests that it lacks. Raises NotWritten.
+
+    They get what the plan lists from the mirror pods. For a new plan, ``planned`` is None, and they get everything.
+    """
+    written = _ask_kubeadm(bundle, hosts, names, planned)
+    if not planned:
+        return archived_bundle.keep_needed_files(carry_over.add_all(written))
+    if planned.from_mirror_pods is None:
+        return archived_bundle.keep_needed_files(written)
+    try:
+        completed = carry_over.add_listed(written, planned.from_mirror_pods)
+    except carry_over.ListDiffers as error:
+        do = "write the plan again with `runbook init --fresh-hosts`, or remove that entry from the plan"
+        raise NotWritten(str(error), do) from None
+    # A user who removes an entry from the list need not also find the files that only this entry needed.
+    return archived_bundle.keep_needed_files(completed, also=planned.files)
+
+
+def _ask_kubeadm(bundle: Bundle, hosts: Hosts, names: Sequence[str], planned: FreshHosts | None) -> Bundle:
+    """Return the bundle with the manifests from the first of these hosts that writes them."""
     version = printable(kubelet.read_setting(bundle.cluster_configuration, "kubernetesVersion"))
     do = f"each new machine must answer, and have the kubeadm of {version or 'the cluster'}"
     try:
-        question = script(scripts.PRINT_MANIFESTS, write_configuration(bundle), timeout=TIMEOUT, changes=False)
+        configuration = write_configuration(bundle, planned)
     except ParseError as error:
         raise NotWritten(f"the snapshot's ClusterConfiguration is unusable: {error}", "use another snapshot") from None
+    question = script(scripts.PRINT_MANIFESTS, configuration, timeout=TIMEOUT, changes=False)
     failures = []
     for name in names:
         (answer,) = hosts.ask({name: [question]})[name]
@@ -56,14 +83,13 @@ def add_to(bundle: Bundle, hosts: Hosts, names: Sequence[str]) -> Bundle:
     raise NotWritten(f"{bundle.name} lacks manifests, and kubeadm did not write them: {'; '.join(failures)}", do)
 
 
-def write_configuration(bundle: Bundle) -> str:
+def write_configuration(bundle: Bundle, planned: FreshHosts | None) -> str:
     """Return the configuration with which kubeadm writes the lost host's manifests. Raises ParseError."""
     host = _required_host(bundle)
     cluster = bundle.cluster_configuration
     version = kubelet.read_setting(cluster, "apiVersion")
-    old_api = _parse_old_pods(bundle).get(API_SERVER)
-    if old_api and old_api.flag(_ENCRYPTION) and _ENCRYPTION not in cluster:
-        cluster = edit_yaml(cluster, partial(_add_encryption, old_api, bundle.pki))
+    if planned and _ENCRYPTION not in cluster:
+        cluster = _with_encryption(cluster, bundle, planned.from_mirror_pods)
     init = (
         f"apiVersion: {json.dumps(version)}",
         "kind: InitConfiguration",
@@ -74,15 +100,34 @@ def write_configuration(bundle: Bundle) -> str:
     return "\n".join([*init, "---", cluster.removeprefix("---\n")])
 
 
-def _add_encryption(old_api: StaticPod, pki: str, cluster: dict[str, Any]) -> None:
-    """This one edit by hand is kept, because no Secret can be read without it. Kubernetes' own guide advises it."""
-    path = old_api.flag(_ENCRYPTION)
-    on_host = old_api.on_host(path) or path
+def _with_encryption(cluster: str, bundle: Bundle, entries: Sequence[MirroredPod] | None) -> str:
+    """Add encryption at rest that was set up by hand, because no Secret can be read without it.
+
+    A plan without a list gets the flag and its volume. A plan with a list gets only what it lists.
+    """
+    try:
+        old_api = pod_manifest.parse_manifest(_required_host(bundle).api_server)
+    except ParseError:
+        return cluster
+    is_listed = any(entry.name == API_SERVER and f"--{_ENCRYPTION}" in entry.flags for entry in entries or ())
+    if not old_api.flag(_ENCRYPTION) or not (entries is None or is_listed):
+        return cluster
+    cluster = edit_yaml(cluster, partial(_add_encryption_flag, old_api.flag(_ENCRYPTION)))
+    return cluster if is_listed else edit_yaml(cluster, partial(_add_encryption_volume, old_api, bundle.pki))
+
+
+def _add_encryption_flag(path: str, cluster: dict[str, Any]) -> None:
     api = cluster["apiServer"] = cluster.get("apiServer") or {}
     if kubelet.has_flags_as_map(cluster["apiVersion"]):
         api["extraArgs"] = {**(api.get("extraArgs") or {}), _ENCRYPTION: path}
     else:
         api["extraArgs"] = [*(api.get("extraArgs") or ()), {"name": _ENCRYPTION, "value": path}]
+
+
+def _add_encryption_volume(old_api: StaticPod, pki: str, cluster: dict[str, Any]) -> None:
+    path = old_api.flag(_ENCRYPTION)
+    on_host = old_api.on_host(path) or path
+    api = cluster["apiServer"]
     volumes = api.get("extraVolumes") or []
     if on_host == path and needs.is_within(path, pki):
         return
@@ -105,37 +150,21 @@ def _with_printed_manifests(bundle: Bundle, answer: Result) -> Bundle:
     if unwritten := [name for name in missing if f"{name}.yaml" not in printed]:
         raise ParseError(f"there is none of {listed(unwritten)}")
     files = [File(posixpath.join(bundle.manifests, f"{name}.yaml"), printed[f"{name}.yaml"]) for name in missing]
-    return archived_bundle.keep_needed_files(
-        replace(bundle, files=(*files, *bundle.files), new_manifests=tuple(missing))
-    )
+    for file in files:
+        pod_manifest.parse_manifest(file.text)
+    return replace(bundle, files=(*files, *bundle.files), new_manifests=tuple(missing))
 
 
-def describe(names: Sequence[str]) -> str:
-    """Return what it means that the manifests of these pods are new."""
+def describe(planned: FreshHosts) -> str:
+    """Return what it means that some manifests are new."""
+    names = planned.new_manifests
     which = "the manifests" if set(names) == set(COMPONENTS) else f"the manifests of {listed(names)}"
-    return f"{which} are new: kubeadm writes them from the snapshot's configuration, so edits by hand are lost"
-
-
-def find_lost_settings(bundle: Bundle) -> Iterator[str]:
-    """Yield the lost host's flags and static pods that new machines do not get. A value may be secret."""
-    if not bundle.lost_host:
-        return
-    old_pods = _parse_old_pods(bundle)
-    new_pods = needs.parse_pods(bundle)
-    for name in bundle.new_manifests:
-        if name not in old_pods or name not in new_pods:
-            continue
-        old = old_pods[name]
-        changed = [flag for flag in old.settings if old.flag(flag) != new_pods[name].flag(flag)]
-        if flags := [f"--{flag}" for flag in changed if flag not in _FLAGS_OF_ONE_HOST]:
-            yield printable(f"{name}'s {listed(flags)}")
-    kept = {pod.name for pod in new_pods.values()}
-    for name in sorted(old_pods.keys() - kept):
-        yield printable(f"the static pod {name}")
-
-
-def _parse_old_pods(bundle: Bundle) -> dict[str, StaticPod]:
-    return lost_host.parse_mirrors(dict(_required_host(bundle).pods))
+    written = f"{which} are new: kubeadm writes them from the snapshot's configuration"
+    if planned.from_mirror_pods is None:
+        return f"{written}, so edits by hand are lost"
+    if not planned.from_mirror_pods:
+        return f"{written}, and nothing is taken from the snapshot's mirror pods"
+    return f"{written}, and the snapshot's mirror pods supply what was set by hand"
 
 
 def _required_host(bundle: Bundle) -> LostHost:

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from runbook.model.bundle import Bundle
 from runbook.model.plan import Node
 from runbook.model.services import COMPONENTS, ETCD
-from runbook.supervisors.kubeadm import kubelet, needs
+from runbook.supervisors.kubeadm import hand_edits, kubelet, needs
 from runbook.supervisors.static_pods import edits
 
 
@@ -29,11 +29,23 @@ class Newcomer:
     """Of the API server."""
     socket: str = ""
     taint: bool = True
+    directories: tuple[str, ...] = ()
+    """Those that the pods mount. They are created if they are missing."""
 
     def manifest(self, name: str) -> str:
         """Return one of kubeadm's four manifests, with this host's name and address."""
-        text = edits.with_new_address(self.bundle.pods[name].text, self.old_address, self.node.address)
+        text = edits.with_new_address(self._moved(name).decode(errors="replace"), self.old_address, self.node.address)
         return edits.mend_etcd(edits.with_member_name(text, self.node.name), self.members) if name == ETCD else text
+
+    def _moved(self, name: str) -> bytes:
+        """Return a manifest. What comes from a mirror pod gets this host's name and address for the lost host's."""
+        file = self.bundle.pods[name]
+        lost = self.bundle.lost_host
+        if not lost or all(entry.name != name for entry in self.bundle.mirrored):
+            return file.content
+        old = (lost.name, self.old_address)
+        new = (self.node.name, self.node.address)
+        return hand_edits.move_to_host(file.text, old, new, with_flags=name not in COMPONENTS).encode()
 
     def kubeadm_config(self) -> str:
         """Return the configuration for the phases of `kubeadm init`."""
@@ -74,7 +86,8 @@ class Newcomer:
                 kind = "equal" if file.path in equal else f"{file.mode:o}"
                 lines.append(_pack_line(kind, file.content, file.path))
             elif name not in COMPONENTS:
-                lines.append(_pack_line("manifest", file.content, f"{name}.yaml"))
+                lines.append(_pack_line("manifest", self._moved(name), f"{name}.yaml"))
+        lines += [_pack_line("directory", b"", path) for path in self.directories]
         lines.append(_pack_line("config", self.kubeadm_config().encode(), "kubeadm.yaml"))
         if needs.uses_super_admin(bundle):
             lines.append(_pack_line("config", b"", "super-admin"))

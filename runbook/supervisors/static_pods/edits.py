@@ -15,7 +15,7 @@ from runbook.model.network_address import parse_ip_address
 from runbook.supervisors.flag_table import ETCD_BOOLEANS
 from runbook.supervisors.static_pods import pod_manifest
 
-_OWN_ADDRESS = re.compile(r"advertise-|listen-|bind-address")
+OWN_ADDRESS = re.compile(r"advertise-|listen-|bind-address")
 """The names of flags and annotations that have a host's own address."""
 SettingEdit = Callable[[str, str], str | None]
 """Gets a setting's name and value. Returns its new value, or None to remove it."""
@@ -44,6 +44,13 @@ def with_member_name(text: str, member: str) -> str:
     return _with_settings(text, lambda name, value: member if name == "name" else value, {})
 
 
+def with_quota(text: str, quota_bytes: int) -> str:
+    """Return etcd's manifest with this quota, as a flag or in the variable that has it already."""
+    quota = {"quota-backend-bytes": str(quota_bytes)}
+    is_set = quota.keys() <= pod_manifest.parse_manifest(text).settings.keys()
+    return _with_settings(text, lambda name, value: quota.get(name, value), {} if is_set else quota)
+
+
 def with_new_address(text: str, old: str, new: str) -> str:
     """Return a component's manifest for a host with another address."""
     return with_host_addresses(text, lambda value: whole_word(old).sub(new, value))
@@ -57,12 +64,12 @@ def with_host_addresses(text: str, move: Callable[[str], str]) -> str:
     pod = pod_manifest.parse_manifest(text)
 
     def change(name: str, value: str) -> str:
-        is_host_address = _OWN_ADDRESS.search(name) or (name == "etcd-servers" and len(pod.urls(name)) == 1)
+        is_host_address = OWN_ADDRESS.search(name) or (name == "etcd-servers" and len(pod.urls(name)) == 1)
         return move(value) if is_host_address else value
 
     def edit_other_fields(data: Any) -> None:
         annotations = Untrusted(data["metadata"], "metadata").optional_child("annotations")
-        for name in filter(_OWN_ADDRESS.search, annotations):
+        for name in filter(OWN_ADDRESS.search, annotations):
             data["metadata"]["annotations"][name] = move(annotations.text(name, ""))
         for mapping in _mappings(data["spec"]):
             for key in ("host", "value"):  # of a probe, and of a variable that a flag may refer to

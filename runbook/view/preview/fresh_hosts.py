@@ -34,7 +34,13 @@ def describe_changes(plan: Plan) -> list[tuple[str, str]]:
     )
     rows = [("endpoint", endpoint), ("old Nodes", nodes)]
     if fresh_hosts.new_manifests:
-        rows.append(("manifests", new_manifests.describe(fresh_hosts.new_manifests)))
+        rows.append(("manifests", new_manifests.describe(fresh_hosts)))
+    for entry in fresh_hosts.from_mirror_pods or ():
+        subject = f"{entry.name} gets" if entry.is_component else f"the static pod {entry.name} is added, with"
+        if entry.lists:
+            rows.append(("mirror pod", f"{subject}: {entry.describe()}"))
+    if fresh_hosts.quota_backend_bytes:
+        rows.append(("quota", f"etcd gets --quota-backend-bytes={fresh_hosts.quota_backend_bytes}"))
     return rows
 
 

@@ -8,7 +8,7 @@ from runbook.backup import bundling
 from runbook.model.step import Result, RunInputs, Target
 from runbook.stores import bundles
 from runbook.stores.files import LocalStore
-from runbook.supervisors.kubeadm import capture, control_plane, needs
+from runbook.supervisors.kubeadm import capture, control_plane, mounted_paths, needs
 from tests.support.kubeadm_host import API, FLAGS, KEYS, MANIFESTS, TOP, KubeadmHost, pod
 from tests.support.repair_plans import plan
 from tests.support.store import IDENTITY, PUBLIC
@@ -59,7 +59,8 @@ def test_each_named_file_is_copied_and_is_missed(host, flags):
         assert found.bundle.content(path) == text.encode()
         without = replace(found.bundle, files=tuple(file for file in found.bundle.files if file.path != path))
         assert [need.path for need in needs.missing_files(without)] == [path]
-        assert path in control_plane.parse_control_plane(without).expected_paths
+        expected = mounted_paths.find_expected(control_plane.parse_control_plane(without))
+        assert [mounted.path for mounted in expected if mounted.is_vital] == [path]
 
 
 @pytest.mark.slow

@@ -337,7 +337,11 @@ IGNORABLE = {
     ),
     "repair-room": Row("free, and needs", lambda _: on_m2(repair("replace: m2"), answers=FULL_DISK)),
     "new-machines": Row(
-        "need /srv/audit", lambda bench: Fault(fresh_hosts(bench), replies=[YES, YES, YES, Result(0, "/srv/audit")])
+        "needs /srv/audit",
+        lambda bench: Fault(
+            fresh_hosts(bench, files=bundles.mounting("kube-apiserver", "/srv/audit", "File")),
+            replies=[YES, YES, YES, Result(0, "/srv/audit")],
+        ),
     ),
     "machine-programs": Row(
         "missing on the host: tar",

@@ -15,12 +15,14 @@ from runbook.base.errors import Refused
 from runbook.discovery.fresh_hosts import read_backup
 from runbook.lab.manifests import manifests
 from runbook.model.bundle import Bundle
+from runbook.model.plan import FreshHosts
 from runbook.model.step import Result
 from runbook.supervisors.kubeadm import control_plane, fit, needs, new_manifests
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.stored_bundles import CLUSTER, HOST, OTHERS, OURS, PUBLISHED, TOP
 
 KUBEADMS = manifests(HOST, [HOST])
+WITHOUT_LIST = FreshHosts("api:6443", "api:6443", ())
 KEYS_FILE = "/etc/secret/keys.yaml"
 
 
@@ -38,7 +40,7 @@ def data(*mirrors: tuple[str, dict], cluster: str = CLUSTER) -> bytes:
     node = {
         "apiVersion": "v1",
         "kind": "Node",
-        "metadata": {"name": "m1", "labels": {"node-role.kubernetes.io/control-plane": ""}},
+        "metadata": {"name": "m1", "uid": "uid-m1", "labels": {"node-role.kubernetes.io/control-plane": ""}},
         "status": {"addresses": [{"type": "InternalIP", "address": HOST.ip}]},
     }
     config = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {}, "data": {"ClusterConfiguration": cluster}}
@@ -121,23 +123,16 @@ def test_the_keys_go_where_the_configuration_has_them(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("version", ["v1beta3", "v1beta4"])
-def test_encryption_that_was_added_by_hand_is_kept(tmp_path: Path, version: str) -> None:
+def test_a_plan_without_a_list_keeps_encryption_that_was_added_by_hand(tmp_path: Path, version: str) -> None:
     api = mirror("kube-apiserver", f"--encryption-provider-config={KEYS_FILE}", "--secure-port=8443")
     stored = data(api, cluster=CLUSTER.replace("v1beta4", version))
     bundle = read(tmp_path, pki("pki/") | {"etcd.db": stored})
-    init, cluster = yaml.safe_load_all(new_manifests.write_configuration(bundle))
+    init, cluster = yaml.safe_load_all(new_manifests.write_configuration(bundle, WITHOUT_LIST))
     assert init["localAPIEndpoint"] == {"advertiseAddress": HOST.ip, "bindPort": 8443}
     flag = "encryption-provider-config"
     flags = {flag: KEYS_FILE} if version == "v1beta3" else [{"name": flag, "value": KEYS_FILE}]
     assert cluster["apiServer"]["extraArgs"] == flags
     assert [volume["hostPath"] for volume in cluster["apiServer"]["extraVolumes"]] == ["/etc/secret"]
-
-
-def test_lost_flags_and_pods_are_named_without_their_values(tmp_path: Path) -> None:
-    stored = data(mirror("kube-apiserver", "--oidc-client-id=hidden"), mirror("etcd"), mirror("kube-vip"))
-    bundle = new_manifests.add_to(read(tmp_path, pki("pki/") | {"etcd.db": stored}), Machines(), ["new"])
-    lost = list(new_manifests.find_lost_settings(bundle))
-    assert lost == ["kube-apiserver's --oidc-client-id", "the static pod kube-vip"]
 
 
 def test_the_next_machine_is_asked_and_kubeadms_words_are_shown(tmp_path: Path) -> None:

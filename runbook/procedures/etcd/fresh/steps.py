@@ -16,6 +16,7 @@ from runbook.model.services import API_SERVER
 from runbook.model.step import Action, Command, Effect, Phase, Probe, Step, Target, Upload, probe
 from runbook.procedures.etcd import cluster, data, host
 from runbook.procedures.etcd.fresh.api import PATIENTLY, api_script_command
+from runbook.procedures.etcd.fresh.quota import probe_within_quota
 from runbook.procedures.etcd.member_probes import probe_planned_members
 from runbook.procedures.etcd.steps import outage, prepare, verify
 from runbook.supervisors.kubeadm import new_machine, registration
@@ -165,6 +166,9 @@ class StartApiServers(outage.StartApiServers, id="StartApiServers"):
     undo_short = "stop them (discards new writes)"
     effects = (Effect.EXPOSES_DATA,)
 
+    def probe_failure_clue(self, target: Target) -> Probe:
+        return probe_within_quota(target) & super().probe_failure_clue(target)
+
 
 class _MarkerStep(Step, base=True):
     """A step that leaves no other sign on the host than a marker."""
@@ -177,6 +181,9 @@ class _MarkerStep(Step, base=True):
         return (
             probe_planned_members(target).within(target.plan.timeouts.quorum) if self.phase is Phase.OUTAGE else Probe()
         )
+
+    def probe_failure_clue(self, target: Target) -> Probe:
+        return probe_within_quota(target)
 
     @abstractmethod
     def commands(self, target: Target) -> Sequence[Action]:
@@ -250,7 +257,7 @@ class RegisterNodes(_MarkerStep, id="RegisterNodes"):
             query,
             lambda result: "" if result.ok else f"{failure_text}: {result.tail(1)}",
         )
-        return endpoint_probe.within(target.plan.timeouts.api_server)
+        return (probe_within_quota(target) & endpoint_probe).within(target.plan.timeouts.api_server)
 
     def commands(self, target: Target) -> Sequence[Action]:
         return [
@@ -264,6 +271,9 @@ class StartControllers(outage.StartControllers, id="StartControllers"):  # noqa:
     __doc__ = outage.StartControllers.__doc__
     changes_short = "2 manifests are written"
     kept_data_text = ""
+
+    def probe_failure_clue(self, target: Target) -> Probe:
+        return probe_within_quota(target) & super().probe_failure_clue(target)
 
 
 class MoveWorkers(verify.RestartWorkerKubelets, id="MoveWorkers"):

@@ -24,7 +24,7 @@ target() {
   issued_files
   printf '%s\n' "$configs/super-admin.conf"
   while read -r kind data path; do
-    [ "$kind" = config ] || target "$kind" "$path"
+    [ "$kind" = config ] || [ "$kind" = directory ] || target "$kind" "$path"
     [ "$kind" != equal ] || [ ! -e "$path" ] || [ ":$(base64 -w 0 < "$path")" = "$data" ] ||
       { echo "$path differs from the file on the serving member; correct it, or move it away" >&2; exit 1; }
   done < "$pack"
@@ -38,6 +38,10 @@ sync -d -- "${work%/*}"
 while read -r kind data path; do
   file=$(target "$kind" "$path")
   [ "$kind" = config ] || [ ! -e "$file" ] || continue
+  if [ "$kind" = directory ]; then
+    (umask 022 && mkdir -p -- "$file")
+    continue
+  fi
   (umask 022 && mkdir -p -- "${file%/*}")
   (umask 077 && printf %s "${data#:}" | base64 -d > "$file.part")
   # On the donor, a directory may be all that protects a file.

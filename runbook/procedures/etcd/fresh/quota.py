@@ -1,0 +1,37 @@
+"""Notice that the restored data exceeds etcd's quota. etcd raises NOSPACE only at the first write."""
+
+from __future__ import annotations
+
+import contextlib
+import shlex
+
+from runbook.base.untrusted import ParseError
+from runbook.cluster import etcd
+from runbook.cluster.clients import etcdctl, etcdctl_by_hand
+from runbook.model.command_lines import accept_arguments
+from runbook.model.reason import NOT_DONE, Reason
+from runbook.model.repairs import NOSPACE
+from runbook.model.step import Probe, Result, Target, probe
+from runbook.procedures.etcd.member_probes import REQUEST_TIMEOUT
+
+
+def probe_within_quota(target: Target) -> Probe:
+    """Object if etcd has the alarm NOSPACE. If etcd does not answer, the step's other questions report that."""
+
+    def judge(result: Result) -> str | Reason:
+        with contextlib.suppress(ParseError):
+            if result.ok and any(alarm.kind == NOSPACE for alarm in etcd.parse_alarms(result.out)):
+                return Reason(NOT_DONE, _describe_alarm(target), final=True)
+        return ""
+
+    return probe(f"no alarm {NOSPACE}", etcdctl(target, "alarm", "list", "-w", "json", timeout=REQUEST_TIMEOUT), judge)
+
+
+def _describe_alarm(target: Target) -> str:
+    accept = shlex.join(accept_arguments([node.name for node in target.plan.nodes]))
+    return (
+        f"etcd has raised the alarm {NOSPACE}, and refuses every write, because the data exceeds its quota. "
+        f"Raise --quota-backend-bytes in etcd.yaml in {target.node.paths.manifests} on every machine, and wait until "
+        f"etcd has restarted. Then type on one machine: {etcdctl_by_hand(target, 'alarm', 'disarm')} "
+        f"and resume with {accept}"
+    )

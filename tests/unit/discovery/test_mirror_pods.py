@@ -1,0 +1,259 @@
+"""Without manifests in the backup, the snapshot's mirror pods supply hand edits and the other static pods."""
+
+from __future__ import annotations
+
+import base64
+import copy
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+
+from runbook.model.bundle import Bundle
+from runbook.model.mirrored_pod import MirroredPod
+from runbook.model.plan import Node
+from runbook.supervisors.kubeadm import carry_over, control_plane, mirror_pods, mounted_paths, new_manifests
+from runbook.supervisors.kubeadm.newcomer import Newcomer
+from tests.support.stored_bundles import HOST
+from tests.unit.discovery.test_keys_beside_a_snapshot import KUBEADMS, WITHOUT_LIST, Machines, data, pki, read
+
+MANIFESTS = "/etc/kubernetes/manifests"
+SECRET = "hidden-value"
+
+
+def kubeadms(name: str, *flags: str, **fields: object) -> dict:
+    pod = yaml.safe_load(KUBEADMS[f"{name}.yaml"])
+    main(pod)["command"] += flags
+    main(pod).update(fields)
+    return pod
+
+
+def other(name: str = "kube-vip", **fields: object) -> dict:
+    container = {"name": name, "image": f"example.org/{name}:1", **fields}
+    metadata = {"name": name, "namespace": "kube-system"}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"containers": [container]}}
+
+
+def main(pod: dict) -> dict:
+    return pod["spec"]["containers"][0]
+
+
+def mounting(pod: dict, path: str, kind: str = "DirectoryOrCreate", name: str = "added", **fields: object) -> dict:
+    pod["spec"].setdefault("volumes", []).append({"name": name, "hostPath": {"path": path, "type": kind}})
+    main(pod).setdefault("volumeMounts", []).append({"name": name, "mountPath": path, **fields})
+    return pod
+
+
+def mirror(manifest: dict, host: str = "m1", **metadata: object) -> tuple[str, dict]:
+    """Return the pod with all that a kubelet and an API server add."""
+    pod = copy.deepcopy(manifest)
+    name = f"{pod['metadata']['name']}-{host}"
+    pod["metadata"] |= {
+        "name": name,
+        "annotations": {f"kubernetes.io/config.{key}": "1" for key in ("mirror", "hash", "seen", "source")},
+        "ownerReferences": [{"apiVersion": "v1", "kind": "Node", "name": host, "uid": f"uid-{host}"}],
+        **metadata,
+    }
+    pod["spec"] |= {
+        "nodeName": host,
+        "tolerations": [{"effect": "NoExecute", "operator": "Exists"}],
+        "dnsPolicy": "ClusterFirst",
+        "priority": 0,
+        "securityContext": {},
+    }
+    main(pod)["terminationMessagePolicy"] = "File"
+    return f"pods/{pod['metadata']['namespace']}/{name}", pod
+
+
+def backup(folder: Path, *pods: dict | tuple[str, dict], files: dict[str, bytes] | None = None) -> Bundle:
+    """Each of kubeadm's pods has a mirror pod without edits, unless it is given."""
+    unedited = [mirror(yaml.safe_load(text)) for text in KUBEADMS.values()]
+    objects = dict([*unedited, *(mirror(pod) if isinstance(pod, dict) else pod for pod in pods)])
+    return read(folder, pki("pki/") | {"etcd.db": data(*objects.items())} | (files or {}))
+
+
+def initialised(bundle: Bundle) -> Bundle:
+    return new_manifests.add_to(bundle, Machines(), ["new"])
+
+
+def as_run(bundle: Bundle, entries: tuple[MirroredPod, ...] | None) -> Bundle:
+    return new_manifests.add_to(bundle, Machines(), ["new"], replace(WITHOUT_LIST, from_mirror_pods=entries))
+
+
+def installed(bundle: Bundle) -> dict[str, dict]:
+    """Return the manifests that the machine cp9 at 10.9.9.9 gets."""
+    node = Node("cp9", "10.9.9.9", ("https://10.9.9.9:2380",), ("https://10.9.9.9:2379",))
+    lines = Newcomer(bundle, HOST.ip, node, "cp9=https://10.9.9.9:2380", 6443).pack().splitlines()
+    files = [line.split() for line in lines if line.startswith("manifest ")]
+    return {name.removesuffix(".yaml"): yaml.safe_load(base64.b64decode(text[1:])) for _, text, name in files}
+
+
+def left_out(bundle: Bundle) -> str:
+    return "; ".join(carry_over.describe_left_out(bundle))
+
+
+def edited_api_server() -> dict:
+    flags = ("--audit-log-path", "/var/log/audit/log", f"--oidc-client-id={SECRET}", "--service-account-issuer=second")
+    pod = kubeadms("kube-apiserver", *flags, image="example.org/kube-apiserver:v1.30.9")
+    main(pod)["env"] = [{"name": "HTTPS_PROXY", "value": SECRET}]
+    main(pod)["command"].remove("--authorization-mode=Node,RBAC")
+    main(pod)["livenessProbe"] = {"tcpSocket": {"host": HOST.ip, "port": 6443}}
+    pod["spec"]["hostAliases"] = [{"ip": HOST.ip, "hostnames": ["api.internal"]}]
+    return mounting(pod, "/var/log/audit")
+
+
+def test_a_default_cluster_gets_kubeadms_manifests_and_an_empty_list(tmp_path: Path) -> None:
+    bundle = initialised(backup(tmp_path))
+    assert (bundle.mirrored, left_out(bundle)) == ((), "")
+    assert {f"{name}.yaml": file.text for name, file in bundle.pods.items()} == KUBEADMS
+
+
+def test_edits_are_listed_without_their_values_and_carried_over(tmp_path: Path) -> None:
+    stored = backup(tmp_path, edited_api_server())
+    (entry,) = initialised(stored).mirrored
+    assert entry.lists == {
+        "images": ("example.org/kube-apiserver:v1.30.9",),
+        "flags": ("--service-account-issuer", "--audit-log-path", "--oidc-client-id"),
+        "removed_flags": ("--authorization-mode",),
+        "env": ("HTTPS_PROXY",),
+        "host_paths": ("/var/log/audit",),
+        "host_aliases": ("api.internal",),
+        "probes": ("livenessProbe",),
+    }
+    bundle = as_run(stored, (entry,))
+    got = installed(bundle)["kube-apiserver"]["spec"]
+    wanted = json.loads(json.dumps(edited_api_server()).replace(HOST.ip, "10.9.9.9"))["spec"]
+    assert sorted(got["containers"][0].pop("command")) == sorted(wanted["containers"][0].pop("command"))
+    assert (got, left_out(bundle)) == (wanted, "")
+
+
+def test_only_what_is_listed_is_installed_and_the_rest_is_named(tmp_path: Path) -> None:
+    stored = backup(tmp_path, edited_api_server(), other())
+    entry = next(entry for entry in initialised(stored).mirrored if entry.is_component)
+    bundle = as_run(stored, (MirroredPod(entry.manifest, entry.checksum, flags=("--audit-log-path",)),))
+    assert yaml.safe_load(bundle.pods["kube-apiserver"].text) == kubeadms(
+        "kube-apiserver", "--audit-log-path", "/var/log/audit/log"
+    )
+    assert "kube-vip" not in installed(bundle)
+    assert all(name in left_out(bundle) for name in ("kube-vip", "--oidc-client-id", "HTTPS_PROXY", "/var/log/audit"))
+    assert SECRET not in left_out(bundle)
+
+
+def test_a_plan_without_a_list_gets_kubeadms_own_manifests(tmp_path: Path) -> None:
+    bundle = as_run(backup(tmp_path, edited_api_server(), other()), None)
+    assert {f"{name}.yaml": file.text for name, file in bundle.pods.items()} == KUBEADMS
+
+
+def test_another_value_than_the_plan_was_written_for_is_refused(tmp_path: Path) -> None:
+    entries = initialised(backup(tmp_path / "a", other(args=["--address=1"]))).mirrored
+    with pytest.raises(new_manifests.NotWritten):
+        as_run(backup(tmp_path / "b", other(args=["--address=2"])), entries)
+
+
+def test_another_static_pod_is_not_restored_with_a_host_path_that_is_not_listed(tmp_path: Path) -> None:
+    stored = backup(tmp_path, mounting(other(), "/root"))
+    (entry,) = initialised(stored).mirrored
+    with pytest.raises(new_manifests.NotWritten, match="/root"):
+        as_run(stored, (replace(entry, host_paths=()),))
+
+
+def test_another_static_pod_gets_the_new_name_and_address_and_nothing_of_the_api_server(tmp_path: Path) -> None:
+    def pod(name: str, address: str) -> dict:
+        variables = [{"name": "node", "value": name}, {"name": "arp", "value": "y"}, {"name": "n", "value": "1e5"}]
+        return other(args=[f"-p{SECRET}", f"--bind={address}:80"], env=variables)
+
+    bundle = initialised(backup(tmp_path, pod("m1", HOST.ip)))
+    assert installed(bundle)["kube-vip"] == pod("cp9", "10.9.9.9")
+    assert bundle.mirrored[0].flags == ("--bind",)
+    assert '"y"' in bundle.pods["kube-vip"].text, "the kubelet would take a plain y for true"
+
+
+def test_what_belongs_to_the_old_member_is_never_carried_over(tmp_path: Path) -> None:
+    flags = ("--force-new-cluster", "--initial-cluster-token=old", "--listen-metrics-urls=http://192.168.7.7:2381")
+    variables = [{"name": "ETCD_FORCE_NEW_CLUSTER", "value": "true"}, {"name": "GOGC", "value": "50"}]
+    etcd = kubeadms("etcd", *flags, "--quota-backend-bytes=8589934592", env=variables)
+    api = kubeadms("kube-apiserver", "--etcd-servers=https://10.0.1.11:2379,https://10.0.1.12:2379")
+    stored = backup(tmp_path, etcd, api)
+    (entry,) = initialised(stored).mirrored
+    assert entry.lists == {"flags": ("--quota-backend-bytes",), "env": ("GOGC",)}
+    by_hand = replace(entry, flags=tuple(flag.partition("=")[0] for flag in flags), env=("ETCD_FORCE_NEW_CLUSTER",))
+    bundle = as_run(stored, (by_hand,))
+    assert yaml.safe_load(bundle.pods["etcd"].text) == kubeadms("etcd")
+    assert all(flag in left_out(bundle) for flag in ("--listen-metrics-urls", "--etcd-servers"))
+
+
+@pytest.mark.parametrize(
+    "metadata",
+    [
+        {"ownerReferences": []},
+        {"ownerReferences": [{"kind": "Node", "name": "m1", "uid": "guessed"}]},
+        {"ownerReferences": [{"kind": "DaemonSet", "name": "m1", "uid": "uid-m1"}]},
+        {"namespace": "default"},
+    ],
+)
+def test_a_pod_that_may_be_forged_is_only_named(tmp_path: Path, metadata: dict) -> None:
+    bundle = initialised(backup(tmp_path, mirror(other(), **metadata), mirror(edited_api_server(), **metadata)))
+    assert bundle.mirrored == ()
+    assert "kube-vip-m1" in left_out(bundle)
+
+
+def test_a_manifest_in_the_backup_wins(tmp_path: Path) -> None:
+    own = {"manifests/etcd.yaml": KUBEADMS["etcd.yaml"].encode(), "manifests/vip.yaml": json.dumps(other()).encode()}
+    bundle = initialised(backup(tmp_path, kubeadms("etcd", "--debug"), other(args=["--old"]), files=own))
+    assert (bundle.mirrored, left_out(bundle)) == ((), "")
+    assert [bundle.pods[name].content for name in ("etcd", "vip")] == list(own.values())
+
+
+def test_what_only_another_control_plane_had_is_named(tmp_path: Path) -> None:
+    labels = {"node-role.kubernetes.io/control-plane": ""}
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "m2", "uid": "uid-m2", "labels": labels}}
+    pods = [mirror(other("haproxy"), "m2"), mirror(kubeadms("etcd", "--max-wals=9", "--name=m2"), "m2")]
+    text = left_out(initialised(backup(tmp_path, ("minions/m2", node), *pods)))
+    assert ("haproxy" in text, "--max-wals" in text, "--name" in text) == (True, True, False)
+
+
+def test_what_a_webhook_added_is_left_out() -> None:
+    manifest = other(env=[{"name": "own", "value": "1"}])
+    _, pod = mirror(mounting(copy.deepcopy(manifest), "/injected"))
+    main(pod)["env"].append({"name": "injected", "value": "1"})
+    main(pod)["resources"] = {"requests": {"memory": "11Mi"}}
+    pod["spec"]["containers"].append({"name": "sidecar", "image": "sidecar"})
+    variables = {'k:{"name":"own"}': {".": {}, "f:name": {}, "f:value": {}}}
+    container = {".": {}, "f:name": {}, "f:image": {}, "f:resources": {}, "f:env": variables}
+    fields = {"f:spec": {"f:containers": {'k:{"name":"kube-vip"}': container}}}
+    pod["metadata"]["managedFields"] = [{"manager": "kubelet", "fieldsV1": fields}]
+    assert mirror_pods.restore_manifest("kube-vip", pod) == manifest
+
+
+def test_a_file_in_one_of_kubeadms_volumes_is_mounted_once(tmp_path: Path) -> None:
+    stored = backup(tmp_path, kubeadms("kube-apiserver", "--encryption-provider-config=/etc/ssl/certs/keys.yaml"))
+    entries = initialised(stored).mirrored
+    planned = replace(WITHOUT_LIST, from_mirror_pods=entries)
+    assert "extraVolumes" not in new_manifests.write_configuration(stored, planned)
+    assert "encryption" not in new_manifests.write_configuration(stored, replace(planned, from_mirror_pods=()))
+
+
+def test_missing_paths_are_told_apart(tmp_path: Path) -> None:
+    keys = {"resources": [{"providers": [{"kms": {"endpoint": "unix:///run/kms/socket"}}]}]}
+    flags = ("--encryption-provider-config=/etc/kubernetes/enc/keys.yaml", "--audit-policy-file=/srv/policy.yaml")
+    api = kubeadms("kube-apiserver", *flags, "--audit-log-path=/var/log/audit/log")
+    for name, path, kind in (
+        ("keys", "/etc/kubernetes/enc", "Directory"),
+        ("kms", "/run/kms", "DirectoryOrCreate"),
+        ("policy", "/srv/policy.yaml", "FileOrCreate"),
+        ("log", "/var/log/audit", "Directory"),
+    ):
+        mounting(api, path, kind, name)
+    haproxy = mounting(other("haproxy"), "/etc/haproxy/haproxy.cfg", "FileOrCreate")
+    keepalived = mounting(other("keepalived"), "/etc/keepalived", "")
+    stored = backup(tmp_path, api, haproxy, keepalived, files={"enc/keys.yaml": json.dumps(keys).encode()})
+    plane = control_plane.parse_control_plane(initialised(stored))
+    assert {mounted.path: (mounted.kind.name, mounted.is_vital) for mounted in mounted_paths.find_expected(plane)} == {
+        "/srv/policy.yaml": ("FILE", True),
+        "/run/kms/socket": ("SOCKET", False),
+        "/etc/haproxy/haproxy.cfg": ("FILE", False),
+        "/etc/keepalived": ("SETTINGS", False),
+    }
+    assert mounted_paths.find_directories(plane) == ["/etc/haproxy", "/etc/keepalived", "/srv", "/var/log/audit"]
