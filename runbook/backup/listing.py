@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
-from runbook.backup import other_backups, window_rows
+from runbook.backup import other_backups, other_tools_window, window_rows
 from runbook.backup.arguments import StoreArgument, translate_errors
-from runbook.backup.recovery_window import RecoveryWindow, find_window
+from runbook.backup.recovery_window import RecoveryWindow, find_own_window
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, plural, rough_age, size
@@ -35,16 +35,24 @@ class Listing:
     """The result for programs and for people."""
 
     window: RecoveryWindow
+    last_drill: window_rows.LastDrill | None
     document: dict[str, Any]
     text: str
     warnings: Sequence[str]
 
 
 def list_store(
-    argument: StoreArgument, now: datetime, find_last_drill: FindLastDrill, *, read_all: bool, typed: str = ""
+    argument: StoreArgument,
+    now: datetime,
+    find_last_drill: FindLastDrill,
+    *,
+    read_all: bool,
+    max_age: float | None = None,
+    typed: str = "",
 ) -> Listing:
     """List the store. Without ``read_all``, only the metadata files that decide the answer are read.
 
+    With a ``max_age`` in seconds, another tool's file counts only once it was read.
     ``typed`` is the command line, to try again.
     """
     store = argument.store
@@ -53,7 +61,10 @@ def list_store(
         contents = catalogue.read(store, now) if read_all else catalogue.read_overview(store, now)
         files = StoreFiles.from_store(store)
         others = other_backups.summarize(_choose_shown(files))
-        window = find_window(argument, contents, files, others, now)
+        own = find_own_window(argument, contents, files, now)
+        if max_age:
+            others = other_tools_window.read_newest_files(own, files, others, max_age, now)
+        window = other_tools_window.add_other_tools(own, files, others, now, trusts_names=not max_age)
         drill = find_last_drill(store, _names_in_evidence(argument, contents, window))
         warnings = store.missing_disks()
     newest = contents.newest(window.snapshot.cluster if argument.restore and window.snapshot else argument.cluster)
@@ -80,7 +91,7 @@ def list_store(
         "backups": [other_backups.document(backup, reading, now) for backup, reading in others.items()],
         "warnings": warnings,
     }
-    return Listing(window, document, "\n".join(lines), warnings)
+    return Listing(window, drill, document, "\n".join(lines), warnings)
 
 
 def _choose_shown(files: StoreFiles) -> list[Backup]:

@@ -25,7 +25,7 @@ from runbook.runs.directory import state_dir
 from runbook.sources.copies.copy import SetupEvidence, copy_from_content
 from runbook.sources.copies.ranking import EMPTY
 from runbook.sources.copies.reading import BackupLead, ReadBackup, read_backup
-from runbook.sources.foreign import names
+from runbook.sources.foreign import encrypted, names
 from runbook.sources.opening import flaws, held_copy
 from runbook.sources.opening.stored import Backup
 from runbook.stores.base import StoreTrouble
@@ -46,6 +46,8 @@ class BackupSummary:
     why: str = ""
     last_write: int = 0
     """By its Leases, in seconds since 1970; 0 if unknown."""
+    encrypted: bool = False
+    """It cannot be decrypted, but has the name and the size of a snapshot. So it counts, and stays unchecked."""
 
     @staticmethod
     def from_content(content: Content) -> BackupSummary:
@@ -77,19 +79,40 @@ def summarize(backups: Sequence[Backup]) -> dict[Backup, BackupSummary | None]:
     summaries = {}
     budget = READ_BUDGET
     for backup in backups:
-        summary = _recall(backup)
+        # `snapshot verify` remembers an encrypted file as faulty, because it cannot read it.
+        summary = None if encrypted.has_encrypted_suffix(backup.entry.name) else _recall(backup)
         if end := names.delta_end(backup.entry.name):
             summary = BackupSummary(end, why="it is a delta file of etcd-backup-restore, which runbook does not apply")
         if summary is None and backup.store.url.startswith("file://") and backup.entry.size <= budget:
             budget -= backup.entry.size
             with contextlib.suppress(OSError, StoreTrouble):  # the row then says that it was not read
-                file = read_backup(BackupLead(backup))
-                held_copy.release(backup.place)
+                file = _read_and_release(backup)
                 if file.unrelated:
                     continue
-                summary = BackupSummary.from_file(file)
+                summary = _summarize_file(file)
         summaries[backup] = summary
     return summaries
+
+
+def read_now(backup: Backup) -> BackupSummary:
+    """Read a file wherever it is, and keep no copy. Raises StoreTrouble and OSError, which say nothing against it."""
+    return _summarize_file(_read_and_release(backup))
+
+
+def _read_and_release(backup: Backup) -> ReadBackup:
+    try:
+        return read_backup(BackupLead(backup))
+    finally:
+        held_copy.release(backup.place)
+
+
+def _summarize_file(file: ReadBackup) -> BackupSummary:
+    backup = file.backup
+    if not file.opened and encrypted.has_name_and_size_of_snapshot(backup.entry):
+        with contextlib.closing(backup.read_stored()) as pieces:
+            if encrypted.is_encrypted(backup.entry.name, next(pieces, b"")[: encrypted.HEAD_BYTES]):
+                return BackupSummary(encrypted=True)
+    return BackupSummary.from_file(file)
 
 
 def date_data(backup: Backup, summary: BackupSummary | None) -> datetime:
@@ -112,8 +135,8 @@ def document(backup: Backup, summary: BackupSummary | None, now: datetime) -> di
         "stored_size": backup.entry.size,
         "at": rfc3339(taken),
         "age_seconds": round((now - taken).total_seconds()),
-        "read": summary is not None,
-        "good": summary is not None and not summary.why,
+        "read": _mark_of(summary) != "?",
+        "good": _mark_of(summary) == "+",
         **asdict(summary or BackupSummary()),
     }
 
@@ -134,13 +157,15 @@ def build_table(
         if known.why:
             notes.append(f"{entry.name}: {known.why}")
     notes.append("Another tool wrote these files, and runbook never changes them.")
+    if any(summary and summary.encrypted for summary in summaries.values()):
+        notes.append("Encrypted files are unchecked. Decrypt such a file yourself before you restore from it.")
     if None in summaries.values():
         notes.append(f"Those with ? are unchecked. To read one: {verify_command}")
     return rows, notes
 
 
 def _mark_of(summary: BackupSummary | None) -> str:
-    if summary is None:
+    if summary is None or summary.encrypted:
         return "?"
     return "-" if summary.why else "+"
 

@@ -5,13 +5,12 @@ from __future__ import annotations
 import bisect
 import functools
 import itertools
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
 from runbook.backup import restorable
 from runbook.backup.arguments import StoreArgument
-from runbook.backup.other_backups import BackupSummary, date_data
 from runbook.backup.suspicion import profile_of
 from runbook.base.errors import Refused
 from runbook.base.text import utc
@@ -19,19 +18,13 @@ from runbook.cluster.identity import SetupStage
 from runbook.members.followed import segment
 from runbook.members.followed.read_back import FEW_SEGMENTS, ReadBack
 from runbook.members.followed.restoring import FIRST_MOMENT_DELAY, BaseSnapshot
-from runbook.model.snapshot_url import UNREADABLE_SUFFIX
 from runbook.sources.copies.in_store import StoreFiles
-from runbook.sources.foreign import names
-from runbook.sources.opening.stored import Backup
 from runbook.sources.selection import only_others_count
-from runbook.stores.base import Store, StoreEntry, StoreTrouble
+from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import CLOCK_TOLERANCE, Catalogue
 from runbook.stores.cluster_names import all_names_of
 from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import Sidecar, is_signed, segment_name
-
-_UNFINISHED_SUFFIXES = (".part", ".partial", ".tmp")
-"""etcdctl and most scripts rename such a file once it is complete."""
 
 
 @dataclass(frozen=True)
@@ -64,6 +57,15 @@ class RecoveryWindow:
     """With ``unchanged_since``: the earliest time that the last write can have; None if the store shows none."""
     doubts: Sequence[str] = ()
     """Why the newest data may be older, or less, than the store suggests."""
+    admits_other_tools: bool = False
+    """``?latest`` would take another tool's file, if that is newer."""
+    is_unchecked: bool = False
+    """The ``source`` is another tool's file, and nothing has shown that it is a snapshot."""
+
+    @property
+    def cluster_uid(self) -> str:
+        """The UID of the cluster of runbook's own snapshot; "" if it is unknown."""
+        return self.snapshot.identity.uid if self.snapshot and self.snapshot.identity else ""
 
     @property
     def is_foreign(self) -> bool:
@@ -86,76 +88,16 @@ class RecoveryWindow:
         return gaps
 
 
-def find_window(
-    argument: StoreArgument,
-    contents: Catalogue,
-    files: StoreFiles,
-    others: Mapping[Backup, BackupSummary | None],
-    now: datetime,
-) -> RecoveryWindow:
-    """Choose as ``?latest`` does, but judge other tools' files by what is known of them. Raises StoreTrouble."""
-    if argument.signed_by:
-        return _find_own_window(argument, contents, now)
-    if only_others_count(files, contents):
-        window = RecoveryWindow(obstacle="the store has no usable backup")
-    else:
-        window = _find_own_window(argument, contents, now)
-        if not _find_uid(window.snapshot) or argument.needs_bundle:  # ?latest then takes no other tool's file
-            return window
-    dates = _date_usable_files(files, others, window.snapshot, now)
-    if not dates:
-        return window
-    newest = max(dates, key=dates.__getitem__)
-    start = min(dates.values())
-    if window.period:
-        start = min(start, window.period.start)
-    if window.period and dates[newest] <= window.period.end:
-        return replace(window, period=Period(start, window.period.end))
-    if window.period and window.unchanged_since:
-        freeze = window.period.end - window.unchanged_since
-        if dates[newest] - window.period.end > freeze:  # a file from soon after a long freeze is as frozen
-            window = replace(window, unchanged_since=None)
-    doubts = list(_doubt_foreign_file(newest, files, others))
-    return replace(window, period=Period(start, dates[newest]), obstacle="", source=newest.entry.name, doubts=doubts)
+def find_own_window(argument: StoreArgument, contents: Catalogue, files: StoreFiles, now: datetime) -> RecoveryWindow:
+    """Choose among runbook's own snapshots and logs, as ``?latest`` does. Raises StoreTrouble."""
+    if only_others_count(files, contents) and not argument.signed_by:
+        return RecoveryWindow(obstacle="the store has no usable backup", admits_other_tools=True)
+    window = _choose_own_data(argument, contents, now)
+    is_restricted = bool(argument.signed_by or argument.needs_bundle)
+    return replace(window, admits_other_tools=bool(window.cluster_uid) and not is_restricted)
 
 
-def _find_uid(sidecar: Sidecar | None) -> str:
-    return sidecar.identity.uid if sidecar and sidecar.identity else ""
-
-
-def _doubt_foreign_file(
-    newest: Backup, files: StoreFiles, others: Mapping[Backup, BackupSummary | None]
-) -> Iterator[str]:
-    summary = others[newest]
-    if not (summary and summary.last_write) and not names.parse_date(newest.entry.name):
-        yield "that is the file's time, which a copy renews; its name gives no date"
-    if newest not in files.top_level_backups and others.keys() - files.backups_near(newest.entry.name):
-        yield "several folders have backups; if they are of several clusters, list only this cluster's folder"
-
-
-def _date_usable_files(
-    files: StoreFiles, others: Mapping[Backup, BackupSummary | None], own: Sidecar | None, now: datetime
-) -> dict[Backup, datetime]:
-    """Return the date of each file of another tool against which nothing is known."""
-    own_uid = _find_uid(own)
-    top_level = set(files.top_level_backups)
-    dates = {}
-    for backup, summary in others.items():
-        is_usable = (not summary.why and own_uid in ("", summary.cluster)) if summary else _looks_usable(backup.entry)
-        if is_usable and (date := date_data(backup, summary)) <= now + CLOCK_TOLERANCE:
-            dates[backup] = date
-    if own or not top_level.isdisjoint(dates):  # a folder may be of another cluster
-        return {backup: date for backup, date in dates.items() if backup in top_level}
-    return dates
-
-
-def _looks_usable(entry: StoreEntry) -> bool:
-    if not entry.size or entry.name.endswith(_UNFINISHED_SUFFIXES):
-        return False
-    return names.is_likely(entry) and not UNREADABLE_SUFFIX.search(entry.name)
-
-
-def _find_own_window(argument: StoreArgument, contents: Catalogue, now: datetime) -> RecoveryWindow:
+def _choose_own_data(argument: StoreArgument, contents: Catalogue, now: datetime) -> RecoveryWindow:
     if not contents.items:
         return RecoveryWindow(obstacle="the store has no snapshot of runbook")
     store = argument.store

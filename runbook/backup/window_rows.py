@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Mapping
 from datetime import datetime
 from typing import Any
@@ -15,7 +16,10 @@ from runbook.members.followed.restoring import FIRST_MOMENT_DELAY
 from runbook.stores.upload import rfc3339
 
 LastDrill = Mapping[str, Any]
-"""What the newest evidence of a drill says: ``file``, and ``verdict`` in words; if readable, ``finished`` and more."""
+"""What the newest evidence of a drill says: ``file``, and ``verdict`` in words; if readable, ``finished`` and more.
+
+If that drill ``could_not_run`` on its machine, ``earlier`` is the newest one that could, or None.
+"""
 
 
 def build_document(window: RecoveryWindow, drill: LastDrill | None) -> dict[str, Any]:
@@ -42,7 +46,8 @@ def build_rows(window: RecoveryWindow, drill: LastDrill | None, now: datetime) -
     """Yield the answer for people, as labels with their texts."""
     if window.period:
         is_one_moment = window.period.start == window.period.end
-        yield "Restorable", utc(window.period.end) if is_one_moment else _format_period(window.period)
+        moments = utc(window.period.end) if is_one_moment else _format_period(window.period)
+        yield "Restorable", f"{moments} (unchecked)" if window.is_unchecked else moments
         yield "Newest data", "\n".join(_describe_newest(window, window.period.end, now))
         yield "Log", "\n".join(_describe_log(window))
     elif window.snapshot:
@@ -108,7 +113,10 @@ def _describe_drill(drill: LastDrill | None, now: datetime) -> str:
         return f"unknown: {drill['verdict']}"
     age = _format_age(datetime.fromisoformat(drill["finished"]), now)
     when = f"{age} ago ({format_timestamp(drill['finished'])})"
-    return f"{drill['verdict']}, {when}, level {drill['level']}; signature not verified"
+    text = f"{drill['verdict']}, {when}, level {drill['level']}; signature not verified"
+    if earlier := drill.get("earlier"):
+        text += f"\nthe last drill that could run: {_describe_drill(earlier, now)}"
+    return text
 
 
 def _describe_unchecked(window: RecoveryWindow) -> str:
@@ -122,8 +130,10 @@ def _describe_unchecked(window: RecoveryWindow) -> str:
     return "all this is from metadata: no data was decrypted or restored"
 
 
-def find_refusal(window: RecoveryWindow, max_age: float, argument: StoreArgument, now: datetime) -> Refused | None:
-    """Return the error unless ``?latest`` gives data of at most ``max_age`` seconds."""
+def find_refusal(
+    window: RecoveryWindow, drill: LastDrill | None, max_age: float, argument: StoreArgument, now: datetime
+) -> Refused | None:
+    """Return the error unless ``?latest`` gives data of at most ``max_age`` seconds, and no drill speaks against it."""
     plan = argument.argument if argument.backup else "BACKUP-PLAN"
     save = NextStep(snapshot_command("save", plan), "where backups run: takes one now, or says why it cannot")
     facts = "nothing was changed"
@@ -137,13 +147,29 @@ def find_refusal(window: RecoveryWindow, max_age: float, argument: StoreArgument
         message = f"the newest log is broken: {window.log_fault}"
         meaning = "?latest is refused until the store has the whole log, or a newer snapshot"
         return Refused(message, reference="followed-log-broken", facts=facts, meaning=meaning, next=(save,))
-    return None
+    return _refuse_after_drill(drill["earlier"] if drill and drill.get("could_not_run") else drill, plan)
+
+
+def _refuse_after_drill(drill: LastDrill | None, plan: str) -> Refused | None:
+    """Evidence that cannot be read may be that of a failed drill, so it does not pass either."""
+    if not drill or drill.get("result") in ("PASSED", "WARNED"):
+        return None
+    facts = "nothing was changed"
+    again = NextStep(f"runbook drill {shlex.quote(plan)}", "repeats the drill, and shows the cause if it fails")
+    if "result" not in drill:
+        message = f"the result of the last drill is unknown: {drill['verdict']}"
+        meaning = "that drill may have failed, so this check fails until a later drill passes"
+        return Refused(message, reference="last-drill-unknown", facts=facts, meaning=meaning, next=(again,))
+    message = f"the last drill failed at {format_timestamp(drill['finished'])}: {drill['error']}"
+    meaning = "the backups may not be restorable; fix the cause, because this check fails until a later drill passes"
+    return Refused(message, reference="last-drill-failed", facts=facts, meaning=meaning, next=(again,))
 
 
 def _describe_excess_age(window: RecoveryWindow, max_age: float, now: datetime) -> tuple[str, str] | None:
     """Return what is too old, and what that means."""
     if not window.period:
-        return f"no recent data was found: {window.obstacle}", "do not rely on this store as it is"
+        meaning = "do not rely on this store as it is; check the job that writes its backups"
+        return f"no recent data was found: {window.obstacle}", meaning
     limit = f"--max-age is {duration(max_age)}"
     end = window.period.end
     if (now - end).total_seconds() > max_age:

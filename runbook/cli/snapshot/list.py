@@ -23,7 +23,7 @@ from runbook.drill.evidence.last_drill import find_last_drill
     "--max-age",
     callback=parse_age_option,
     metavar="DURATION",
-    help="End with 3 if the newest data that can be restored is older, or if there is none.",
+    help="End with 3 if the newest data that can be restored is older, if there is none, or if the last drill failed.",
 )
 @click.option("--all", "wants_all", is_flag=True, help="Also read and show the older snapshots of a large store.")
 @ENDPOINT
@@ -40,8 +40,10 @@ def list_(plan_or_url: str, max_age: float | None, wants_all: bool, endpoint: st
     typed = shlex.join(["runbook", *words]) if words else ""
     argument = open_listed_store(plan_or_url, print_notice, endpoint, region, typed)
     is_inventory = output == "json" and not max_age  # programs rely on getting every snapshot
-    listing = list_store(argument, now, find_last_drill, read_all=wants_all or is_inventory, typed=typed)
-    refusal = find_refusal(listing.window, max_age, argument, now) if max_age else None
+    listing = list_store(
+        argument, now, find_last_drill, read_all=wants_all or is_inventory, max_age=max_age, typed=typed
+    )
+    refusal = find_refusal(listing.window, listing.last_drill, max_age, argument, now) if max_age else None
     show(listing.document | (refusal.document() if refusal else {}), listing.text, output)
     if output == "text":
         for warning in listing.warnings:

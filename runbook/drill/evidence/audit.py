@@ -46,6 +46,8 @@ class AuditResult:
     name: str
     facts: Json
     refusal: Refused | None = None
+    failure: Json = field(default_factory=dict)
+    """The ``exit_code`` and the ``error`` of a drill that has failed, as far as its statement has them."""
 
     def document(self) -> Json:
         """Return the result for programs. ``proven``: an allowed key signed that the drill passed."""
@@ -64,8 +66,13 @@ def audit(name: str, data: bytes, signature: bytes, policy: AuditPolicy) -> Audi
         facts = _parse_facts(name, data) | {"signer": principal}
         _require_acceptable(name, facts, policy)
     except Refused as refusal:
-        return AuditResult(name, facts, refusal)
+        return AuditResult(name, facts, refusal, _parse_failure(data) if facts else {})
     return AuditResult(name, facts)
+
+
+def _parse_failure(data: bytes) -> Json:
+    failure = load(data)["predicate"].get("failure")
+    return failure if isinstance(failure, dict) else {}
 
 
 def _parse_facts(name: str, data: bytes) -> Json:

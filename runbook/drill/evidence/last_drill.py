@@ -7,6 +7,8 @@ from collections import defaultdict
 from collections.abc import Collection
 from datetime import UTC, datetime
 
+from runbook.base.errors import Unavailable
+from runbook.base.text import listed, printable
 from runbook.drill.evidence.audit import AuditPolicy, audit_stored
 from runbook.drill.evidence.pages import RESULTS
 from runbook.drill.evidence.statement import SUFFIX, UNNAMED
@@ -37,22 +39,38 @@ def list_statements(store: Store) -> tuple[dict[str, list[str]], list[str]]:
 def find_last_drill(store: Store, clusters: Collection[str]) -> Json | None:
     """Return what the newest statement about one of these names says; about any, if there are none.
 
-    Its signature is not checked. Raises StoreTrouble.
+    A drill that could not run on its machine says nothing about the backups, so its ``earlier`` is the newest drill
+    that could run. No signature is checked. Raises StoreTrouble.
     """
+    drills = (_read_result(store, name) for name in _list_newest_first(store, clusters))
+    last = next(drills, None)
+    if last and last.get("could_not_run"):
+        last["earlier"] = next((drill for drill in drills if not drill.get("could_not_run")), None)
+    return last
+
+
+def _list_newest_first(store: Store, clusters: Collection[str]) -> list[str]:
     latest_time = f"{datetime.now(UTC) + CLOCK_TOLERANCE:%Y%m%dt%H%M%Sz}"
     dated = []
     for cluster, names in list_statements(store)[0].items():
         if not clusters or cluster in (*clusters, UNNAMED):
-            dated += [(_time_in(name), name) for name in names if _time_in(name) <= latest_time][:1]
-    if not dated:
-        return None
-    _, name = max(dated)
-    result = audit_stored(store, name, AuditPolicy(None))
-    facts = result.facts
+            dated += [name for name in names if _time_in(name) <= latest_time]
+    return sorted(dated, key=_time_in, reverse=True)
+
+
+def _read_result(store: Store, name: str) -> Json:
+    audited = audit_stored(store, name, AuditPolicy(None))
+    facts = audited.facts
     if facts.get("file") != name:
-        return {"file": name, "verdict": result.refusal.message if result.refusal else f"{name} names another file"}
-    verdict = "missed a target" if facts["missed"] else RESULTS[facts["result"]]
-    return {"file": name, "verdict": verdict} | {key: facts[key] for key in ("result", "finished", "level")}
+        return {"file": name, "verdict": audited.refusal.message if audited.refusal else f"{name} names another file"}
+    result = {"file": name, "verdict": RESULTS[facts["result"]]}
+    result |= {key: facts[key] for key in ("result", "finished", "level")}
+    if facts["result"] != "FAILED":
+        return result | {"verdict": "missed a target"} if facts["missed"] else result
+    result["error"] = printable(audited.failure.get("error") or listed(facts["failed"]))
+    if audited.failure.get("exit_code") == Unavailable.code:
+        return result | {"verdict": "could not run on its machine", "could_not_run": True}
+    return result
 
 
 def _time_in(name: str) -> str:

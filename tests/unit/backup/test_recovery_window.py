@@ -1,5 +1,7 @@
 """``snapshot list`` says to which moments a store can restore, and ``--max-age`` makes a check of it."""
 
+import gzip
+import hashlib
 import json
 import os
 import random
@@ -12,7 +14,7 @@ from click.testing import CliRunner
 
 from runbook.backup.arguments import StoreArgument
 from runbook.backup.listing import list_store
-from runbook.base.errors import RunbookError
+from runbook.base.errors import RunbookError, Unavailable, Unverified
 from runbook.cli.main import cli
 from runbook.cluster.identity import Identity
 from runbook.drill.evidence.last_drill import find_last_drill
@@ -20,12 +22,14 @@ from runbook.drill.evidence.statement import build_statement
 from runbook.drill.record import DrillRecord
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import StoreLocation
+from runbook.sources.opening import held_copy
 from runbook.stores.upload import rfc3339
 from tests.support.backup_plan import backup
 from tests.support.drills import DATA
 from tests.support.memory_store import MemoryStore
 from tests.support.mock_store import serving
 from tests.support.shipped_logs import History
+from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.store import PUBLIC, REVISION, SAMPLE
 
 pytestmark = pytest.mark.slow
@@ -43,12 +47,13 @@ def history(tmp_path, monkeypatch):
 def judge(history, max_age, argument=None):
     """Return the reference with which the check fails, or ""."""
     argument = argument or history.plan()
-    expected = history.json(argument)["restorable"]
+    plain = history.json(argument)
     try:
         document = history.json(argument, "--max-age", max_age)
     except AssertionError:
         document = history.json(argument, "--max-age", max_age, code=3)
-    assert document["restorable"] == expected
+    if all(backup["read"] for backup in plain["backups"]):
+        assert document["restorable"] == plain["restorable"]
     return document.get("reference", "")
 
 
@@ -305,6 +310,10 @@ def test_another_tools_file_counts_and_is_named_as_unchecked(history, monkeypatc
     (history.shelf.path / "etcd.db.gpg").write_bytes(b"no restore can open this")
     assert judge(history, "2h") == "backup-too-old"
     (history.shelf.path / f"etcd-{history.ago(1):%Y%m%d-%H%M%S}.db").write_bytes(DATA)
+    assert judge(history, "2h") == "backup-too-old", "once it is read, it shows that it is not of this cluster"
+    kube_system = (2, b"/registry/namespaces/kube-system", b'{"metadata": {"uid": "a"}}')
+    objects = [kube_system, (3, b"/registry/configmaps/kube-system/kubeadm-config", b"v")]
+    put_file(history, "etcd-{}.db", 1, snapshot(keyspace(objects)))
     assert judge(history, "2h") == ""
     assert "another tool's files are unchecked" in history.list(history.plan()).stdout
     assert judge(history, "2h", history.plan(**history.signed)) == "backup-too-old"
@@ -410,6 +419,107 @@ def test_the_last_drill_is_this_clusters_newest_whatever_its_result(history):
     assert history.json(history.plan())["last_drill"]["result"] == "FAILED"
     shutil.copy(passed, failed)
     assert "Last drill   unknown" in history.list(history.plan()).stdout
+
+
+FAILED = RunbookError("no key fits", reference="snapshot-locked")
+COULD_NOT_RUN = Unavailable("the disk is full", reference="drill-machine-failed")
+MISSED_TARGET = Unverified("too slow", reference="drill-target-missed")
+
+
+@pytest.mark.parametrize(
+    ("newest_first", "reference"),
+    [
+        ([FAILED, None], "last-drill-failed"),
+        ([None, FAILED], ""),
+        ([COULD_NOT_RUN, COULD_NOT_RUN, FAILED], "last-drill-failed"),
+        ([COULD_NOT_RUN, None, FAILED], ""),
+        ([COULD_NOT_RUN], ""),
+        ([MISSED_TARGET, FAILED], ""),
+    ],
+)
+def test_the_check_fails_until_a_drill_passes_again(history, newest_first, reference):
+    history.save(1)
+    for hours, error in enumerate(newest_first, 1):
+        write_evidence(history, "prod", hours, error)
+    assert judge(history, "2h") == reference
+
+
+def test_a_failed_drill_names_its_cause_and_does_not_pass_once_its_evidence_is_damaged(history):
+    history.save(1)
+    write_evidence(history, "prod", 9)
+    evidence = write_evidence(history, "prod", 5, FAILED)
+    refusal = history.json(history.plan(), "--max-age=2h", code=3)
+    assert ("no key fits" in refusal["error"], refusal["next"]) == (True, ["runbook drill BACKUP-PLAN"])
+    evidence.write_text("rot")
+    assert judge(history, "2h") == "last-drill-unknown"
+
+
+def noise(size):
+    return hashlib.shake_128().digest(size)
+
+
+def put_file(history, name, hours, content):
+    file = history.shelf.path / name.format(f"{history.ago(hours):%Y%m%d-%H%M%S}")
+    file.write_bytes(content)
+    return file
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        ("kubernetes-pki-{}.tar.gz", gzip.compress(noise(30_000))),
+        ("etcd-{}.tar.gz", gzip.compress(bytes(10240))),
+        ("etcd-{}.db", DATA[:-5000]),
+        ("etcd-{}.db", noise(len(DATA))),
+        ("etcd-{}.db.age", b"age-encryption.org/v1\n" + noise(200)),
+        ("etcd-{}.db.gpg", bytes(len(DATA))),
+        ("kubernetes-pki-{}.tar.gz.gpg", noise(30_000)),
+    ],
+    ids=["keys", "empty archive", "truncated", "garbage", "tiny and encrypted", "zeros", "encrypted keys"],
+)
+@pytest.mark.parametrize("budget", [0, 1 << 20], ids=["remote", "local"])
+def test_a_new_file_that_is_no_snapshot_does_not_hide_that_backups_have_stopped(
+    history, monkeypatch, name, content, budget
+):
+    monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", budget)
+    put_file(history, name, 1, content)
+    assert history.json(history.plan(), "--max-age=2h", code=3)["restorable"] is None
+    good = put_file(history, "etcd-{}.db", 40, DATA)
+    assert history.json(history.plan(), "--max-age=2h", code=3)["latest_source"] == good.name
+    assert judge(history, "41h") == ""
+
+
+def test_only_the_newest_snapshot_is_read_and_no_copy_is_kept(history, monkeypatch):
+    monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
+    for hours in (2, 3, 4):
+        put_file(history, "etcd-{}.db", hours, DATA)
+    broken = put_file(history, "etcd-{}.db", 1, DATA[:-5000])
+    listed = history.json(history.plan(), "--max-age=5h")
+    assert [backup["read"] for backup in listed["backups"]] == [True, True, False, False]
+    assert broken.name in listed["doubts"][0]
+    assert not held_copy.find(f"{history.shelf.url}/{listed['latest_source']}")
+
+
+def test_a_file_that_the_store_refuses_does_not_count(history, monkeypatch):
+    def refuse(lead):
+        raise PermissionError(lead.backup.place)
+
+    put_file(history, "etcd-{}.db", 1, DATA)
+    monkeypatch.setattr("runbook.backup.other_backups.read_backup", refuse)
+    assert "could not be read" in history.json(history.plan(), "--max-age=2h", code=3)["error"]
+
+
+@pytest.mark.parametrize(
+    ("name", "start"),
+    [("etcd-{}.db.age", b"age-encryption.org/v1\n"), ("etcd-{}.db.gpg", b""), ("snap-{}", b"Salted__")],
+)
+@pytest.mark.parametrize("budget", [0, 1 << 20], ids=["remote", "local"])
+def test_an_encrypted_snapshot_counts_by_its_date_and_is_named_as_unchecked(history, monkeypatch, name, start, budget):
+    monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", budget)
+    put_file(history, name, 3, start + noise(len(DATA)))
+    assert judge(history, "2h") == "backup-too-old"
+    listed = history.json(history.plan(), "--max-age=4h")
+    assert ("unchecked" in listed["doubts"][0], listed["backups"][0]["good"]) == (True, False)
 
 
 def test_the_screen_begins_with_the_answer_and_fits_80_columns(history):
