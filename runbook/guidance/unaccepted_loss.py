@@ -9,6 +9,7 @@ from runbook.base.text import list_first_few, listed, plural, printable
 from runbook.guidance import stakes
 from runbook.model.counted_loss import LossCount
 from runbook.model.events import Event
+from runbook.model.loss_amount import Counted, describe_gap, objects_found
 from runbook.model.stakes import Loss, Stakes
 from runbook.runs.run_history import RunHistory
 
@@ -42,18 +43,19 @@ def _describe_loss_beyond_consent(history: RunHistory) -> list[str]:
         hosts = listed(name for name in history.members if name not in history.non_participants)
         return [
             f"{data_label} on {hosts} may be the only copy of writes that runbook could not count: "
-            f"{count.why_incomplete}."
+            f"{describe_gap(count.amount)}."
         ]
     accepted = stakes.accepted_before_revival(history) or Stakes()
     sentences = []
     only_copy = f"{data_label}, as counted on {count.member}, may be the only copy of"
     # An object that is back is not in the kept data, so nothing of it is removed.
-    loss_in_kept_data = Loss(count.loss.created, count.loss.changed) if count.loss else Loss()
+    found = objects_found(count.amount)
+    loss_in_kept_data = Loss(found.created, found.changed) if found else Loss()
     if count.unaccepted and count.unaccepted.count:
         objects = plural(count.unaccepted.count, "object")
         names = list_first_few(count.unaccepted.names, MAX_NAMES, total=count.unaccepted.count)
         sentences.append(f"{only_copy} {objects} from after revision {accepted.revision}, which you accepted: {names}.")
-    elif stakes.revivals_of_outgoing_data(history) and loss_in_kept_data != Loss():
+    elif stakes.revivals_of_outgoing_data(history) and loss_in_kept_data.has_objects:
         # They may have restored other data by hand, so neither its revisions nor its counts can be compared.
         sentences.append(f"{only_copy} {loss_in_kept_data}. Somebody else had started the cluster during the outage.")
     elif count.unaccepted is None and loss_in_kept_data.exceeds(accepted.loss):
@@ -72,7 +74,7 @@ def _describe_uncounted_members(history: RunHistory) -> list[str]:
     for line in history.lines:
         if line["event"] != Event.PRESENT or line["host"] not in history.members:
             continue
-        if line["seq"] > count.seq or (count.why_incomplete and count.member != line["host"]):
+        if line["seq"] > count.seq or (not isinstance(count.amount, Counted) and count.member != line["host"]):
             uncounted.append(line["host"])
     if not uncounted:
         return []

@@ -6,12 +6,12 @@ An adopted journal is from a host, so each field may have any form.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from runbook.base.text import listed, plural
+from runbook.model.loss_amount import LossAmount, Uncounted, parse_amount
 from runbook.model.plan import NewerCopy
-from runbook.model.stakes import Loss
 
 SALVAGED = "the data was salvaged from a damaged disk, which cannot show all that it has lost"
 """Why the loss of a salvage is not counted."""
@@ -45,10 +45,9 @@ class OtherCluster:
 
 @dataclass(frozen=True)
 class LossCount:
-    """What a restore lost. ``why_incomplete`` says what the ``loss`` lacks, or why there is none."""
+    """What a restore lost, with the details of the count."""
 
-    loss: Loss | None = None
-    why_incomplete: str = ""
+    amount: LossAmount = field(default_factory=Uncounted)
     why_too_high: str = ""
     failed: bool = False
     """The data could not be read to its end."""
@@ -64,19 +63,12 @@ class LossCount:
     unaccepted: CountedObjects | None = None
     """The objects from after the accepted revision; None if no revision was accepted."""
 
-    @property
-    def is_lower_bound(self) -> bool:
-        """True if there are counts, and they may be too low."""
-        return bool(self.loss and self.why_incomplete)
-
     @classmethod
     def from_stored(cls, fields: Mapping[str, Any]) -> LossCount:
         """Return the count in a line ``loss`` or ``discarded``, or in the figures of a finding."""
         named_objects = _as_mapping(fields.get("named"))
-        default_reason = "changes that runbook could not see" if fields.get("at_least") else ""
         return cls(
-            loss=Loss.from_figures(fields),
-            why_incomplete=str(fields.get("why") or default_reason),
+            amount=parse_amount(fields),
             why_too_high=str(fields.get("doubt", "")),
             failed=bool(fields.get("failed")),
             member=str(fields.get("member", "")),

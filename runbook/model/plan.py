@@ -234,6 +234,11 @@ class Recovery:
     decrypt: Callable[[bytes, bytes], bytes] | None = field(default=None, compare=False, repr=False)
     """Returns the plain value for a key and its stored value, if the command has the API server's keys."""
 
+    @property
+    def reads_copy(self) -> bool:
+        """True if the source is a copy of a data directory, which cannot show what the cluster has written since."""
+        return bool(self.directory or self.member_dir)
+
 
 @dataclass(frozen=True)
 class ChoiceWarning:

@@ -78,7 +78,10 @@ class OldData:
 
 @dataclass(frozen=True)
 class Loss:
-    """The objects whose creation, change or deletion is undone, without Leases and events."""
+    """The objects whose creation, change or deletion is undone, without Leases and events.
+
+    These are the objects that a comparison has found. :mod:`runbook.model.loss_amount` says whether they are all.
+    """
 
     created: int = 0
     changed: int = 0
@@ -90,13 +93,18 @@ class Loss:
         counts: list[Any] = [figures.get("created"), figures.get("changed", 0), figures.get("deleted", 0)]
         return cls(*counts) if all(isinstance(count, int) for count in counts) else None
 
+    @property
+    def has_objects(self) -> bool:
+        """True if any count is above zero."""
+        return bool(self.created or self.changed or self.deleted)
+
     def exceeds(self, other: Loss | None) -> bool:
         """Return True if any count is higher. Without other counts, each object is news."""
         other = other or Loss()
         return self.created > other.created or self.changed > other.changed or self.deleted > other.deleted
 
     def __str__(self) -> str:
-        """What is lost, as the object of a sentence."""
+        """What is lost, as the object of a sentence; "" if no object was found, which does not prove that none is."""
         parts = []
         if self.created:
             parts.append(plural(self.created, "object that was created", "objects that were created"))
@@ -106,7 +114,7 @@ class Loss:
             parts.append(f"the deletion of {plural(self.deleted, 'object')}")
         if len(parts) > 1:
             return f"{listed(parts[:-1])}, and {parts[-1]}"
-        return parts[0] if parts else "no object"
+        return parts[0] if parts else ""
 
 
 COPY_OUTDATED = "copy-outdated"
@@ -190,7 +198,7 @@ class Stakes:
                 change = f"Objects may have changed since you accepted revision {accepted.revision}."
             elif accepted.revision:
                 change = f"Objects were created, changed or deleted since you accepted revision {accepted.revision}."
-            text = f"{change} Now you lose {self.loss}." if self.loss else change
+            text = f"{change} Now you lose {self.loss}." if self.loss and self.loss.has_objects else change
             worsenings.append(Worsening("loss-grown", text, short_text=change))
             if self.outdated_by:
                 text = f"The run's copy of the data is outdated, because etcd on {self.outdated_by} went on serving."

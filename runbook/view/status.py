@@ -32,7 +32,7 @@ from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
 from runbook.view.notify.undelivered import describe_undelivered, list_undelivered
 from runbook.view.preview.follow_up import describe_task
 from runbook.view.progress import sentences
-from runbook.view.report import aftercare, data_loss
+from runbook.view.report import aftercare, data_loss, loss_text
 
 DAY = 86400
 LONGEST_LABEL = 10
@@ -207,7 +207,7 @@ def _list_rows(document: Mapping[str, Any], history: RunHistory, *, were_hosts_a
         *_labelled("note", [*explanation.describe_builds(history), *_describe_no_open_run(document["all_closed"])]),
         *_labelled(
             "lost",
-            [aftercare.describe_loss(data_loss.find_run_loss(history))] if aftercare.has_restored(history) else [],
+            [loss_text.describe_loss(data_loss.find_run_loss(history))] if aftercare.has_restored(history) else [],
         ),
     ]
 

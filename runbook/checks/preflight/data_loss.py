@@ -13,7 +13,6 @@ from typing import Any, NamedTuple
 
 from runbook.base.text import duration, listed, plural
 from runbook.checks.preflight import running_keys
-from runbook.checks.preflight.newer_places import rank_source_warning
 from runbook.checks.preflight.running_keys import KEY_LISTING, RunningKeys, parse_live_keys
 from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.cluster import identity
@@ -33,6 +32,7 @@ from runbook.model.plan import Node, Plan
 from runbook.model.recovery_report import Note, RecoveryReport
 from runbook.model.stakes import Stakes
 from runbook.sources import newer_copies
+from runbook.sources.newer_places import rank_source_warning
 from runbook.stores.catalogue import CLOCK_TOLERANCE
 from runbook.stores.sidecar import is_name
 
@@ -141,7 +141,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
                 snapshot.recovery_report.notes, content, next(iter(running), None), now
             )
         elif report := snapshot.recovery_report:
-            yield from self._judge_recovered_data(report, content, running, now, elsewhere)
+            yield from self._judge_recovered_data(plan, report, content, running, now, elsewhere)
             if running:
                 yield from self._warn_if_histories_are_united(plan, report.notes)
         elif listings:
@@ -169,8 +169,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         mismatches = "; ".join(
             f"etcd on {name} holds {identity.describe_mismatch(why)}" for name, why in foreign.items()
         )
-        do = "check whether you have a newer snapshot" if plan.as_restore.was_compared_with_disks else TRIAGE_FIRST
-        yield from self._report_without_counts(content, source, mismatches or silence, do)
+        yield from self._report_without_counts(content, source, mismatches or silence, _advise_without_counts(plan))
 
     def _judge_salvaged_data(
         self, notes: Sequence[Note], content: Content, serving: _RunningMember | None, now: float
@@ -188,14 +187,16 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
             yield self.warns("", note["saw"], note["do"], note_data, rank=rank_source_warning(note_data))
 
     def _judge_recovered_data(
-        self, report: RecoveryReport, content: Content, running: RunningMembers, now: float, elsewhere: str
+        self, plan: Plan, report: RecoveryReport, content: Content, running: RunningMembers, now: float, elsewhere: str
     ) -> Iterator[Finding]:
         """Report what the log showed, or else a running member that has taken more writes since: never both."""
         notes = report.notes
         data_by_note = {note["id"]: note["data"] for note in notes}
         source = _date_built_snapshot(data_by_note, content, now)
         apart = {node.name: data for node, data in running if _has_other_history(node, data, notes, content)}
-        serving = next((member for member in running if member.node.name not in apart), None)
+        of_same_history = [member for member in running if member.node.name not in apart]
+        serving = next(iter(of_same_history), None)
+        unseen = _describe_unseen_writes(plan, of_same_history) if serving else ""
         last_revision = data_by_note.get("window", {}).get("last", content.revision)
         has_written_since = serving and serving.data.revision > last_revision
         rivals = listed(name for name, standing in _disk_standings(notes).items() if standing == Standing.OTHER)
@@ -203,13 +204,22 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         if serving and has_written_since and serving.data.is_complete:
             if "disk" in data_by_note and "window" not in data_by_note:
                 source = replace(source, stakes=Stakes(outdated_by=serving.node.name))
-            yield from self._compare_with_member(serving.node, serving.data, content, source, diverged, elsewhere)
+            yield from self._compare_with_member(
+                serving.node, serving.data, content, source, unseen, diverged, elsewhere
+            )
+        elif _is_from_copy(plan, report) and not serving and "window" not in data_by_note:
+            why = "the source is a copy of a data directory, and no etcd with the same history answers"
+            yield from self._report_without_counts(content, source, why, _advise_without_counts(plan))
         else:
+            is_confirmed_by_etcd = bool(serving and serving.data.is_complete and not unseen)
+            is_replaced_data = _is_log_of_replaced_data(plan, report)
             uncounted = ""
             if has_written_since:
                 uncounted = "the writes since the log was read"
-            elif not report.complete:
+            elif not (report.complete and (is_replaced_data or is_confirmed_by_etcd)):
                 uncounted = "any writes after the end of the replayed log"
+            elif serving and not is_replaced_data:
+                source = replace(source, compared_with=serving.node.name)
             summary = data_by_note.get("changes") or {**Changes().summary(), **report.lost}
             yield from self._report_counts(source, summary, uncounted, diverged, elsewhere)
             if uncounted and not any(summary[verb] for verb in VERBS):
@@ -315,6 +325,26 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
             jobs = changes.count_and_name([key.encode() for key in content.unfinished_jobs])
             saw = f"these Jobs have not ended in the restored data, and may run again: {changes.format_names(jobs)}"
             yield self.warns("", saw, ADVICE_BY_TOPIC["jobs"][1], {"about": "jobs", **jobs})
+
+
+def _is_from_copy(plan: Plan, report: RecoveryReport) -> bool:
+    """Return True if the snapshot was built from other files than those which the restore replaces."""
+    recovery = plan.as_restore.snapshot.recovery
+    is_from_earlier_run = any(note["id"] == "earlier-run" for note in report.notes)
+    return is_from_earlier_run or bool(recovery and recovery.reads_copy)
+
+
+def _is_log_of_replaced_data(plan: Plan, report: RecoveryReport) -> bool:
+    """Return True if the replayed log stands for all the data that the restore replaces.
+
+    A log that was applied to a snapshot is that of one member, which may have been behind the others.
+    """
+    is_one_of_several_logs = len(plan.members) > 1 and any(note["id"] == "log" for note in report.notes)
+    return not is_one_of_several_logs and not _is_from_copy(plan, report)
+
+
+def _advise_without_counts(plan: Plan) -> str:
+    return "check whether you have a newer snapshot" if plan.as_restore.was_compared_with_disks else TRIAGE_FIRST
 
 
 def _uncompared_stakes(members: Sequence[RunningKeys]) -> Stakes:

@@ -9,7 +9,6 @@ from runbook.base.text import duration, utc
 from runbook.base.untrusted import parse_digits
 from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.preflight.data_loss import find_time_of_data
-from runbook.checks.preflight.newer_places import rank_source_warning
 from runbook.checks.preflight.restore_needed import identity_questions
 from runbook.checks.preflight.running_keys import ask_identity
 from runbook.checks.preflight.snapshot_content import ContentCheck
@@ -26,6 +25,7 @@ from runbook.model.recovery_report import RecoveryReport
 from runbook.model.snapshot_url import parse_reference
 from runbook.model.step import Command, RunInputs, Target
 from runbook.sources.foreign.belonging import UNPROVEN, find_objection, is_certain
+from runbook.sources.newer_places import rank_source_warning
 from runbook.survey.collecting import Cost
 
 LAST_WRITE_SCRIPT = shell("log_written", "newest_data.WRITTEN")

@@ -12,7 +12,7 @@ from runbook.etcd_files.wal.summary import LogTail
 from runbook.members.recovery.at_the_stop import LiveKeys, read_last_keys, read_stored_keys
 from runbook.members.recovery.candidate import LogRelation, relate_logs
 from runbook.members.recovery.databases import ChosenDatabase
-from runbook.members.recovery.disks import Disk
+from runbook.members.recovery.disks import CopiedDisk, Disk
 from runbook.members.recovery.election import Election, Standing, elect
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST
@@ -76,7 +76,9 @@ def _note_log(
     saw = f"uses the data of {winner.name}, because {why}"
     best = next(disk for disk in disks if disk.name == election.best)
     candidate, newest = winner.candidate(), best.candidate().log_end
-    if report.complete:
+    if report.complete and (winner.is_detached or isinstance(winner, CopiedDisk)):
+        report.add_note("majority", f"{saw}; this copy does not show what the cluster has written since it was made")
+    elif report.complete:
         logs = "a majority of the logs" if election.complete else "the log of every member that has ever run"
         saw += f"; {logs} is intact, so it has every write that a majority has acknowledged so far"
         report.add_note("majority", saw)

@@ -21,6 +21,7 @@ from runbook.operate.adopt.takeover import Takeover
 from runbook.runs.local_checks import local_plan_files, step_directory
 from runbook.runs.run_history import RunHistory
 from runbook.view import status
+from runbook.view.report.confirmed import find_confirmed_summary
 
 
 def adopt(hosts: Sequence[str], login: LoginOptions, workspace: str, run_id: str) -> tuple[dict[str, Any], str]:
@@ -51,6 +52,8 @@ def _report(adopted: Takeover) -> tuple[dict[str, Any], str]:
         "local_steps": [{"name": step.name, "run": step.run, "undo": step.undo} for step in adopted.local_steps]
     }
     document |= {"local_checks_digest": adopted.history.unapproved_digest}
+    confirmed = find_confirmed_summary(adopted.history)
+    document |= {"confirmed": confirmed.document() if confirmed else None}
     lines = [f"{adopted.run.id}: taken over, with the journal from {adopted.choice.source}"]
     lines += [f"not confirmed: {text}" for text in adopted.choice.unconfirmed]
     lines += [f"copies differ: {text}" for text in adopted.choice.differences]
@@ -58,6 +61,8 @@ def _report(adopted: Takeover) -> tuple[dict[str, Any], str]:
     lines += _describe_step_directory(adopted)
     lines += [f"not informed of the takeover: {name} ({reason})" for name, reason in adopted.uninformed_reasons.items()]
     lines += takeover.describe_lockout(adopted)
+    if confirmed:
+        lines += ["", *confirmed.lines(Screen.current()), ""]
     if pause := adopted.history.pause:
         lines += Screen.current().wrap(printable(f"paused at `{pause.name}`: {pause.message}"))
     elif adopted.history.why:

@@ -19,11 +19,11 @@ from runbook.sources.copies.reading import BackupLead, BackupReader, ReadBackup
 from runbook.sources.copies.timing import Timing
 from runbook.sources.foreign import names
 from runbook.sources.foreign.belonging import WantedCluster
+from runbook.sources.newer_places import UNSEARCHED
 from runbook.sources.opening.stored import Backup
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sidecar import is_name
 
-UNSEARCHED = "folders-unsearched"
 OLDER_HISTORY = "older-history"
 STRANGE_OWNER = "strange-owner"
 NAME_ONE = "if one has this cluster's backups, name it instead; for a link, name its target, and mount that if need be"

@@ -9,21 +9,20 @@ from typing import Any, NamedTuple
 
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
-from runbook.base.text import duration, listed, plural, utc
+from runbook.base.text import listed
 from runbook.checks.preflight.data_loss import WhatIsLost
-from runbook.checks.preflight.newer_places import locate_newer_data
-from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import EFFECTS
-from runbook.guidance import findings as finding_text
 from runbook.guidance.stakes import find_loss_finding, stakes_of_plan
 from runbook.model.counted_loss import VERBS
-from runbook.model.finding import OBSTACLE, Finding
+from runbook.model.finding import Finding
 from runbook.model.kinds import inflect_kind
+from runbook.model.loss_amount import Counted, LossAmount, Uncounted, describe_gap, parse_amount
 from runbook.model.plan import Plan
-from runbook.model.stakes import Loss, RollbackProspect, ServiceLevel, Stakes
 from runbook.model.step import RunInputs
-from runbook.view.preview.stakes import NONE_KNOWN, StakesSummary, SummaryRow, cluster_row, format_rows, newer_data_row
+from runbook.sources.newer_places import locate_newer_data
+from runbook.view.preview.closing_rows import find_revision, list_closing_rows, list_warnings
+from runbook.view.preview.stakes import StakesSummary, SummaryRow, cluster_row, format_rows
 
 LABEL_WIDTH = 17
 MAX_KINDS = 3
@@ -49,27 +48,19 @@ def summarize_stakes(
 ) -> StakesSummary:
     """Sort the findings of the first checks. ``kinds``: the most rows for each effect in the table of objects."""
     loss_findings = [finding for finding in findings if finding.check == WhatIsLost.id()]
-    at_stake = stakes_of_plan(plan, inputs, findings)
     figures = find_loss_finding(findings)
     data = figures.data if figures else {}
-    shown_elsewhere = [finding for finding in loss_findings if finding is figures or "about" in finding.data]
-    warnings = [finding for finding in finding_text.problems_to_read(findings) if finding not in shown_elsewhere]
-    newer_warnings = [warning for warning in warnings if locate_newer_data(warning.data)]
-    other_warnings = [warning for warning in warnings if warning not in newer_warnings]
-    advice = figures.do if figures else ""
-    is_counted = at_stake.loss is not None
-    objects = _format_objects(screen, plan, loss_findings, data, kinds, advice if newer_warnings or is_counted else "")
-    if newer_warnings:
-        newer_row = newer_data_row(newer_warnings, (locate_newer_data(warning.data) for warning in newer_warnings))
-    else:
-        newer_row = SummaryRow("Newer data", _describe_newer_in_cluster(at_stake.loss, data, advice))
+    amount = parse_amount(data)
+    warnings = list_warnings(findings)
+    other_warnings = [warning for warning in warnings if not locate_newer_data(warning.data)]
+    is_advice_in_summary = isinstance(amount, Uncounted) and other_warnings == warnings
+    advice = figures.do if figures and not is_advice_in_summary else ""
+    objects = _format_objects(screen, plan, loss_findings, data, kinds, advice)
+    at_stake = stakes_of_plan(plan, inputs, findings)
     summary = [
         cluster_row(plan, inputs),
         SummaryRow("Source", plan.as_restore.snapshot.display_name),
-        SummaryRow("Age", _describe_age(data, _find_revision(loss_findings))),
-        SummaryRow("You lose", _describe_whole_loss(at_stake, data, newer_warnings)),
-        newer_row,
-        SummaryRow("Rollback", _describe_rollback(plan, at_stake, warnings)),
+        *list_closing_rows(findings, at_stake, amount, datetime.now(UTC), on_fresh_hosts=bool(plan.fresh_hosts)),
     ]
     return StakesSummary(other_warnings, summary, objects)
 
@@ -79,9 +70,10 @@ def _format_objects(
 ) -> list[str]:
     """Return the lines about the objects that the restore changes, and what to do about them first."""
     lines = list(_format_kind_table(screen, data, max_kinds)) if "kinds" in data else []
-    is_fully_counted = "kinds" in data and not data.get("at_least")
+    amount = parse_amount(data)
+    is_fully_counted = "kinds" in data and isinstance(amount, Counted)
     lines += format_rows(screen, _list_named_objects(loss_findings, counted=is_fully_counted), LABEL_WIDTH)
-    lines += format_rows(screen, [SummaryRow("Not counted", _describe_uncounted(data))], LABEL_WIDTH)
+    lines += format_rows(screen, [SummaryRow("Not counted", _describe_uncounted(amount))], LABEL_WIDTH)
     lines += format_rows(
         screen, [SummaryRow("Do first", text) for text in _list_urgent_advice(loss_findings, advice)], LABEL_WIDTH
     )
@@ -90,33 +82,10 @@ def _format_objects(
     return [OBJECTS_HEADING, *lines] if lines else []
 
 
-def _describe_whole_loss(at_stake: Stakes, data: Mapping[str, Any], newer_warnings: Sequence[Finding]) -> str:
-    """Return the lost objects, together with the writes of separate clusters and those still to come."""
-    separate_hosts = list(data.get("foreign", ()))
-    separate_hosts += [warning.data["beside"] for warning in newer_warnings if "beside" in warning.data]
-    loss = _describe_loss(at_stake.loss, data)
-    if at_stake.service in (ServiceLevel.ETCD, ServiceLevel.API):
-        loss += "; also all writes up to the outage"
-    if hosts := listed(separate_hosts):
-        return f"the writes on {hosts}; apart from those, {loss}"
-    return loss
-
-
-def _describe_newer_in_cluster(loss: Loss | None, data: Mapping[str, Any], advice: str) -> str:
-    """Say whether there is newer data than the source's, if no warning names a newer copy."""
-    if loss is None and advice:
-        return f"unknown; {advice}"
-    if loss is not None and loss != Loss():
-        return "in the cluster: the changes that you lose"
-    if data.get("at_least"):
-        return "unknown: not all changes could be counted"
-    return NONE_KNOWN
-
-
-def _describe_uncounted(data: Mapping[str, Any]) -> str:
-    """With counts, ``why`` names what they lack. Without any, it gives the reason."""
-    why = str(data.get("why", ""))
-    return f"runbook cannot count what you lose: {why}" if why and "created" not in data else why
+def _describe_uncounted(amount: LossAmount) -> str:
+    """Name the writes that the counts lack, or say why there are no counts."""
+    gap = describe_gap(amount)
+    return f"runbook cannot count what you lose: {gap}" if gap and isinstance(amount, Uncounted) else gap
 
 
 def _list_urgent_advice(loss_findings: Sequence[Finding], advice: str) -> list[str]:
@@ -128,61 +97,6 @@ def _list_urgent_advice(loss_findings: Sequence[Finding], advice: str) -> list[s
         if finding.data.get("about") in urgent
     ]
     return [*named, advice]
-
-
-def _find_revision(loss_findings: Sequence[Finding]) -> int | None:
-    """Return the revision of a snapshot that was built from a log."""
-    return next((finding.data["revision"] for finding in loss_findings if finding.data.get("note") == "moment"), None)
-
-
-def _describe_age(data: Mapping[str, Any], revision: int | None) -> str:
-    at_revision = f", at revision {revision}" if revision else ""
-    if not data.get("taken"):
-        return f"unknown{at_revision}"
-    taken = datetime.fromisoformat(data["taken"])
-    age = duration(max(0, round((datetime.now(UTC) - taken).total_seconds())))
-    return f"{age} ({utc(taken)}{', by the date of the file' if data.get('dated') else ''}){at_revision}"
-
-
-def _describe_loss(loss: Loss | None, data: Mapping[str, Any]) -> str:
-    if data.get("salvaged"):
-        return "whatever is damaged on that disk, perhaps more than can be named"
-    everything = "every change that is newer than the source"
-    if loss is None:
-        return everything
-    if loss == Loss():
-        return everything if data.get("at_least") else "no object so far (Leases and events are not counted)"
-    gone = Loss(loss.created, loss.changed)
-    text = str(gone)
-    if data.get("at_least"):
-        text = everything if gone == Loss() else f"{everything}, including {gone}"
-    if loss.deleted:
-        text += f"; {plural(loss.deleted, 'deleted object comes', 'deleted objects come')} back"
-    return text
-
-
-def _describe_rollback(plan: Plan, at_stake: Stakes, warnings: Sequence[Finding]) -> str:
-    if plan.fresh_hosts:
-        return "only empties the new machines, because they have no old data"
-    if at_stake.is_final:
-        return "IMPOSSIBLE once the API servers start: no host has intact old data"
-    if at_stake.rollback is RollbackProspect.DOUBTFUL:
-        return f"may be impossible once the API servers start: {_describe_obstacles(warnings)}"
-    return "possible with `runbook rollback`, until you type `runbook finish`"
-
-
-def _describe_obstacles(warnings: Sequence[Finding]) -> str:
-    """Say in a few words what may prevent a rollback, and where."""
-    hosts_by_obstacle: dict[str, list[str]] = {}
-    for warning in warnings:
-        if warning.check == WayBack.id():
-            hosts_by_obstacle.setdefault(warning.data.get(OBSTACLE, "unconfirmed requirements"), []).append(
-                warning.host
-            )
-    return "; ".join(
-        f"{obstacle} on {listed(dict.fromkeys(hosts))}" if all(hosts) else obstacle
-        for obstacle, hosts in hosts_by_obstacle.items()
-    )
 
 
 class _KindCount(NamedTuple):
@@ -249,7 +163,7 @@ def _format_diff_command(screen: Screen, plan: Plan, loss_findings: Sequence[Fin
     file = str(plan.file)
     source_argument = source.display_name if source.needs_supply or source.node else str(source.path)
     if source.recovery:
-        revision = _find_revision(loss_findings)
+        revision = find_revision(loss_findings)
         place, _, query = source.source.partition("?")
         options = [pair for pair in query.split("&") if pair and not pair.startswith(("until=", "force="))]
         options.append(f"until={revision}")

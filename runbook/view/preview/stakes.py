@@ -18,7 +18,6 @@ from runbook.model.step import RunInputs
 LABEL_WIDTH = 12
 MAX_SUMMARY_ROWS = 10
 """Rows for the summary. With the question and an empty line, they are the last twelve before the prompt."""
-NONE_KNOWN = "none is known"
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,7 @@ from runbook.base.errors import NextStep, format_closing
 from runbook.base.layout import Screen
 from runbook.base.pasting import without_backticks
 from runbook.base.state_directory import state_path
-from runbook.base.text import format_timestamp, list_first_few, listed, plural, printable
+from runbook.base.text import list_first_few, listed, plural, printable
 from runbook.cluster import cluster_api, tools
 from runbook.cluster.cluster_api import clusters_in_findings
 from runbook.guidance import explanation, own_steps, stakes
@@ -22,7 +22,6 @@ from runbook.guidance.outage import describe_last_seen
 from runbook.guidance.repair_outcome import leaves_cluster_down
 from runbook.guidance.unaccepted_loss import listing_command
 from runbook.model import check_ids
-from runbook.model.counted_loss import SALVAGED
 from runbook.model.finding import (
     ADVICE_FOR_LATER,
     NOT_BACK,
@@ -34,12 +33,12 @@ from runbook.model.finding import (
 )
 from runbook.model.generation import generation_tag
 from runbook.model.hidden_directories import HiddenDirectory
+from runbook.model.loss_amount import Counted, Uncounted
 from runbook.model.plan import Plan
 from runbook.model.repair_order import nodes_discarding_writes
 from runbook.model.repairs import advise_client_restart
 from runbook.model.run_status import RunStatus
 from runbook.model.services import API_SERVER
-from runbook.model.stakes import Loss
 from runbook.model.step import Effect, RunInputs
 from runbook.procedures.registry import known_checks
 from runbook.runs.directory import Run
@@ -48,15 +47,8 @@ from runbook.runs.run_history import RunHistory
 from runbook.undelete.note_ids import DELETED_TWICE, MEANWHILE, OTHER_CLUSTER
 from runbook.view.preview.follow_up import ClusterAddOns, describe_task, list_follow_up_tasks
 from runbook.view.report import attempts, data_loss, other_ca
-from runbook.view.report.data_loss import (
-    NOTHING,
-    OPEN,
-    REPAIR,
-    SINCE_RESTORE,
-    SINCE_SNAPSHOT,
-    RunLoss,
-    describe_writes_in,
-)
+from runbook.view.report.data_loss import SINCE_SNAPSHOT
+from runbook.view.report.loss_text import describe_loss
 
 LASTING_CHECKS = {reference_of_check(check) for check in (check_ids.MEMBERS, check_ids.PEERS)}
 """Checks for members outside the plan. Their advice also holds after the restore."""
@@ -183,7 +175,7 @@ def _revocation_tasks(history: RunHistory) -> list[dict[str, str]]:
     """Return the item about access that the restore has brought back; without names if the loss is not known."""
     lost = data_loss.find_run_loss(history)
     access = lost.count.restored_access
-    is_unknown = lost.count.why_incomplete and lost.count.loss is None
+    is_unknown = isinstance(lost.count.amount, Uncounted)
     if lost.what != SINCE_SNAPSHOT or not (access.count or is_unknown):
         return []
     why = "if you had revoked accounts, bindings or Secrets since the snapshot, delete or rotate them again"
@@ -373,7 +365,11 @@ def format_loss(history: RunHistory, plan: Plan | None) -> list[str]:
         lines += _format_labelled("", printable(missing["saw"]))
     counted = lost.discarded if history.generation.is_rollback else lost.count
     if counted and counted.listing_path and (history.generation.is_rollback or not lost.salvaged):
-        note = "names the objects that runbook could count" if counted.why_incomplete else "names every object"
+        note = (
+            "names every object"
+            if isinstance(counted.amount, Counted)
+            else "names the objects that runbook could count"
+        )
         if command := listing_command(counted):
             lines += Screen.current().commands([NextStep(command, note)])
         else:
@@ -410,115 +406,6 @@ def _was_saved(history: RunHistory, file: str) -> bool:
         if is_newest and file in command.action and command.code == 0 and command.output:
             return True
     return False
-
-
-def loss_headline(lost: RunLoss) -> str:
-    """Return the loss since the snapshot in a few words, above the sentence of :func:`describe_loss`."""
-    if lost.what == REPAIR and lost.warned_of:
-        return f"At most the writes that only {listed(lost.dropped)} had"
-    if lost.what == REPAIR:
-        return "Nothing of the cluster's data" if lost.dropped else "Nothing"
-    if lost.salvaged:
-        return "Only partly known"
-    counts = lost.count.loss
-    if counts is None:
-        return f"All changes since {format_timestamp(lost.taken) if lost.taken else 'the snapshot'}"
-    if objects := counts.created + counts.changed:
-        counted = plural(objects, "new or changed object")
-        if lost.estimate:  # the final count may also be lower
-            return f"Estimate: {counted}"
-        return f"At least {counted}" if lost.count.is_lower_bound else counted
-    if lost.newer_copies:
-        return "The writes that a newer copy has"
-    if any(cluster.was_set_up for cluster in lost.count.other_clusters):
-        return "The data of another cluster"
-    if writes := sum(cluster.writes for cluster in lost.count.other_clusters):
-        return f"{plural(writes, 'write')} to an empty cluster"
-    return "Unknown" if lost.count.is_lower_bound else "Nothing"
-
-
-def describe_loss(lost: RunLoss) -> str:
-    """Return the lost changes in one sentence."""
-    if lost.what == REPAIR and lost.warned_of:
-        return f"the checks warned that the data on {listed(lost.warned_of)} may have writes that the cluster lacks"
-    if lost.what == REPAIR and lost.dropped:
-        return f"the cluster keeps all that it has stored; only the copy on {listed(lost.dropped)} is given up"
-    if lost.what == REPAIR:
-        return "no object: this repair replaces no member's data"
-    if lost.what in (NOTHING, OPEN):
-        return "nothing: the old data is complete"
-    if lost.what == SINCE_RESTORE:
-        return f"everything written since the restore{describe_discarded_objects(lost)}"
-    if lost.discarded:
-        also = f"also all changes while the old data was back{describe_discarded_objects(lost)}"
-        return f"{_describe_loss_since_snapshot(lost)}; {also}"
-    return _describe_loss_since_snapshot(lost)
-
-
-def describe_discarded_objects(lost: RunLoss) -> str:
-    """Return a rollback's count, to follow words about all changes; "" if there is none."""
-    if lost.discarded is None:
-        return ""
-    counts = lost.discarded.loss
-    why = lost.discarded.why_incomplete
-    objects = f", including {counts}"
-    if counts == Loss():
-        objects = " (runbook found no change, apart from Leases and events)"
-    return f"{objects}; not counted: {why}" if why else objects
-
-
-def _describe_loss_since_snapshot(lost: RunLoss) -> str:
-    copies = describe_writes_in(lost.newer_copies)
-    if lost.salvaged:
-        return "; ".join(filter(None, (f"only partly known: {SALVAGED}", copies)))
-    beside = list(map(str, lost.count.other_clusters))
-    why = lost.count.why_incomplete
-    counts = lost.count.loss
-    if counts is None:
-        everything = f"all changes {_describe_since(lost)}, which runbook could not count"
-        if why:
-            everything += f": {why}"
-        return "; ".join(filter(None, (everything, copies and f"among them {copies}", *beside)))
-    parts = [*_describe_lost_objects(lost, counts), *beside] or [_describe_no_change(lost)]
-    if counts.deleted:
-        parts.append(f"{plural(counts.deleted, 'deleted object is', 'deleted objects are')} back")
-    if lost.count.why_too_high:
-        parts.append(lost.count.why_too_high)
-    if why:
-        parts.append(f"not counted: {why}")
-    if lost.estimate:
-        parts.append("the final count follows after the outage")
-    return "; ".join(parts)
-
-
-def _describe_since(lost: RunLoss) -> str:
-    if lost.revision is not None:
-        about = f" (about {format_timestamp(lost.taken)})" if lost.taken else ""
-        return f"after revision {lost.revision}{about}"
-    if not lost.taken:
-        return "since the snapshot"
-    if lost.dated:
-        return f"since the snapshot, whose file is dated {format_timestamp(lost.taken)}"
-    return f"since {format_timestamp(lost.taken)}, when the snapshot was taken"
-
-
-def _describe_lost_objects(lost: RunLoss, objects: Loss) -> list[str]:
-    parts: list[str] = []
-    for count, verb in ((objects.created, "created"), (objects.changed, "changed")):
-        if count:
-            amount = str(count) if parts else plural(count, "object")
-            parts.append(f"{amount} {verb}")
-    gone = " and ".join(parts)
-    least = "at least " if lost.count.is_lower_bound and not lost.estimate else ""
-    return [f"{least}{gone} {_describe_since(lost)}"] if gone else []
-
-
-def _describe_no_change(lost: RunLoss) -> str:
-    if lost.newer_copies:
-        return "changes that only another copy has"  # of another history, they may be older than the source
-    if lost.count.is_lower_bound:
-        return f"possibly some changes, although runbook found no object created or changed {_describe_since(lost)}"
-    return f"nothing: no object was created or changed {_describe_since(lost)}"
 
 
 def list_verified(history: RunHistory) -> list[str]:

@@ -13,8 +13,9 @@ from runbook.guidance.run_selection import ENDED_STATES
 from runbook.model import check_ids
 from runbook.model.counted_loss import VERBS, LossCount, OtherCluster, parse_newer_copies
 from runbook.model.generation import OLD_DATA
+from runbook.model.loss_amount import PartlyCounted, Uncounted, add_gaps, describe_gap, objects_found
 from runbook.model.plan import NewerCopy
-from runbook.model.run_status import RunStatus
+from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.stakes import Stakes
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect
@@ -56,6 +57,8 @@ class RunLoss:
     served_from: str = ""
     served_to: str = ""
     """The time in which the discarded changes were made."""
+    why_open: str = ""
+    """With ``OPEN``: why no prediction is possible; "" if the restore is on its way, so that ``count`` predicts it."""
     dropped: tuple[str, ...] = ()
     """The members whose own data a repair gives up."""
     warned_of: tuple[str, ...] = ()
@@ -93,12 +96,13 @@ class RunLoss:
 
 
 def _count_document(count: LossCount, *, final: bool) -> dict[str, Any]:
+    objects = objects_found(count.amount)
     return {
-        **(asdict(count.loss) if count.loss else dict.fromkeys(VERBS)),
+        **(asdict(objects) if objects else dict.fromkeys(VERBS)),
         "at": count.counted_at,
         "final": final,
-        "at_least": count.is_lower_bound,
-        "why": count.why_incomplete,
+        "at_least": isinstance(count.amount, PartlyCounted),
+        "why": describe_gap(count.amount),
         "list": count.listing_path,
         "saw": list(count.details),
     }
@@ -117,23 +121,24 @@ def find_run_loss(history: RunHistory) -> RunLoss:
     copies: list[NewerCopy] = []
     for result in newest:
         copies += parse_newer_copies(result.data)
-    first = _first_count(figures, newest)
+    first = _first_count(history, figures, newest)
     on_disk = history.loss or LossCount()
     final = history.loss is not None and _is_better(on_disk, first)
     count = on_disk
     if not final:
         count = replace(first, other_clusters=on_disk.other_clusters, listing_path=on_disk.listing_path)
-    why = on_disk.why_incomplete or count.why_incomplete
-    if count.loss:
-        why = _describe_uncounted(count, history, copies, final=final)
+    amount = add_gaps(count.amount, *_list_uncounted_writes(history, copies, final=final))
+    if isinstance(amount, Uncounted):
+        amount = Uncounted(describe_gap(on_disk.amount) or amount.why)
     notes = [result.saw for result in newest if not final or {"note", "newer_copies"} & {*result.data}]
-    has_writes = bool(count.loss and (count.loss.created or count.loss.changed))
+    found = objects_found(amount)
+    has_writes = bool(found and (found.created or found.changed))
     what = _classify_loss(history)
     start, end = _find_serving_period(history) if what == SINCE_RESTORE else ("", "")
     dropped = tuple(dict.fromkeys(repair.target for repair in history.repairs if repair.changes_members))
     return RunLoss(
         what=what,
-        count=replace(count, why_incomplete=why, details=tuple(dict.fromkeys((*count.details, *notes)))),
+        count=replace(count, amount=amount, details=tuple(dict.fromkeys((*count.details, *notes)))),
         final=final,
         estimate=has_writes and not (history.loss or history.status in ENDED_STATES),
         accepted=stakes.accepted_stakes(history) or Stakes(),
@@ -145,9 +150,17 @@ def find_run_loss(history: RunHistory) -> RunLoss:
         newer_copies=tuple(copies) if what in (SINCE_SNAPSHOT, OPEN) else (),
         served_from=start,
         served_to=end,
+        why_open=_explain_open_loss(history) if what == OPEN else "",
         dropped=dropped,
         warned_of=tuple(sorted(hosts_with_other_data(history) & {*dropped})) if dropped else (),
     )
+
+
+def is_restore_under_way(history: RunHistory) -> bool:
+    """Return True if the run is a restore that goes forward, and has not served the restored data yet."""
+    if history.repairs or history.may_have_served or history.status in ENDED_STATES:
+        return False
+    return not _explain_open_loss(history)
 
 
 def describe_writes_in(copies: Sequence[NewerCopy]) -> str:
@@ -155,31 +168,37 @@ def describe_writes_in(copies: Sequence[NewerCopy]) -> str:
     return newer_copies.describe_writes(to_plain(copies))
 
 
-def _first_count(figures: Mapping[str, Any], results: Sequence[CheckResult]) -> LossCount:
+def _first_count(history: RunHistory, figures: Mapping[str, Any], results: Sequence[CheckResult]) -> LossCount:
     """The first checks name each kind of objects in a finding of its own."""
     named = {str(result.data.get("about")): result.data for result in results}
     count = LossCount.from_stored({**figures, "named": named})
-    return replace(count, member=str(figures.get("compared_with", "")), counted_at=results[0].at if results else "")
+    return replace(
+        count,
+        amount=stakes.amount_in_journal(history, figures),
+        member=str(figures.get("compared_with", "")),
+        counted_at=results[0].at if results else "",
+    )
 
 
 def _is_better(on_disk: LossCount, first: LossCount) -> bool:
     """If the old data is gone, an etcd that the checks could still ask knows more, unless it had started empty."""
-    if on_disk.loss:
+    if not isinstance(on_disk.amount, Uncounted):
         return True
     asked_empty = any(first.member in cluster.hosts for cluster in on_disk.other_clusters)
-    return not on_disk.failed and (first.loss is None or asked_empty)
+    return not on_disk.failed and (isinstance(first.amount, Uncounted) or asked_empty)
 
 
-def _describe_uncounted(count: LossCount, history: RunHistory, copies: Sequence[NewerCopy], *, final: bool) -> str:
-    """Say what the counts lack. The first checks have named the newer copies themselves."""
+def _list_uncounted_writes(history: RunHistory, copies: Sequence[NewerCopy], *, final: bool) -> list[str]:
+    """Name the writes that the count itself cannot know of. The first checks have named the newer copies."""
     later = "" if final else "any writes between the first checks and the outage"
     again = "the writes while the old data was back" if _has_uncounted_return(history) else ""
-    return "; ".join(filter(None, (count.why_incomplete, later, again, describe_writes_in(copies) if final else "")))
+    return [later, again, describe_writes_in(copies) if final else ""]
 
 
 def _count_of_rollback(history: RunHistory) -> LossCount | None:
-    if history.generation.is_rollback and history.set_aside_writes and history.set_aside_writes.loss:
-        return history.set_aside_writes
+    count = history.set_aside_writes
+    if history.generation.is_rollback and count and not isinstance(count.amount, Uncounted):
+        return count
     return None
 
 
@@ -195,11 +214,23 @@ def _classify_loss(history: RunHistory) -> str:
     if history.is_on_fresh_hosts:  # there is no old data, whatever becomes of the run
         return SINCE_SNAPSHOT
     if history.status == RunStatus.ROLLED_BACK and not history.generation.is_rollback:
+        if history.status_claimed_by_copy:
+            return OPEN
         return SINCE_RESTORE if history.discarded_data_host else NOTHING
     swapped = history.steps.get(history.step_with_effect(Effect.REPLACES_DATA)) in FINISHED
     if history.is_outdated or not (swapped and history.may_have_served):
         return OPEN
     return SINCE_RESTORE if history.generation.data_to_restore == OLD_DATA else SINCE_SNAPSHOT
+
+
+def _explain_open_loss(history: RunHistory) -> str:
+    if history.is_outdated:
+        return "another machine has taken the run over, and only that machine knows the result"
+    if history.status == RunStatus.ROLLED_BACK:
+        return "a copy of the journal says that the run was rolled back, but runbook has not checked that on the hosts"
+    if history.status in UNFINISHED_ROLLBACK or history.generation.is_rollback:
+        return "the rollback is not over"
+    return ""
 
 
 def _find_serving_period(history: RunHistory) -> tuple[str, str]:

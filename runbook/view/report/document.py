@@ -33,6 +33,7 @@ from runbook.view.preview.never_restored import never_restored
 from runbook.view.progress.tracker import Tracker
 from runbook.view.report.aftercare import list_manual_tasks, list_open_warnings
 from runbook.view.report.attempts import Attempt, CommandRecord, read_activity
+from runbook.view.report.confirmed import find_confirmed_summary
 from runbook.view.report.data_loss import find_run_loss
 from runbook.view.report.markdown import render_report
 
@@ -53,7 +54,11 @@ def document(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
 
 def for_programs(report: dict[str, Any]) -> dict[str, Any]:
     """Return the report's contents as JSON's values."""
-    return report | {"lost": report["lost"].document(), "stakes": report["stakes"].to_stored()}
+    return report | {
+        "lost": report["lost"].document(),
+        "stakes": report["stakes"].to_stored(),
+        "confirmed": report["confirmed"].document() if report["confirmed"] else None,
+    }
 
 
 def gather_contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = None) -> dict[str, Any]:
@@ -101,6 +106,7 @@ def gather_contents(lines: Sequence[Line], history: RunHistory, plan: Plan | Non
             _pick(entry, "at", "check", "severity", "host", "saw", "do") | entry.finding.ignoring_fields()
             for entry in history.entries(CheckResult)
         ],
+        "confirmed": find_confirmed_summary(history),
         "lost": find_run_loss(history),
         "stakes": stakes.latest_stakes(history),
         "failures": _list_failures(work.commands),

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from runbook.base.text import duration, format_timestamp, printable
 from runbook.model.run_status import RunStatus
 from runbook.view.preview.follow_up import describe_task
-from runbook.view.report import aftercare
+from runbook.view.report import loss_text
 from runbook.view.report.chart import build_chart
 from runbook.view.report.markdown import list_details
 
@@ -82,9 +82,9 @@ def make_environment(load: Callable[[str], str]) -> Environment:
     )
     jinja.filters |= {"sentence": describe_task, "with_code": with_code}
     jinja.filters |= {
-        "loss": aftercare.describe_loss,
-        "loss_headline": aftercare.loss_headline,
-        "discarded": aftercare.describe_discarded_objects,
+        "loss": loss_text.describe_loss,
+        "loss_headline": loss_text.loss_headline,
+        "discarded": loss_text.describe_discarded_objects,
     }
     jinja.filters |= {
         "duration": duration,

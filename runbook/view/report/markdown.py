@@ -11,7 +11,8 @@ from runbook.base.text import duration, printable
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
 from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD
 from runbook.view.preview.follow_up import describe_task
-from runbook.view.report import aftercare
+from runbook.view.report import loss_text
+from runbook.view.report.confirmed import ConfirmedSummary
 from runbook.view.report.data_loss import SINCE_SNAPSHOT, RunLoss
 
 _SPECIAL = re.compile(r"([\\`*_\[\]<>|&~#$!])")
@@ -47,6 +48,7 @@ def render_report(report: Mapping[str, Any], *, with_record: bool = True) -> str
         f"# {'Repair' if 'repair' in report['header'] else 'Restore'} {escape(report['run'])}",
         "",
         *_format_outcome(report),
+        *_format_confirmed(report),
         *_format_loss_and_tasks(report),
         *_format_remains(report),
     ]
@@ -227,16 +229,24 @@ def _format_remains(report: Mapping[str, Any]) -> list[str]:
     return lines + _section("Next", [*following, ""] if following else [])
 
 
+def _format_confirmed(report: Mapping[str, Any]) -> list[str]:
+    confirmed: ConfirmedSummary | None = report["confirmed"]
+    if not confirmed:
+        return []
+    rows = [f"- {row.label}: {escape(row.text)}" for row in confirmed.rows]
+    return _section("What was confirmed", [escape(confirmed.introduction), "", *rows, ""])
+
+
 def _format_loss_and_tasks(report: Mapping[str, Any]) -> list[str]:
     """Return the lost changes and the work by hand, which come before all details."""
     lost: RunLoss = report["lost"]
     counted = list(lost.count.details) if lost.final and lost.what == SINCE_SNAPSHOT else []
     if lost.discarded:
         counted += lost.discarded.details
-    if counted and lost.accepted.loss:
+    if counted and lost.accepted.loss and lost.accepted.loss.has_objects:
         counted.append(f"the responder had agreed to lose {lost.accepted.loss}")
     details = [*(f"- {escape(saw)}" for saw in counted), ""] if counted else []
-    lines = _section("What was lost", [f"{escape(aftercare.describe_loss(lost))}.", "", *details])
+    lines = _section("What was lost", [f"{escape(loss_text.describe_loss(lost))}.", "", *details])
     work = []
     for number, task in enumerate(report["follow_up"], 1):
         command = f": {code(task['command'])}" if task["command"] else ""

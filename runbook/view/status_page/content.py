@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
 
@@ -19,7 +19,6 @@ from runbook.guidance.outage import describe_controller_stop, last_answer_time
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
 from runbook.guidance.run_selection import ENDED_STATES
 from runbook.model.plan import Plan
-from runbook.model.run_status import UNFINISHED_ROLLBACK
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, RunInputs
 from runbook.procedures.registry import procedure_of_run
@@ -30,7 +29,7 @@ from runbook.runs.run_history import RunHistory
 from runbook.view.preview.follow_up import describe_task
 from runbook.view.progress.rows import Mark, StepRow
 from runbook.view.progress.tracker import Tracker
-from runbook.view.report import aftercare, data_loss, document, html
+from runbook.view.report import aftercare, data_loss, document, html, loss_text
 from runbook.view.status import describe_silent_hosts
 
 Item = tuple[str, ...]
@@ -105,7 +104,7 @@ def build_content(
     plan_name = str(history.header.get("plan") or history.run_id)
     outage, outage_times = _describe_outage(report)
     now, now_for = _describe_current_step(tracker, history, engine, over=over)
-    lost, lost_since = _describe_loss(report["lost"], history)
+    lost, lost_since = _describe_loss(report["lost"])
     parts: dict[str, str | Sequence[Item]] = {
         "title": f"{plan_name}: {state}",
         "mood": f"{mood} down" if history.in_outage and not history.is_outdated else mood,
@@ -124,9 +123,7 @@ def build_content(
         "means": [("", _prose(statement)) for statement in report["outcome"]["statements"]],
         "next": list(_next_items(history, engine, report)),
         "findings": _finding_items(history),
-        "loss": [("", _prose(saw)) for saw in report["lost"].count.details]
-        if _loses_changes(report["lost"], history)
-        else [],
+        "loss": [("", _prose(saw)) for saw in report["lost"].count.details] if _loses_changes(report["lost"]) else [],
         "messages": messages[: -MESSAGES - 1 : -1],
     }
     return PageContent({name: _printable(part) for name, part in parts.items()}, over, bool(history.repairs))
@@ -284,18 +281,13 @@ def _finding_items(history: RunHistory) -> list[Item]:
     return items
 
 
-def _loses_changes(lost: data_loss.RunLoss, history: RunHistory) -> bool:
+def _loses_changes(lost: data_loss.RunLoss) -> bool:
     """Return True if the changes since the snapshot are lost, or will be if the run continues."""
-    forward = (
-        history.status not in UNFINISHED_ROLLBACK and not history.generation.is_rollback and not history.is_outdated
-    )
-    return lost.what == data_loss.SINCE_SNAPSHOT or (lost.what == data_loss.OPEN and forward)
+    return lost.what == data_loss.SINCE_SNAPSHOT or (lost.what == data_loss.OPEN and not lost.why_open)
 
 
-def _describe_loss(lost: data_loss.RunLoss, history: RunHistory) -> tuple[str, str]:
+def _describe_loss(lost: data_loss.RunLoss) -> tuple[str, str]:
     """Return what is lost, and since when."""
-    if lost.what == data_loss.REPAIR:
-        return aftercare.loss_headline(lost), aftercare.describe_loss(lost)
     if lost.what == data_loss.NOTHING:
         return "Nothing", "The cluster has its old data."
     if lost.what == data_loss.SINCE_RESTORE:
@@ -306,11 +298,6 @@ def _describe_loss(lost: data_loss.RunLoss, history: RunHistory) -> tuple[str, s
         )
         return (
             "All changes",
-            f"made to the restored cluster{times}, before the rollback{aftercare.describe_discarded_objects(lost)}",
+            f"made to the restored cluster{times}, before the rollback{loss_text.describe_discarded_objects(lost)}",
         )
-    if not _loses_changes(lost, history):
-        return "Not decided", "The run is not over."
-    text = aftercare.describe_loss(replace(lost, what=data_loss.SINCE_SNAPSHOT))
-    if lost.what == data_loss.OPEN:
-        text = f"if the restore completes: {text}"
-    return aftercare.loss_headline(lost), text
+    return loss_text.loss_headline(lost), loss_text.describe_loss(lost)

@@ -18,7 +18,6 @@ from click.testing import CliRunner
 
 from runbook.backup import metrics, pruning
 from runbook.backup.suspicion import Baseline
-from runbook.checks.preflight.newer_places import locate_newer_data
 from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.cli.snapshot.list import list_
 from runbook.cli.snapshot.push import push
@@ -33,6 +32,7 @@ from runbook.model.snapshot_url import parse_reference
 from runbook.model.step import RunInputs
 from runbook.operate.snapshots.store_selection import select_snapshot
 from runbook.sources import selection
+from runbook.sources.newer_places import locate_newer_data
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
 from runbook.stores.files import LocalStore

@@ -17,8 +17,10 @@ from runbook.etcd_files.wal.summary import LogTail
 from runbook.guidance.findings import format_passed_findings
 from runbook.model import data_directories
 from runbook.model.finding import Severity
+from runbook.model.loss_amount import Counted, LossAmount, PartlyCounted, Uncounted, parse_amount
 from runbook.model.plan import Paths, Plan, Recovery, Snapshot, Verify
 from runbook.model.recovery_report import RecoveryReport
+from runbook.model.stakes import Loss
 from runbook.model.step import Result, Target
 from runbook.survey.collecting import Visit
 from tests.support.broken_clusters import no_etcd, tail
@@ -223,3 +225,25 @@ def test_the_plan_of_a_history_says_what_has_become_of_the_others(plan: Plan, st
     found = of("WhatIsLost", built(plan, account, member="m1", force=True), serves(UNCHANGED, LAST))
     assert found[0].data["at_least"] == (standing == "other")
     assert any(f.data.get("united") for f in found) == (standing == "same")
+
+
+COPIES = [{"member": "m1", "member_dir": "/etc/kubernetes/tmp/etcd/member"}, {"directory": "/srv/etcd"}]
+
+
+def amount_of(plan: Plan, cluster: Change) -> LossAmount:
+    return parse_amount(of("WhatIsLost", plan, cluster)[0].data)
+
+
+@pytest.mark.parametrize("copy", COPIES, ids=["on a host", "on this machine"])
+def test_a_copy_of_a_data_directory_is_complete_only_if_etcd_confirms_that(plan: Plan, copy: dict[str, str]) -> None:
+    plan = built(plan, RecoveryReport("m1", LAST), **copy)
+    assert isinstance(amount_of(plan, DEAD), Uncounted)
+    assert amount_of(plan, serves(UNCHANGED, LAST)) == Counted(Loss())
+
+
+@pytest.mark.parametrize("note", ["log", "earlier-run"])
+def test_the_log_of_one_member_or_of_an_earlier_run_does_not_show_the_whole_loss(plan: Plan, note: str) -> None:
+    account = account_until(20)
+    assert amount_of(built(plan, account, member="m2", until="13"), DEAD) == Counted(Loss(1))
+    account.add_note(note, note)
+    assert isinstance(amount_of(built(plan, account, member="m2", until="13"), DEAD), PartlyCounted)

@@ -11,10 +11,11 @@ import pytest
 
 from runbook.model.counted_loss import LossCount
 from runbook.model.finding import ADVICE_FOR_LATER, Finding, Severity
+from runbook.model.loss_amount import Counted, Uncounted, add_gaps
 from runbook.model.stakes import Loss
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
-from runbook.view.report import aftercare, data_loss, document, html
+from runbook.view.report import aftercare, data_loss, document, html, loss_text
 from runbook.view.report.aftercare import list_verified
 from runbook.view.report.data_loss import RunLoss
 from runbook.view.status_page.content import build_content
@@ -61,7 +62,8 @@ def test_a_closed_run_repeats_nothing(responder: FakeResponder) -> None:
 
 
 def since_snapshot(loss: Loss | None, why: str = "") -> RunLoss:
-    return RunLoss(data_loss.SINCE_SNAPSHOT, LossCount(loss, why), taken=SNAPSHOT["taken"])
+    amount = add_gaps(Counted(loss), why) if loss else Uncounted(why)
+    return RunLoss(data_loss.SINCE_SNAPSHOT, LossCount(amount), taken=SNAPSHOT["taken"])
 
 
 LOSSES = {
@@ -76,16 +78,16 @@ LOSSES = {
 
 @pytest.mark.parametrize("case", LOSSES)
 def test_the_loss_in_one_sentence(case: str) -> None:
-    golden(aftercare.describe_loss(LOSSES[case]))
+    golden(loss_text.describe_loss(LOSSES[case]))
 
 
 @pytest.mark.parametrize(("created", "deleted"), [(0, 0), (4, 0), (0, 2)])
 def test_a_count_that_may_be_too_low_says_so(created: int, deleted: int) -> None:
     """The snapshot is from before an earlier restore, so revisions do not tell what changed since."""
     counts = Loss(created, 0, deleted)
-    said, why = aftercare.describe_loss(since_snapshot(counts, "earlier writes")).split("; not counted: ")
+    said, why = loss_text.describe_loss(since_snapshot(counts, "earlier writes")).split("; not counted: ")
     assert why == "earlier writes"
-    assert said != aftercare.describe_loss(since_snapshot(counts))
+    assert said != loss_text.describe_loss(since_snapshot(counts))
     golden(said)
 
 
@@ -129,5 +131,5 @@ def test_the_pages_of_a_run(responder: FakeResponder) -> None:
         "no route",
     ]
     report = document.gather_contents(history.lines, history)
-    report["lost"] = replace(report["lost"], count=LossCount(Loss(5, 110)))
+    report["lost"] = replace(report["lost"], count=LossCount(Counted(Loss(5, 110))))
     assert "<p>5 objects created" in html.render_page(report)

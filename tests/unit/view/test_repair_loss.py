@@ -2,7 +2,7 @@
 
 import pytest
 
-from runbook.view.report import aftercare
+from runbook.view.report import loss_text
 from runbook.view.report.data_loss import find_run_loss
 from runbook.view.status_page import content
 from tests.support.repair_journals import at
@@ -11,7 +11,7 @@ from tests.support.repair_journals import at
 def said(entries, last):
     history = at(entries, last, to="DONE")
     found = find_run_loss(history)
-    return aftercare.loss_headline(found), aftercare.describe_loss(found), content._describe_loss(found, history)
+    return loss_text.loss_headline(found), loss_text.describe_loss(found), content._describe_loss(found)
 
 
 @pytest.mark.parametrize(

@@ -15,6 +15,7 @@ from selectolax.lexbor import LexborHTMLParser
 
 from runbook.base.text import printable
 from runbook.model.counted_loss import LossCount
+from runbook.model.loss_amount import Counted
 from runbook.model.run_status import RUN_STATES
 from runbook.model.stakes import Loss
 from runbook.procedures.replay import replay
@@ -83,7 +84,7 @@ def test_a_loss_that_was_not_counted_has_no_figures(runs: dict[str, dict[str, An
     unknown = parsed({**runs["plain"], "lost": replace(lost, count=LossCount())})
     assert "2026-04-09 07:51:20 UTC" in said(unknown, ".lost strong")[0]
     assert "310" not in said(unknown, ".lost")[0]
-    none = parsed({**runs["plain"], "lost": replace(lost, count=LossCount(Loss()))})
+    none = parsed({**runs["plain"], "lost": replace(lost, count=LossCount(Counted(Loss())))})
     assert said(none, ".lost strong") == ["Nothing"]
 
 

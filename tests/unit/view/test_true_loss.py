@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import time
 from base64 import b64encode
 from dataclasses import replace
@@ -15,11 +16,13 @@ from runbook.checks.preflight.running_keys import KEY_LISTING, KeyListing
 from runbook.checks.preflight.snapshot_content import read_snapshot_content
 from runbook.checks.surveyed import SurveyAnswers
 from runbook.etcd_files.changes import Changes, Stamp, compare
+from runbook.guidance.stakes import stakes_of_plan
 from runbook.model.plan import NewerCopy, Snapshot
 from runbook.model.step import Result
 from runbook.procedures.replay import replay
-from runbook.view.preview import consent
-from runbook.view.report import aftercare, document, html
+from runbook.view.preview import consent, restore
+from runbook.view.report import aftercare, data_loss, document, html, loss_text, markdown
+from runbook.view.report.confirmed import find_confirmed_summary
 from runbook.view.status_page.content import build_content
 from tests.support.golden import golden
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS
@@ -82,7 +85,7 @@ def run(found, final, state="complete"):
 def stated(history):
     """Return the headline and the sentence, which must be the same on every screen."""
     report, page = document.gather_contents(history.lines, history), build_content(history, None).parts
-    headline, sentence = aftercare.loss_headline(report["lost"]), aftercare.describe_loss(report["lost"])
+    headline, sentence = loss_text.loss_headline(report["lost"]), loss_text.describe_loss(report["lost"])
     assert (page["lost"], page["lost-since"]) == (headline, sentence)
     assert f"<strong>{headline}</strong>" in html.render_page(report)
     if history.status == "complete":
@@ -153,3 +156,53 @@ def test_a_newer_copy_is_named_on_every_screen(plan, member, final):
         False,
     )
     golden(stated(history))
+
+
+def waiting_run(found, *later, **header):
+    return replay([line("run", 0, **HEADER | header), *map(journalled, found), step(1, "Lock", "ACTING"), *later])
+
+
+def every_format(history):
+    report = document.gather_contents(history.lines, history)
+    page = build_content(history, None).parts
+    return [markdown.render_report(report), html.render_page(report), f"{page['lost']} {page['lost-since']}"]
+
+
+@pytest.mark.parametrize("member", [CLOSED, serving(SET_UP, 9), serving(LATE, 40)], ids=["dead", "unchanged", "later"])
+def test_before_the_outage_the_report_repeats_the_prompt(plan, member):
+    found = checked(plan, member)
+    history = waiting_run(found)
+    prompt = restore.summarize_stakes(plan, RUN_INPUTS, found, Screen(80, 24)).summary
+    confirmed = find_confirmed_summary(history).rows
+    assert [row.label for row in confirmed] == [row.label for row in prompt]
+    assert [row.text for row in confirmed[3:]] == [row.text for row in prompt[3:]]
+    as_markdown, as_html, on_page = every_format(history)
+    assert confirmed[3].text in as_markdown
+    assert confirmed[3].text in as_html
+    assert not re.search("nothing|old data is complete", as_markdown + on_page, re.IGNORECASE)
+
+
+def test_the_confirmed_summary_is_not_that_of_a_later_look_until_somebody_accepts_it(plan):
+    first, later = checked(plan, serving(LATE[:-15], 40)), checked(plan, serving(LATE, 40))
+    accepted, seen = (stakes_of_plan(plan, RUN_INPUTS, found).to_stored() for found in (first, later))
+
+    def you_lose(accepted_later):
+        look = [*map(journalled, later), line("stakes", 2, stakes=seen, accepted=accepted_later)]
+        return find_confirmed_summary(waiting_run(first, *look, stakes=accepted)).rows[3].text
+
+    assert you_lose(accepted).startswith("5 objects")
+    assert you_lose(seen).startswith("20 objects")
+
+
+def test_zeros_that_an_older_release_journalled_for_a_copy_are_no_count(plan):
+    (figures,) = checked(plan, serving(SET_UP, 9))
+    del figures.data["compared_with"]
+    history = waiting_run([figures], snapshot="member://m1?dir=/etc/kubernetes/tmp/etcd/member")
+    assert not re.search("nothing|no object so far", " ".join(every_format(history)[::2]), re.IGNORECASE)
+    assert data_loss.find_run_loss(history).document()["created"] is None
+
+
+def test_an_incomplete_comparison_that_found_no_change_says_unknown(plan):
+    said = stated(run(checked(plan), UNCHANGED | {"why": "writes that only m2 had"}))
+    assert said.startswith("Unknown\nunknown")
+    assert not re.search("nothing|no object", said)

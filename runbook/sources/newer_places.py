@@ -8,8 +8,8 @@ from typing import Any
 from runbook.base.text import listed
 from runbook.model.finding import Rank
 from runbook.sources import newer_copies
-from runbook.sources.copies.in_store import UNSEARCHED
 
+UNSEARCHED = "folders-unsearched"
 NEWER_DATA_PLACES = {
     "newer-log": "in the store's shipped log",
     "newer-suspect": "in a suspect snapshot",

@@ -1,0 +1,129 @@
+"""The words for what a run has lost, which the result, `status`, the status page and the report share.
+
+They say "nothing" or "no object" only for a complete count, or if no data was replaced.
+"""
+
+from __future__ import annotations
+
+from runbook.base.text import format_timestamp, listed, plural
+from runbook.model.counted_loss import SALVAGED
+from runbook.model.loss_amount import Counted, Uncounted, describe_gap, objects_found
+from runbook.model.stakes import Loss
+from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, RunLoss, describe_writes_in
+
+
+def loss_headline(lost: RunLoss) -> str:
+    """Return the loss since the snapshot in a few words, above the sentence of :func:`describe_loss`."""
+    if lost.what == REPAIR and lost.warned_of:
+        return f"At most the writes that only {listed(lost.dropped)} had"
+    if lost.what == REPAIR:
+        return "Nothing of the cluster's data" if lost.dropped else "Nothing"
+    if lost.why_open:
+        return "Not known yet"
+    if lost.salvaged:
+        return "Only partly known"
+    counts = objects_found(lost.count.amount)
+    if counts is None:
+        return f"All changes since {format_timestamp(lost.taken) if lost.taken else 'the snapshot'}"
+    is_complete = isinstance(lost.count.amount, Counted)
+    if objects := counts.created + counts.changed:
+        counted = plural(objects, "new or changed object")
+        if lost.estimate:  # the final count may also be lower
+            return f"Estimate: {counted}"
+        return counted if is_complete else f"At least {counted}"
+    if lost.newer_copies:
+        return "The writes that a newer copy has"
+    if any(cluster.was_set_up for cluster in lost.count.other_clusters):
+        return "The data of another cluster"
+    if writes := sum(cluster.writes for cluster in lost.count.other_clusters):
+        return f"{plural(writes, 'write')} to an empty cluster"
+    return "Nothing" if is_complete else "Unknown"
+
+
+def describe_loss(lost: RunLoss) -> str:
+    """Return the lost changes in one sentence."""
+    if lost.what == REPAIR and lost.warned_of:
+        return f"the checks warned that the data on {listed(lost.warned_of)} may have writes that the cluster lacks"
+    if lost.what == REPAIR and lost.dropped:
+        return f"the cluster keeps all that it has stored; only the copy on {listed(lost.dropped)} is given up"
+    if lost.what == REPAIR:
+        return "no object: this repair replaces no member's data"
+    if lost.what == NOTHING:
+        return "nothing: the cluster has the same data as before this run"
+    if lost.why_open:
+        return f"not known yet: {lost.why_open}"
+    if lost.what == OPEN:
+        return f"if the restore completes: {_describe_loss_since_snapshot(lost)}"
+    if lost.what == SINCE_RESTORE:
+        return f"everything written since the restore{describe_discarded_objects(lost)}"
+    if lost.discarded:
+        also = f"also all changes while the old data was back{describe_discarded_objects(lost)}"
+        return f"{_describe_loss_since_snapshot(lost)}; {also}"
+    return _describe_loss_since_snapshot(lost)
+
+
+def describe_discarded_objects(lost: RunLoss) -> str:
+    """Return a rollback's count, to follow words about all changes; "" if there is none."""
+    amount = lost.discarded.amount if lost.discarded else Uncounted()
+    if isinstance(amount, Uncounted):
+        return ""
+    if isinstance(amount, Counted):
+        if amount.objects.has_objects:
+            return f", including {amount.objects}"
+        return " (runbook found no change, apart from Leases and events)"
+    including = f", including {amount.found}" if amount.found.has_objects else ""
+    return f"{including}; not counted: {amount.not_counted}"
+
+
+def _describe_loss_since_snapshot(lost: RunLoss) -> str:
+    copies = describe_writes_in(lost.newer_copies)
+    if lost.salvaged:
+        return "; ".join(filter(None, (f"only partly known: {SALVAGED}", copies)))
+    other_clusters = list(map(str, lost.count.other_clusters))
+    gap = describe_gap(lost.count.amount)
+    counts = objects_found(lost.count.amount)
+    if counts is None:
+        everything = f"all changes {_describe_since(lost)}, which runbook could not count"
+        if gap:
+            everything += f": {gap}"
+        return "; ".join(filter(None, (everything, copies and f"among them {copies}", *other_clusters)))
+    parts = [*_describe_lost_objects(lost, counts), *other_clusters] or [_describe_no_change(lost)]
+    if counts.deleted:
+        parts.append(f"{plural(counts.deleted, 'deleted object is', 'deleted objects are')} back")
+    if lost.count.why_too_high:
+        parts.append(lost.count.why_too_high)
+    if gap:
+        parts.append(f"not counted: {gap}")
+    if lost.estimate:
+        parts.append("the final count follows after the outage")
+    return "; ".join(parts)
+
+
+def _describe_since(lost: RunLoss) -> str:
+    if lost.revision is not None:
+        about = f" (about {format_timestamp(lost.taken)})" if lost.taken else ""
+        return f"after revision {lost.revision}{about}"
+    if not lost.taken:
+        return "since the snapshot"
+    if lost.dated:
+        return f"since the snapshot, whose file is dated {format_timestamp(lost.taken)}"
+    return f"since {format_timestamp(lost.taken)}, when the snapshot was taken"
+
+
+def _describe_lost_objects(lost: RunLoss, objects: Loss) -> list[str]:
+    parts: list[str] = []
+    for count, verb in ((objects.created, "created"), (objects.changed, "changed")):
+        if count:
+            amount = str(count) if parts else plural(count, "object")
+            parts.append(f"{amount} {verb}")
+    gone = " and ".join(parts)
+    least = "" if isinstance(lost.count.amount, Counted) or lost.estimate else "at least "
+    return [f"{least}{gone} {_describe_since(lost)}"] if gone else []
+
+
+def _describe_no_change(lost: RunLoss) -> str:
+    if lost.newer_copies:
+        return "changes that only another copy has"  # of another history, they may be older than the source
+    if isinstance(lost.count.amount, Counted):
+        return f"nothing: no object was created or changed {_describe_since(lost)}"
+    return f"unknown: objects may have been created or changed {_describe_since(lost)}"
