@@ -12,6 +12,7 @@ EXAMPLES = ("ha", "fresh-hosts", "new-addresses", "repair")
 NODES = [{"name": f"m{n}", "host": f"cp{n}", "peerURLs": [f"https://192.0.2.{n}:2380"]} for n in (1, 2, 3)]
 SIGNER = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + "A" * 43
 IN_A_STORE = {"store": {"endpoint": "http://127.0.0.1:9", "region": "eu"}, "identityFile": "/srv/key"}
+NEW_MACHINES = {"endpoint": "api:6443", "oldEndpoint": "api:6443", "files": ["/etc/kubernetes/pki/ca.crt"]}
 SNAPSHOTS = (
     {"from": "host://m1/srv/db", "allowMissingTrailer": True},
     {"from": "file:///srv/etcd.db.gz"},
@@ -33,6 +34,11 @@ SETTINGS = (
     {"steps": with_pause_at("before-controllers")},
     {"ignoreChecks": [{"check": "disk-space", "reason": "the volume grows by itself"}]},
     {"notify": [{"urlFrom": {"env": "A"}, "on": ["paused"]}]},
+    {
+        "snapshot": {"from": "s3://backups/a?latest"},
+        "restore": {"freshHosts": NEW_MACHINES | {"newManifests": ["etcd", "kube-apiserver"]}},
+    },
+    {"directory": "/srv/plans"},
 )
 REPAIRS = (
     {"restart": "m1", "manifestFrom": "/srv/etcd.yaml", "configFile": "/srv/etcd.conf", "keepHistory": "m2"},
@@ -47,6 +53,7 @@ REPAIRS = (
     {"prepareRestore": "m1"},
     {"fence": "m1"},
     {"undelete": "namespace/shop", "from": "/srv/etcd.db", "encryptionConfig": "/srv/keys.yaml", "partial": True},
+    {"undelete": "namespace/shop", "from": "/srv/etcd.db.age", "identityFile": "/srv/key"},
     {"revertManifests": "m1", "from": "file:///srv/etcd.yaml", "components": ["etcd"], "sha256": "ab" * 32},
 )
 ASK = """

@@ -27,6 +27,7 @@ from tests.compat.releases import (
     RELEASES,
     WITH_FACTS,
     WITH_IGNORED_CHECKS,
+    WITH_KEPT_SNAPSHOTS,
     WITH_OWN_STEPS,
     WITH_REPAIRS,
     WITH_SPARE_KEYS,
@@ -203,6 +204,12 @@ def own_steps(release, at, out):
     keep_run(release, at, out, "own-steps")
 
 
+def kept_snapshot(release, at, out):
+    """A rolled-back run whose source is gone, so that one host keeps the snapshot."""
+    at.roll_back_without_source(release)
+    keep_run(release, at, out, "kept-snapshot", "engine.key")
+
+
 def hold(release, at, out):
     """A store with two snapshots, and the hold that a third `save` has placed because a member went its own way."""
     plan = at.write_backup()
@@ -258,6 +265,9 @@ def main(version):
             own_steps(release, at, out)
         with on_a_lab(release, HOME / "hold", nodes=3) as at:
             hold(release, at, out)
+    if release in WITH_KEPT_SNAPSHOTS:
+        with on_a_lab(release, HOME / "kept-snapshot", nodes=1) as at:
+            kept_snapshot(release, at, out)
     shutil.rmtree(release.stored, ignore_errors=True)
     shutil.copytree(out, release.stored)
 

@@ -93,7 +93,8 @@ FOURTH = Release("0.4.0", "e759869a47944225e8f38a96cb3836d23db56556", "requireme
 FIFTH = Release("0.5.0", "c063c494c37215526cb3e2f32e8a134291021a43", "requirements.txt", "runbook.runs.journal")
 SIXTH = Release("0.6.0", "0d7b90c0850f6052daad62549550b04cdd070dc3", "requirements.txt", "runbook.runs.journal")
 SEVENTH = Release("0.7.0", "542edfcfa709e54606286ead9bf8d3b4eceb9314", "requirements.txt", "runbook.runs.journal")
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH)
+EIGHTH = Release("0.8.0", "7efc46b8d4eef9bed7de5a96bb74e507ddbb02e0", "requirements.txt", "runbook.runs.journal")
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH)
 RESUMABLE = RELEASES[1:]
 """The releases whose unfinished runs today's program continues. They also sign, follow and drill."""
 WITH_REPAIRS = RELEASES[2:]
@@ -106,4 +107,6 @@ WITH_OWN_STEPS = RELEASES[5:]
 """The releases that run a plan's own steps, and that put a hold on a store."""
 WITH_IGNORED_CHECKS = RELEASES[6:]
 """The releases that take --ignore-check."""
+WITH_KEPT_SNAPSHOTS = RELEASES[7:]
+"""The releases whose rollback keeps the only copy of the snapshot on a host."""
 LAST = RELEASES[-1]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 
@@ -81,6 +82,15 @@ class Responder(Row):
         for node in self.lab.nodes:
             self.sh(node.name, "kubeadm reset --force")
         return f"file://{self.home}/store?latest"
+
+    def roll_back_without_source(self, release):
+        """Let a release stage a snapshot, remove that snapshot's source, and let the release roll its run back."""
+        source = self.home / "only-copy.db"
+        shutil.copy(self.snapshot, source)
+        self.write_plan(snapshot={"from": f"file://{source}"})
+        self.released(release, "run", self.plan, "--yes", "--pause-at", "before-outage", code=4)
+        source.unlink()
+        self.released(release, "rollback")
 
     def document(self, *words, code=0):
         """Return what a command of today's program prints for programs."""

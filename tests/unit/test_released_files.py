@@ -46,6 +46,7 @@ from tests.compat.releases import (
     SECOND,
     WITH_FACTS,
     WITH_IGNORED_CHECKS,
+    WITH_KEPT_SNAPSHOTS,
     WITH_OWN_STEPS,
     WITH_REPAIRS,
     WITH_SPARE_KEYS,
@@ -64,6 +65,7 @@ INCIDENTS = [(one, name) for one in WITH_FACTS for name in ("undelete", "reissue
 OTHERS += INCIDENTS
 OTHERS += [(release, "own-steps") for release in WITH_OWN_STEPS]
 PAUSED = [(release, "paused") for release in WITH_OWN_STEPS]
+KEPT_SNAPSHOTS = [(release, "kept-snapshot") for release in WITH_KEPT_SNAPSHOTS]
 SAME = ("run", "state", "refused", "closed", "step", "step_state", "steps", "outage_seconds", "absent", "updated")
 
 
@@ -101,7 +103,7 @@ def test_plans_are_valid_and_can_be_previewed(release, laptop):
     assert laptop.document("preview", release.stored / "plans/restore.yaml")["steps"]
 
 
-@pytest.mark.parametrize(("release", "name"), RESTORES + PAUSED + OTHERS, ids=str)
+@pytest.mark.parametrize(("release", "name"), RESTORES + PAUSED + KEPT_SNAPSHOTS + OTHERS, ids=str)
 def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name, laptop):
     run, said = laptop.run(release, name), (release.stored / name / "status.json").read_text()
     shown = laptop.type("status", run.id, "--output", "json").stdout
@@ -153,6 +155,15 @@ def test_own_steps_stand_where_their_release_left_them(release, name, outcomes, 
 @pytest.mark.parametrize("release", WITH_IGNORED_CHECKS, ids=str)
 def test_an_ignored_check_stays_ignored(release, laptop):
     assert replay_run(laptop.run(release, "paused")).ignored_checks == ["disk-space"]
+
+
+@pytest.mark.parametrize(("release", "name"), KEPT_SNAPSHOTS, ids=str)
+def test_a_snapshot_that_a_rollback_kept_is_still_named(release, name, laptop):
+    run = laptop.run(release, name)
+    recorded = json.loads((release.stored / name / "status.json").read_text())["kept_snapshot"]
+    shown = laptop.document("status", run.id)["kept_snapshot"]
+    assert (shown["host"], shown["path"]) == (recorded["host"], recorded["path"])
+    assert shown["remove"].endswith(f"runbook finish {run.id}")
 
 
 @each_with_own_steps
