@@ -151,10 +151,17 @@ def exit_now(exit_argument: object) -> NoReturn:
             raw = getattr(stream, "buffer", None)
             if isinstance(raw, _RawStream):
                 raw.settle(0.3)
+                _warn_of_unreported_error(raw)
     except (OSError, ValueError):
         code = code or 2
     finally:
         os._exit(code)
+
+
+def _warn_of_unreported_error(stream: _RawStream) -> None:
+    """Say so if a slow write has failed later. The exit code stays that of the run, as it does for a quick failure."""
+    if error := stream.unreported_error:
+        sys.stderr.write(f"warning: some output could not be written: {error.strerror}\n")
 
 
 class _RawStream(io.RawIOBase):
@@ -165,9 +172,11 @@ class _RawStream(io.RawIOBase):
         self._is_terminal = os.isatty(number)
         self.reader_left = False
         """True once the pipe, connection or terminal has no reader any more."""
-        self._writes: SimpleQueue[tuple[bytes, SimpleQueue[OSError | None]]] | None = None
-        self._late: SimpleQueue[OSError | None] | None = None
-        """Receives the outcome of the last write that timed out."""
+        self._writes: SimpleQueue[_Write] | None = None
+        self._late_write: _Write | None = None
+        """The last write that the main thread did not wait for. While it is pending, later writes only queue up."""
+        self._failed_writes: list[_Write] = []
+        """The writes that have failed, and whose error no caller has received."""
 
     def fileno(self) -> int:
         """Return the descriptor's number."""
@@ -217,34 +226,58 @@ class _RawStream(io.RawIOBase):
             threading.Thread(target=self._work, args=(writes,), name="writer", daemon=True).start()
         if patience is not None and writes.qsize() > _MAX_PENDING_WRITES:
             return
-        done: SimpleQueue[OSError | None] = SimpleQueue()
-        writes.put((data, done))
-        is_behind = self._late and patience is not None
-        try:
-            error = done.get(timeout=0.0 if is_behind else patience)
-        except Empty:
-            self._late = done  # later writes are queued behind it, and not waited for
-            return
-        self._late = None
-        if error:
-            raise error
+        is_behind = patience is not None and self._late_write is not None and self._late_write.is_pending
+        write = _Write(data)
+        writes.put(write)
+        if is_behind or not write.wait(patience):
+            self._late_write = write
+        elif write.error:
+            self._failed_writes.remove(write)
+            raise write.error
 
     def settle(self, patience: float) -> None:
-        """Wait once more for writes that timed out earlier."""
-        if self._late:
-            with contextlib.suppress(Empty):
-                self._late.get(timeout=patience)
+        """Wait once more for the writes that timed out earlier."""
+        if self._late_write:
+            self._late_write.wait(patience)
 
-    def _work(self, writes: SimpleQueue[tuple[bytes, SimpleQueue[OSError | None]]]) -> None:
+    @property
+    def unreported_error(self) -> OSError | None:
+        """The first error of a write whose caller had stopped waiting for it."""
+        return self._failed_writes[0].error if self._failed_writes else None
+
+    def _work(self, writes: SimpleQueue[_Write]) -> None:
         while True:
-            data, done = writes.get()
-            failure: OSError | None = None
+            write = writes.get()
             try:
-                self._write_all(data)
+                self._write_all(write.data)
             except OSError as error:
-                failure = error
-            with contextlib.suppress(Exception):
-                done.put(failure)
+                write.error = error
+                self._failed_writes.append(write)
+            write.finish()
+
+
+class _Write:
+    """Data that the writer thread has yet to write, and the outcome once it has tried."""
+
+    def __init__(self, data: bytes) -> None:
+        self.data = data
+        self.error: OSError | None = None
+        self.is_pending = True
+        # Unlike an Event, a SimpleQueue holds no lock that a Ctrl-C could leave locked.
+        self._finished: SimpleQueue[None] = SimpleQueue()
+
+    def finish(self) -> None:
+        """Wake the thread that waits for this write."""
+        self.data = b""
+        self.is_pending = False
+        self._finished.put(None)
+
+    def wait(self, seconds: float | None) -> bool:
+        """Return True if the write has finished within that time. None means no limit."""
+        if self.is_pending:
+            with contextlib.suppress(Empty):
+                self._finished.get(timeout=seconds)
+        return not self.is_pending
 
 
 INTERRUPT_SIGNALS = (signal.SIGTERM, signal.SIGINT)
