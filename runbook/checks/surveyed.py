@@ -17,7 +17,7 @@ from runbook.survey.collecting import Collected, Collecting, Collector, Visit
 
 
 class SurveyAnswers(dict[str, tuple[Result, ...]]):
-    """The answers to a check's own questions, with what its collectors have ``facts`` on the hosts that answered."""
+    """The answers to a check's own questions, and the facts that its collectors found on the hosts that answered."""
 
     def __init__(
         self,

@@ -67,7 +67,7 @@ def confirm_divergence(
 ) -> dict[str, RevisionPoint]:
     """Return the points of running members if they differ twice; otherwise none.
 
-    etcd reads its revision and then its indexes, without a lock (``MemberStatus`` in ``v3rpc/maintenance.go``).
+    etcd reads its revision and then its indexes, without a lock (``Status`` in ``v3rpc/maintenance.go``).
     Silence neither confirms nor refutes. Different applied indexes can hide a difference, so they get a second look.
     """
     known: dict[str, RevisionPoint] = {}

@@ -3,7 +3,7 @@
 Paramiko's parser gets the lines in a form that it understands: it would skip ``Include``, keep comments in values, and
 refuse ``Match final all``. An included file applies only to hosts that match the block with the ``Include`` line, and a
 block within the file ends with it (``man ssh_config``, "Include"). Paramiko does not support nested blocks, so each is
-written as one ``LogMatch`` with the conditions of both.
+written as one ``Match`` with the conditions of both.
 """
 
 from __future__ import annotations

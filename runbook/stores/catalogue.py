@@ -56,8 +56,10 @@ class CatalogueItem:
     is_suspect: bool = False
     is_from_later_release: bool = False
     is_misdated: bool = False
-    """It is ``is_future_dated``, but a good snapshot has later writes. So its own date is wrong, and not this
-    machine's."""
+    """True if the snapshot is dated in the future, although a good snapshot has later writes.
+
+    Then the snapshot's date is wrong, and this machine's clock is right.
+    """
 
     @property
     def name(self) -> str:

@@ -1,4 +1,4 @@
-"""The file ``CLUSTER_NAME_PATTERN.hold.json``, which forbids every command to prune that cluster's snapshots and logs.
+"""The file ``CLUSTER.hold.json``, which forbids every command to prune that cluster's snapshots and logs.
 
 While the members have different data, any old snapshot may be the last one with all of it. If the store does not take
 the file, a marker in the state directory binds at least the commands that share that directory.

@@ -3,7 +3,7 @@
 It is compressed text. Each line has a tag and further fields, separated by tabs:
 
     format  VERSION
-    item    PURPOSES  JSON                an ``ParcelItem``, and the looks that need it
+    item    PURPOSES  JSON                a ``ParcelItem``, and the looks that need it
     scope   PURPOSE   DEPTH  KINDS  NS    what that look lists
     fields  PURPOSES  NAME   JSON         field managers, which items share
     needs   TAG       WORD                this object has a line with that tag

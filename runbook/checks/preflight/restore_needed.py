@@ -68,7 +68,7 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_i
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Warn if the cluster is healthy, and if it is not the snapshot's cluster. Never block.
 
-        ``state`` in the data is ``healthy``, ``failing``, ``report_gap``, or a result of ``identity.find_mismatch``.
+        ``state`` in the data is ``healthy``, ``failing``, ``unknown``, or a result of ``identity.find_mismatch``.
         """
         findings = list(self._judge_state(plan, answers))
         stakes = Stakes(service=_service_level(answers, find_empty_hosts(plan, findings)))

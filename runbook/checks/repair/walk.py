@@ -29,7 +29,10 @@ def describe_last_api_server(ready: Sequence[str], stopped: Collection[str]) -> 
 
 
 def describe_force_removal(setting: str, serves: bool) -> str:
-    """Announce that the repair removes force-new-cluster, which is ``setting`` so, from a member that may serve."""
+    """Announce that the repair removes force-new-cluster from a member.
+
+    ``setting`` is the flag or variable as that member spells it. ``serves`` is True if the member serves clients.
+    """
     saw = f"{setting} is set, which drops all other members at each start of etcd; the repair removes it"
     if serves:
         saw += f", and restarts this etcd: unless two other members serve, {API_IS_INTERRUPTED} meanwhile"

@@ -27,7 +27,10 @@ CALM_SECONDS = (10.0, 40.0)
 
 @dataclass(frozen=True)
 class Fault:
-    """``cause`` gets the nodes to hit: a majority with ``hits_majority``, else all. It runs in the lab's network."""
+    """A fault that a game day can cause.
+
+    ``cause`` runs in the lab's network. It gets a majority of the nodes if ``hits_majority`` is set, and otherwise all.
+    """
 
     id: str
     what: str

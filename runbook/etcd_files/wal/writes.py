@@ -40,7 +40,7 @@ class UncertainEntries:
 
 
 class UncertainWrites:
-    """Collect the writes of entries above ``known``, the first ``most`` of them by name."""
+    """Collect the writes of entries above the index ``known``. Only the first ``limit`` writes are named."""
 
     def __init__(self, known: int, limit: int) -> None:
         self._known, self._limit = known, limit

@@ -65,7 +65,7 @@ def read_snapshot(store: Store, sidecar: Sidecar, identities: Sequence[Any]) -> 
 
 @dataclass(frozen=True)
 class IntactLog:
-    """The intact part of a log, which was shipped ``shipped_at`` that time.
+    """The intact part of a log, and the time at which it was shipped.
 
     ``fault`` says why the rest is of no use.
     """

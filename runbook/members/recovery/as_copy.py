@@ -118,7 +118,10 @@ def with_writes(copy: Copy, disk: Disk, log: Disk, prefix: str) -> Copy:
 
 
 def with_log(copy: Copy, keyspace: Keyspace, disk: Disk, prefix: str) -> Copy:
-    """Apply a disk's log, if it has one, and describe the result. Raises Refused, and what ``readable`` translates."""
+    """Apply a disk's log, if it has one, and describe the result.
+
+    Raises Refused, and the errors that ``refusing_damage`` translates.
+    """
     if not (log := disk.log):
         return with_keyspace(copy, keyspace, prefix)
     commit = max(keyspace.applied, min(log.known_commit, log.last_index))

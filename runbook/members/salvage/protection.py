@@ -33,8 +33,9 @@ _WITHOUT_CRD = (b"apiextensions.k8s.io", b"apiregistration.k8s.io", b"services")
 
 
 class DeletionProtection:
-    """``values`` replace those of ``found``, or add to them. Raises OSError.
+    """Edit the salvaged objects so that Kubernetes deletes none of them because another object was lost.
 
+    ``values`` replace the survivors' values, or add to them. The methods raise OSError.
     ``absent`` has the keys that do not exist although objects refer to them, and ``lost_owners`` such owners' names.
     """
 

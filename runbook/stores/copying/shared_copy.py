@@ -46,7 +46,7 @@ _LOCK = threading.Lock()
 class KeepingCommand:
     """A command that adds to the copy.
 
-    It has ``used_directories`` some directories, and ``created_directories`` some of these.
+    ``used_directories`` are the directories that it has used. ``created_directories`` are those that it made itself.
     """
 
     used_directories: set[Path] = field(default_factory=set)
@@ -251,7 +251,10 @@ def whole_files(cluster: str) -> list[str]:
 
 
 def read_whole(cluster: str, name: str) -> Iterator[bytes]:
-    """Yield ``about``, then the blocks. The name may be that of a run that holds the file. Raises SourceError."""
+    """Yield a kept file's metadata, and then its blocks.
+
+    The name may be that of a run that holds the file. Raises SourceError.
+    """
     for directory, suffix in itertools.product(filter(_read_key, _directories(cluster)), (_ORDER_SUFFIX, _HELD_SUFFIX)):
         with contextlib.suppress(OSError, ValueError):
             if order := (directory / (name + suffix)).read_text().split():

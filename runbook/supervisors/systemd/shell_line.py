@@ -28,7 +28,7 @@ _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
 
 @dataclass(frozen=True)
 class ShellLine:
-    """What the shell starts. With ``exec``, the program ``replaces_shell`` the shell."""
+    """What the shell starts. ``replaces_shell`` is True if the shell starts the program with ``exec``."""
 
     program: str
     arguments: tuple[Word, ...]
