@@ -12,7 +12,8 @@
 set -u
 own=$1 before=$2 seconds=$3 rev=$4 skipped=$5
 shift 5
-command -v -- "$1" > /dev/null || { echo "none $1 is not installed on the host"; exit 0; }
+etcdctl=$1
+command -v -- "$etcdctl" > /dev/null || { echo "none $etcdctl is not installed on the host"; exit 0; }
 if open=$(ss -Hltn sport = ":${own##*:}" 2> /dev/null) && [ -z "$open" ]; then echo closed; exit 0; fi
 figure() {
   answer=$1

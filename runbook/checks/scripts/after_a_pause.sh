@@ -1,5 +1,6 @@
 # Waits for some seconds, and then runs a read-only command.
 
-sleep "$1"
+seconds=$1
+sleep "$seconds"
 shift
 exec "$@"

@@ -1,4 +1,5 @@
 # Prints the URL of the API server in each of the given kubeconfig files.
+: from kubeconfig.sh "${server-}" read_kubeconfig
 
 for f in "$@"; do
   read_kubeconfig "$f"

@@ -1,30 +1,31 @@
 # Prints the type, device, links, mount points and hidden files of etcd's data directory and WAL directory.
 #
 # Arguments: data directory, WAL directory or "".
+: from must.sh must
 
 set -u
-n=0
-for d in "$@"; do
-  [ -n "$d" ] || continue
-  echo "path $d"
-  if [ -L "$d" ]; then echo "link $(readlink -f -- "$d")"; fi
-  if [ ! -d "$d" ]; then
-    if [ -e "$d" ] || [ -L "$d" ]; then echo other; fi
+is_first=yes
+for directory in "$@"; do
+  [ -n "$directory" ] || continue
+  echo "path $directory"
+  if [ -L "$directory" ]; then echo "link $(readlink -f -- "$directory")"; fi
+  if [ ! -d "$directory" ]; then
+    if [ -e "$directory" ] || [ -L "$directory" ]; then echo other; fi
     continue
   fi
-  echo "directory $(must stat -L -c %d -- "$d")"
-  if must mountpoint -q "$d"; then echo mounted; fi
-  if [ -L "$d/member" ]; then echo member-link; fi
-  if [ -e "$d/member" ]; then
-    echo "member $(must stat -c %d -- "$d/member")"
-    if must mountpoint -q "$d/member"; then echo member-mounted; fi
+  echo "directory $(must stat -L -c %d -- "$directory")"
+  if must mountpoint -q "$directory"; then echo mounted; fi
+  if [ -L "$directory/member" ]; then echo member-link; fi
+  if [ -e "$directory/member" ]; then
+    echo "member $(must stat -c %d -- "$directory/member")"
+    if must mountpoint -q "$directory/member"; then echo member-mounted; fi
   fi
-  inside=$(must readlink -f -- "$d")/
-  if [ "$n" = 0 ]; then inside=${inside}member/; fi
-  n=1
+  inside=$(must readlink -f -- "$directory")/
+  if [ -n "$is_first" ]; then inside=${inside}member/; fi
+  is_first=
   INSIDE=$inside awk 'index($5, ENVIRON["INSIDE"]) == 1 { print "inside " $5 }' /proc/self/mountinfo || exit
-  for h in "$d"/.*; do
-    if [ -e "$h" ]; then echo "hidden ${h##*/}"; fi
+  for hidden in "$directory"/.*; do
+    if [ -e "$hidden" ]; then echo "hidden ${hidden##*/}"; fi
   done
 done
 :

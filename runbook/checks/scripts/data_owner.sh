@@ -2,12 +2,14 @@
 #
 # Arguments: data directory, the plan's user or "". Prints that user's ID; the user ID, group ID and mode of the
 # directory and of its member directory; with SELinux also the label, and whether chcon is missing.
+: from must.sh must
 
 d=$1
-case ${2:-} in
+user=${2-}
+case ${user:-} in
   '') ;;
-  *[!0-9]*) if planned=$(id -u -- "$2" 2> /dev/null); then echo "planned $planned"; fi ;;
-  *) echo "planned $2" ;;
+  *[!0-9]*) if planned=$(id -u -- "$user" 2> /dev/null); then echo "planned $planned"; fi ;;
+  *) echo "planned $user" ;;
 esac
 [ -d "$d" ] || exit 0
 echo "owner $(must stat -L -c '%u %g %a' -- "$d")"

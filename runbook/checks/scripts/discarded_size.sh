@@ -2,6 +2,9 @@
 #
 # Arguments: the database in place, etcd's client port. The size is 0 if etcd does not run, because then no snapshot is
 # taken.
+: from must.sh must
 
 set -u
-if [ -n "$(must ss -Hltn sport = ":$2")" ]; then stat -L -c %s -- "$1"; else echo 0; fi
+database=$1
+port=$2
+if [ -n "$(must ss -Hltn sport = ":$port")" ]; then stat -L -c %s -- "$database"; else echo 0; fi

@@ -4,6 +4,7 @@
 # Arguments: the configuration's path on the host, then pairs of paths for each mount, in the container and on the host.
 # Prints the names in the configuration, and for each of its sockets `listens PATH`, `dead PATH`, or nothing if that is
 # unknown. A plugin that has crashed leaves its file, so only a connection tells.
+: from key_names.sh key_names
 
 set -u
 config=$1
@@ -13,20 +14,23 @@ outside() {
   printf '%s\n' "$at"
   shift
   while [ $# -gt 1 ]; do
-    mount=${1%/}
-    case $at in "$mount" | "$mount"/*) printf '%s\n' "${2%/}${at#"$mount"}" ;; esac
+    in_container=$1
+    on_host=$2
+    mount=${in_container%/}
+    case $at in "$mount" | "$mount"/*) printf '%s\n' "${on_host%/}${at#"$mount"}" ;; esac
     shift 2
   done
 }
 try_socket() {
-  case $1 in
+  socket=$1
+  case $socket in
     /@*) # An abstract socket belongs to the network that the API server shares with the host.
       sockets=$(cat /proc/net/unix) || return 0
-      case $sockets in *" ${1#/}"*) echo listens ;; *) echo dead ;; esac ;;
+      case $sockets in *" ${socket#/}"*) echo listens ;; *) echo dead ;; esac ;;
     *)
-      [ -e "$1" ] || [ -L "$1" ] || { echo dead; return 0; }
+      [ -e "$socket" ] || [ -L "$socket" ] || { echo dead; return 0; }
       # OpenSSL only serves to connect. It gives up at once, because this leaves it no protocol to offer.
-      case $(LC_ALL=C timeout 3 openssl s_client -unix "$1" -tls1_3 -ciphersuites '' < /dev/null 2>&1) in
+      case $(LC_ALL=C timeout 3 openssl s_client -unix "$socket" -tls1_3 -ciphersuites '' < /dev/null 2>&1) in
         *CONNECTED*) echo listens ;;
         *'Connection refused'*) echo dead ;;
       esac ;;

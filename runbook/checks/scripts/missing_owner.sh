@@ -1,4 +1,6 @@
 # Prints the given user and the given group, each only if the host does not know it.
 
-getent passwd "$1" > /dev/null || echo "user $1"
-getent group "$2" > /dev/null || echo "group $2"
+user=$1
+group=$2
+getent passwd "$user" > /dev/null || echo "user $user"
+getent group "$group" > /dev/null || echo "group $group"

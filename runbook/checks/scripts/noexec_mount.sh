@@ -1,6 +1,7 @@
 # Prints the mount point of a directory's file system if that is mounted with noexec.
 #
 # Argument: a directory, which need not exist yet.
+: from must.sh must
 
 p=$1
 while [ ! -e "$p" ]; do p=${p%/*}; [ -n "$p" ] || p=/; done

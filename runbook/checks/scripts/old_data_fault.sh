@@ -2,12 +2,20 @@
 #
 # Arguments: data directory, WAL directory or "", then the etcdutl command. Read-only. etcdutl checks the database's
 # pages, unless a running etcd has locked the file.
+: from must.sh must
 
 set -u
-db=$1/member/snap/db wal=${2:-$1/member/wal}
+data=$1
+wal_dir=${2-}
+db=$data/member/snap/db wal=${wal_dir:-$data/member/wal}
 shift 2
 fault() { echo "$1"; exit 0; }
-bytes() { od -An -t x1 -j "$2" -N "$3" -- "$1" 2> /dev/null | must tr -d ' \n'; }
+bytes() {
+  read_file=$1
+  offset=$2
+  length=$3
+  od -An -t x1 -j "$offset" -N "$length" -- "$read_file" 2> /dev/null | must tr -d ' \n'
+}
 newest=
 for file in "$wal"/*.wal; do [ ! -f "$file" ] || newest=$file; done
 [ -s "$db" ] || [ -n "$newest" ] || fault "there is no data"

@@ -6,12 +6,14 @@
 # running etcd are left out.
 
 set -u
-[ -d "$1/member" ] || exit 0
-stat -L -c 'directory %i.%W' -- "$1/member"
-db=$1/member/snap/db
+data=$1
+wal_dir=${2-}
+[ -d "$data/member" ] || exit 0
+stat -L -c 'directory %i.%W' -- "$data/member"
+db=$data/member/snap/db
 if [ -f "$db" ]; then flock -s -n 9 9< "$db" || exit 0; fi
 newest=
-for file in "${2:-$1/member/wal}"/*.wal; do [ ! -f "$file" ] || newest=$file; done
+for file in "${wal_dir:-$data/member/wal}"/*.wal; do [ ! -f "$file" ] || newest=$file; done
 sum=$({ stat -L -c '%n %i.%W' -- "$db" "$newest"; od -An -t x1 -N 56 -- "$newest"; } 2> /dev/null | sha256sum)
 echo "files ${sum%% *}"
 sum=$(stat -L -c '%s %z' -- "$db" "$newest" 2> /dev/null | sha256sum)

@@ -2,6 +2,7 @@
 #
 # For each link on the way, it does the same for the link's target: the owner of any of these directories can redirect
 # the path. Directories that do not exist yet will be created by root. Like Linux, it gives up after too many links.
+: from must.sh must
 
 links=0
 while [ $# -gt 0 ]; do

@@ -2,5 +2,6 @@
 #
 # Argument: a program's name or path. Read-only.
 
-path=$(command -v -- "$1") || exit 0
+program=$1
+path=$(command -v -- "$program") || exit 0
 od -An -v -t x1 -N 20 -- "$path"

@@ -4,6 +4,8 @@
 # directory or else "", the manifests in one word, then certificates. Prints a line for each thing that may be in a
 # repair's way: `program NAME`, `manifest FILE`, `retired FILE`, `log`, `hidden PATH`, `certificate PATH`; and `parked PATH`
 # for another file that mentions a Pod beside the moved etcd.yaml.
+: from renewable.sh lasts
+: from repair_sources.sh source_of
 
 from=$1 elsewhere=$2 wal=$3 apart=$4 pods=$5
 shift 5

@@ -2,17 +2,22 @@
 #
 # Arguments: data directory, WAL directory or "", the plan's etcd or "", the kubelet's directory. Read-only.
 # old_data_identity.sh follows it.
-# shellcheck disable=SC2086,SC2034  # $pods holds several words; find_tool.sh reads `manifests`
+# shellcheck disable=SC2086 # some variables hold several words, and are split on purpose
+: from find_tool.sh in_image read_image unopened
+: for find_tool.sh "${manifests-}"
 
 set -u
+data=$1
+wal_dir=$2
+planned_etcd=${3-}
 pods='--label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.container.name=etcd'
 running=$(crictl ps -q --state Running $pods 2>/dev/null) || echo unknown
 if [ -n "$running" ]; then echo server running; fi
 manifests=$4
 if [ -z "$running" ] && read_image && { in_image etcd || unopened; }; then echo server image; fi
-for name in etcd ${3:+"$3"}; do
+for name in etcd ${planned_etcd:+"$planned_etcd"}; do
   if command -v -- "$name" > /dev/null; then echo server path; fi
 done
-for f in "$1"/member/snap/db "$1"/member/wal/*.wal ${2:+"$2"/*.wal}; do
+for f in "$data"/member/snap/db "$data"/member/wal/*.wal ${wal_dir:+"$wal_dir"/*.wal}; do
   if [ -f "$f" ]; then echo "bytes $(stat -L -c %s -- "$f")"; fi
 done

@@ -3,6 +3,7 @@
 # It prints the type of job and the process ID, never the arguments, which may be secret. This includes tools in
 # containers, which the host's /proc shows too.
 # shellcheck disable=SC2045,SC2086  # names in /proc have no spaces; set -f prevents globbing
+: from must.sh must no_answer
 
 set -f
 files=$(for p in $(must ls /proc); do case $p in *[!0-9]*) ;; *) echo "/proc/$p/cmdline" ;; esac; done)
@@ -11,11 +12,12 @@ for p in $(grep -lszE '(^|/)(kubeadm|etcd[cu]tl)( |$)' /dev/null $files || [ $? 
   p=${p%/*}
   { words=$(tr '\0' ' ' < "$p/cmdline"); } 2> /dev/null || [ ! -e "$p" ] || no_answer tr
   set -- $words
-  case "${1##*/} $words" in
+  program=${1-}
+  case "${program##*/} $words" in
     "kubeadm "*" --dry-run "* | "kubeadm "*" --help "*) ;;
     "kubeadm "*" upgrade "*"apply "* | "kubeadm "*" upgrade "*"node "*) echo "upgrade ${p#/proc/}" ;;
   esac
-  case ${1##*/} in etcdctl | etcdutl) ;; *) continue ;; esac
+  case ${program##*/} in etcdctl | etcdutl) ;; *) continue ;; esac
   case " $words" in
     *" snapshot restore "* | *" snapshot save "* | *" backup "* | *" defrag"*)
       case " $words" in

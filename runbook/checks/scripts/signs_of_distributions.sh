@@ -1,7 +1,8 @@
 # Prints the signs of other Kubernetes distributions on this host, and whether etcd runs as a pod or as a service.
 #
 # Arguments: manifests directory, then files and directories of other distributions.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
+: from k3s_server.sh of_rke2
 
 dir=$1
 shift

@@ -4,8 +4,9 @@
 # etcdutl would wait until that etcd stops. bbolt locks its file with flock(2), so this asks for the same lock first.
 
 set -u
-if [ -f "$1" ]; then
-  exec 9< "$1" || exit 3
+database=$1
+if [ -f "$database" ]; then
+  exec 9< "$database" || exit 3
   flock -s -n 9 || { echo "a running etcd uses this file, so it is not a snapshot" >&2; exit 75; }
   exec 9<&-
 fi

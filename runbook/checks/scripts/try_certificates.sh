@@ -20,8 +20,10 @@ is_denied() {
   return 1
 }
 while [ "$1" != -- ]; do
+  pair_certificate=$1
+  pair_key=$2
   said=$(printf 'GET /version HTTP/1.0\r\n\r\n' | timeout "$patience" openssl s_client -quiet -verify_return_error \
-    -connect "$server" -CAfile "$ca" -cert "$1" -key "$2" 2>&1)
+    -connect "$server" -CAfile "$ca" -cert "$pair_certificate" -key "$pair_key" 2>&1)
   code=$?
   case $said in
     *HTTP/1.*) if is_denied "$@"; then verdict=denied; else verdict=accepted; fi ;;
@@ -30,7 +32,7 @@ while [ "$1" != -- ]; do
     *) verdict=silent ;;
   esac
   why=$(printf '%s\n' "$said" | grep -a -m 1 -e alert -e 'verify error' -e mismatch -e 'nable to load' -e 'ould not')
-  printf '%s %s %s\n' "$verdict" "$1" "$why"
+  printf '%s %s %s\n' "$verdict" "$pair_certificate" "$why"
   [ "$code" != 124 ] || [ "$verdict" != silent ] || { echo 'the handshake timed out' >&2; exit 1; }
   case $verdict in refused | denied | unusable) shift 2 ;; *) break ;; esac
 done

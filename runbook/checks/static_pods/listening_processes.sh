@@ -6,6 +6,7 @@
 #
 # crictl is slow to start. It is not asked for the process of a container whose ID is in a listener's control group.
 # shellcheck disable=SC1007  # sets line to an empty string
+: from must.sh must
 
 set -u
 export LC_ALL=C
@@ -15,10 +16,11 @@ sockets=$(ss -Hltnp) || { echo "ss failed" >&2; exit 3; }
 sockets=$(printf '%s\n' "$sockets" | must grep -E ":($ports) ")
 printf '%s\n' "$sockets" | must sed -n 's/^./listen &/p'
 set_parent() {
+  child=$1
   parent=
   while read -r field value; do
     [ "$field" != PPid: ] || { parent=$value; break; }
-  done 2> /dev/null < "/proc/$1/status"
+  done 2> /dev/null < "/proc/$child/status"
 }
 processes=$(
   for pid in $(printf '%s\n' "$sockets" | must grep -o 'pid=[0-9]*' | must sed 's/pid=//' | must sort -un); do

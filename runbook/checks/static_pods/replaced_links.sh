@@ -1,7 +1,7 @@
 # Prints each manifest that was a symbolic link when the run saved it, and is a plain file now.
 #
 # Arguments: manifest directory, saved copies, files. Each line is NAME/TARGET.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
 
 from=$1
 saved=$2

@@ -11,13 +11,14 @@ _clock() {
 }
 
 game() {
-  case ${1-help} in
-    noticed | decided) _report "$1" "${*:2}"; echo "Noted at $(_clock)." ;;
+  local action=${1-help} node=${2-}
+  case $action in
+    noticed | decided) _report "$action" "${*:2}"; echo "Noted at $(_clock)." ;;
     boot | plug)
-      grep -qxF -- "${2-}" /etc/game-day/nodes || { echo "Name one of: $(xargs < /etc/game-day/nodes)" >&2; return 2; }
-      _report "$1" "$2"; echo "The data centre is on its way to $2." ;;
+      grep -qxF -- "$node" /etc/game-day/nodes || { echo "Name one of: $(xargs < /etc/game-day/nodes)" >&2; return 2; }
+      _report "$action" "$node"; echo "The data centre is on its way to $node." ;;
     help) cat /etc/game-day/briefing ;;
-    *) echo "game has no command $1; type: game help" >&2; return 2 ;;
+    *) echo "game has no command $action; type: game help" >&2; return 2 ;;
   esac
 }
 

@@ -10,6 +10,7 @@
 
 key=$1 intent=$2 dest=$3 size=$4 sha=$5 mode=$6 from=$7 limit=$8 stall=$9
 shift 9
+inline_content=${1-}
 part=$dest.$nonce.part
 [ -z "$continues" ] || part=$dest.$sha.part
 had=0
@@ -75,7 +76,7 @@ fi
 if [ -n "$from" ]; then
   /bin/sh -c "$feed" sh "$part" "$stall" 0 cat <"$from" >"$part"
 elif [ $# -gt 0 ]; then
-  printf '%s' "$1" >"$part"
+  printf '%s' "$inline_content" >"$part"
 elif [ -n "$counted" ]; then
   # The data comes where the shell reads its next script. Unless every byte is read here, the shell must exit.
   trap '[ "$got" = "$size" ] || exit 1' EXIT

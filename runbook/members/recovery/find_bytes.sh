@@ -8,5 +8,6 @@ wanted=$1
 escaped_bytes=$2
 bytes=$(printf '%b' "$escaped_bytes")
 shift 2
+first_file=${1-}
 [ "$wanted" = offset ] || exec grep -q -F -e "$bytes" -- "$@"
-grep -a -b -o -m 1 -F -e "$bytes" -- "$1" | head -n 1 | cut -d : -f 1
+grep -a -b -o -m 1 -F -e "$bytes" -- "$first_file" | head -n 1 | cut -d : -f 1

@@ -14,5 +14,6 @@ for name in plan.yaml plan.resumed.yaml journal.jsonl; do
   [ ! -f "$name" ] || printf 'file %s %s\n' "$name" "$(must stat -L -c %s -- "$name")"
 done
 set -- commands/*.intent
-[ ! -e "$1" ] || must grep -L -x -F '{"void": true}' "$@" | must sed 's|^commands/|command |'
+first_intent=$1
+[ ! -e "$first_intent" ] || must grep -L -x -F '{"void": true}' "$@" | must sed 's|^commands/|command |'
 exit 0

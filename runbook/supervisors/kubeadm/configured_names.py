@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator
 
 from runbook.base.errors import Refused
-from runbook.base.shell import Script
+from runbook.base.shell import Script, load
 from runbook.base.untrusted import ParseError, Untrusted, from_json, from_yaml
 from runbook.cluster import clients
 from runbook.cluster.commands import script
@@ -25,7 +25,7 @@ _TIMEOUT = 5
 _AS_LINE_SCRIPT = Script("kubeadm.AS_LINE", 'printf "%s " "$1"; shift; "$@" 2>/dev/null | tr -d "\\n"; echo')
 _STORED_SCRIPT = Script(
     "kubeadm.STORED",
-    f'{clients.FIND_PREFIX_SCRIPT}\nat=$(find_prefix "$@") && "$@" get "$at{KUBEADM_CONFIG}" --consistency=s -w json',
+    f"{clients.FIND_PREFIX_SCRIPT}key_below_prefix={KUBEADM_CONFIG}\n" + load(__file__, "stored_config"),
 )
 
 

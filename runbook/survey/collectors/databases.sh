@@ -2,6 +2,7 @@
 #
 # Arguments: data directories. Read-only. Prints a line for each: device and inode of its database, its size, and the
 # seconds since it was written; or `-`.
+: from must.sh must
 
 now=$(date +%s)
 for directory; do

@@ -5,7 +5,8 @@
 #
 # Of a kind with 50 keys on one page, the rest is skipped: the next page's number shows how many that were.
 
-end=$(( $(cut -d. -f1 /proc/uptime) + $1 )) from=' '
+seconds=$1
+end=$(( $(cut -d. -f1 /proc/uptime) + seconds )) from=' '
 shift
 while [ "$(cut -d. -f1 /proc/uptime)" -lt "$end" ]; do
   page=$("$@" get --from-key --limit=100 --consistency=s -w fields -- "$from" | awk '

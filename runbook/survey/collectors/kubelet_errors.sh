@@ -4,6 +4,8 @@
 # with a part of the control plane. What it says about other pods is left out. That it does not admit a pod, it says
 # only once.
 # shellcheck disable=SC2016 # awk expands its own $
+: from must.sh must
+: from telling.sh joined
 
 pid=$(must systemctl show -p MainPID kubelet.service)
 date '+%m%d %H:%M:%S'

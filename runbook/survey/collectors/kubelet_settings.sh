@@ -2,7 +2,9 @@
 #
 # The flags are those of its next start, and the file is in base64. It also prints the runtime that the kubelet names.
 # Read-only.
-# shellcheck disable=SC2154,SC2016 # cluster/kubelet_settings.sh sets the variables; awk expands its own $
+# shellcheck disable=SC2016 # the `$` in single quotes is not meant for this shell
+: from kubelet_settings.sh "${flags-}" "${program-}" config_text kubelet_config read_process read_unit
+: from must.sh must
 
 read_unit
 # A script may ignore the option, and start a second kubelet.

@@ -1,4 +1,6 @@
 # Prints the host's time, name, addresses, memory and swap, and the kernel's warnings of the last ten minutes.
+: from must.sh must no_answer
+: from virtual_ips.sh keepalived_ips kube_vip_addresses
 
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
 echo "now $(date +%s.%N)"

@@ -2,6 +2,7 @@
 #
 # Argument: the unit of a container runtime. Read-only. containerd says that once, as a warning, and runs on.
 
-pid=$(systemctl show -p MainPID -- "$1")
-journalctl -q --no-pager -b -o cat "_SYSTEMD_UNIT=$1" "_PID=${pid#*=}" 2> /dev/null | head -n 500 |
+unit=$1
+pid=$(systemctl show -p MainPID -- "$unit")
+journalctl -q --no-pager -b -o cat "_SYSTEMD_UNIT=$unit" "_PID=${pid#*=}" 2> /dev/null | head -n 500 |
   grep -a -E 'failed to load plugin.*[.]cri' | head -n 3 | cut -c 1-4000

@@ -2,42 +2,47 @@
 #
 # Their settings have passwords, so only addresses are printed.
 # shellcheck disable=SC2016 # awk has its own $1
+: from must.sh must
 
 # Arguments: a pattern, and a mark for each level of inclusion. A relative pattern starts at the including file.
 keepalived_text() (
-  [ "${#2}" -lt 6 ] || exit 0
-  case $1 in *\{*\}*)
-    rest=${1##*\{} && choices=${rest%%\}*},
+  pattern=$1
+  levels=$2
+  [ "${#levels}" -lt 6 ] || exit 0
+  case $pattern in *\{*\}*)
+    rest=${pattern##*\{} && choices=${rest%%\}*},
     while [ -n "$choices" ]; do
-      keepalived_text "${1%\{*}${choices%%,*}${rest#*\}}" "$2"
+      keepalived_text "${pattern%\{*}${choices%%,*}${rest#*\}}" "$levels"
       choices=${choices#*,}
     done
     exit 0 ;;
   esac
   IFS=
-  for file in $1; do
+  for file in $pattern; do
     if [ ! -f "$file" ] || [ ! -r "$file" ]; then continue; fi
     while IFS=$blanks read -r word rest || [ -n "$word" ]; do
       case $word in
         include | include[rmwba])
           case $rest in \"*) rest=${rest#?} && rest=${rest%%\"*} ;; *) rest=${rest%%[[:space:]#!]*} ;; esac
           case $rest in /*) ;; *) rest=${file%/*}/$rest ;; esac
-          keepalived_text "$rest" "$2+" ;;
+          keepalived_text "$rest" "$levels+" ;;
         *) printf '%s %s\n' "$word" "$rest" ;;
       esac
     done < "$file"
   done
 )
 keepalived_ips() {
+  keepalived_config=$1
   blanks=$IFS
-  keepalived_text "$1" '' | must awk '{ sub(/[#!].*/, "") }
+  keepalived_text "$keepalived_config" '' | must awk '{ sub(/[#!].*/, "") }
     sub(/.*virtual_ipaddress[a-z_]*/, "") { inside = 1 }
     inside { inside = !sub(/[}].*/, ""); gsub("[{/]", " "); if (NF) print "keepalived", $1 }'
 }
 
 # Argument: /proc. The process shows the settings of any pod, also those from a ConfigMap. It may end at any moment.
 kube_vip_addresses() {
-  for process in "$1"/[0-9]*; do
+  proc_directory=$1
+  for process in "$proc_directory"/[0-9]*; do
     { read -r program < "$process/comm"; } 2> /dev/null || continue
     [ "$program" = kube-vip ] || continue
     cat "$process/cmdline" "$process/environ" 2> /dev/null | must tr '\0' '\n' | must awk -v root="$process/root/" '

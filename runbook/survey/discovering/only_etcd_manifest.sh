@@ -2,10 +2,13 @@
 #
 # It prints nothing for a name like etcd.yaml.bak, or if there are several: an old copy may have outdated settings.
 # Read-only. It follows find_manifest.sh.
+: from find_manifest.sh is_pod_of
 
 only_etcd_manifest() (
+  searched_directory=$1
   manifest=
-  for candidate in "$1"/*.yaml "$1"/*.yml "$1"/*.json "$1"/*.manifest; do
+  for candidate in "$searched_directory"/*.yaml "$searched_directory"/*.yml "$searched_directory"/*.json \
+    "$searched_directory"/*.manifest; do
     [ -f "$candidate" ] || continue
     is_pod_of etcd "$candidate" || continue
     [ -z "$manifest" ] || exit 0

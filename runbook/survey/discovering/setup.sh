@@ -2,13 +2,20 @@
 #
 # Arguments: signs, joined by |; the default manifests directory; the kubelet's staticPodPath, if known; then FILE=PATH
 # for each known volume of a stray manifest. Read-only.
-# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
+: from find_manifest.sh "${manifest_name-}" find_manifest
+: from k3s_server.sh of_rke2
+: from kubeconfig.sh in_kubeadms_layout
+: from kubelet_settings.sh config_text kubelet_config kubelet_flag read_process read_unit
+: from must.sh must
+: from only_etcd_manifest.sh only_etcd_manifest
 
 set -u
 export LC_ALL=C
 say() {
-  case $2 in *[[:cntrl:]]*) set -- "$1" "$(printf %s "$2" | tr '\n\t' '  ')" ;; esac
-  printf '%s %.1000s\n' "$1" "$2"
+  said_key=$1
+  said_value=$2
+  case $said_value in *[[:cntrl:]]*) said_value=$(printf %s "$said_value" | tr '\n\t' '  ') ;; esac
+  printf '%s %.1000s\n' "$said_key" "$said_value"
 }
 first_line() { line=''; read -r line 2> /dev/null < "$1"; printf %s "$line"; }
 signs=$1 dir=$2 configured=${3-}
@@ -56,7 +63,10 @@ for tool in etcdctl etcdutl; do
 done
 # After `kubeadm reset`, no volume of an old manifest has a file: neither data nor certificates.
 left_over() {
-  volumes=$(for pair in "$@"; do [ "${pair#"$1="}" = "$pair" ] || printf '%s\n' "${pair#"$1="}"; done)
+  old_manifest=$1
+  volumes=$(for pair in "$@"; do
+    [ "${pair#"$old_manifest="}" = "$pair" ] || printf '%s\n' "${pair#"$old_manifest="}"
+  done)
   [ -n "$volumes" ] && [ -z "$(printf '%s\n' "$volumes" | while IFS= read -r volume; do
     LC_ALL=C find -H "$volume" ! -type d 2>&1 | must grep -v 'No such file' | must head -n 1
   done)" ]

@@ -19,7 +19,8 @@ else set -- containerd
 fi
 # The packages call Docker's shim cri-docker, and Kubespray calls it cri-dockerd.
 is_loaded() { systemctl show -p LoadState "$1" | grep -qx LoadState=loaded; }
-if [ "$1" = cri-docker ]; then
+runtime=$1
+if [ "$runtime" = cri-docker ]; then
   set -- docker cri-docker
   if is_loaded cri-dockerd.service && ! is_enabled cri-docker.socket cri-docker.service; then set -- docker cri-dockerd; fi
 fi
