@@ -22,6 +22,7 @@ spec:
   sign: ""                      # an Ed25519 SSH key that signs each snapshot's metadata file
   compress: true                # with zstd
   bundle: false                 # true: also the CAs and manifests, for a restore on new machines (docs/other-clusters.md)
+  externalCA: false             # true: the hosts lack a CA's key on purpose, so a bundle cannot build new machines
   encrypt:
     recipients:                 # public keys (age-keygen, ssh-keygen -t ed25519); each private key can decrypt
       - age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p

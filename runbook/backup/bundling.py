@@ -12,6 +12,7 @@ from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.hosts.parallel import connect
+from runbook.model.backup_plan import Backup
 from runbook.model.bundle import Bundle
 from runbook.model.sequels import ask_with_sequels
 from runbook.model.step import Result, Target
@@ -26,6 +27,17 @@ class BundleReading:
     bundle: Bundle | None = None
     why: str = ""
     warnings: tuple[str, ...] = ()
+
+    def judged_by(self, backup: Backup) -> BundleReading:
+        """Return the reading for a plan, which may say that the hosts are not meant to have the keys of their CAs."""
+        if not (self.bundle and (keys := needs.cas_without_key(self.bundle))):
+            return self
+        if not backup.external_ca:
+            return replace(self, why=f"{self.why}; if the cluster has an external CA, set spec.externalCA to true")
+        bundle = replace(self.bundle, external_ca=True)
+        if needs.describe_lacks(bundle, keys):
+            return replace(self, bundle=bundle)
+        return replace(self, bundle=replace(bundle, complete=True), why="")
 
 
 def read(target: Target, prefix: str = ETCD_PREFIX) -> BundleReading:

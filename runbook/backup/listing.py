@@ -192,10 +192,12 @@ def _notes_about_bundles(contents: catalogue.Catalogue) -> Iterator[str]:
             yield f"{name}: its bundle is missing from the store"
         elif bundle.is_incomplete:
             yield f"{name}: its bundle is incomplete; `snapshot verify` says why"
-        else:
+        elif not bundle.external_ca:
             usable.append(bundle)
     if bundles:
         yield f"snapshots with a bundle for new machines: {len(usable)} of {len(contents.items)}"
+    if external := sum(bundle.external_ca for bundle in bundles.values()):
+        yield f"bundles that cannot build new machines, because the cluster has an external CA: {external}"
     if unknown := [bundle for bundle in usable if bundle.complete is None]:
         yield f"bundles of 0.3.0 that `snapshot verify` has not checked yet: {len(unknown)}"
 

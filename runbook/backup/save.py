@@ -320,6 +320,7 @@ def _capture_and_store(
 ) -> _StoredSnapshot:
     """Take a snapshot on this member, and store it. Raises DamagedSnapshot if another member's may be better."""
     bundle_reading = bundling.read(chosen.target, chosen.prefix) if backup.bundle else bundling.BundleReading()
+    bundle_reading = bundle_reading.judged_by(backup)
     bundle_failures = [bundle_reading.why]
     key = load_key(backup.sign) if backup.sign else None
     request = CaptureRequest(

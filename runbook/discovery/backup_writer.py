@@ -6,17 +6,20 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 from typing import Any
 
+from runbook.base.text import listed
 from runbook.discovery import plan_writer
 from runbook.discovery.draft import Draft
 from runbook.discovery.protection import Protection
 from runbook.planfile.schema import BACKUP
 from runbook.planfile.writer import Commented, format_document
+from runbook.supervisors.kubeadm.needs import WITH_EXTERNAL_CA
 from runbook.survey.facts import HostFacts
 
 PLACEHOLDER_STORE = "file:///var/backups/etcd"
 """Placeholder: ``snapshot save`` could use it, but a store on the responder's machine is rarely what is wanted."""
 
 BUNDLE_COMMENT = "true also stores the CAs, so that new machines can replace lost ones"
+EXTERNAL_CA_COMMENT = "no host has the key of a CA, so a bundle counts as complete without it"
 
 
 def render(
@@ -31,6 +34,7 @@ def render(
     images = {host.setup.member.image for host in hosts if host.setup.member}
     spec = {
         **(_complete_settings(protection, draft, hosts) if protection else _placeholder_settings(hosts)),
+        **({"externalCA": Commented(True, behind=EXTERNAL_CA_COMMENT)} if _find_external_keys(hosts) else {}),
         "schedule": {
             "pace": Commented("production", behind="busy: every hour, production: every six hours, staging: every day"),
             "etcdImage": Commented(images.pop() if len(images) == 1 else "", behind="the image of the cluster's etcd"),
@@ -55,6 +59,25 @@ def render(
 def is_stacked(hosts: Sequence[HostFacts]) -> bool:
     """Return True for kubeadm's stacked etcd, which bundles and the CronJob need."""
     return not any(host.setup.is_etcd_only or host.setup.unit for host in hosts)
+
+
+def _find_external_keys(hosts: Sequence[HostFacts]) -> list[str]:
+    """Return the paths of the keys that no host has, although the hosts have their CAs' certificates."""
+    if not is_stacked(hosts):  # there is no bundle
+        return []
+    authorities = [file for host in hosts if host.certificates for file in host.certificates.files if file.exists]
+    roles_with_key = {file.role for file in authorities if file.key not in file.lost}
+    return sorted({file.key for file in authorities if file.role not in roles_with_key})
+
+
+def warn_of_external_ca(draft: Draft, hosts: Sequence[HostFacts]) -> None:
+    """Say what the backups cannot restore if no host has the key of a CA."""
+    if keys := _find_external_keys(hosts):
+        draft.warn(
+            "top",
+            f"no host has {listed(keys)}, so the plan assumes an external CA (spec.externalCA): {WITH_EXTERNAL_CA}. "
+            "Back up that CA yourself. If the key was deleted by mistake, put it back, and remove spec.externalCA",
+        )
 
 
 def find_unsupported_parts(protection: Protection, draft: Draft, hosts: Sequence[HostFacts]) -> dict[str, str]:

@@ -87,6 +87,13 @@ def read_backup(url: str, typed_command: str, cluster: str = "") -> LostCluster:
             copy.path.open("rb") as file,
         ):
             bundle = read_for_new_machines(store, selection, file, copy.unpacked.files, _keys_for)
+            if external_keys := needs.external_keys(bundle):
+                raise NoKeys(
+                    f"the cluster has an external CA, so {bundle.name} lacks {listed(external_keys)}, "
+                    "and runbook cannot sign the certificates of new machines",
+                    "set the machines up with kubeadm, with certificates from that CA and the bundle's other files "
+                    "(`age -d` and `tar -x` unpack it); then restore onto them without --fresh-hosts",
+                )
             etcd_prefix = needs.etcd_prefix(bundle)
             if not bundle.lost_host:
                 _parse_movable(bundle)  # before any host is asked
@@ -191,6 +198,8 @@ def make_draft(backup: LostCluster, hosts: Sequence[HostFacts], source: Snapshot
         draft.warn(
             "files", f"{listed(stale)}: the address of a lost machine stays in there; correct it on the new ones"
         )
+    for note in plane.bundle.search_notes:
+        draft.warn("files", note)
     if lacking := needs.describe_lacks(plane.bundle):
         draft.warn("files", f"the bundle lacks {listed(lacking)}: put that on each new machine before the run")
     if (user := plane.member.user) is not None:

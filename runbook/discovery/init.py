@@ -343,7 +343,9 @@ def _choose_collectors(request: InitRequest, argument: RequestedSnapshot) -> Ite
     """Triage asks for the rest once it has a restore to plan."""
     if not request.is_for_triage:
         yield from surveying.PLAN_COLLECTORS
-    if argument.url or argument.node or not request.restores:
+    if not request.restores:
+        yield data.AUTHORITIES_WITH_KEYS
+    elif argument.url or argument.node:
         yield data.AUTHORITIES
     if argument.node and argument.path:
         yield data.named_file_collector(argument.node, argument.path)
@@ -488,6 +490,7 @@ def _render_backup_plan(draft: Draft, hosts: Sequence[HostFacts], request: InitR
     file = request.out or Path("backup.yaml")
     typed_command = _command_with_missing_hosts(draft, request)
     name = shlex.quote(str(file))
+    backup_writer.warn_of_external_ca(draft, hosts)
     text = backup_writer.render(draft, hosts, __version__, datetime.now(UTC), name, request.protection)
     try:
         _, problems = planfile.read_backup(text.encode(), file)

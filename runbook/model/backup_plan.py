@@ -76,6 +76,7 @@ class Backup:
     hosts: Plan
     compress: bool = True
     bundle: bool = False
+    external_ca: bool = field(default=False, kw_only=True)
     recipients: tuple[str, ...] = ()
     keep: RetentionCounts = DEFAULT_KEEP
     schedule: Schedule = Schedule()

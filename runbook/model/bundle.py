@@ -61,6 +61,10 @@ class Bundle:
     """Paths that a setting names, and that are directories or sockets on the host."""
     complete: bool | None = None
     """The verdict of the backup that has just read it, for the sidecar."""
+    external_ca: bool = False
+    """Set if it lacks the key of a CA, and its backup plan says that the hosts are not meant to have that."""
+    search_notes: tuple[str, ...] = ()
+    """If its keys were identified by their content: which files were taken, and which were passed over."""
     lost_host: LostHost | None = None
     """Set if the backup lacks manifests: kubeadm writes them for this host."""
     new_manifests: tuple[str, ...] = ()

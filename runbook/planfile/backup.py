@@ -143,6 +143,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
         hosts=_build_hosts(data, file, text, base),
         compress=spec.get("compress", True),
         bundle=spec.get("bundle", False),
+        external_ca=spec.get("externalCA", False),
         recipients=tuple(spec.get("encrypt", {}).get("recipients", ())),
         keep=RetentionCounts(**tiers),
         schedule=_build_schedule(spec.get("schedule", {})),

@@ -41,7 +41,8 @@ def write(store: Store, snapshot: str, bundle: Bundle, recipients: Sequence[str]
     if len(stored) > MAX_BYTES:
         raise StoreTrouble(f"the bundle has more than {MAX_BYTES} bytes", "move large files out of the pods' volumes")
     store.write(snapshot + BUNDLE_SUFFIX, [stored])
-    return StoredBundle(snapshot + BUNDLE_SUFFIX, len(stored), hashlib.sha256(stored).hexdigest(), bundle.complete)
+    sha256 = hashlib.sha256(stored).hexdigest()
+    return StoredBundle(snapshot + BUNDLE_SUFFIX, len(stored), sha256, bundle.complete, bundle.external_ca)
 
 
 def read(store: Store, stored: StoredBundle, identities: Sequence[Any]) -> Bundle:
@@ -128,6 +129,7 @@ def _build_archive(bundle: Bundle) -> bytes:
         "etcd_pki": bundle.etcd_pki,
         "kubelet_flags": dict(bundle.kubelet_flags),
         "not_files": bundle.not_files,
+        **({"external_ca": True} if bundle.external_ca else {}),
     }
     texts = {
         _METADATA_FILE: json.dumps(metadata),
@@ -184,4 +186,5 @@ def _build_bundle(name: str, metadata: Mapping[str, Any], entries: Mapping[str, 
         etcd_pki=optional.text("etcd_pki", min(etcd_ca_directories, key=len, default=Bundle.etcd_pki)),
         kubelet_flags=tuple((flag, flags.text(flag)) for flag in flags),
         not_files=optional.texts("not_files"),
+        external_ca=metadata.get("external_ca") is True,
     )

@@ -102,6 +102,8 @@ class StoredBundle:
     sha256: str
     complete: bool | None = None
     """Whether it has all that the control plane needs. None for one of 0.3.0, until `snapshot verify` has read it."""
+    external_ca: bool = False
+    """Whether it lacks the key of a CA on purpose. It counts as complete, but cannot build new machines."""
 
     @property
     def is_incomplete(self) -> bool:
@@ -158,7 +160,10 @@ class Sidecar:
     def document(self) -> dict[str, Any]:
         """Return the keys that this program knows."""
         left_out = ["read", *(key for key in _ONLY_IF_SET if not getattr(self, key))]
-        return {key: value for key, value in asdict(replace(self, read={})).items() if key not in left_out}
+        document = {key: value for key, value in asdict(replace(self, read={})).items() if key not in left_out}
+        if self.bundle and not self.bundle.external_ca:
+            del document["bundle"]["external_ca"]
+        return document
 
     def to_json(self) -> str:
         """Return the text of the sidecar, with the unknown keys that it was read with."""
@@ -305,6 +310,7 @@ _BUNDLE_FIELDS: Mapping[str, tuple[Validator, bool]] = {
     "size": (_is_number, True),
     "sha256": (_is_sha256, True),
     "complete": (lambda value: value is None or isinstance(value, bool), False),
+    "external_ca": (lambda value: isinstance(value, bool), False),
 }
 _IDENTITY_FIELDS: Mapping[str, tuple[Validator, bool]] = {
     "kube_system": (lambda value: isinstance(value, bool), True),

@@ -146,7 +146,7 @@ def begin(
         )
         file.seek(0)
         pieces = iter(lambda: file.read(PIECE_BYTES), b"")
-        bundle_reading = member.read_bundle() if backup.bundle else bundling.BundleReading()
+        bundle_reading = member.read_bundle().judged_by(backup) if backup.bundle else bundling.BundleReading()
         warnings += [bundle_reading.why, *bundle_reading.warnings]
         member.require_no_outage()  # it may have begun during the copy
         metadata = admit(replace(metadata, base=True, log_keep=math.ceil(backup.follow.keep)))

@@ -10,10 +10,10 @@ import contextlib
 import posixpath
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import IO
+from typing import IO, TYPE_CHECKING
 
 from runbook.base.errors import Refused
-from runbook.base.text import listed
+from runbook.base.text import list_first_few, listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_yaml
 from runbook.etcd_files.objects import encryption
 from runbook.etcd_files.objects.encryption import EncryptionKey
@@ -32,6 +32,9 @@ from runbook.supervisors.kubeadm.needs import NeedKind
 from runbook.supervisors.static_pods import host_config
 from runbook.supervisors.static_pods.blank_host import KUBEADM_DIRECTORY
 
+if TYPE_CHECKING:
+    from runbook.supervisors.kubeadm.scattered_keys import FoundKeys
+
 WITHOUT_KEYS = (
     "without them, the snapshot still has every object: make a new cluster with `kubeadm init`, and restore into it "
     "with a plan from `runbook init` without --fresh-hosts; the workers must then join again, and values that "
@@ -47,24 +50,27 @@ def read_bundle(store: Store, selected: SelectedSnapshot, packed_files: Sequence
     """Return the bundle that is nearest in time. ``packed_files`` are the files in the snapshot's archive.
 
     One with the snapshot's CA is preferred, and then one with the manifests. Any other has a ``lost_host``, and all the
-    files that were found: see :mod:`new_manifests`. Raises NoBundle, which names what the best copy lacks; StoreTrouble
-    and NotBolt.
+    files that were found: see :mod:`new_manifests`. If no copy has all keys where kubeadm has them, they are identified
+    by their content. Raises NoBundle, which names what is missing; StoreTrouble and NotBolt.
     """
     faults: list[str] = []
     usable: list[tuple[tuple[bool, int], Bundle]] = []
-    without_keys: list[Bundle] = []
     for name, files in backup_files.find_copies(store, selected, packed_files, faults):
         bundle = _make_bundle(name, files, snapshot)
         if _find_missing_keys(bundle):
-            without_keys.append(bundle)
             continue
         is_foreign = fit.has_foreign_ca(bundle, _index(bundle, snapshot))
         missing_manifests = len(needs.missing_manifests(bundle))
         if bundle.cluster_configuration and not is_foreign and not missing_manifests:
             return bundle
         usable.append(((is_foreign, missing_manifests), bundle))
-    if not usable:
-        raise _no_keys_error(store, without_keys, faults)
+    if all(is_foreign for (is_foreign, _), _ in usable):
+        files = backup_files.read_loose_files(store, selected, packed_files, faults)
+        found = _identify_keys(files, snapshot)
+        if not found.missing:
+            usable = [((False, 0), _bundle_of_scattered_keys(store, found, files, snapshot))]
+        elif not usable:
+            raise _no_keys_error(store, found, faults)
     _, bundle = min(usable, key=lambda candidate: candidate[0])
     if not bundle.cluster_configuration:
         raise NoBundle(
@@ -89,12 +95,50 @@ def _find_missing_keys(bundle: Bundle) -> list[str]:
     return [need.path for need in needs.missing_files(bundle) if not need.pod]
 
 
-def _no_keys_error(store: Store, without_keys: Sequence[Bundle], faults: Sequence[str]) -> NoKeys:
-    saw = f"{store.url} has no bundle of this snapshot's cluster, and no copy of {PKI}"
-    if best := min(without_keys, key=lambda bundle: len(_find_missing_keys(bundle)), default=None):
-        saw = f"{best.name} cannot serve as a bundle: it lacks {listed(_find_missing_keys(best))}"
+def _identify_keys(files: Sequence[File], snapshot: IO[bytes]) -> FoundKeys:
+    from runbook.supervisors.kubeadm import scattered_keys
+
+    unsorted = Bundle("", Paths().manifests, tuple(files), "")
+    return scattered_keys.identify(files, fit.read_published_cas(_index(unsorted, snapshot)))
+
+
+def _bundle_of_scattered_keys(store: Store, found: FoundKeys, files: Sequence[File], snapshot: IO[bytes]) -> Bundle:
+    """Put the keys where the manifests expect them, among the other files of their copy of /etc/kubernetes."""
+    folders = dict.fromkeys(posixpath.dirname(file.path).lstrip("/") or store.url for file in found.files.values())
+    name = printable(listed(f"{folder}/" for folder in folders))
+    taken_paths = {file.path for file in found.files.values()}
+    remaining = [file for file in files if file.path not in taken_paths]
+    others = backup_files.files_around(found.files["ca.crt"].path, remaining)
+    pki = _make_bundle(name, others, snapshot).pki
+    keys = {f"{pki}/{key_name}": file for key_name, file in found.files.items()}
+    placed = [file for file in others if file.path not in keys]
+    placed += [replace(file, path=path) for path, file in keys.items()]
+    notes = [f"the keys were identified by their content: {_describe_taken(found)}", *_describe_passed_over(found)]
+    return replace(_make_bundle(name, placed, snapshot), search_notes=tuple(notes))
+
+
+def _describe_taken(found: FoundKeys) -> str:
+    return printable(", ".join(f"{name} from {file.path.lstrip('/')}" for name, file in found.files.items()))
+
+
+def _describe_passed_over(found: FoundKeys) -> list[str]:
+    others = [text.lstrip("/") for text in found.passed_over]
+    return [printable(f"these files were passed over: {list_first_few(others, 10)}")] if others else []
+
+
+def _no_keys_error(store: Store, found: FoundKeys, faults: Sequence[str]) -> NoKeys:
+    saw = [f"{store.url} has no bundle of this snapshot's cluster, and no copy of {PKI}"]
     do = f"if an old control plane's disk or any backup still has {PKI}, put that beside the snapshot"
-    return NoKeys("; ".join([saw, *faults[:3]]), f"{do}, as a folder or packed; {WITHOUT_KEYS}")
+    do += ", as a folder or packed"
+    if found.files:
+        saw = [
+            f"{store.url} has only some of the cluster's keys: it lacks {listed(found.missing)}",
+            f"it has {_describe_taken(found)}",
+        ]
+    if found.passed_over:
+        do += "; if a file that was passed over is the right one, give it its name and place in a copy of pki/"
+    saw += [*_describe_passed_over(found), *list(dict.fromkeys(faults))[:3]]
+    return NoKeys("; ".join(saw), f"{do}; {WITHOUT_KEYS}")
 
 
 def _make_bundle(name: str, files: Sequence[File], snapshot: IO[bytes]) -> Bundle:

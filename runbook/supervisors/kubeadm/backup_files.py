@@ -1,6 +1,7 @@
 """Find copies of ``/etc/kubernetes``, or of only its keys, in a snapshot's archive and beside it: packed or as folders.
 
-A name only says which file it is. Each copy's files get the paths that they had on the host.
+In these copies, a name says which file it is; :mod:`scattered_keys` is for other layouts.
+Each copy's files get the paths that they had on the host.
 """
 
 from __future__ import annotations
@@ -29,6 +30,8 @@ _MAX_PLACES = 20
 _LANDMARK = re.compile(r"(.*)/(manifests/kube-apiserver\.yaml|(pki|ssl)/ca\.(crt|key))")
 _KEYS_LANDMARK = re.compile(r"(.*)/(sa\.key|front-proxy-ca\.key)")
 """It shows a copy of pki/ that has another name."""
+_IN_PKI = re.compile("/pki/")
+_LIKE_A_KEY = re.compile(r"/(pki|ssl|manifests)/|\.(crt|cer|key|pem|pub|der)$")
 
 
 def find_copies(
@@ -39,6 +42,47 @@ def find_copies(
         if placed := _with_host_paths(files):
             yield name, placed
     yield from _read_folders(store, selected, faults)
+
+
+def read_loose_files(
+    store: Store, selected: SelectedSnapshot, packed_files: Sequence[File], faults: list[str]
+) -> list[File]:
+    """Return the small files of the archives and the folders, whatever their layout, the nearest first.
+
+    Each has its path in the store, in which an archive counts as a folder.
+    """
+    files = [
+        File(posixpath.normpath(f"/{name}/{file.path}"), file.content, file.mode)
+        for name, packed in _read_archives(store, selected, packed_files, faults)
+        for file in packed
+        if ".." not in file.path.split("/")
+    ]
+    try:
+        entries = sorted(store.tree(), key=lambda entry: _time_apart(entry, selected))
+    except StoreTrouble as error:
+        faults.append(error.what)
+        return files
+    directory = posixpath.dirname(f"/{selected.name}").rstrip("/")
+    entries.sort(key=lambda entry: not f"/{entry.name}".startswith(f"{directory}/"))
+    by_path = {f"/{entry.name}": entry for entry in entries if entry.name != selected.name}
+    return [*files, *_read_files(store, by_path, faults, _LIKE_A_KEY)]
+
+
+def files_around(ca_path: str, files: Sequence[File]) -> list[File]:
+    """Return the rest of the copy of /etc/kubernetes to which a CA belongs, with the paths on the host."""
+    in_pki = re.fullmatch(r"(.*)/(pki|ssl)/.*", ca_path)
+    folder = in_pki[1] if in_pki else posixpath.dirname(posixpath.dirname(ca_path)).rstrip("/")
+    for candidate in (posixpath.dirname(ca_path).rstrip("/"), folder):
+        if any(file.path.startswith(f"{candidate}/manifests/") for file in files):
+            return _move(files, *_with_place(candidate))
+    return _move(files, *_with_place(folder)) if in_pki else []
+
+
+def _with_place(copy_of_kubernetes: str) -> tuple[str, str]:
+    """Return the directory at which such a copy begins, and what that was on the host: "" for its root."""
+    if copy_of_kubernetes.endswith(KUBEADM_DIRECTORY):
+        return copy_of_kubernetes.removesuffix(KUBEADM_DIRECTORY), ""
+    return copy_of_kubernetes, KUBEADM_DIRECTORY
 
 
 def _read_archives(
@@ -80,14 +124,16 @@ def _read_folders(store: Store, selected: SelectedSnapshot, faults: list[str]) -
     tops = dict.fromkeys(filter(None, (_find_top([path]) for path in landmarks)))
     for folder, place in list(tops)[:_MAX_PLACES]:
         inside = {path: entry for path, entry in entries.items() if path.startswith(f"{folder}/")}
-        files = _read_files(store, inside, faults)
+        files = _read_files(store, inside, faults, _IN_PKI)
         yield f"{folder.lstrip('/') or store.url}/", _move(files, folder, place)
 
 
-def _read_files(store: Store, entries: dict[str, StoreEntry], faults: list[str]) -> Iterator[File]:
-    """The folder may also have years of snapshots, so the files that are unlike any backup come first."""
+def _read_files(
+    store: Store, entries: dict[str, StoreEntry], faults: list[str], first: re.Pattern[str]
+) -> Iterator[File]:
+    """The folder may also have years of snapshots, so ``first`` and then the files that are unlike any backup lead."""
     small = [path for path, entry in entries.items() if entry.size <= capture.MAX_OPTIONAL_BYTES]
-    small.sort(key=lambda path: ("/pki/" not in path, names.may_be_backup(path), path.count("/")))
+    small.sort(key=lambda path: (not first.search(path), names.may_be_backup(path), path.count("/")))
     for path in small[: capture.MAX_ENTRIES]:
         try:
             content = store.read_small(entries[path].name, capture.MAX_OPTIONAL_BYTES)
@@ -102,10 +148,7 @@ def _find_top(paths: Sequence[str]) -> tuple[str, str] | None:
     """Return the directory at which a copy begins, and what that was on the host: "" for its root."""
     roots = [landmark[1] for landmark in map(_LANDMARK.fullmatch, paths) if landmark]
     if roots:
-        root = min(roots, key=len)
-        if root.endswith(KUBEADM_DIRECTORY):
-            return root.removesuffix(KUBEADM_DIRECTORY), ""
-        return root, KUBEADM_DIRECTORY
+        return _with_place(min(roots, key=len))
     folders = [landmark[1] for landmark in map(_KEYS_LANDMARK.fullmatch, paths) if landmark]
     renamed = [folder for folder in folders if posixpath.basename(folder) not in ("pki", "ssl")]
     return (min(renamed, key=len), PKI) if renamed else None

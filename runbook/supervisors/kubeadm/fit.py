@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import posixpath
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -40,15 +40,18 @@ class BundleFit:
     """What keeps the bundle from being complete. A person may be able to put such a file on the machines."""
 
 
-def compare_with_snapshot(bundle: Bundle, snapshot: Path, content: Content) -> BundleFit:
-    """Compare the CAs and the encryption keys with the snapshot. Raises NotBolt and OSError."""
-    lacks = tuple(needs.describe_lacks(bundle))
+def compare_with_snapshot(bundle: Bundle, snapshot: Path, content: Content, excused: Sequence[str] = ()) -> BundleFit:
+    """Compare the CAs and the encryption keys with the snapshot. Raises NotBolt and OSError.
+
+    ``excused`` are the paths of keys that the bundle is not expected to have.
+    """
+    lacks = tuple(needs.describe_lacks(bundle, excused))
     try:
         plane = control_plane.parse_control_plane(bundle)
         keys = encryption_keys(plane)
     except ParseError as error:
         return BundleFit((str(error),), lacks=lacks)
-    faults = [*plane.obstacles(), *_key_pair_faults(plane)]
+    faults = [*plane.obstacles(), *_key_pair_faults(plane, excused)]
     unproven = []
     with snapshot.open("rb") as file:
         index = Index(
@@ -81,11 +84,16 @@ def compare_with_snapshot(bundle: Bundle, snapshot: Path, content: Content) -> B
     return BundleFit(tuple(dict.fromkeys(faults)), tuple(dict.fromkeys(unproven)), lacks)
 
 
-def has_foreign_ca(bundle: Bundle, config_maps: Index) -> bool:
-    """Return True if a snapshot's ConfigMaps in kube-system show that it does not trust the bundle's CA."""
+def read_published_cas(config_maps: Index) -> dict[str, bytes]:
+    """Return the certificates that a snapshot's ConfigMaps in kube-system show as trusted, by kubeadm's names."""
     name = posixpath.basename(PUBLISHED_CAS_KEY).encode()
     published = _published_cas(config_maps.with_wanted(WantedKeys(prefix=config_maps.wanted.prefix + name)))
-    trusted = published.get(PUBLISHED_CAS["ca"], b"")
+    return {stem: published.get(key, b"") for stem, key in PUBLISHED_CAS.items()}
+
+
+def has_foreign_ca(bundle: Bundle, config_maps: Index) -> bool:
+    """Return True if a snapshot's ConfigMaps in kube-system show that it does not trust the bundle's CA."""
+    trusted = read_published_cas(config_maps)["ca"]
     return bool(trusted) and not _is_trusted(bundle.content(f"{bundle.pki}/ca.crt"), trusted)
 
 
@@ -100,12 +108,14 @@ def encryption_keys(plane: ControlPlane) -> list[EncryptionKey]:
         raise ParseError(f"{path}: {error}") from None
 
 
-def _key_pair_faults(plane: ControlPlane) -> Iterator[str]:
+def _key_pair_faults(plane: ControlPlane, excused: Sequence[str]) -> Iterator[str]:
     """Each private key must be that of its certificate, or of sa.pub."""
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
 
     for name in ("ca", "front-proxy-ca", "etcd/ca", "sa"):
+        if f"{plane.pki}/{name}.key" in excused:
+            continue
         ending = "pub" if name == "sa" else "crt"
         key = plane.bundle.content(f"{plane.pki}/{name}.key")
         public = plane.bundle.content(f"{plane.pki}/{name}.{ending}")

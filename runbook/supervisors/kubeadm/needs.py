@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import posixpath
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
@@ -24,6 +24,11 @@ from runbook.supervisors.static_pods import blank_host, host_config, pod_manifes
 from runbook.supervisors.static_pods.pod_manifest import Container, StaticPod
 
 PATCHES = f"{blank_host.KUBEADM_DIRECTORY}/patches"
+WITH_EXTERNAL_CA = (
+    "restores onto the existing hosts work as usual, but runbook cannot build new machines (`init --fresh-hosts`), "
+    "because it cannot sign their certificates"
+)
+"""What a backup can restore if it lacks the key of a CA."""
 _MACHINE_PATHS = (
     *("/proc", "/sys", "/dev", "/bin", "/sbin", "/usr/bin", "/usr/sbin", "/var/lib/kubelet/pki"),
     *(f"/etc/{name}" for name in ("hosts", "hostname", "localtime", "machine-id", "nsswitch.conf", "resolv.conf")),
@@ -106,8 +111,7 @@ def missing_manifests(bundle: Bundle) -> list[str]:
 
 def find_needs(bundle: Bundle) -> list[Need]:
     """Return the paths that matter, without the files that kubeadm issues for each host."""
-    stems = (f"{bundle.pki}/ca", f"{bundle.pki}/front-proxy-ca", f"{bundle.etcd_pki}/ca")
-    shared = [f"{stem}.{ending}" for stem in stems for ending in ("crt", "key")]
+    shared = [f"{stem}.{ending}" for stem in _ca_stems(bundle) for ending in ("crt", "key")]
     needs = [Need(path, NeedKind.REQUIRED) for path in (*shared, f"{bundle.pki}/sa.key", f"{bundle.pki}/sa.pub")]
     needs.append(Need(PATCHES, NeedKind.CONFIGURATION))
     if keys := encryption_file(bundle):
@@ -178,18 +182,33 @@ def missing_files(bundle: Bundle) -> list[Need]:
     return list(by_path.values())
 
 
-def describe_lacks(bundle: Bundle) -> list[str]:
-    """Return all that keeps the bundle from being complete. Each text continues "the bundle lacks"."""
-    lacking = describe_lacks_on_disk(bundle)
+def cas_without_key(bundle: Bundle) -> list[str]:
+    """Return the paths of the missing keys of those CAs whose certificates the bundle has, as with an external CA."""
+    stems = _ca_stems(bundle)
+    return [f"{stem}.key" for stem in stems if bundle.content(f"{stem}.crt") and not bundle.has_file(f"{stem}.key")]
+
+
+def external_keys(bundle: Bundle) -> list[str]:
+    """Return the paths of the keys that the bundle lacks because its backup plan says that the CA is external."""
+    return cas_without_key(bundle) if bundle.external_ca else []
+
+
+def _ca_stems(bundle: Bundle) -> tuple[str, ...]:
+    return f"{bundle.pki}/ca", f"{bundle.pki}/front-proxy-ca", f"{bundle.etcd_pki}/ca"
+
+
+def describe_lacks(bundle: Bundle, excused: Collection[str] = ()) -> list[str]:
+    """Return all that keeps the bundle from being complete, except ``excused`` paths. Each continues "it lacks"."""
+    lacking = describe_lacks_on_disk(bundle, excused)
     if not bundle.cluster_configuration.strip():
         lacking.append("the ClusterConfiguration of the ConfigMap kubeadm-config")
     return lacking
 
 
-def describe_lacks_on_disk(bundle: Bundle) -> list[str]:
+def describe_lacks_on_disk(bundle: Bundle, excused: Collection[str] = ()) -> list[str]:
     """The same, without what comes from the API server."""
     lacking = [f"{bundle.manifests}/{name}.yaml" for name in missing_manifests(bundle)]
-    lacking += map(str, missing_files(bundle))
+    lacking += [str(need) for need in missing_files(bundle) if need.path not in excused]
     for file in bundle.pods.values():
         try:
             pod_manifest.parse_manifest(file.text)

@@ -91,7 +91,7 @@ def find_first_that_fits(
             bundle = read_completed(store, sidecar, bundles.find_nearest(store, sidecar), keys, signed_by, planned)
         except Unsealable:
             continue
-        if fit.compare_with_snapshot(bundle, snapshot.path, snapshot.content).faults:
+        if fit.compare_with_snapshot(bundle, snapshot.path, snapshot.content, needs.external_keys(bundle)).faults:
             continue
         if not planned or set(planned) == set(control_plane.parse_control_plane(bundle).files):
             return sidecar, bundle
@@ -127,13 +127,17 @@ def judge_bundle(
         bundle = bundles.read(store, stored, keys)
     except Unsealable as error:
         return BundleVerdict(BundleState.UNREAD if isinstance(error, Locked) else BundleState.DAMAGED, str(error))
-    bundle_fit = fit.compare_with_snapshot(bundle, snapshot, content)
+    external_keys = needs.external_keys(bundle)
+    bundle_fit = fit.compare_with_snapshot(bundle, snapshot, content, external_keys)
     if bundle_fit.lacks:
         return BundleVerdict(
             BundleState.INCOMPLETE, f"the bundle is incomplete: it lacks {listed(bundle_fit.lacks)}", bundle_fit.lacks
         )
     if bundle_fit.faults:
         return BundleVerdict(BundleState.UNFIT, f"the bundle does not fit the snapshot: {'; '.join(bundle_fit.faults)}")
+    if external_keys:
+        saw = f"the bundle has all files except {listed(external_keys)} of the external CA: {needs.WITH_EXTERNAL_CA}"
+        return BundleVerdict(BundleState.COMPLETE, "; ".join((saw, *bundle_fit.unproven)), (), bundle_fit.unproven)
     if bundle_fit.unproven:
         return BundleVerdict(
             BundleState.COMPLETE,

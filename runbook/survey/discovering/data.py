@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import posixpath
 from dataclasses import replace
 
 from runbook.base.shell import load
@@ -113,6 +114,13 @@ def _collect_authorities(visit: Visit) -> Collecting[Certificates | None]:
     return certificates.parse_answer(files, answers["files"])
 
 
+def _collect_authorities_with_keys(visit: Visit) -> Collecting[Certificates]:
+    authorities = certificates.list_authorities(visit.target.node)
+    files = [replace(file, key=f"{posixpath.splitext(file.path)[0]}.key") for file in authorities]
+    answers = yield {"files": certificates.question(files)}
+    return certificates.parse_answer(files, answers["files"])
+
+
 def _collect_backups(visit: Visit) -> Collecting[search.Listing]:
     question = search.search_command("backups", visit.host_facts.setup.paths, visit.host_facts.setup.etcd_user)
     answers = yield {"files": replace(question, parallel=True)}
@@ -122,5 +130,7 @@ def _collect_backups(visit: Visit) -> Collecting[search.Listing]:
 DATA = Collector("data", "the data directory", Cost.CLUSTER, _collect_data, has_member)
 SECRETS = Collector("secrets", "the names of Secrets", Cost.CLUSTER, _collect_secret_names)
 AUTHORITIES = Collector("certificates", "the CAs", Cost.CLUSTER, _collect_authorities, has_member)
+AUTHORITIES_WITH_KEYS = Collector("certificates", "the CAs", Cost.CLUSTER, _collect_authorities_with_keys, has_member)
+"""It also shows whether the host has their keys. Of a key, only the public half leaves the host."""
 BACKUPS = Collector("backups", "backups", Cost.CLUSTER, _collect_backups, if_lost=search.Listing.parse)
 """Name it after all others: a dead mount may hang."""

@@ -1,6 +1,7 @@
 """A bundle has every file that the control plane needs, or says what it lacks. The scripts run in a real shell."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -178,3 +179,22 @@ def test_if_the_snapshots_host_cannot_be_read_the_others_give_the_bundle_if_they
     third.put({f"{TOP}/pki/ca.crt": "x", f"{TOP}/pki/ca.key": "x"})
     for found in (read(second, third, m1=failed), read(m1=failed, m2=failed)):
         assert (found.bundle, "m1" in found.why) == (None, True)
+
+
+def test_only_a_plan_with_an_external_ca_accepts_a_bundle_without_the_key_of_a_ca(host, tmp_path):
+    def without(*names):
+        whole = read(host).bundle
+        files = tuple(file for file in whole.files if file.path.removeprefix(f"{TOP}/pki/") not in names)
+        return bundling.BundleReading(replace(whole, files=files, complete=False), "it is incomplete")
+
+    ordinary, external = SimpleNamespace(external_ca=False), SimpleNamespace(external_ca=True)
+    assert "spec.externalCA" in without("ca.key").judged_by(ordinary).why
+    for names in (("ca.key", "sa.key"), ("ca.key", "ca.crt")):
+        assert without(*names).judged_by(external).why
+
+    accepted = without("ca.key", "front-proxy-ca.key").judged_by(external)
+    store = LocalStore(tmp_path / "store")
+    store.path.mkdir()
+    stored = bundles.write(store, "prod.db", accepted.bundle, [PUBLIC])
+    assert (accepted.why, stored.complete, stored.external_ca) == ("", True, True)
+    assert len(needs.external_keys(bundles.read(store, stored, [IDENTITY]))) == 2

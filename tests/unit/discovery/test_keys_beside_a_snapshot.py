@@ -155,3 +155,58 @@ def test_a_cluster_with_an_external_etcd_gets_the_way_by_hand(tmp_path: Path) ->
     stored = data(cluster=f"{CLUSTER}etcd: {{external: {{endpoints: []}}}}\n")
     with pytest.raises(Refused, match=r"external etcd.*with the old keys and `kubeadm init`"):
         read(tmp_path, pki("pki/") | {"etcd.db": stored})
+
+
+KEY_NAMES = [f"{stem}.{ending}" for stem in ("ca", "front-proxy-ca", "etcd/ca") for ending in ("crt", "key")]
+KEY_NAMES += ["sa.key", "sa.pub"]
+
+
+def keys_at(place, files=OURS, without=()):
+    return {place(name): files[f"pki/{name}"] for name in KEY_NAMES if name not in without}
+
+
+def as_kubeone(name):
+    return f"pki/{name}" if "/" in name else f"pki/kubernetes/{name}"
+
+
+SCATTERED = {
+    "KubeOne's two folders": keys_at(as_kubeone),
+    "those in the snapshot's archive": {"etcd.db": tar(keys_at(as_kubeone) | {"snapshot.db": data()})},
+    "two archives": {"a.tgz": tar(keys_at(str, without=KEY_NAMES[4:6])), "b.tgz": tar(pki("", OURS) | {"sa.key": b""})},
+    "names that say nothing": keys_at(lambda name: f"secrets/{KEY_NAMES.index(name)}"),
+    "no sa.pub": keys_at(lambda name: f"pki/{name}", without=["sa.pub"]),
+    "each certificate in one file with its key": {
+        f"{stem.replace('/', '-')}.pem": OURS[f"pki/{stem}.key"] + OURS.get(f"pki/{stem}.crt", b"")
+        for stem in ("ca", "front-proxy-ca", "etcd/ca", "sa")
+    },
+    "beside another cluster's": keys_at(lambda name: f"prod/{as_kubeone(name)}") | pki("dev/pki/", OTHERS),
+}
+
+
+@pytest.mark.parametrize("form", SCATTERED)
+def test_keys_in_another_layout_are_identified_by_their_content(tmp_path: Path, form: str) -> None:
+    bundle = new_manifests.add_to(read(tmp_path, SCATTERED[form]), Machines(), ["new"])
+    assert {name: bundle.content(f"{TOP}/pki/{name}") for name in KEY_NAMES} == keys_at(str)
+    assert not needs.describe_lacks(bundle)
+    assert all(file.mode == 0o600 for file in bundle.files if b"PRIVATE" in file.content)
+
+
+def test_scattered_keys_keep_the_manifests_beside_them(tmp_path: Path) -> None:
+    rest = {name: content for name, content in OURS.items() if name.removeprefix("pki/") not in KEY_NAMES}
+    bundle = read(tmp_path, rest | keys_at(as_kubeone))
+    assert (bundle.lost_host, needs.describe_lacks(bundle)) == (None, [])
+
+
+@pytest.mark.parametrize(
+    ("others", "passed_over"),
+    [
+        (keys_at(lambda name: f"dev/{as_kubeone(name)}", OTHERS), "dev/pki/kubernetes/sa.key"),
+        ({"a/sa.key": OURS["pki/sa.key"], "b/sa.key": OTHERS["pki/sa.key"]}, "b/sa.key"),
+        ({"prod/sa.key.gpg": b"\x85encrypted"}, "prod/sa.key.gpg"),
+    ],
+)
+def test_a_doubtful_service_account_key_is_named_and_not_taken(tmp_path: Path, others, passed_over: str) -> None:
+    ours = keys_at(lambda name: f"prod/{as_kubeone(name)}", without=["sa.key", "sa.pub"])
+    with pytest.raises(Refused, match=r"it lacks sa\.key;") as caught:
+        read(tmp_path, ours | others)
+    assert passed_over in caught.value.message.partition("passed over")[2]
