@@ -226,13 +226,10 @@ def _warn_of_new_manifests(draft: Draft, fresh_hosts: FreshHosts, bundle: Bundle
 
 def _find_stale_files(plane: ControlPlane, lost_addresses: set[str]) -> list[str]:
     """In a manifest from a mirror pod, each new machine gets its own address in place of that host's address."""
-    mirrored = {entry.manifest for entry in plane.bundle.mirrored}
-    naming_other_hosts = plane.files_naming(sorted(lost_addresses - {plane.address}))
-    return [
-        path
-        for path in plane.files_naming(sorted(lost_addresses))
-        if path not in mirrored or path in naming_other_hosts
-    ]
+    mirrored = [entry.manifest for entry in plane.bundle.mirrored]
+    copied = [path for path in plane.files_naming(sorted(lost_addresses)) if path not in mirrored]
+    other_hosts = sorted(lost_addresses - {plane.address})
+    return [*copied, *(path for path in mirrored if plane.has_address_in(path, other_hosts))]
 
 
 def _require_fresh_hosts(old_address: str, hosts: Sequence[HostFacts], typed_command: str) -> None:

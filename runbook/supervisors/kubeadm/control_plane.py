@@ -78,9 +78,13 @@ class ControlPlane:
 
     def files_naming(self, addresses: Sequence[str]) -> list[str]:
         """Return the files with one of these addresses, without those that a new machine gets with its own."""
-        patterns = [edits.whole_word(address) for address in addresses]
-        others = (file for file in self.bundle.files if self.bundle.pod_name(file.path) not in COMPONENTS)
-        return [file.path for file in others if any(pattern.search(file.text) for pattern in patterns)]
+        others = (file.path for file in self.bundle.files if self.bundle.pod_name(file.path) not in COMPONENTS)
+        return [path for path in others if self.has_address_in(path, addresses)]
+
+    def has_address_in(self, path: str, addresses: Sequence[str]) -> bool:
+        """Return True if the bundle's file at this path has one of these addresses."""
+        text = self.bundle.content(path).decode(errors="replace")
+        return any(edits.whole_word(address).search(text) for address in addresses)
 
     def node_at(self, node: Node, address: str) -> Node:
         """Return the node as the manifests describe it at another address."""

@@ -17,7 +17,7 @@ from runbook.base.text import clipped, printable
 from runbook.base.yaml_edit import edit_yaml
 from runbook.model.mirrored_pod import MirroredPod
 from runbook.model.network_address import host_of, is_self_address, normalize_host
-from runbook.model.services import ETCD
+from runbook.model.services import API_SERVER, ETCD
 from runbook.supervisors.kubeadm.mirror_pods import Json, list_containers
 from runbook.supervisors.static_pods import edits, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
@@ -26,6 +26,7 @@ _FLAG = re.compile(r"(--[A-Za-z][\w.-]*|-[A-Za-z][\w.-]*(?==)|-[A-Za-z])(=.*)?",
 """A word such as ``-pSECRET`` is not taken for a flag, because its name would show the value."""
 _MEMBER_SETTING = re.compile(r"name|force-new-cluster|initial-cluster.*")
 """The run decides these for each new member."""
+_BOOTSTRAP = re.compile(r"force.new.cluster|initial.cluster", re.IGNORECASE)
 _QUOTA = "quota-backend-bytes"
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 _MAX_NAME_LENGTH = 500
@@ -251,6 +252,15 @@ def list_whole_pod(path: str, manifest: Json) -> MirroredPod:
         host_paths=_names(volume["hostPath"]["path"] for volume in volumes if volume.get("hostPath")),
         host_aliases=_alias_names(manifest["spec"].get("hostAliases") or ()),
     )
+
+
+def runs_etcd_or_api_server(manifest: Json) -> bool:
+    """Return True if a container runs one of these programs, or has a setting that only a member of etcd has."""
+    pod = Manifest(manifest).pod
+    containers = (*pod.init_containers, *pod.containers)
+    words = (word for container in containers for word in (*container.command, *container.variables))
+    runs_program = any(container.program in (ETCD, API_SERVER) for container in containers)
+    return runs_program or any(map(_BOOTSTRAP.search, words))
 
 
 def list_portable_flags(manifest: Json) -> dict[str, list[str]]:

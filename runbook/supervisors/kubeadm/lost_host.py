@@ -88,7 +88,10 @@ def _restore_manifest(namespace: str, name: str, mirror: Json, node: Json) -> Js
         raise ParseError("its Node is not its owner, so it may be forged")
     if check_object_name(name) or check_host_path(f"/{name}.yaml"):
         raise ParseError("its name cannot be the name of a file")
-    return mirror_pods.restore_manifest(name, mirror)
+    manifest = mirror_pods.restore_manifest(name, mirror)
+    if name not in COMPONENTS and hand_edits.runs_etcd_or_api_server(manifest):
+        raise ParseError("it runs another etcd or API server, which could use the restored data or its ports")
+    return manifest
 
 
 def _find_differences(first: _StaticPods, other: _StaticPods) -> Iterator[tuple[str, str]]:

@@ -199,6 +199,19 @@ def test_a_pod_that_may_be_forged_is_only_named(tmp_path: Path, metadata: dict) 
     assert "kube-vip-m1" in left_out(bundle)
 
 
+@pytest.mark.parametrize("command", [["/usr/local/bin/etcd"], ["sh", "-c", "exec etcd --force-new-cluster"]])
+def test_a_second_etcd_is_only_named(tmp_path: Path, command: list[str]) -> None:
+    bundle = initialised(backup(tmp_path, other("rescue", command=command), other("backup", command=["etcdctl"])))
+    assert [entry.name for entry in bundle.mirrored] == ["backup"]
+    assert "rescue-m1" in left_out(bundle)
+
+
+def test_a_snapshot_without_mirror_pods_gives_kubeadms_manifests(tmp_path: Path) -> None:
+    stored = read(tmp_path, pki("pki/"))
+    assert initialised(stored).pods == as_run(stored, None).pods
+    assert "etcd.yaml" in left_out(initialised(stored))
+
+
 def test_a_manifest_in_the_backup_wins(tmp_path: Path) -> None:
     own = {"manifests/etcd.yaml": KUBEADMS["etcd.yaml"].encode(), "manifests/vip.yaml": json.dumps(other()).encode()}
     bundle = initialised(backup(tmp_path, kubeadms("etcd", "--debug"), other(args=["--old"]), files=own))

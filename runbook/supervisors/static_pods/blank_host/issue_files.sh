@@ -39,7 +39,7 @@ while read -r kind data path; do
   file=$(target "$kind" "$path")
   [ "$kind" = config ] || [ ! -e "$file" ] || continue
   if [ "$kind" = directory ]; then
-    (umask 022 && mkdir -p -- "$file")
+    [ -L "$file" ] || (umask 022 && mkdir -p -- "$file")
     continue
   fi
   (umask 022 && mkdir -p -- "${file%/*}")
