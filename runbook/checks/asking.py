@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
@@ -12,8 +12,15 @@ from runbook.model.check import Check
 from runbook.model.plan import Node, Worker
 from runbook.model.sequels import ask_with_sequels
 from runbook.model.step import Command, Result, Target
-from runbook.model.timeouts import NO_SERVER_ANSWER_EXIT_CODE, TIMED_OUT, has_timed_out, with_longer_timeout
+from runbook.model.timeouts import (
+    NO_SERVER_ANSWER_EXIT_CODE,
+    TIMED_OUT,
+    has_timed_out,
+    scale_limit,
+    with_longer_timeout,
+)
 from runbook.model.transport import Hosts
+from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer, has_no_answer
 from runbook.survey.collecting import CollectorJob, Visit
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 
@@ -25,6 +32,13 @@ class _Question(NamedTuple):
     """A collector that has paused wants to see a change, so no earlier answer counts."""
 
 
+class _Topic(NamedTuple):
+    """What a question is about, whichever host is asked."""
+
+    fact: str
+    name: str
+
+
 class _Collection:
     """One collector on one host, with all that it has asked."""
 
@@ -32,6 +46,8 @@ class _Collection:
         self.collector = collector
         self.visit = visit
         self.asked: list[_Question] = []
+        self.names: dict[_Question, str] = {}
+        """The collector's name for each question, which is the same on every host."""
         self._pauses = 0
         known = getattr(visit.host_facts, collector.field, None)
         self.job = CollectorJob(collector if known is None else replace(collector, is_needed=lambda _: False), visit)
@@ -54,6 +70,7 @@ class _Collection:
             if unanswered := [question for question in questions.values() if question not in results]:
                 return unanswered
             self.asked += questions.values()
+            self.names |= {question: name for name, question in questions.items()}
             if "pause" in questions:  # a collector's name for its `sleep`; later questions are put anew
                 self._pauses += 1
             self.job.advance({name: results[question] for name, question in questions.items()})
@@ -179,7 +196,10 @@ class Survey:
         if not late:
             return
         hosts = dict.fromkeys(question.host for question in late)
-        seconds = max(with_longer_timeout(question.command).timeout for question in late)
+        timeouts = {target.name: target.host.ssh.command_timeout for target in self._targets}
+        seconds = max(
+            scale_limit(with_longer_timeout(question.command).timeout, timeouts[question.host]) for question in late
+        )
         self._tell(f"no answer in time from {', '.join(hosts)}: trying again for up to {duration(seconds)}")
         self._repeated.update(late)
         self._send(late, with_longer_timeout)
@@ -235,6 +255,36 @@ class Survey:
                     reasons[target.host] = collection.gap.why
         return reasons
 
+    def unknown_answers(self, check: Check) -> list[UnknownAnswer]:
+        """Return the questions of this check that timed out or broke on a host that still answers."""
+        topics = self._topics_of(check)
+        unknown = [question for question in topics if has_no_answer(question.command, self._results[question])]
+        answered = [
+            question for question in topics if question not in unknown and _says_something(self._results[question])
+        ]
+        lost = self.lost_answers(check)
+        return [
+            UnknownAnswer(
+                question.host,
+                self._results[question],
+                topics[question].fact,
+                any(other.host != question.host and topics[other] == topics[question] for other in answered),
+            )
+            for question in unknown
+            if question.host not in lost
+        ]
+
+    def _topics_of(self, check: Check) -> dict[_Question, _Topic]:
+        """Own questions are counted from the end, because a host's follow-ups may leave out the first ones."""
+        topics: dict[_Question, _Topic] = {}
+        for collection in self._all_collections(check):
+            for question, name in collection.names.items():
+                topics.setdefault(question, _Topic(collection.collector.field, name))
+        for questions in self._check_questions[check].values():
+            for position, question in enumerate(reversed(questions)):
+                topics.setdefault(question, _Topic(OWN_QUESTION, str(position)))
+        return topics
+
     def late_hosts(self, check: Check) -> list[str]:
         """Return the hosts on which a question of this check ran out of time.
 
@@ -248,6 +298,14 @@ class Survey:
         if have_all_waited and self._has_seen_quorum():
             hosts += client_results.keys()
         return list(dict.fromkeys(hosts))
+
+    def describe_longest_wait(self, checks: Iterable[Check]) -> str:
+        """Say after how long the slowest question of these late checks gave up, and what would give it more time."""
+        results = [result for check in checks for result in self._results_of(check).values() if has_timed_out(result)]
+        if ended := [result for result in results if result.code == TIMED_OUT]:
+            return max(ended, key=lambda result: result.seconds).tail(1)
+        seconds = max((result.seconds for result in results), default=0.0)
+        return f"etcd or the API server did not answer within {duration(seconds)}, a limit that no setting raises"
 
     def _client_results(self, results: Mapping[_Question, Result]) -> dict[str, list[Result]]:
         """Return the results of etcdctl and kubectl by host, but not of a host on which one has found no server."""
@@ -264,6 +322,11 @@ class Survey:
 
     def _has_seen_quorum(self) -> bool:
         return any(question.command.needs_quorum and result.ok for question, result in self._results.items())
+
+
+def _says_something(result: Result) -> bool:
+    """Return True for a success, or a part of an answer, as when one of several members is down."""
+    return result.ok or bool(result.out)
 
 
 def _has_waited_in_vain(result: Result) -> bool:

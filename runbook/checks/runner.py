@@ -1,7 +1,7 @@
 """Run a list of checks on all hosts at once, and collect their findings.
 
 A check must not pass without an answer: lost answers block, and so does a failure of the check itself. A check that
-ran out of time is asked again, and then warns.
+ran out of time is asked again. If it still has no answer, a guard blocks, and any other check warns.
 """
 
 from __future__ import annotations
@@ -17,17 +17,19 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from runbook.base.clock import Clock
-from runbook.base.text import duration, listed, plural
+from runbook.base.text import listed, plural
 from runbook.base.untrusted import brief
 from runbook.checks.asking import Survey
 from runbook.checks.surveyed import ExaminingCheck, LookingCheck, SurveyAnswers, Surveyed, is_slow
+from runbook.checks.unknown_answers import with_unknown_answers
 from runbook.checks.waiting import note_awaited
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.ignoring import apply_ignored_checks
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.timeouts import has_timed_out, with_longer_timeout
+from runbook.model.time_limit import describe_timeout
+from runbook.model.timeouts import TIMED_OUT, has_timed_out, with_longer_timeout
 from runbook.model.transport import Hosts
 from runbook.model.workers import UNFIT, workers_beyond_limit
 from runbook.survey.facts import Facts
@@ -128,11 +130,6 @@ def _find_unnoticed_hosts(late: Sequence[str], findings: Sequence[Finding]) -> l
     """Return those of the late hosts about which a check neither warns nor blocks."""
     noticed = {finding.host for finding in findings if finding.severity is not Severity.OK}
     return [] if _is_blocked(findings) else [host for host in late if host not in noticed]
-
-
-def _is_bare_pass(finding: Finding, hosts: Sequence[str]) -> bool:
-    """Return True if it only says that all is well, on one of these hosts or with the whole plan."""
-    return finding.severity is Severity.OK and not finding.data and finding.host in ("", *hosts)
 
 
 def _downgrade_for_worker(finding: Finding) -> Finding:
@@ -255,13 +252,12 @@ class _Pass:
         for check, late_hosts in late.items():
             if hosts := _find_unnoticed_hosts(late_hosts, findings[check.id()]):
                 unnoticed[check] = hosts
-                corrected[check.id()] = [
-                    finding for finding in findings[check.id()] if not _is_bare_pass(finding, hosts)
-                ]
+                corrected[check.id()] = [finding for finding in findings[check.id()] if not finding.is_bare_pass(hosts)]
         if unnoticed:
             slow_hosts = listed(dict.fromkeys(host for hosts in unnoticed.values() for host in hosts))
             references = listed(check.reference() for check in unnoticed)
             saw = f"these checks ran out of time on {slow_hosts}, and have not passed: {references}"
+            saw += f"; {self.survey.describe_longest_wait(unnoticed)}"
             first = next(iter(unnoticed))
             warning = first.warns("", saw, "find out why the answers are slow, and check again", {"late": True})
             corrected[first.id()].append(warning)
@@ -309,7 +305,7 @@ class _Pass:
                     finding for finding in findings if finding.host != host.name or finding.severity is not Severity.OK
                 )
                 findings = [*kept, replace(gap, gap=why)]
-        return findings
+        return with_unknown_answers(check, self.plan, self.inputs, findings, self.survey.unknown_answers(check))
 
     def _report_lost_hosts(self, check: Check, lost: Mapping[str, Result], known: Sequence[Finding]) -> list[Finding]:
         """Return a finding for each host that left this check unanswered, unless a finding already reports the host.
@@ -374,7 +370,7 @@ def run_locally(command: Command) -> Result:
             out, err = child.communicate(timeout=command.timeout)
             return Result(child.returncode, out, err)
         except subprocess.TimeoutExpired:
-            return Result(124, err=f"no answer within {duration(command.timeout)}")
+            return Result(TIMED_OUT, timeout_text=describe_timeout("the command", command.timeout))
         finally:
             with contextlib.suppress(ProcessLookupError):
                 if child.poll() is None:

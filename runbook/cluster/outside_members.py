@@ -26,6 +26,7 @@ from runbook.cluster.host_config import HostConfig, MemberConfig
 from runbook.model.network_address import Address, host_and_port, is_self_address, is_self_url, normalize_host
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, Target
+from runbook.model.unknown_answer import UnknownAnswer
 
 PEER_TIMEOUT = 4.0
 """Seconds for one peer to answer."""
@@ -246,6 +247,15 @@ def _question(text: str, *words: str) -> Command:
     return Command(("sh", "-c", text, "runbook", *words), PEER_TIMEOUT * 5, changes=False, parallel=True)
 
 
+class PeerState(Enum):
+    """What is known of a member outside the plan."""
+
+    MAY_RUN = auto()
+    """It answers, or its peer port is open."""
+    SILENT = auto()
+    """Every question about it has finished on one of our hosts, and nothing has answered."""
+
+
 @dataclass
 class Outsider:
     """What all hosts have found out about one member or address outside the plan."""
@@ -267,6 +277,8 @@ class Outsider:
     """Its certificate is from a CA that the hosts of the plan do not trust."""
     is_copy: bool = True
     """The snapshot names no host of the plan, so these hosts get a copy of another cluster."""
+    searches: list[UnknownAnswer | None] = field(default_factory=list)
+    """For each host that has asked about it: the question that did not finish, or None if all did."""
 
     @property
     def host(self) -> str:
@@ -279,9 +291,12 @@ class Outsider:
         return bool(self.status or self.members)
 
     @property
-    def may_run(self) -> bool:
-        """Whether it answers, or its peer port is open."""
-        return self.answers or self.listens
+    def state(self) -> PeerState | UnknownAnswer:
+        """Whether it may run. Silence proves something only if one host has finished all its questions."""
+        if self.answers or self.listens:
+            return PeerState.MAY_RUN
+        unfinished = [search for search in self.searches if search is not None]
+        return unfinished[0] if unfinished and len(unfinished) == len(self.searches) else PeerState.SILENT
 
     @property
     def shares_cluster(self) -> bool:
@@ -307,13 +322,16 @@ class _Replies:
     foreign: set[str] = field(default_factory=set)
     open_ports: set[Address] = field(default_factory=set)
     host_addresses: set[str] = field(default_factory=set)
+    unfinished: UnknownAnswer | None = None
+    """The first question that failed or timed out."""
 
 
-def _parse_replies(results: Sequence[Result]) -> _Replies:
+def _parse_replies(asking_host: str, results: Sequence[Result]) -> _Replies:
     replies = _Replies()
     if not results:
         return replies
     statuses, ports_answer, lists = results
+    replies.unfinished = next((UnknownAnswer(asking_host, result) for result in results if not result.ok), None)
     for line in statuses.out.splitlines():
         url, _, text = line.partition(" ")
         with contextlib.suppress(ParseError):
@@ -338,7 +356,7 @@ def find_outsiders(
 
     ``own_ids`` are the member IDs of the plan's etcds. Where one of them answers, the address is another of its host.
     """
-    heard = [(search, _parse_replies(results)) for search, results in answers]
+    heard = [(search, _parse_replies(search.target.name, results)) for search, results in answers]
     addresses = _addresses_by_node(plan, heard)
     plan_addresses = {address for node_addresses in addresses.values() for address in node_addresses}
     all_known = (known for search, _ in heard for known in search.known)
@@ -354,6 +372,7 @@ def find_outsiders(
             file = known.named_in if known.is_in_snapshot else f"{known.named_in} of {search.target.name}"
             outsider.named_in[file] = None
             outsider.sources.add(known.source)
+            outsider.searches.append(replies.unfinished)
             outsider.listens |= bool(replies.open_ports.intersection(known.peer_addresses()))
             outsider.lists_at_peer_port |= any(url in replies.lists for url in known.normalized_peer_urls())
             for url in (*known.possible_client_urls(search.target.node), *known.normalized_peer_urls()):

@@ -15,6 +15,7 @@ from typing import Any, ClassVar, TypeVar
 from runbook.model.finding import Finding, Rank, Severity, reference_of_check
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import EMPTY_PROBE, Action, Command, Probe, Result, RunInputs, Step, Target
+from runbook.model.unknown_answer import UnknownAnswer
 
 PlanHost = TypeVar("PlanHost", Node, Worker, Node | Worker)
 """A node or a worker of the plan."""
@@ -99,6 +100,10 @@ class Check(ABC):
     def retry_seconds(self, plan: Plan) -> float:
         """Return for how many seconds a blocking check is repeated; 0 means once."""
         return 0.0
+
+    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+        """Return True if a guard may pass although this answer is missing. By default, it needs every answer."""
+        return False
 
     def final_check(self) -> Check | None:
         """Return a part of the check that costs too much to be repeated. It runs once, after all checks have passed."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
@@ -84,6 +84,8 @@ NOT_BACK = "not_back"
 """In the data of a finding: the objects that are not as they were."""
 CLUSTER_DOWN: Mapping[str, Any] = {"cluster_down": True}
 """The ``data`` of the findings after a repair, if no host of its plan serves clients."""
+UNKNOWN_ANSWER: Mapping[str, Any] = {"unknown": True}
+"""The ``data`` of the finding that a guard's own command on a host has failed or timed out."""
 TASK = "task"
 """In the data of a finding: the reason and the command of work by hand that is left after the run."""
 KUBE_PROXY, CNI, GITOPS, OLD_ADDRESSES = "kube_proxy", "cni", "gitops", "old_addresses"
@@ -156,6 +158,10 @@ class Finding:
     def is_ignorable(self) -> bool:
         """True if it blocks, and ``--ignore-check`` would pass it. No guard has seen a silent host."""
         return self.severity is Severity.BLOCKS and bool(self.if_ignored) and not self.silent
+
+    def is_bare_pass(self, hosts: Sequence[str]) -> bool:
+        """Return True if it only says that all is well, on one of these hosts or with the whole plan."""
+        return self.severity is Severity.OK and not self.data and self.host in ("", *hosts)
 
     def answers_to(self, reference: str) -> bool:
         """Return True for its own reference, and for that of its check."""

@@ -16,11 +16,13 @@ from typing import ClassVar
 
 from runbook.base.redaction import Secret, redact
 from runbook.base.shell import Script
+from runbook.base.text import duration
 from runbook.base.tool_output import readable_lines
 from runbook.model.earlier_look import EarlierLook
 from runbook.model.generation import FIRST_GENERATION, Generation, generation_directory, generation_tag
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.reason import Reason
+from runbook.model.time_limit import TIMED_OUT
 from runbook.model.trouble import HostFailure
 from runbook.model.workers import WorkersBefore
 
@@ -215,12 +217,25 @@ class Result:
         """Return the last lines of the errors, or else of the output; at most a screenful, for messages.
 
         Secrets are masked first: the cut may remove the name or the beginning by which a secret is known. ``raw``, for
-        logs, keeps the stack traces and log entries of etcd's tools.
+        logs, keeps the stack traces and log entries of etcd's tools. Without it, a failure always has a reason.
         """
-        if self.timeout_text and not raw:
-            last_errors = replace(self, out="", timeout_text="").tail(lines)
+        if raw:
+            return self._last_lines(self.err.strip() or self.out.strip(), lines, raw=True)
+        if self.timeout_text:
+            last_errors = self._last_lines(self.err.strip(), lines)
             return f"{self.timeout_text}; its last error was: {last_errors}" if last_errors else self.timeout_text
-        text = self.err.strip() or self.out.strip()
+        return self._last_lines(self.err.strip() or self.out.strip(), lines) or self._explain_exit_code()
+
+    def _explain_exit_code(self) -> str:
+        """Return the reason for a failure without any output."""
+        if not self.code:
+            return ""
+        if self.code == TIMED_OUT:
+            return f"the command timed out after {duration(self.seconds)}" if self.seconds else "the command timed out"
+        return f"exit code {self.code}"
+
+    @staticmethod
+    def _last_lines(text: str, lines: int, *, raw: bool = False) -> str:
         if len(text) > REDACTED_TAIL_LENGTH:  # the line that is cut keeps its beginning, which may name a secret
             first_line_start = text[:-REDACTED_TAIL_LENGTH].rpartition("\n")[2]
             text = first_line_start[:SCREENFUL] + text[-REDACTED_TAIL_LENGTH:]

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from runbook.base.text import duration
 
+TIMED_OUT = 124
+"""The exit code of a command that exceeded its time limit on the host."""
 DEFAULT_COMMAND_TIMEOUT = 60.0
 COMMAND_TIMEOUT_KEY = "spec.timeouts.command"
 COMMAND_TIMEOUT_OPTION = "--command-timeout"

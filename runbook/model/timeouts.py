@@ -8,11 +8,12 @@ from dataclasses import replace
 
 from runbook.model.step import RETRY_TIMEOUT_FACTOR, Command, Result
 from runbook.model.time_limit import DEFAULT_COMMAND_TIMEOUT, TimeLimit, setting_of
+from runbook.model.time_limit import TIMED_OUT as TIMED_OUT
 
-TIMED_OUT = 124
-"""The exit code of a command that exceeded its time limit on the host."""
 NO_SERVER_ANSWER_EXIT_CODE = 69
 """The exit code of a question that was cut short, because its server has nothing to show."""
+CLIENT_START_SECONDS = 10.0
+"""Seconds more, in which an overloaded host starts a client."""
 TIME_SCALE_VARIABLE = "RUNBOOK_TIME_SCALE"
 """Tells a script by which whole number to multiply its own limits for local work. It is unset if that is 1."""
 _TIMEOUT_TEXT = re.compile(r"deadline ?exceeded|timed out|timeout", re.IGNORECASE)
@@ -34,8 +35,13 @@ def has_timed_out(result: Result) -> bool:
 
 
 def with_longer_timeout(command: Command) -> Command:
-    """Return the same question with more time."""
+    """Return the same question with more time.
+
+    A client also gets time to start. It can then report a silent server itself, which is an answer.
+    """
     timeout = command.timeout * RETRY_TIMEOUT_FACTOR
+    if command.retry_variant:
+        timeout += CLIENT_START_SECONDS
     return replace(
         command.retry_variant or command,
         timeout=timeout,

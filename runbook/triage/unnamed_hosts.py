@@ -12,6 +12,7 @@ from runbook.cluster.outside_members import (
     MemberSource,
     Outsider,
     OutsiderSearch,
+    PeerState,
     find_outsiders,
     named_on_host,
     url_of,
@@ -93,7 +94,7 @@ def with_outsiders(
     for outsider in sorted(outside_members, key=lambda outsider: not outsider.shares_cluster):
         if named & {*outsider.known.hosts} or host_fault(outsider.host):
             continue
-        if outsider.may_run:
+        if outsider.state is PeerState.MAY_RUN:
             says = f"{outsider.known.description} {'answers' if outsider.answers else 'listens'}, but was {NOT_NAMED}"
             says += f" (known from {listed(outsider.named_in)})"
             peers = tuple(sorted(outsider.members - named))

@@ -16,6 +16,7 @@ from runbook.model.finding import Finding
 from runbook.model.network_address import Address, host_and_port, is_self_address, normalize_host
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
+from runbook.model.unknown_answer import UnknownAnswer
 from runbook.supervisors.kubeadm import new_machine
 from runbook.survey.collectors.certificates import is_issued
 from runbook.survey.virtual_ips import RESOLVE_SCRIPT
@@ -88,6 +89,10 @@ class OldClusterGone(Check, id="OldClusterGone"):
 
     advice = "Turn the old control planes off, or repair them instead."
     guards = "two copies of the cluster would act on the same workers and volumes"
+
+    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+        """All hosts ask the same addresses."""
+        return unknown.is_answered_elsewhere
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The certificates at the old endpoint, and at each old API server's own address."""

@@ -15,6 +15,7 @@ from runbook.model.check import Answers, Check, hosts_that_answered
 from runbook.model.finding import Finding, Rank
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, RunInputs, Target
+from runbook.model.unknown_answer import UnknownAnswer
 
 
 class DataDisk(Check, id="DataDisk"):
@@ -23,6 +24,10 @@ class DataDisk(Check, id="DataDisk"):
     rank = Rank.DATA
     advice = "Stop etcd, mount the disk, and run `runbook triage`. If the disk is gone, remove its entry or its unit."
     guards = "the newest data could be overlooked, and the next mount would hide what the run writes"
+
+    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+        """``judge`` knows whether the plan needs a disk that it could not examine."""
+        return not concerns.may_start_etcd(plan, plan.node(unknown.host))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """/etc/fstab, the mount units, and the database that the running etcd has open."""

@@ -24,6 +24,7 @@ from runbook.model.finding import SETTLED_BY_RESTORE, Finding, Rank, TriageAdvic
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.timeouts import with_longer_timeout
+from runbook.model.unknown_answer import UnknownAnswer
 from runbook.survey.facts.member import MemberState
 from runbook.survey.requests import parse_roster
 
@@ -64,6 +65,10 @@ class Members(Surveyed, id=check_ids.MEMBERS):
     guards = "a member outside the plan could go on serving the old data: a split brain"
     skip_on_catch_up = True
     collectors = (STATUS, MEMBER_LIST)
+
+    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+        """Every member has the list of the whole cluster."""
+        return unknown.is_answered_elsewhere
 
     def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
         """Ask about members whose own hosts do not show them. One outside the plan gets more time, as it may block."""
@@ -186,6 +191,10 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
     guards = "a running control plane could go on working with the old data"
     skip_on_catch_up = True
     collectors = (CONTROL_PLANE_NODES,)
+
+    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+        """Every API server lists the same nodes."""
+        return unknown.is_answered_elsewhere
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Match nodes by name (kubeadm gives node and member the same name) or by address."""

@@ -24,6 +24,7 @@ from runbook.model.plan import Plan
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.snapshot_url import parse_reference
 from runbook.model.step import Command, RunInputs, Target
+from runbook.model.unknown_answer import UnknownAnswer
 from runbook.sources.foreign.belonging import UNPROVEN, find_objection, is_certain
 from runbook.sources.newer_places import rank_source_warning
 from runbook.survey.collecting import Cost
@@ -152,6 +153,10 @@ class BackupsCluster(ContentCheck, id="BackupsCluster"):
     guards = "the data of another cluster could replace this one's"
     why_unchanging = "The run is bound to the snapshot's checksum, and another cluster on the hosts shows as new data."
     collectors = (CLUSTER_AT_ANY_PREFIX,)
+
+    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+        """All hosts have the same CA, and all members the same cluster."""
+        return unknown.is_answered_elsewhere
 
     def applies(self, plan: Plan) -> bool:
         """A file that a person has named may be of another cluster on purpose, so other checks only warn of it."""

@@ -32,6 +32,7 @@ from runbook.model.generation import MAX_REVISION, round_up_bump
 from runbook.model.plan import Cluster, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
+from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer
 from runbook.runs.grown_bump import GROWN
 from runbook.sources.opening.flaws import Flawed
 
@@ -102,6 +103,10 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
     slow = True
     fetches_snapshot = True
     collectors = (STATUS,)
+
+    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+        """One member shows the cluster's revision. Without the snapshot's, the outage checks the bump again."""
+        return unknown.is_answered_elsewhere or unknown.fact == OWN_QUESTION
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The revision of a snapshot on this host."""

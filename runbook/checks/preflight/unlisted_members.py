@@ -6,6 +6,7 @@ hosts is no such case, although its snapshot names running members.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar
@@ -22,6 +23,7 @@ from runbook.checks.surveyed import (
     Surveyed,
     on_members,
 )
+from runbook.checks.unknown_answers import report_unknown
 from runbook.cluster import member_database
 from runbook.cluster.etcd import Member
 from runbook.cluster.outside_members import (
@@ -29,6 +31,7 @@ from runbook.cluster.outside_members import (
     MemberSource,
     Outsider,
     OutsiderSearch,
+    PeerState,
     find_outsiders,
     named_on_host,
     recall_members,
@@ -44,6 +47,9 @@ from runbook.model.finding import Finding, Rank, TriageAdvice
 from runbook.model.ignoring import ignores_any
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.time_limit import describe_timeout
+from runbook.model.timeouts import scale_limit
+from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 READING_SECONDS = 15
@@ -78,7 +84,8 @@ def _may_be_locked_out(plan: Plan, inputs: RunInputs, answers: Answers) -> bool:
 
 def _read_member_names(visit: Visit) -> Collecting[Result]:
     database = f"{data_directories.data_dir_before_swap(visit.target)}/member/snap/db"
-    question = read_only_script(member_database.NAMED, database, str(READING_SECONDS), timeout=READING_SECONDS + 5)
+    seconds = math.ceil(scale_limit(READING_SECONDS, visit.target.node.ssh.command_timeout))
+    question = read_only_script(member_database.NAMED, database, str(seconds), timeout=READING_SECONDS + 5)
     return (yield {"names": question})["names"]
 
 
@@ -133,6 +140,12 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
         return None if inputs.generation.is_rollback else snapshot_content.read_snapshot_content(plan, inputs)
 
+    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+        """Old data that cannot be read only warns, and ``judge`` reports each peer that no host could ask."""
+        if unknown.fact in (MEMBERS_IN_DATA.field, OWN_QUESTION):
+            return True
+        return unknown.is_answered_elsewhere and unknown.fact != CONFIG.field
+
     def listed_members(self, target: Target, answers: Answers) -> Sequence[Member]:
         """Return the members that the host's own etcd lists."""
         return (CLUSTER_VIEW if target.plan.repair else MEMBER_LIST).of(answers)[target.node].members
@@ -161,15 +174,23 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
             target = Target(plan, inputs, node)
             search = _build_search(target, answers, self.listed_members(target, answers))
             searches.append((search, replies))
-            yield from self._report_search_gaps(search, data, replies)
+            yield from self._report_search_gaps(search, data)
         outside = find_outsiders(plan, searches, planned_ids)
         findings: list[Finding] = []
+        originals = []
+        unasked: dict[UnknownAnswer, list[str]] = {}
         for outsider in outside:
-            if outsider.shares_cluster:
-                findings += self._judge_outsider(plan, inputs, answers, outsider)
-        originals = [
-            outsider.known.description for outsider in outside if outsider.may_run and not outsider.shares_cluster
-        ]
+            state = outsider.state
+            if isinstance(state, UnknownAnswer):
+                unasked.setdefault(state, []).append(outsider.known.description)
+            elif outsider.shares_cluster:
+                findings += self._judge_outsider(plan, inputs, answers, outsider, state)
+            elif state is PeerState.MAY_RUN:
+                originals.append(outsider.known.description)
+        for unknown, members in unasked.items():
+            if not unknown.result.unknown:  # the runner reports a host that has stopped answering
+                claim = f"a member outside the plan is running ({listed(dict.fromkeys(members))})"
+                findings.append(report_unknown(self, plan, inputs, unknown, claim))
         if originals and not inputs.generation.is_rollback:
             saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
             findings.append(self.warns("", saw, KEEP_APART, MAKES_A_COPY))
@@ -179,24 +200,21 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
         if is_unread and searches and not are_peers_known:
             saw = "the snapshot was not read, and no host's data shows whether the cluster has other members"
             findings.append(self.blocks("", saw, MAKE_SNAPSHOT_READABLE))
+        if unasked and not findings:
+            return
         first, *others = findings or [self.ok("", "no member of this cluster is known outside the plan")]
         named = {search.target.name: store_members(search.known) for search, _ in searches if search.unplanned}
         yield replace(first, data={**first.data, NAMED_MEMBERS: named}) if named else first
         yield from others
 
-    def _report_search_gaps(self, search: OutsiderSearch, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:
+    def _report_search_gaps(self, search: OutsiderSearch, data: Result) -> Iterator[Finding]:
         """Report what a host's search has left out."""
         host = search.target.name
         if "late" in data.out.splitlines() or not data.ok:
-            saw = (
-                f"could not search all of etcd's data within {READING_SECONDS} s, "
-                "so runbook may have missed some members"
-            )
+            limit = scale_limit(READING_SECONDS, search.target.node.ssh.command_timeout)
+            why = describe_timeout("the search", limit) if data.ok else data.tail(1)
+            saw = f"could not search all of etcd's data, so runbook may have missed some members: {why}"
             yield self.warns(host, saw, COMPARE_MEMBERS)
-        if failed := next((reply for reply in replies if not reply.ok), None):
-            yield self.warns(
-                host, f"could not ask the etcd members outside the plan: {failed.tail(1)}", COMPARE_MEMBERS
-            )
         if rest := search.unplanned[MAX_UNPLANNED:]:
             saw = (
                 f"this host's files name more than {MAX_UNPLANNED} etcd members outside the plan; not all were checked"
@@ -204,12 +222,14 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
             urls = listed(url for known in rest for url in known.peer_urls or known.client_urls)
             yield self.warns(host, saw, f"make sure that these are not running either: {urls}")
 
-    def _judge_outsider(self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider) -> Iterator[Finding]:
+    def _judge_outsider(
+        self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider, state: PeerState
+    ) -> Iterator[Finding]:
         subject = f"{outsider.known.description} (named in {listed(outsider.named_in)})"
         has_moved = outsider.known.name in {node.name for node in plan.members}
         # Restored data may name members of another cluster. That alone must not prevent a rollback.
         in_doubt = self.warns if inputs.generation.is_rollback else self.blocks
-        if plan.fresh_hosts and outsider.may_run:
+        if plan.fresh_hosts and state is PeerState.MAY_RUN:
             saw = f"{subject} still answers, and a new machine has the address of a member of its cluster"
             yield self.blocks("", saw, f"{TRIAGE}; or turn all old hosts off for good")
         elif outsider.answers:
@@ -260,13 +280,15 @@ class MovesAlone(Peers, id="MovesAlone"):
     def look(self, plan: Plan, inputs: RunInputs) -> None:
         """A repair has no snapshot."""
 
-    def _judge_outsider(self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider) -> Iterator[Finding]:
+    def _judge_outsider(
+        self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider, state: PeerState
+    ) -> Iterator[Finding]:
         """Another check looks at the member's own old address. Data may name members that were removed long ago."""
         subject = f"{outsider.known.description} is not in the plan"
         do = TriageAdvice("add it to spec.nodes, or type `runbook triage`", "name its host with --host")
         if plan.find_move(outsider.known.name):
             return
-        if outsider.may_run:
+        if state is PeerState.MAY_RUN:
             yield self.blocks("", f"{subject}, but it runs", do)
         else:
             yield self.warns("", f"{subject}, and does not answer", f"unless it was removed, {do}")

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from runbook.model.unknown_answer import has_no_answer
 from runbook.base.text import listed
 from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS
@@ -26,6 +27,7 @@ from runbook.model.finding import Finding, Rank
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
+from runbook.model.unknown_answer import UnknownAnswer
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 HEAD_BYTES = 64
@@ -43,6 +45,8 @@ class _LogHead:
 
     file: str = ""
     piece: Result | None = None
+    failure: str = ""
+    """Why the log could not be read; "" if it was, or if there is none."""
 
 
 def _keeps_log(visit: Visit) -> bool:
@@ -56,9 +60,10 @@ def _read_log_head(visit: Visit) -> Collecting[_LogHead]:
     listing = (yield {"listing": question})["listing"]
     files = remote_reader.parse_sizes(listing, "") if listing.ok else {}
     if not files:
-        return _LogHead()
+        return _LogHead(failure=listing.tail(1) if has_no_answer(question, listing) else "")
     newest = max(files)
-    return _LogHead(newest, (yield {"piece": _head_question(visit.target, newest)})["piece"])
+    piece = (yield {"piece": _head_question(visit.target, newest)})["piece"]
+    return _LogHead(newest, piece, "" if piece.ok else piece.tail(1))
 
 
 LOG_HEAD = Fact(
@@ -83,12 +88,20 @@ class OwnData(Surveyed, id="OwnData"):
     guards = "two hosts could vote as one member, which can lose acknowledged writes"
     collectors = (LOG_HEAD,)
 
+    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+        """A member that the plan leaves alone may have a disk that hangs."""
+        return not starts_on_its_data(plan, plan.node(unknown.host))
+
     def applies(self, plan: Plan) -> bool:
         """Only if the plan may start a member on its data, and has another one."""
         return len(plan.members) > 1 and any(starts_on_its_data(plan, node) for node in plan.members)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Another check reports a missing log, and etcd itself refuses one without IDs."""
+        for node, head in LOG_HEAD.of(answers).items():
+            if head.failure:
+                saw = f"cannot read the write-ahead log, so it is unknown which member this data is of: {head.failure}"
+                yield self.warns(node.name, saw, "make sure that this host's data is not a copy of another member's")
         owners = {node.name: _parse_owner(head) for node, head in LOG_HEAD.of(answers).items()}
         for name, owner in owners.items():
             if not (owner and starts_on_its_data(plan, plan.node(name))):

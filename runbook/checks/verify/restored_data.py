@@ -15,6 +15,7 @@ from runbook.model.check import UNVERIFIED_RESULT, Answers, hosts_that_answered
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.unknown_answer import UnknownAnswer
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 SHORT_LIST = "/api/v1/namespaces?limit=1"
@@ -71,6 +72,10 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
     guards = UNVERIFIED_RESULT
     proves = "the API serves the restored data"
     collectors = (SERVED_REVISION, RESTORED_SNAPSHOT)
+
+    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+        """One member shows etcd's revision, but every API server must show its own."""
+        return unknown.is_answered_elsewhere and unknown.fact != SERVED_REVISION.field
 
     def retry_seconds(self, plan: Plan) -> float:
         """An API server may be busy for a moment. One that uses another etcd stays with it."""

@@ -10,7 +10,7 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.unlisted_members import MEMBERS_IN_DATA, Peers
 from runbook.cluster.etcd import Member
 from runbook.model.check import UNVERIFIED_RESULT, Answers
-from runbook.model.finding import Finding
+from runbook.model.finding import UNKNOWN_ANSWER, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Target
 
@@ -43,6 +43,9 @@ class NoSecondCluster(Peers, id="NoSecondCluster"):
         search_gaps = [finding for finding in findings if finding.host and not finding.is_blocking]
         yield from search_gaps
         for finding in blocking:
+            if finding.has_mark(UNKNOWN_ANSWER):
+                yield finding
+                continue
             saw = f"there may be two clusters now: {finding.saw}"
             yield replace(finding, saw=saw, do=STOP_ONE, data={}, for_triage=None)
         if not (blocking or search_gaps):

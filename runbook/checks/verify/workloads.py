@@ -32,6 +32,7 @@ from runbook.model.network_address import host_and_port, parse_ip_address
 from runbook.model.plan import Node, Plan
 from runbook.model.services import COMPONENTS, KUBE_SYSTEM
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.unknown_answer import UnknownAnswer
 from runbook.runs.local_checks import WITHHELD, approval_digest
 from runbook.supervisors.static_pods import crictl
 from runbook.survey.collecting import Collecting, Cost, Visit
@@ -84,6 +85,10 @@ class NodesReady(ClusterCheck, id="NodesReady"):
     guards = UNVERIFIED_RESULT
     proves = "{saw}"
     collectors = (RESTORED_SNAPSHOT,)
+
+    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+        """Every API server lists the same nodes."""
+        return unknown.is_answered_elsewhere
 
     def applies(self, plan: Plan) -> bool:
         """The plan can turn this check off."""

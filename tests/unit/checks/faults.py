@@ -92,6 +92,8 @@ class Fault:
     answer: Callable[[Target, Command], Result | None] = lambda *_: None
     """Answers in the place of the healthy host, unless it returns None."""
     inputs: RunInputs = RUN_INPUTS
+    override: Callable[[Target, Command], Result | None] = lambda *_: None
+    """Like ``answer``, but it also wins over the ``replies``."""
 
     def findings(self, check: Check, plan: Plan = PLAN, inputs: RunInputs = RUN_INPUTS) -> list[Finding]:
         """Run the check alone, and ignore what this plan and these inputs name."""
@@ -102,6 +104,8 @@ class Fault:
         return inspect(CheckList("alone", (check,)), plan, inputs, hosts, targets, HurriedClock())
 
     def _answer(self, check: Check, target: Target, command: Command) -> Result | None:
+        if result := self.override(target, command):
+            return result
         for reply, question in zip(self.replies, check.host_commands(target), strict=False):
             if question.argv == command.argv:
                 return reply

@@ -1,0 +1,80 @@
+"""What a guard reports if one of its own commands on a host has given no answer.
+
+A guard that does not know blocks. Nobody can ignore a guard, so the advice is always a way out: a longer timeout, or
+the failure to fix.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from runbook.model.check import UNVERIFIED_RESULT, Check
+from runbook.model.durations import MAX_WAIT_SECONDS, format_duration
+from runbook.model.finding import UNKNOWN_ANSWER, Finding, TriageAdvice
+from runbook.model.plan import Plan
+from runbook.model.step import RunInputs
+from runbook.model.time_limit import COMMAND_TIMEOUT_KEY, COMMAND_TIMEOUT_OPTION, DEFAULT_COMMAND_TIMEOUT
+from runbook.model.unknown_answer import UnknownAnswer
+
+SUGGESTED_FACTOR = 5
+"""The advice suggests a command timeout that is so many times the present one."""
+
+
+def blocks_if_unknown(check: Check, inputs: RunInputs) -> bool:
+    """Return True if the check blocks without an answer. Only verification does so in a rollback or an outage."""
+    if check.guards == UNVERIFIED_RESULT:
+        return True
+    return bool(check.guards) and not (inputs.generation.is_rollback or inputs.was_revived)
+
+
+def report_unknown(check: Check, plan: Plan, inputs: RunInputs, unknown: UnknownAnswer, claim: str = "") -> Finding:
+    """Return the finding that it is unknown whether ``claim`` is true. The default claim is the check's title."""
+    title = check.title()
+    claim = claim or title[0].lower() + title[1:]
+    saw = f"it is unknown whether {claim}: {unknown.result.tail(1)}"
+    report = check.blocks if blocks_if_unknown(check, inputs) else check.warns
+    return replace(report(unknown.host, saw, _advise(plan, unknown)), data=UNKNOWN_ANSWER)
+
+
+def with_unknown_answers(
+    check: Check, plan: Plan, inputs: RunInputs, findings: Sequence[Finding], unknowns: Sequence[UnknownAnswer]
+) -> list[Finding]:
+    """Return a guard's findings, so that each host blocks which has not given an answer that the guard needs."""
+    findings = list(findings)
+    if not blocks_if_unknown(check, inputs):
+        return findings
+    needed = [unknown for unknown in unknowns if not check.can_do_without(plan, unknown)]
+    for unknown in {unknown.host: unknown for unknown in needed}.values():
+        refusals = [finding for finding in findings if _refuses_host(finding, unknown.host)]
+        if not refusals:
+            findings = [finding for finding in findings if not finding.is_bare_pass([unknown.host])]
+            findings.append(report_unknown(check, plan, inputs, unknown))
+        elif unknown.has_timed_out and not any(finding.has_mark(UNKNOWN_ANSWER) for finding in refusals):
+            first = refusals[0]
+            advice = f"{first.do}; if the host is only slow, {_advise_more_time(plan)}"
+            findings[findings.index(first)] = replace(first, do=advice)
+    return findings
+
+
+def _refuses_host(finding: Finding, host: str) -> bool:
+    return finding.host == host and finding.is_blocking and not finding.is_ignorable
+
+
+def _advise(plan: Plan, unknown: UnknownAnswer) -> str:
+    if not unknown.has_timed_out:
+        return f"fix that failure on {unknown.host} (look for a lack of memory, or a broken program), then try again"
+    for_triage = f"type this command again with {COMMAND_TIMEOUT_OPTION} {_suggest_timeout(plan)}"
+    return TriageAdvice(_advise_more_time(plan), for_triage)
+
+
+def _advise_more_time(plan: Plan) -> str:
+    return (
+        f"set {COMMAND_TIMEOUT_KEY}: {_suggest_timeout(plan)} in the plan, and try again (for a run that has halted or "
+        "is unverified: `runbook resume --plan FILE`)"
+    )
+
+
+def _suggest_timeout(plan: Plan) -> str:
+    longer = SUGGESTED_FACTOR * max(DEFAULT_COMMAND_TIMEOUT, plan.timeouts.command)
+    return format_duration(min(longer, MAX_WAIT_SECONDS))

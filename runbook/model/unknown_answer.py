@@ -1,0 +1,51 @@
+"""The answer that a check does not have, because runbook's own command on a host failed or timed out."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import NoReturn
+
+from runbook.base.shell import NO_ANSWER
+from runbook.model.step import Command, Result
+from runbook.model.timeouts import TIMED_OUT
+
+OWN_QUESTION = ""
+"""In the place of a fact's name: one of the check's own commands."""
+_LAST_OWN_EXIT_CODE = 128
+"""A higher exit code means that a signal has ended the program."""
+_SHELL_ERROR = 2
+"""The exit code of a shell that cannot go on, for example because it cannot fork."""
+
+
+@dataclass(frozen=True)
+class UnknownAnswer:
+    """Neither yes nor no. A command that finished, and found that a server does not answer, has given an answer."""
+
+    host: str
+    result: Result
+    fact: str = OWN_QUESTION
+    """The ``field`` of the fact that has asked."""
+    is_answered_elsewhere: bool = False
+    """Another host has answered this question. That helps only if the question is about the whole cluster."""
+
+    @property
+    def has_timed_out(self) -> bool:
+        """True if more time may bring the answer."""
+        return self.result.code == TIMED_OUT
+
+    def __bool__(self) -> NoReturn:
+        raise TypeError("an unknown answer is neither true nor false")
+
+
+def has_no_answer(command: Command, result: Result) -> bool:
+    """Return True if the command timed out or broke on the host, so that its output proves nothing.
+
+    A script says "no" with the exit code 1, and etcdctl and kubectl with any code of their own. A program that is not
+    installed is an answer too: the checks of the tools report it.
+    """
+    if result.code is None:
+        return False
+    if result.code in (TIMED_OUT, NO_ANSWER) or result.code > _LAST_OWN_EXIT_CODE:
+        return True
+    is_client = command.retry_variant is not None
+    return not is_client and result.code == _SHELL_ERROR

@@ -1,0 +1,119 @@
+"""Less evidence never lets a guard pass.
+
+Take each case in which a guard blocks. Make each answer time out or fail in turn, then all answers of one host, and
+then one answer on every host. The run must still be refused, apart from ``EXCEPTIONS``.
+
+CI tries a seeded sample; ``RUNBOOK_ALL_GUARD_CASES=1`` tries all.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass, replace
+
+import pytest
+
+from runbook.base.shell import NO_ANSWER, Script
+from runbook.model.finding import Severity
+from runbook.model.step import Result
+from runbook.procedures.registry import known_checks
+from tests.seeds import chance
+from tests.support.check_cases import command_names, read
+from tests.support.check_lists import all_checks
+from tests.support.healthy_cluster import findings, plain
+from tests.unit.checks import faults
+
+GUARDS = {check.reference(): check for check in known_checks().values() if check.guards}
+TRIES_ALL = bool(os.environ.get("RUNBOOK_ALL_GUARD_CASES"))
+TRIALS_PER_CASE = 6
+FAILURES = {
+    "times out": Result(124),
+    "is killed": Result(137),
+    "loses a program": Result(NO_ANSWER, err="sed failed on the host"),
+    "ends with an error": Result(2, err="sh: cannot fork"),
+}
+ONLY_OF_SCRIPTS = ("loses a program", "ends with an error")
+"""If etcdctl or kubectl ends with an error of its own, that is an answer: the server is down."""
+
+EVERY_HOST = "every host"
+EXCEPTIONS = {("own-data", "m1"): "old data that cannot be read only warns, and the plan does not start m1"}
+"""By guard and host: why the run may go on without that host's answers. It must still warn.
+
+``test_unknown_answers.py`` has the other exceptions, which need a case in which nothing blocks: another host has
+answered, a peer is switched off, the old data is unreadable, and the run is in a rollback or an outage.
+"""
+
+
+@dataclass(frozen=True)
+class Trial:
+    host: str
+    question: str
+    """Empty for all questions of the host."""
+    failure: str
+
+    def __str__(self):
+        return f"{self.question or 'everything'} on {self.host} {self.failure}"
+
+    def answer(self, target, command):
+        if self.host not in (target.name, EVERY_HOST) or self.question not in ("", name_of(command)):
+            return None
+        is_script = any(isinstance(word, Script) for word in plain(command))
+        return FAILURES[self.failure] if is_script or self.failure not in ONLY_OF_SCRIPTS else None
+
+
+def name_of(command):
+    program, *words = plain(command)
+    if program == "kubectl" and "get" not in words:
+        return f"kubectl {words[-1]}"
+    return min(sorted(command_names(command)), key=len)
+
+
+def list_cases():
+    for path in sorted(faults.CASES.glob("*/*.yaml")):
+        severities = {Severity(found["severity"]) for found in read(path)[0].finds}
+        if path.parent.name in GUARDS and severities - {Severity.OK, Severity.WARNS}:
+            yield pytest.param(path.parent.name, path, id=f"{path.parent.name}/{path.stem}")
+    for reference in faults.GUARDED:
+        yield pytest.param(reference, None, id=reference)
+
+
+def refuses(found):
+    return any(finding.is_blocking and not finding.is_ignorable for finding in found)
+
+
+def is_refused(guard, fault, trial, *, with_other_checks):
+    spoilt = replace(fault, override=trial.answer)
+    if refuses(spoilt.findings(guard)):
+        return True
+    group = "verify" if guard.id() in {check.id() for check in all_checks("verify")} else "preflight"
+    return with_other_checks and refuses(
+        findings(*fault.changes, lambda *asked: trial.answer(*asked[:2]) or asked[2], plan=fault.plan, group=group)
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("reference", "path"), list(list_cases()))
+def test_a_guard_that_blocks_still_blocks_with_less_evidence(reference, path, tmp_path, monkeypatch, record_property):
+    guard = GUARDS[reference]
+    fault = faults.of_case(path) if path else faults.GUARDED[reference].build(faults.Bench(tmp_path, monkeypatch))
+    asked = {}
+    watched = replace(fault, override=lambda target, command: asked.update({(target.name, name_of(command)): None}))
+    found = watched.findings(guard)
+    assert any(finding.is_blocking for finding in found)
+    if not refuses(found):
+        pytest.skip("this finding only predicts, and can be ignored")
+
+    questions = [*asked, *((host, "") for host in dict.fromkeys(host for host, _ in asked))]
+    questions += [(EVERY_HOST, question) for question in dict.fromkeys(question for _, question in asked)]
+    trials = [Trial(host, question, failure) for host, question in questions for failure in FAILURES]
+    if not TRIES_ALL:
+        trials = chance(path.name if path else reference).sample(trials, min(len(trials), TRIALS_PER_CASE))
+    record_property("trials", len(trials))
+    passed = []
+    for trial in trials:
+        if (reference, trial.host) in EXCEPTIONS:
+            found = replace(fault, override=trial.answer).findings(guard)
+            assert any(finding.severity is not Severity.OK for finding in found), trial
+        elif not is_refused(guard, fault, trial, with_other_checks=bool(path)):
+            passed.append(str(trial))
+    assert not passed, f"{reference} lets the run pass if: {'; '.join(passed)}"
