@@ -25,6 +25,7 @@ from runbook.hosts.remote_command import MAX_SILENCE, new_nonce, no_shell_result
 from runbook.hosts.session import ExitedEarly, Frame, HostLost, Session
 from runbook.hosts.upload import SourceError
 from runbook.model.step import Target
+from runbook.model.time_limit import TimeLimit, describe_timeout
 from runbook.stores.copying import progress, wire
 from runbook.stores.copying.host_files import LARGE_FILE_BYTES
 
@@ -141,7 +142,7 @@ class Capture:
                 self._upload_tool(self._session, frame.code)
                 until = time.monotonic() + seconds + 5 + WAITS.command_margin
             if time.monotonic() > until:
-                raise HostLost("the snapshot took longer than spec.timeouts.save allows")
+                raise HostLost(describe_timeout("the snapshot", TimeLimit(seconds, "spec.timeouts.save")))
         return frame
 
     def _upload_tool(self, session: Session, name: str) -> None:

@@ -480,7 +480,7 @@ def _count_kinds(result: Result, prefix: str) -> tuple[dict[str, int], str]:
     if not key_listing.is_complete(rows):
         last_words = rows[-1].split() if rows else []
         reported = " ".join(last_words[1:]) if last_words[:1] == ["failed"] else ""
-        why = why or reported or result.tail(1) or "it took too long"
+        why = why or reported or result.tail(1) or "the listing is incomplete"
         return {}, f"the objects could not be counted by kind: {why[:200]}"
     if key_listing.listed_prefix(rows) not in (prefix, ETCD_PREFIX) and prefix != ETCD_PREFIX:
         return {}, "the objects could not be counted by kind: several clusters share this etcd"

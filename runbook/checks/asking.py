@@ -20,7 +20,7 @@ from runbook.model.timeouts import (
     with_longer_timeout,
 )
 from runbook.model.transport import Hosts
-from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer, has_no_answer
+from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer, has_failed_on_host
 from runbook.survey.collecting import CollectorJob, Visit
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 
@@ -30,6 +30,11 @@ class _Question(NamedTuple):
     command: Command
     pauses: int = 0
     """A collector that has paused wants to see a change, so no earlier answer counts."""
+
+    @property
+    def is_client(self) -> bool:
+        """True for etcdctl and kubectl, the only commands with a time limit of their own."""
+        return self.command.retry_variant is not None
 
 
 class _Topic(NamedTuple):
@@ -258,7 +263,9 @@ class Survey:
     def unknown_answers(self, check: Check) -> list[UnknownAnswer]:
         """Return the questions of this check that timed out or broke on a host that still answers."""
         topics = self._topics_of(check)
-        unknown = [question for question in topics if has_no_answer(question.command, self._results[question])]
+        unknown = [
+            question for question in topics if has_failed_on_host(self._results[question], is_client=question.is_client)
+        ]
         answered = [
             question for question in topics if question not in unknown and _says_something(self._results[question])
         ]
@@ -268,6 +275,7 @@ class Survey:
                 question.host,
                 self._results[question],
                 topics[question].fact,
+                topics[question].name,
                 any(other.host != question.host and topics[other] == topics[question] for other in answered),
             )
             for question in unknown
@@ -311,8 +319,7 @@ class Survey:
         """Return the results of etcdctl and kubectl by host, but not of a host on which one has found no server."""
         results_by_host: dict[str, list[Result]] = {}
         for question, result in results.items():
-            is_client = question.command.retry_variant is not None  # only clients have a time limit of their own
-            if is_client and question.host not in self.silent:
+            if question.is_client and question.host not in self.silent:
                 results_by_host.setdefault(question.host, []).append(result)
         return {
             host: host_results

@@ -28,7 +28,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.ignoring import apply_ignored_checks
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.time_limit import describe_timeout
+from runbook.model.time_limit import describe_timeout, setting_of
 from runbook.model.timeouts import TIMED_OUT, has_timed_out, with_longer_timeout
 from runbook.model.transport import Hosts
 from runbook.model.workers import UNFIT, workers_beyond_limit
@@ -93,9 +93,17 @@ def inspect(
     optional_hosts = set() if inputs.workers.required else {worker.name for worker in plan.workers}
     all_findings = []
     for check in applicable:
-        for finding in (*findings_by_check[check.id()], *final_findings.get(check.id(), ())):
+        awaited = [_with_exceeded_wait(finding, check.retry_seconds(plan)) for finding in findings_by_check[check.id()]]
+        for finding in (*awaited, *final_findings.get(check.id(), ())):
             all_findings.append(_downgrade_for_worker(finding) if finding.host in optional_hosts else finding)
     return apply_ignored_checks(all_findings, plan, inputs)
+
+
+def _with_exceeded_wait(finding: Finding, wait: float) -> Finding:
+    """Add to a blocking finding how long the check was repeated, if a plan key would allow more time."""
+    if not (finding.is_blocking and setting_of(wait)):
+        return finding
+    return replace(finding, saw=f"{finding.saw}; {describe_timeout('the wait', wait)}")
 
 
 def _list_first_hosts(hosts: Sequence[str], most: int = 12) -> str:
@@ -305,7 +313,9 @@ class _Pass:
                     finding for finding in findings if finding.host != host.name or finding.severity is not Severity.OK
                 )
                 findings = [*kept, replace(gap, gap=why)]
-        return with_unknown_answers(check, self.plan, self.inputs, findings, self.survey.unknown_answers(check))
+        unknowns = self.survey.unknown_answers(check)
+        needed = [unknown for unknown in unknowns if not check.can_do_without(self.plan, answers, unknown)]
+        return with_unknown_answers(check, self.plan, self.inputs, findings, needed)
 
     def _report_lost_hosts(self, check: Check, lost: Mapping[str, Result], known: Sequence[Finding]) -> list[Finding]:
         """Return a finding for each host that left this check unanswered, unless a finding already reports the host.

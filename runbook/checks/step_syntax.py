@@ -115,6 +115,6 @@ def _faults_in(result: Result) -> list[str]:
     if result.unknown:
         return []
     if not result.ok:
-        return [f"failed {result.tail(1) or f'exit code {result.code}'}"]
+        return [f"failed {result.tail(1)}"]
     lines = result.out.splitlines()
     return lines[:1] if result.out.startswith("syntax") else lines

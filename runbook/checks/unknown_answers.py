@@ -38,13 +38,12 @@ def report_unknown(check: Check, plan: Plan, inputs: RunInputs, unknown: Unknown
 
 
 def with_unknown_answers(
-    check: Check, plan: Plan, inputs: RunInputs, findings: Sequence[Finding], unknowns: Sequence[UnknownAnswer]
+    check: Check, plan: Plan, inputs: RunInputs, findings: Sequence[Finding], needed: Sequence[UnknownAnswer]
 ) -> list[Finding]:
-    """Return a guard's findings, so that each host blocks which has not given an answer that the guard needs."""
+    """Return a guard's findings, so that each host blocks which has not given one of the ``needed`` answers."""
     findings = list(findings)
     if not blocks_if_unknown(check, inputs):
         return findings
-    needed = [unknown for unknown in unknowns if not check.can_do_without(plan, unknown)]
     for unknown in {unknown.host: unknown for unknown in needed}.values():
         refusals = [finding for finding in findings if _refuses_host(finding, unknown.host)]
         if not refusals:

@@ -31,7 +31,7 @@ def guarded(action: AnyAction, text: str, *words: str) -> AnyAction:
 
 def judge_exit_code(result: Result) -> str:
     """Judge by the exit code alone."""
-    return "" if result.ok else (result.tail() or f"exit code {result.code}")
+    return "" if result.ok else result.tail()
 
 
 def script_probe(

@@ -57,7 +57,7 @@ def location_question(node: Node) -> Command:
 def parse_location(result: Result, member: MemberConfig | None = None) -> DataLocation:
     """Parse the answer to :func:`location_question`. Only with etcd's settings is ``off_volume`` known."""
     if not result.ok:
-        return DataLocation(unknown=printable(result.tail(1)) or "no answer in time")
+        return DataLocation(unknown=printable(result.tail(1)) or "the answer is incomplete")
     other_database = None
     uses_data_directory = False
     has_database = False

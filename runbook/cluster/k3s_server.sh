@@ -37,7 +37,7 @@ of_rke2() { case ${1%/} in */agent/pod-manifests) [ -d /etc/rancher/rke2 ] ;; *)
   for program in k3s rke2; do
     [ -d "/etc/rancher/$program" ] || [ -d "/var/lib/rancher/$program" ] || continue
     if [ "$program" = k3s ]; then unit=k3s prefix=K3S; else unit=rke2-server prefix=RKE2; fi
-    started=$(timeout 3 systemctl show --property=ExecStart "$unit" 2> /dev/null) || [ $? != 124 ] || continue
+    started=$(timeout "$((3 * ${RUNBOOK_TIME_SCALE:-1}))" systemctl show --property=ExecStart "$unit" 2> /dev/null) || [ $? != 124 ] || continue
     data=$(setting data-dir -d DATA_DIR)
     data=${data:-/var/lib/rancher/$program}
     [ -e "$data/server/token" ] || [ -d "$data/server/tls" ] || [ -d "$data/server/db" ] || continue

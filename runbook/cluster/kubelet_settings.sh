@@ -33,7 +33,7 @@ expanded() {
 known='--(config|config-dir|fail-swap-on|hostname-override|cloud-provider|pod-manifest-path)'
 # The flags of its next start.
 read_unit() {
-  facts=$(timeout 10 systemctl show -p ExecStart -p Environment -p EnvironmentFiles kubelet.service 2> /dev/null)
+  facts=$(timeout "$((10 * ${RUNBOOK_TIME_SCALE:-1}))" systemctl show -p ExecStart -p Environment -p EnvironmentFiles kubelet.service 2> /dev/null)
   program=
   case $facts in *'ExecStart={ path='*) program=${facts#*'ExecStart={ path='} program=${program%% *} ;; esac
   flags=$({

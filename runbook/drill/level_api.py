@@ -21,6 +21,7 @@ from runbook.etcd_files.objects.encryption import parse_providers
 from runbook.lab.guest.jsonhttp import Client
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import OwnCheck
+from runbook.model.time_limit import describe_limit
 from runbook.sources.opening.opener import OpenedSnapshot
 
 FLAGS = (
@@ -142,7 +143,7 @@ def _run_own_check(sandbox: Sandbox, check: OwnCheck, folder: Path, record: Dril
     process.kill()
     if code in (126, 127):
         raise Unavailable(f"check {check.name}: a program is missing or cannot run", reference="drill-machine-failed")
-    ended = "took too long" if code is None else f"exited with {code}"
+    ended = f"timed out after {describe_limit(check.within)}" if code is None else f"exited with {code}"
     record.judge(f"check/{check.name}", code == 0, f"{check.name}: the command {ended}")
 
 

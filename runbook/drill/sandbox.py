@@ -29,6 +29,7 @@ from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.guest.jsonhttp import client_context
 from runbook.lab.pki import CLIENT, SERVER, Authority
+from runbook.model.time_limit import describe_limit
 
 PREFIX = "runbook-drill-"
 LOOPBACK = "127.0.0.1"
@@ -78,7 +79,7 @@ class Sandbox:
         """Run a program to its end. Raises ProgramFailed, or Unavailable if this machine is at fault."""
         process = self.start(name, argv)
         if self.wait(process, seconds) != 0:
-            raise self._failure(name, process)
+            raise self._failure(name, process, seconds)
 
     @staticmethod
     def wait(process: subprocess.Popen[bytes], seconds: float) -> int | None:
@@ -96,7 +97,7 @@ class Sandbox:
                 if ready():
                     return
             time.sleep(0.05)
-        raise self._failure(name, process)
+        raise self._failure(name, process, START_TIMEOUT)
 
     def stop(self) -> None:
         """Kill all programs. Their data is a throwaway copy."""
@@ -122,13 +123,13 @@ class Sandbox:
         (self.directory / "lab").touch()
         return self.directory.name
 
-    def _failure(self, name: str, process: subprocess.Popen[bytes]) -> Exception:
+    def _failure(self, name: str, process: subprocess.Popen[bytes], limit: float) -> Exception:
         code = process.poll()
         process.kill()
         lines = self.log_path(name).read_bytes()[-20_000:].decode(errors="replace").strip().splitlines() or [""]
         last = next((line for line in lines if line.startswith(("panic:", "Error:"))), lines[-1])
-        ended = "took too long" if code is None else f"exited with {code}"
-        message = f"{name} {ended}: {redact(last)[:400]}"
+        ended = f"timed out after {describe_limit(limit)}" if code is None else f"exited with {code}"
+        message = f"{name} {ended}: {redact(last)[:400] or 'it printed nothing'}"
         if shutil.disk_usage(self.directory).free < scratch.RESERVE:
             return Unavailable(
                 f"the disk of {self.directory.parent} is full; {message}", reference="drill-machine-failed"

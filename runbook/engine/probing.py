@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 
 from runbook.base.clock import Clock
 from runbook.base.debug_log import logger
 from runbook.model.states import YES, HostAnswer, judge_answer
 from runbook.model.step import EMPTY_PROBE, Command, Probe, Question, Result
+from runbook.model.time_limit import describe_timeout, setting_of
 from runbook.model.timeouts import TIMED_OUT, with_longer_timeout
 from runbook.model.transport import Hosts
 
@@ -178,9 +180,18 @@ def ask_until(
         for host, answer in latest.items():
             now = clock.monotonic()
             if awaited[host].take_answer(answer, now):
-                answers[host] = answer
+                answers[host] = _with_exceeded_wait(answer, probes[host].wait)
                 asked_at[host] = now
                 del awaited[host]
         if awaited and not any(answer.is_yes for answer in latest.values()):
             clock.sleep(POLL_INTERVAL)
     return {host: answers[host] for host in probes}
+
+
+def _with_exceeded_wait(answer: HostAnswer, wait: float) -> HostAnswer:
+    """Add to a host's last "no" how long runbook has waited, if a plan key would let it wait longer."""
+    if not (answer.is_no and answer.reasons and setting_of(wait)) or answer.is_final:
+        return answer
+    *earlier, last = answer.reasons
+    text = f"{last.text}; {describe_timeout('the wait', wait)}"
+    return replace(answer, reasons=(*earlier, replace(last, text=text)))

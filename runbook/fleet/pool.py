@@ -16,11 +16,11 @@ from typing import IO, cast
 
 from runbook.base.background import ends_within, run_in_thread
 from runbook.base.errors import Refused, RunbookError, Unavailable, Unverified, UsageError
-from runbook.base.text import duration
 from runbook.drill.record import Json
 from runbook.fleet import pages, worker
 from runbook.model.drill_plan import Drill
 from runbook.model.fleet_plan import FleetCluster, Inventory
+from runbook.model.time_limit import TimeLimit, describe_limit
 
 WORKER = (sys.executable, "-P", "-m", worker.__name__)
 GRACE_SECONDS = 10.0
@@ -85,7 +85,8 @@ def _run_in_worker(verb: str, drill: Drill, seconds: float, stop: threading.Even
         if process.wait() == 0:
             return dict(json.loads(answer.result()))
     if time.monotonic() > deadline:
-        return worker.make_result(Unavailable(f"stopped after {duration(seconds)}", reference="fleet-timeout"))
+        message = f"stopped after {describe_limit(TimeLimit(seconds, 'spec.timeout'))}"
+        return worker.make_result(Unavailable(message, reference="fleet-timeout"))
     message = f"the worker ended with status {process.returncode}, perhaps for lack of memory"
     return worker.make_result(Unavailable(message, reference="drill-machine-failed"))
 

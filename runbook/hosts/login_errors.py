@@ -7,9 +7,10 @@ from dataclasses import replace
 from enum import Enum
 from pathlib import Path
 
-from runbook.base.text import duration, printable
+from runbook.base.text import printable
 from runbook.hosts.address import Address
 from runbook.hosts.known_hosts import is_private_key
+from runbook.model.time_limit import CONNECT_TIMEOUT_SETTING, TimeLimit, describe_limit
 from runbook.model.trouble import HostFailure, HostFailureCause
 
 GCM_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
@@ -92,9 +93,13 @@ def name_unknown(address: Address, reason: str) -> Unreachable:
     )
 
 
+def _describe_connect_timeout(address: Address) -> str:
+    return describe_limit(TimeLimit(address.connect_timeout, CONNECT_TIMEOUT_SETTING))
+
+
 def no_answer(address: Address, port: int) -> Unreachable:
     """Return the error for a host that is silent."""
-    text = f"no answer within {duration(address.connect_timeout)}"
+    text = f"no answer within {_describe_connect_timeout(address)}"
     return Unreachable(
         address, HostFailure(text, check=f"that the host is up and that this machine can reach its port {port}")
     )
@@ -118,7 +123,7 @@ def not_forwarded(address: Address, jump_host: str, reason: str) -> Unreachable:
 
 def sshd_busy(address: Address, reason: str, retry: Retry = Retry.AT_ONCE) -> Unreachable:
     """Return the error for an sshd that closes the connection or is slow, without having refused the login."""
-    text = f"no login within {duration(address.connect_timeout)}: {reason.rstrip('.')}"
+    text = f"no login within {_describe_connect_timeout(address)}: {reason.rstrip('.') or 'sshd gave no reason'}"
     check = (
         "sshd on the host: its log, the host's load, MaxStartups, and PerSourcePenalties "
         "(after a few failed logins, OpenSSH 9.8 and newer drop an address's connections for up to 10 minutes)"

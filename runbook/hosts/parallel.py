@@ -382,7 +382,7 @@ class SshHosts:
                         continue
                     if deadlines_after_drop.get(name) == link.deadline:  # no progress since the connection was dropped
                         call.abandoned_hosts.add(name)
-                        answers[name] = fallback(name, "no answer in time")
+                        answers[name] = fallback(name, "the connection hung, so runbook dropped it")
                     else:
                         link.drop()
                         link.deadline = deadlines_after_drop[name] = now + 3

@@ -19,7 +19,7 @@ from runbook.hosts.session import ExitedEarly, Frame, HostLost, HostSilent, Sess
 from runbook.model.step import Action, Command, LocatedProgram, Result, format_for_journal
 from runbook.model.step_output import decode_recent, make_safe
 from runbook.model.time_limit import describe_timeout
-from runbook.model.timeouts import TIMED_OUT, with_scaled_limit
+from runbook.model.timeouts import TIMED_OUT, scale_limit, with_scaled_limit
 from runbook.model.trouble import HostFailure, HostFailureCause, sudo_remedy
 
 MAX_OUTPUT_BYTES = 4 * 1024 * 1024
@@ -128,11 +128,11 @@ def _ask_once(link: Link, commands: Sequence[Command], results: list[Result]) ->
     with Session(link, remote_script.shell_command(link.address.uses_sudo), script_nonce, max_bytes) as session:
         script = remote_script.query_script(script_nonce, [_with_locations(link, query) for query in commands])
         session.send_script(remote_script.with_node_check(link.address, script_nonce, script))
-        session.next_frame(WAITS.shell_start)
+        session.next_frame(_shell_start_limit(link))
         batch_started_at = time.monotonic()
         for command in commands:
             started_at = batch_started_at if command.parallel else time.monotonic()
-            frame = session.next_frame(remote_script.whole_seconds(command.timeout) + WAITS.command_margin)
+            frame = session.next_frame(command.timeout + WAITS.command_margin)
             result = _result_from_frame(frame, time.monotonic() - started_at, command.timeout)
             # the text of an answer without an exit code must not look like a message from this machine
             results.append(replace(result, out="", err="the host reported no exit code") if result.unknown else result)
@@ -141,6 +141,10 @@ def _ask_once(link: Link, commands: Sequence[Command], results: list[Result]) ->
         has_timed_out = any(result.code in TIMEOUT_CODES for result in results)
         if not (may_leave_processes or has_timed_out):
             session.keep_shell_open()
+
+
+def _shell_start_limit(link: Link) -> float:
+    return scale_limit(WAITS.shell_start, link.address.command_timeout)
 
 
 def _with_locations(link: Link, command: Command) -> Command:
@@ -196,7 +200,7 @@ def run_bare(link: Link, command: Command) -> Result:
             script = remote_script.bare_script(script_nonce, command)
             session.send_script(remote_script.with_node_check(link.address, script_nonce, script))
             try:
-                session.next_frame(WAITS.shell_start)
+                session.next_frame(_shell_start_limit(link))
             except ExitedEarly as error:
                 return no_shell_result(link, error)
             frame = session.next_frame(_longest_wait(command.timeout))
@@ -358,7 +362,7 @@ class DetachedCommand:
             if frame.out and self._on_output:
                 self._on_output(decode_recent(frame.out))
             if time.monotonic() > self._deadline:
-                raise HostSilent("the command did not finish in time")
+                raise HostSilent(describe_timeout("the command", self._timeout))
 
     def _final_result(self, frame: Frame, output_path: str) -> Result:
         if frame.code == "cut":

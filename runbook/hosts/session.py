@@ -10,7 +10,7 @@ from io import FileIO
 from types import TracebackType
 from typing import Self
 
-from runbook.base.text import duration, printable
+from runbook.base.text import printable
 from runbook.hosts import container_runtime, default_user, remote_script, sudo_records
 from runbook.hosts.address import Address
 from runbook.hosts.channel import Channel
@@ -18,6 +18,7 @@ from runbook.hosts.connection import Link
 from runbook.hosts.framing import StreamSplitter
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.ssh_channel import SshChannel
+from runbook.model.time_limit import describe_limit
 from runbook.model.trouble import HostFailure, HostFailureCause
 
 POLL_INTERVAL = 2.0
@@ -162,7 +163,7 @@ class Session:
             if self._out.pieces and self._err.pieces:
                 continue
             if seconds_left <= 0:
-                message = f"no answer for {duration(timeout)}"
+                message = f"no answer for {describe_limit(timeout)}"
                 raise HostLost(message) if is_reused else HostSilent(message)
             if self._link.is_heartbeat_lost():
                 raise HostLost("the host stopped answering")
@@ -186,7 +187,7 @@ class Session:
                 deadline = time.monotonic() + timeout
                 self._link.deadline = deadline + 5
             elif time.monotonic() > deadline or self._link.is_heartbeat_lost():
-                raise HostSilent(f"no answer for {duration(timeout)}")
+                raise HostSilent(f"no answer for {describe_limit(timeout)}")
 
     def _exit_error(self) -> Exception:
         """Return the exception for the end of output."""
@@ -218,6 +219,6 @@ def _translate_send_errors(timeout: float) -> Iterator[None]:
     try:
         yield
     except TimeoutError as error:
-        raise HostSilent(f"the host accepted no data for {duration(timeout)}") from error
+        raise HostSilent(f"the host accepted no data for {describe_limit(timeout)}") from error
     except ConnectionError as error:
         raise HostLost(f"the connection was lost while data was being sent: {error}") from error

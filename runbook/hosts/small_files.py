@@ -49,7 +49,7 @@ def decode_base64(text: str) -> bytes | None:
 def why_unusable(result: Result) -> str | None:
     """Return the reason why an answer cannot be used; None if it can."""
     if not result.ok:
-        return result.tail() or f"exit code {result.code}"
+        return result.tail()
     return "the host's answer was too long, and was cut off" if CUT_MARK in result.out else None
 
 

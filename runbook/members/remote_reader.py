@@ -10,6 +10,7 @@ import binascii
 import contextlib
 import re
 import zlib
+from dataclasses import replace
 
 from runbook.base.shell import Script, load
 from runbook.base.untrusted import CUT_MARK
@@ -53,7 +54,7 @@ def require_output(result: Result | None, subject: str) -> str:
         raise Unanswered((result.err.strip() if result else "") or "the host did not answer")
     if not result.ok:
         kind = Unanswered if result.code == TIMED_OUT else Unreadable
-        raise kind(f"{subject}: {Result(result.code, err=result.err).tail() or f'exit code {result.code}'}")
+        raise kind(f"{subject}: {replace(result, out='').tail()}")
     if CUT_MARK in result.out[-200:]:
         raise Unreadable(f"{subject}: the host's answer was too long")
     return result.out

@@ -101,7 +101,7 @@ class Check(ABC):
         """Return for how many seconds a blocking check is repeated; 0 means once."""
         return 0.0
 
-    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
         """Return True if a guard may pass although this answer is missing. By default, it needs every answer."""
         return False
 

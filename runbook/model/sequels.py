@@ -98,7 +98,7 @@ def fill_upload(upload: Upload, ask: Callable[[Command], Result]) -> Upload | Re
         return replace(result, out="")
     description = f"{upload.source} from {upload.source_node}" if upload.source_node else upload.source
     if not result.ok:
-        reason = replace(result, out="").tail() or f"exit code {result.code}"
+        reason = replace(result, out="").tail()
         return Result(1, err=f"cannot get {description}: {reason}")
     try:
         content = (upload.transform(result.out) if upload.transform else result.out).encode()

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import NamedTuple
 
-from runbook.base.text import duration, group_hosts_by_message
+from runbook.base.text import group_hosts_by_message
 from runbook.base.untrusted import brief, cut_middle
 from runbook.model.host_fault import describe_host_fault
 from runbook.model.host_lock import foreign_lock_reason
@@ -22,6 +22,7 @@ from runbook.model.reason import (
     Reason,
 )
 from runbook.model.step import Question, Result
+from runbook.model.time_limit import describe_timeout
 from runbook.model.timeouts import TIMED_OUT
 from runbook.model.transport import LOCKED
 
@@ -155,7 +156,9 @@ def judge_answer(question: Question, result: Result) -> HostAnswer:
     if result.unknown:
         return HostAnswer(ProbeVerdict.UNKNOWN, (_no_answer_reason(result, result.err.strip()),))
     if result.code == TIMED_OUT:
-        timeout_text = f"{question.claim}: no answer within {duration(question.command.timeout)}"
+        timeout_text = (
+            f"{question.claim}: {result.timeout_text or describe_timeout('the command', question.command.timeout)}"
+        )
         return HostAnswer(ProbeVerdict.NO, (Reason(NO_ANSWER_IN_TIME, timeout_text),))
     try:
         objection = question.judge(result)
@@ -189,9 +192,7 @@ def describe_host_cause(result: Result) -> str:
 
 def describe_command_failure(result: Result) -> str:
     """Return why a command failed, for people: the host's fault, or else the command's own last words."""
-    if result.code == TIMED_OUT and not describe_host_cause(result):
-        return "; ".join(filter(None, ("a command did not end in time: raise spec.timeouts", result.tail())))
-    return describe_host_cause(result) or result.tail() or f"exit code {result.code}"
+    return describe_host_cause(result) or result.tail()
 
 
 def _no_answer_reason(result: Result, text: str) -> Reason:

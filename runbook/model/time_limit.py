@@ -9,6 +9,8 @@ TIMED_OUT = 124
 DEFAULT_COMMAND_TIMEOUT = 60.0
 COMMAND_TIMEOUT_KEY = "spec.timeouts.command"
 COMMAND_TIMEOUT_OPTION = "--command-timeout"
+STEP_TIMEOUT_SETTING = "the step's `timeout`"
+CONNECT_TIMEOUT_SETTING = "--connect-timeout or spec.ssh.connectTimeout"
 
 
 class TimeLimit(float):
@@ -52,6 +54,10 @@ def setting_of(limit: float) -> str:
 
 def describe_timeout(what: str, limit: float) -> str:
     """Say what ran out of time, after how long, and which setting raises the limit."""
+    return f"{what} timed out after {describe_limit(limit)}"
+
+
+def describe_limit(limit: float) -> str:
+    """Return a limit that was exceeded, with the setting that raises it, for the end of a sentence."""
     setting = setting_of(limit)
-    remedy = f" (raise {setting} to allow more time)" if setting else ""
-    return f"{what} timed out after {duration(limit)}{remedy}"
+    return f"{duration(limit)} (raise {setting} to allow more time)" if setting else duration(limit)

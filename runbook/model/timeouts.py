@@ -68,8 +68,8 @@ def with_scaled_limit(command: Command, command_timeout: float) -> Command:
 
     Only the time to finish grows. A client's wait for a server is among its arguments, and stays the same.
     """
-    argv = command.argv
+    environment = command.environment
     scale = math.ceil(time_scale(command_timeout))
-    if scale > 1 and argv[0] == "sh":
-        argv = ("env", f"{TIME_SCALE_VARIABLE}={scale}", *argv)
-    return replace(command, argv=argv, timeout=scale_limit(command.timeout, command_timeout))
+    if scale > 1 and command.argv[0] == "sh":
+        environment = (*environment, f"{TIME_SCALE_VARIABLE}={scale}")
+    return replace(command, environment=environment, timeout=scale_limit(command.timeout, command_timeout))

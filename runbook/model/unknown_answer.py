@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import NoReturn
 
 from runbook.base.shell import NO_ANSWER
-from runbook.model.step import Command, Result
+from runbook.model.step import Result
 from runbook.model.timeouts import TIMED_OUT
 
 OWN_QUESTION = ""
@@ -25,6 +25,8 @@ class UnknownAnswer:
     result: Result
     fact: str = OWN_QUESTION
     """The ``field`` of the fact that has asked."""
+    question: str = ""
+    """That fact's name for the command."""
     is_answered_elsewhere: bool = False
     """Another host has answered this question. That helps only if the question is about the whole cluster."""
 
@@ -37,15 +39,14 @@ class UnknownAnswer:
         raise TypeError("an unknown answer is neither true nor false")
 
 
-def has_no_answer(command: Command, result: Result) -> bool:
-    """Return True if the command timed out or broke on the host, so that its output proves nothing.
+def has_failed_on_host(result: Result, *, is_client: bool = False) -> bool:
+    """Return True if a command timed out or broke on the host, so that its output proves nothing.
 
-    A script says "no" with the exit code 1, and etcdctl and kubectl with any code of their own. A program that is not
-    installed is an answer too: the checks of the tools report it.
+    A script says "no" with the exit code 1. A client, etcdctl or kubectl, does so with any code of its own. A program
+    that is not installed is an answer too: the checks of the tools report it.
     """
     if result.code is None:
         return False
     if result.code in (TIMED_OUT, NO_ANSWER) or result.code > _LAST_OWN_EXIT_CODE:
         return True
-    is_client = command.retry_variant is not None
     return not is_client and result.code == _SHELL_ERROR

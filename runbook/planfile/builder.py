@@ -46,7 +46,7 @@ from runbook.model.recovery_url import parse_recovery
 from runbook.model.repair import Repair
 from runbook.model.services import ETCD, STATIC_POD, SYSTEMD
 from runbook.model.snapshot_url import is_store_reference, parse_reference
-from runbook.model.time_limit import TimeLimit
+from runbook.model.time_limit import STEP_TIMEOUT_SETTING, TimeLimit
 from runbook.model.webhook import EVENTS, SECRET_KEYS, SecretFrom, Webhook
 from runbook.planfile.sources import absolute_local_path, route_through_store
 
@@ -271,7 +271,7 @@ def _build_own_check(values: Values) -> OwnCheck:
 def _build_own_step(values: Values) -> OwnStep:
     fields = values_by_field(OwnStep, values)
     if timeout := fields.pop("timeout", ""):
-        fields["timeout"] = TimeLimit(parse_duration(timeout), "the step's `timeout`")
+        fields["timeout"] = TimeLimit(parse_duration(timeout), STEP_TIMEOUT_SETTING)
     return OwnStep(**fields)
 
 

@@ -89,7 +89,7 @@ def parse_access(config: ServiceConfig | None, answer: Result | None) -> Access 
         return None
     access = Access(printable(config.account.user), owner=printable(config.account.owner))
     if not answer.ok:
-        return replace(access, untested=printable(replace(answer, out="").tail(1)) or "no answer in time")
+        return replace(access, untested=printable(replace(answer, out="").tail(1)) or "the answer is incomplete")
     opened_paths = {str(number): opened for number, opened in enumerate(_paths_to_test(config))}
     denials = []
     for line in answer.out.splitlines():

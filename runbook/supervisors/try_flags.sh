@@ -18,7 +18,7 @@ try_flags() {
     shift
     case $flag in -version=* | --version=*) ;; *) set -- "$@" "$flag" ;; esac
   done
-  output=$(timeout -s KILL 5 env -i "$binary" --version "$@" 2>&1 < /dev/null)
+  output=$(timeout -s KILL "$((5 * ${RUNBOOK_TIME_SCALE:-1}))" env -i "$binary" --version "$@" 2>&1 < /dev/null)
   case $?:$output in
     0:*'etcd Version: '*) echo accepted ;;
     2:*Usage:*) printf 'refused\n%s' "${output%%Usage:*}" ;;

@@ -90,7 +90,7 @@ class OldClusterGone(Check, id="OldClusterGone"):
     advice = "Turn the old control planes off, or repair them instead."
     guards = "two copies of the cluster would act on the same workers and volumes"
 
-    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
         """All hosts ask the same addresses."""
         return unknown.is_answered_elsewhere
 

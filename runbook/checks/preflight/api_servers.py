@@ -309,7 +309,7 @@ class ApiServersListed(Surveyed, LookingCheck[Content | UnreadSnapshot | None], 
     fetches_snapshot = True
     collectors = (CONFIG, STATUS, UNIT_HOST_ADDRESSES)
 
-    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
         """Every member has the same leases, but each host has its own addresses."""
         return unknown.is_answered_elsewhere and unknown.fact in (STATUS.field, OWN_QUESTION)
 

@@ -117,7 +117,7 @@ def _judge_login(check: Check, host: Node | Worker, user_id: Result, way_out: st
             report(host.name, saw, _advise_on_failure(host, trouble) + way_out), code=trouble.cause, data=data
         )
     if not user_id.ok:
-        saw = f"cannot run commands as root on this host: {user_id.tail() or f'exit code {user_id.code}'}"
+        saw = f"cannot run commands as root on this host: {user_id.tail()}"
         do = _advise_on_failure(host, replace(SUDO_FAILURE, text=user_id.err))
         return replace(report(host.name, saw, do + way_out), code=SUDO_FAILURE.cause)
     if user_id.out.strip() != "0":

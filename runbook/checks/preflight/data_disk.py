@@ -25,7 +25,7 @@ class DataDisk(Check, id="DataDisk"):
     advice = "Stop etcd, mount the disk, and run `runbook triage`. If the disk is gone, remove its entry or its unit."
     guards = "the newest data could be overlooked, and the next mount would hide what the run writes"
 
-    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
         """``judge`` knows whether the plan needs a disk that it could not examine."""
         return not concerns.may_start_etcd(plan, plan.node(unknown.host))
 

@@ -8,6 +8,7 @@ from runbook.base import formats
 from runbook.base.text import listed
 from runbook.checks import concerns
 from runbook.checks.scripts import shell
+from runbook.checks.unknown_answers import report_unknown
 from runbook.hosts.commands import is_node, read_only_script, ssh_command
 from runbook.model.check import Answers, Check, hosts_that_answered
 from runbook.model.command_lines import adopt_command_for_lock
@@ -16,6 +17,7 @@ from runbook.model.host_lock import LockHolder, parse_lock_output
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import HOST_LOCK_PATH
+from runbook.model.unknown_answer import UnknownAnswer
 from runbook.supervisors.observing import parse_rows
 from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
 
@@ -98,8 +100,7 @@ class OtherJobs(Check, id="OtherJobs"):
         """Two restores at once destroy each other's work. An interrupted backup leaves a file that looks new."""
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             if not result.ok:
-                do = f"check manually that no backup and no restore is running: {ssh_command(node, 'ps', '-ef')}"
-                yield self.warns(node.name, f"cannot list the running processes: {result.tail() or 'no answer'}", do)
+                yield report_unknown(self, plan, inputs, UnknownAnswer(node.name, result))
                 continue
             pids_by_kind = {kind: pids for kind, pids in parse_rows(result.out).items() if kind}
             for kind, pids in pids_by_kind.items():

@@ -66,9 +66,10 @@ class Members(Surveyed, id=check_ids.MEMBERS):
     skip_on_catch_up = True
     collectors = (STATUS, MEMBER_LIST)
 
-    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
-        """Every member has the list of the whole cluster."""
-        return unknown.is_answered_elsewhere
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
+        """Every member has the list of the whole cluster. A host that has the list must also say who is running."""
+        has_list = {node.name for node, roster in MEMBER_LIST.of(answers).items() if roster.members}
+        return unknown.is_answered_elsewhere or bool(has_list and unknown.host not in has_list)
 
     def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
         """Ask about members whose own hosts do not show them. One outside the plan gets more time, as it may block."""
@@ -192,7 +193,7 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
     skip_on_catch_up = True
     collectors = (CONTROL_PLANE_NODES,)
 
-    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
         """Every API server lists the same nodes."""
         return unknown.is_answered_elsewhere
 

@@ -154,7 +154,7 @@ class BackupsCluster(ContentCheck, id="BackupsCluster"):
     why_unchanging = "The run is bound to the snapshot's checksum, and another cluster on the hosts shows as new data."
     collectors = (CLUSTER_AT_ANY_PREFIX,)
 
-    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
         """All hosts have the same CA, and all members the same cluster."""
         return unknown.is_answered_elsewhere
 

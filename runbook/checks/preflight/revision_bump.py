@@ -104,7 +104,7 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
     fetches_snapshot = True
     collectors = (STATUS,)
 
-    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
         """One member shows the cluster's revision. Without the snapshot's, the outage checks the bump again."""
         return unknown.is_answered_elsewhere or unknown.fact == OWN_QUESTION
 

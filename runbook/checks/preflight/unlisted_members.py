@@ -140,7 +140,7 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
         return None if inputs.generation.is_rollback else snapshot_content.read_snapshot_content(plan, inputs)
 
-    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
         """Old data that cannot be read only warns, and ``judge`` reports each peer that no host could ask."""
         if unknown.fact in (MEMBERS_IN_DATA.field, OWN_QUESTION):
             return True

@@ -20,6 +20,7 @@ from runbook.model.finding import Finding, Severity, TriageAdvice
 from runbook.model.network_address import host_and_port, is_self_url
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.unknown_answer import UnknownAnswer
 from runbook.supervisors import fence
 from runbook.survey.collecting import Collecting, Cost, Visit
 
@@ -123,6 +124,10 @@ class FenceSafe(Surveyed, id="FenceSafe"):
     advice = "List all hosts in `spec.nodes`, or type `runbook triage`."
     guards = "the fence could stop the real cluster, or the only copy of its data"
     collectors = (CONFIG, STATUS, FENCE_ANSWERS)
+
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
+        """Another host's disk may hang. It then counts as having no data, which allows no further fence."""
+        return unknown.question == "log" and unknown.host not in _hosts_to_fence(plan)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan fences a host."""

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from runbook.model.unknown_answer import has_no_answer
 from runbook.base.text import listed
 from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS
@@ -27,7 +26,7 @@ from runbook.model.finding import Finding, Rank
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.model.unknown_answer import UnknownAnswer
+from runbook.model.unknown_answer import UnknownAnswer, has_failed_on_host
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 HEAD_BYTES = 64
@@ -60,7 +59,7 @@ def _read_log_head(visit: Visit) -> Collecting[_LogHead]:
     listing = (yield {"listing": question})["listing"]
     files = remote_reader.parse_sizes(listing, "") if listing.ok else {}
     if not files:
-        return _LogHead(failure=listing.tail(1) if has_no_answer(question, listing) else "")
+        return _LogHead(failure=listing.tail(1) if has_failed_on_host(listing) else "")
     newest = max(files)
     piece = (yield {"piece": _head_question(visit.target, newest)})["piece"]
     return _LogHead(newest, piece, "" if piece.ok else piece.tail(1))
@@ -88,7 +87,7 @@ class OwnData(Surveyed, id="OwnData"):
     guards = "two hosts could vote as one member, which can lose acknowledged writes"
     collectors = (LOG_HEAD,)
 
-    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
         """A member that the plan leaves alone may have a disk that hangs."""
         return not starts_on_its_data(plan, plan.node(unknown.host))
 
@@ -159,6 +158,10 @@ class WholeLog(Surveyed, ExaminingCheck[Sequence[_LogState]], id="WholeLog"):
     guards = "etcd would drop the acknowledged writes behind the hole"
     collectors = (STATUS,)
     needs_download = True
+
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
+        """A member without a status counts as stopped, so its log is read."""
+        return True
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan may start a member on its data."""

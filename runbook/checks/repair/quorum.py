@@ -20,6 +20,7 @@ from runbook.model.finding import Finding, Rank, TriageAdvice
 from runbook.model.plan import Plan
 from runbook.model.repairs import CORRUPT
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer, has_failed_on_host
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 TRIAGE = TriageAdvice("type `runbook triage` with all hosts, which finds the option that loses least")
@@ -83,7 +84,7 @@ class _MemberView(ClusterView):
             unconfigured=signs.config.ok and not below_prefix.shows_setup(signs.config),
             api_ready=signs.api.ok,
             has_workloads=below_prefix.shows_setup(signs.workloads),
-            may_have_log=log.unknown or bool(log.out.strip()),
+            may_have_log=log.unknown or has_failed_on_host(log) or bool(log.out.strip()),
         )
 
 
@@ -116,6 +117,10 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
     advice = "Change the plan as the message says, or type `runbook triage`."
     guards = "the repair could cost the quorum, or spread the data of the wrong cluster"
     collectors = (CONFIG, CLUSTER_VIEW, CLUSTER_SIGNS)
+
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
+        """Without a witness, it only warns. A log that cannot be listed counts as one that exists."""
+        return unknown.fact == OWN_QUESTION or not repair_order.witnesses(plan)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The write-ahead log."""
@@ -303,6 +308,10 @@ class SameData(Surveyed, id="SameData"):
     advice = "Type `runbook triage --deep`, which finds the member with the wrong data."
     guards = "wrong data could be copied to another member, or the difference hidden for good"
     collectors = (CLUSTER_VIEW, STAYING_HASHES)
+
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
+        """A member that leaves has no say, unless it is the witness that asks for the hashes."""
+        return unknown.host not in (*_staying_members(plan), *repair_order.witnesses(plan))
 
     def applies(self, plan: Plan) -> bool:
         """Only if the repair talks to etcd, and two members stay."""

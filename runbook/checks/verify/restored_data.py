@@ -21,6 +21,7 @@ from runbook.survey.collecting import Collecting, Cost, Visit
 SHORT_LIST = "/api/v1/namespaces?limit=1"
 UNPROVEN = "it is unproven that the API serves the restored data"
 LOOK_FOR_YOURSELF = "look at an object that the restore should have changed"
+CHECK_ETCD = "check etcd's log on the members, then type `runbook resume`"
 OTHER_ETCD = (
     "find the etcd that `--etcd-servers` leads to; correct that flag and type `runbook resume`, or roll back and "
     "restore that etcd"
@@ -73,7 +74,7 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
     proves = "the API serves the restored data"
     collectors = (SERVED_REVISION, RESTORED_SNAPSHOT)
 
-    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
         """One member shows etcd's revision, but every API server must show its own."""
         return unknown.is_answered_elsewhere and unknown.fact != SERVED_REVISION.field
 
@@ -117,6 +118,8 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
             return self.blocks(host, f"{saw}, below the restored revision {restored}", OTHER_ETCD)
         if newest is not None and served.revision > newest:
             return self.blocks(host, f"{saw}, which the restored etcd has not reached ({newest})", OTHER_ETCD)
+        if newest is None:
+            return self.blocks(host, f"{UNPROVEN}: no etcd member has told its revision", CHECK_ETCD)
         return self.ok(host, f"the API server's revision is the restored etcd's, which began at {restored}")
 
 

@@ -86,7 +86,7 @@ class NodesReady(ClusterCheck, id="NodesReady"):
     proves = "{saw}"
     collectors = (RESTORED_SNAPSHOT,)
 
-    def can_do_without(self, plan: Plan, unknown: UnknownAnswer) -> bool:
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
         """Every API server lists the same nodes."""
         return unknown.is_answered_elsewhere
 
@@ -262,6 +262,10 @@ class Pods(ClusterCheck, id="Pods"):
     proves = "control-plane pods are ready"
     collectors = (CONTROL_PLANE_PODS,)
 
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
+        """``judge`` blocks without the API server's list. The other answers only let a pod pass sooner."""
+        return True
+
     def applies(self, plan: Plan) -> bool:
         """The plan can turn this check off."""
         return plan.verify.pods
@@ -413,7 +417,7 @@ class _ReadableObjects(ClusterCheck):
 
 def _describe_error(result: Result) -> str:
     """Return kubectl's error text, which contains no object."""
-    return " ".join(result.err.split())[-200:] or f"exit code {result.code}"
+    return result.timeout_text or " ".join(result.err.split())[-200:] or f"exit code {result.code}"
 
 
 class Secrets(_ReadableObjects, id="Secrets"):
@@ -506,7 +510,8 @@ class OwnChecks(ClusterCheck, id="OwnChecks"):
             if result.ok:
                 yield self.ok(host, name)
             else:
-                saw = f"your check `{name}` failed with exit code {result.code}: {result.tail() or 'no output'}"
+                output = result.tail() if result.timeout_text or f"{result.out}{result.err}".strip() else "no output"
+                saw = f"your check `{name}` failed with exit code {result.code}: {output}"
                 do = f"run the check manually on {host or 'this machine'}; it is in spec.verify.checks of the plan"
                 yield self.blocks(host, saw, do)
 

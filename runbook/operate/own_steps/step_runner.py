@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from runbook.base.errors import HostLocked, Refused
-from runbook.base.text import duration
 from runbook.cluster.clients import kubectl
 from runbook.engine.executor import ActionSender
 from runbook.engine.run_handle import RunHandle
@@ -18,6 +17,7 @@ from runbook.model.reason import COMMAND_FAILED, NO_ANSWER, NOT_APPROVED, NOT_DO
 from runbook.model.run_status import RunStatus, Trigger
 from runbook.model.states import READY, YES, HostAnswer, HostAnswers, ProbeVerdict, StepState
 from runbook.model.step import Action, Command, Result, Step, Target
+from runbook.model.time_limit import STEP_TIMEOUT_SETTING, TimeLimit, describe_timeout
 from runbook.model.timeouts import TIMED_OUT
 from runbook.model.transport import CommandRecorder, FileChunk
 from runbook.operate.own_steps.step_hosts import StepHosts, choose_hosts
@@ -131,7 +131,7 @@ class OwnStepRunner:
     def _failure_answer(self, end: Line) -> HostAnswer:
         cause = f"exit code {end.get('code')}"
         if end.get("code") == TIMED_OUT:
-            cause = f"the command did not end within the step's timeout of {duration(self.entry.timeout)}"
+            cause = describe_timeout("the command", TimeLimit(self.entry.timeout, STEP_TIMEOUT_SETTING))
         return HostAnswer(ProbeVerdict.NO, (Reason(COMMAND_FAILED, f"{cause}: {end.get('said') or 'no output'}"),))
 
     def _hosts(self, state: StepState) -> StepHosts:

@@ -42,7 +42,7 @@ matching() (
 search() {
   searched=$1
   shift
-  timeout 5 find "$@" 2> /dev/null
+  timeout "$((5 * ${RUNBOOK_TIME_SCALE:-1}))" find "$@" 2> /dev/null
   if [ $? -gt 1 ]; then printf '\nslow %s\n' "$searched"; else printf 'place %s\n' "$searched"; fi
 }
 

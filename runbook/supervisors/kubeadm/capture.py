@@ -68,7 +68,7 @@ def bundle_question(target: Target, *, with_keys: bool = True) -> Command:
 def parse(node: Node, result: Result) -> CapturedBundle:
     """Parse the whole answer to either question. Raises ParseError, which never quotes the output."""
     if not result.ok:
-        raise ParseError(Result(result.code, err=result.err).tail(1) or f"exit code {result.code}")
+        raise ParseError(replace(result, out="").tail(1))
     answer = _CaptureAnswer(node, result.out)
     bundle = answer.bundle
     wanted = answer.wanted_files()

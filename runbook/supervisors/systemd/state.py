@@ -55,7 +55,7 @@ def parse_state(name: str, result: Result) -> UnitState:
     """Parse the answer to :func:`state_question`. Raises ParseError."""
     head, separator, log = result.out.partition(log_lines.SEPARATOR)
     if not separator:
-        raise ParseError(f"`systemctl show {name}` fails: {result.tail(1) or 'no answer in time'}")
+        raise ParseError(f"`systemctl show {name}` fails: {result.tail(1) or 'the answer is incomplete'}")
     properties = {key: printable(value) for key, _, value in (line.partition("=") for line in head.splitlines())}
     age, _, state = properties.get("Process", "").partition(" ")
     lines = [] if "Obstacle" in properties else observing.masked_lines(log)

@@ -17,10 +17,10 @@ from runbook.base.shell import NO_ANSWER, Script
 from runbook.model.finding import Severity
 from runbook.model.step import Result
 from runbook.procedures.registry import known_checks
-from tests.seeds import chance
 from tests.support.check_cases import command_names, read
 from tests.support.check_lists import all_checks
-from tests.support.healthy_cluster import findings, plain
+from tests.support.healthy_cluster import findings, plain_argv
+from tests.support.seeds import chance
 from tests.unit.checks import faults
 
 GUARDS = {check.reference(): check for check in known_checks().values() if check.guards}
@@ -57,12 +57,12 @@ class Trial:
     def answer(self, target, command):
         if self.host not in (target.name, EVERY_HOST) or self.question not in ("", name_of(command)):
             return None
-        is_script = any(isinstance(word, Script) for word in plain(command))
+        is_script = any(isinstance(word, Script) for word in plain_argv(command))
         return FAILURES[self.failure] if is_script or self.failure not in ONLY_OF_SCRIPTS else None
 
 
 def name_of(command):
-    program, *words = plain(command)
+    program, *words = plain_argv(command)
     if program == "kubectl" and "get" not in words:
         return f"kubectl {words[-1]}"
     return min(sorted(command_names(command)), key=len)

@@ -140,8 +140,8 @@ def test_a_member_that_could_not_be_asked_is_no_pass(tmp_path) -> None:
     earlier_look = EarlierLook(named_members=silent.data[NAMED_MEMBERS], is_data_unchanged=True)
     inputs = replace(RUN_INPUTS, earlier_look=earlier_look, without_snapshot=True)
     found = findings(
-        change_answer(outside_members.LISTS_SCRIPT, fixed_answer(code=127, err="not found")),
+        change_answer(outside_members.LISTS_SCRIPT, fixed_answer(code=127, err="not found"), on=""),
         group="verify",
         inputs=inputs,
     )
-    assert {finding.severity for finding in found if finding.check == "NoSecondCluster"} == {"warns"}
+    assert {finding.severity for finding in found if finding.check == "NoSecondCluster"} == {"blocks"}

@@ -12,7 +12,7 @@ from runbook.engine.probing import POLL_INTERVAL, ask_if_done_or_ready, ask_once
 from runbook.model.reason import BUMP_TOO_SMALL, NOT_DONE, Reason
 from runbook.model.states import YES, HostAnswer, ProbeVerdict, judge_answer, main_reason_code
 from runbook.model.step import EMPTY_PROBE, Command, Probe, Result, RunInputs, Target, probe
-from runbook.model.timeouts import TIMED_OUT, has_timed_out, with_longer_timeout
+from runbook.model.timeouts import CLIENT_START_SECONDS, TIMED_OUT, has_timed_out, with_longer_timeout
 from runbook.model.transport import CommandRecorder
 from tests.support.healthy_cluster import PLAN
 
@@ -163,7 +163,7 @@ def test_the_second_question_has_more_time_also_where_the_program_has_a_limit_of
     target = Target(PLAN, RunInputs(run="r"), PLAN.nodes[0])
     for asked in (etcdctl(target, "member", "list", timeout=5), kubectl(target, "get", "--raw", "/readyz", timeout=5)):
         again = with_longer_timeout(asked)
-        assert again.timeout == 15
+        assert again.timeout == 15 + CLIENT_START_SECONDS
         assert again.unmasked_argv() != asked.unmasked_argv()
         assert len(again.unmasked_argv()) == len(asked.unmasked_argv())
         assert with_longer_timeout(again).unmasked_argv() == again.unmasked_argv()

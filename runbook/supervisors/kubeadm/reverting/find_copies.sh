@@ -11,7 +11,7 @@ shift
 files() { # PLACE DEPTH
   searched=$1
   depth=$2
-  timeout 3 find -H "$searched" -xdev -maxdepth "$depth" \
+  timeout "$((3 * ${RUNBOOK_TIME_SCALE:-1}))" find -H "$searched" -xdev -maxdepth "$depth" \
     \( -name 'kubeadm-*dryrun*' -o -name 'kubeadm-upgraded-*' \) -prune -o \
     -type f -uid "$(id -u)" ! -perm /022 -size -256k -size +0 ! -name '*.sw?' ! -name '*.fenced' ! -name '*.removed' \
     \( -name '*etcd*' -o -name '*api*' -o -name '*controller*' -o -name '*scheduler*' \) \

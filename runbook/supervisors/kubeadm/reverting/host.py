@@ -130,7 +130,7 @@ class ManifestHost:
     def _output(self, command: Command) -> str:
         answer = self._ask(command)
         if not answer.ok:
-            raise ParseError(replace(answer, out="").tail(1) or "no answer in time")
+            raise ParseError(replace(answer, out="").tail(1) or "the answer is incomplete")
         return answer.out
 
     @cached_property

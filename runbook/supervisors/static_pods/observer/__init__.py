@@ -125,7 +125,7 @@ def _parse_host_answers(answers: Mapping[str, Result]) -> _HostAnswers:
         containers = sorted(crictl.parse_containers(text), key=lambda container: -container.created)
     except ParseError:
         if listing.code != _NOT_INSTALLED:
-            error = log_lines.extract_message(replace(listing, out="").tail(1)) or "no answer in time"
+            error = log_lines.extract_message(replace(listing, out="").tail(1)) or "the answer is incomplete"
     return _HostAnswers(
         parse_digits(now) or 0, files, containers, error, observing.parse_rows(answers["surroundings"].out)
     )

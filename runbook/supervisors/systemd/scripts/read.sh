@@ -43,7 +43,7 @@ read_unit() {
     if [ "$(head -c 2 -- "$path" | tr -d '\0')" = '#!' ]; then
       head -c 16384 -- "$path" | say script "$path"
     else
-      case ${path##*/} in etcd | kube-apiserver) env -i timeout 5 "$path" --version < /dev/null || [ $? != 124 ] || echo late ;;
+      case ${path##*/} in etcd | kube-apiserver) env -i timeout "$((5 * ${RUNBOOK_TIME_SCALE:-1}))" "$path" --version < /dev/null || [ $? != 124 ] || echo late ;;
       esac 2> /dev/null | say program "$path"
     fi
   fi

@@ -6,5 +6,6 @@ hosts:
         err: timeout
 finds:
 - host: m2
-  severity: warns
+  severity: blocks
   saw: timeout
+  do: spec.timeouts.command

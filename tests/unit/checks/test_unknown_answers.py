@@ -1,0 +1,88 @@
+"""A guard blocks without an answer, but a dead cluster stays restorable."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from runbook.checks.preflight.host_locks import RUNNING_JOBS_SCRIPT
+from runbook.cluster import member_database, outside_members
+from runbook.model.finding import UNKNOWN_ANSWER
+from runbook.model.generation import OLD_DATA, Generation
+from runbook.model.step import Result
+from runbook.model.unknown_answer import UnknownAnswer
+from tests.support.check_cases import command_names
+from tests.support.healthy_cluster import RUN_INPUTS, change_answer, findings, fixed_answer
+from tests.support.unlisted_members import M4
+
+ROLLBACK = Generation(1, OLD_DATA, previous_status="complete", token="t", source_host="m1")
+TIMES_OUT = fixed_answer(code=124)
+ALL_KNOW_M4 = change_answer(member_database.NAMED, fixed_answer(f"{json.dumps(M4)}\n"), on="")
+NOBODY_CAN_ASK = change_answer(outside_members.ASK_SCRIPT, TIMES_OUT, on="")
+
+
+def blocking(found):
+    return [finding for finding in found if finding.is_blocking]
+
+
+def of_peers(found):
+    return [finding for finding in found if finding.check == "Peers"]
+
+
+def test_an_unknown_answer_is_neither_true_nor_false():
+    with pytest.raises(TypeError):
+        bool(UnknownAnswer("m1", Result(124)))
+
+
+def test_a_peer_that_no_host_could_ask_blocks_and_is_not_called_silent():
+    (finding,) = of_peers(findings(ALL_KNOW_M4, NOBODY_CAN_ASK))
+    assert finding.is_blocking
+    assert not finding.is_ignorable
+    assert "it is unknown whether" in finding.saw
+    assert "spec.timeouts.command: 300s" in finding.do
+    assert "--command-timeout 300s" in finding.for_triage.instead
+
+
+def test_a_failure_is_named_and_needs_no_longer_timeout():
+    fails = change_answer(outside_members.ASK_SCRIPT, fixed_answer(code=70, err="etcdctl failed on the host"), on="")
+    (finding,) = blocking(findings(ALL_KNOW_M4, fails))
+    assert finding.saw.endswith("etcdctl failed on the host")
+    assert "timeouts" not in finding.do
+
+
+@pytest.mark.parametrize("slow", [(), ("m1", "m2")])
+def test_a_peer_that_is_switched_off_only_warns_if_one_host_has_finished_asking(slow):
+    changes = [change_answer(outside_members.ASK_SCRIPT, TIMES_OUT, on=host) for host in slow]
+    found = findings(ALL_KNOW_M4, *changes)
+    assert not blocking(found)
+    assert any("does not answer" in finding.saw for finding in of_peers(found))
+
+
+@pytest.mark.parametrize("question", ["etcdctl member list -w json", "kubectl get --raw /api/v1/nodes"])
+def test_one_hosts_answer_about_the_cluster_is_enough(question):
+    def slow_on(*hosts):
+        return lambda target, command, result: (
+            Result(124) if target.name in hosts and question in command_names(command) else result
+        )
+
+    assert not blocking(findings(slow_on("m1", "m2")))
+    assert blocking(findings(slow_on("m1", "m2", "m3")))
+
+
+def test_old_data_that_cannot_be_read_only_warns():
+    found = findings(change_answer(member_database.NAMED, TIMES_OUT, on=""))
+    assert not blocking(found)
+    assert [finding.host for finding in of_peers(found) if finding.severity == "warns"] == ["m1", "m2", "m3"]
+
+
+@pytest.mark.parametrize(
+    "inputs",
+    [replace(RUN_INPUTS, generation=ROLLBACK), replace(RUN_INPUTS, was_revived=True)],
+    ids=["rollback", "outage"],
+)
+def test_a_rollback_and_an_outage_get_no_new_refusal(inputs):
+    slow_jobs = change_answer(RUNNING_JOBS_SCRIPT, TIMES_OUT, on="")
+    found = findings(ALL_KNOW_M4, NOBODY_CAN_ASK, slow_jobs, inputs=inputs)
+    unknown = [finding for finding in found if finding.has_mark(UNKNOWN_ANSWER)]
+    assert {finding.check for finding in unknown} == {"Peers", "OtherJobs"}
+    assert not blocking(unknown)
