@@ -14,7 +14,6 @@ from runbook.model.sequels import ask_with_sequels
 from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import (
     NO_SERVER_ANSWER_EXIT_CODE,
-    TIMED_OUT,
     has_timed_out,
     scale_limit,
     with_longer_timeout,
@@ -263,9 +262,7 @@ class Survey:
     def unknown_answers(self, check: Check) -> list[UnknownAnswer]:
         """Return the questions of this check that timed out or broke on a host that still answers."""
         topics = self._topics_of(check)
-        unknown = [
-            question for question in topics if has_failed_on_host(self._results[question], is_client=question.is_client)
-        ]
+        unknown = [question for question in topics if has_failed_on_host(self._results[question])]
         answered = [
             question for question in topics if question not in unknown and _says_something(self._results[question])
         ]
@@ -294,25 +291,25 @@ class Survey:
         return topics
 
     def late_hosts(self, check: Check) -> list[str]:
-        """Return the hosts on which a question of this check ran out of time.
+        """Return the hosts on which a question of this check ran out of time, or broke.
 
         If etcd or an API server lets a client wait, that is an answer: it is down. This does not hold if the cluster
         has a quorum, and the check has that result on every host that has something to show.
         """
         results = self._results_of(check)
-        hosts = [question.host for question, result in results.items() if result.code == TIMED_OUT]
+        hosts = [question.host for question, result in results.items() if has_failed_on_host(result)]
         client_results = self._client_results(results)
         have_all_waited = all(any(map(_has_waited_in_vain, host_results)) for host_results in client_results.values())
         if have_all_waited and self._has_seen_quorum():
             hosts += client_results.keys()
         return list(dict.fromkeys(hosts))
 
-    def describe_longest_wait(self, checks: Iterable[Check]) -> str:
-        """Say after how long the slowest question of these late checks gave up, and what would give it more time."""
-        results = [result for check in checks for result in self._results_of(check).values() if has_timed_out(result)]
-        if ended := [result for result in results if result.code == TIMED_OUT]:
-            return max(ended, key=lambda result: result.seconds).tail(1)
-        seconds = max((result.seconds for result in results), default=0.0)
+    def explain_late_checks(self, checks: Iterable[Check]) -> str:
+        """Say why these checks lack an answer. Of several reasons, the one that took the longest is given."""
+        results = [result for check in checks for result in self._results_of(check).values()]
+        if failed := [result for result in results if has_failed_on_host(result)]:
+            return max(failed, key=lambda result: result.seconds).tail(1)
+        seconds = max((result.seconds for result in results if has_timed_out(result)), default=0.0)
         return f"etcd or the API server did not answer within {duration(seconds)}, a limit that no setting raises"
 
     def _client_results(self, results: Mapping[_Question, Result]) -> dict[str, list[Result]]:

@@ -264,10 +264,10 @@ class _Pass:
         if unnoticed:
             slow_hosts = listed(dict.fromkeys(host for hosts in unnoticed.values() for host in hosts))
             references = listed(check.reference() for check in unnoticed)
-            saw = f"these checks ran out of time on {slow_hosts}, and have not passed: {references}"
-            saw += f"; {self.survey.describe_longest_wait(unnoticed)}"
+            why = self.survey.explain_late_checks(unnoticed)
+            saw = f"these checks got no answer on {slow_hosts}, and have not passed: {references}; {why}"
             first = next(iter(unnoticed))
-            warning = first.warns("", saw, "find out why the answers are slow, and check again", {"late": True})
+            warning = first.warns("", saw, "find out why the host is slow or failing, and check again", {"late": True})
             corrected[first.id()].append(warning)
         return corrected
 

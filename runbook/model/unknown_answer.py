@@ -14,7 +14,7 @@ OWN_QUESTION = ""
 _LAST_OWN_EXIT_CODE = 128
 """A higher exit code means that a signal has ended the program."""
 _SHELL_ERROR = 2
-"""The exit code of a shell that cannot go on, for example because it cannot fork."""
+"""The exit code of a shell that cannot go on. Programs such as sed and etcdctl use it too, for an answer."""
 
 
 @dataclass(frozen=True)
@@ -39,14 +39,14 @@ class UnknownAnswer:
         raise TypeError("an unknown answer is neither true nor false")
 
 
-def has_failed_on_host(result: Result, *, is_client: bool = False) -> bool:
+def has_failed_on_host(result: Result) -> bool:
     """Return True if a command timed out or broke on the host, so that its output proves nothing.
 
-    A script says "no" with the exit code 1. A client, etcdctl or kubectl, does so with any code of its own. A program
-    that is not installed is an answer too: the checks of the tools report it.
+    A program's own exit code is an answer, as when etcdctl finds no server. A script in which a program has failed ends
+    with ``NO_ANSWER``. A program that is not installed is an answer too: the checks of the tools report it.
     """
     if result.code is None:
         return False
     if result.code in (TIMED_OUT, NO_ANSWER) or result.code > _LAST_OWN_EXIT_CODE:
         return True
-    return not is_client and result.code == _SHELL_ERROR
+    return result.code == _SHELL_ERROR and "cannot fork" in result.err.lower()

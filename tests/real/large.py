@@ -142,6 +142,25 @@ def test_power_cut(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
+def test_power_cut_without_a_host(responder: RealResponder) -> None:
+    """One host stays off after the power cut. Its silence is an answer, so no guard is left without one."""
+    early, late = responder.snapshot_between_writers()
+    responder.init()
+    cut_power(responder.lab)
+    gone = responder.lab.nodes[-1]
+    responder.lab.crash(gone.name)
+    with responder.outage("run"):
+        done = responder.runbook("run", responder.plan, "--yes", "--without", gone.name)
+    assert "it is unknown whether" not in done.stdout + done.stderr
+    assert "have not passed" not in done.stdout + done.stderr
+    responder.lab.boot(gone.name)
+    with responder.outage("resume"):
+        responder.runbook("resume")
+    assert (early.lost(), late.stored()) == (set(), {})
+    responder.judge("resume")
+    responder.runbook("finish", "--yes")
+
+
 def compact(lab: Lab) -> None:
     revision = members.status(lab, lab.nodes[0]).revision
     members.ask(lab, lab.nodes[0], "kv/compaction", {"revision": revision, "physical": True})

@@ -1,4 +1,4 @@
-"""No check passes if one of its questions ran out of time."""
+"""No check passes if one of its questions ran out of time, or was killed."""
 
 import pytest
 
@@ -15,11 +15,12 @@ WAITED = Result(1, err="context deadline exceeded")
 
 
 @pytest.mark.parametrize("check", [c for c in all_checks("preflight") if c.applies(PLAN)], ids=lambda c: c.id())
-def test_each_question_of_each_check(check):
+@pytest.mark.parametrize("code", [124, 137])
+def test_each_question_of_each_check(check, code):
     well = FakeHosts(PLAN)
     inspect(CheckList("", (check,)), PLAN, RUN_INPUTS, well, TARGETS, FakeClock())
     for slow in (command_names(command) for asks in well.asked for command in asks.get("m1", ())):
-        hosts = FakeHosts(PLAN, [lambda _, c, r, slow=slow: Result(124) if command_names(c) & slow else r])
+        hosts = FakeHosts(PLAN, [lambda _, c, r, slow=slow: Result(code) if command_names(c) & slow else r])
         assert any(
             f.severity != "ok" for f in inspect(CheckList("", (check,)), PLAN, RUN_INPUTS, hosts, TARGETS, FakeClock())
         )
