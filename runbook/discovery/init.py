@@ -293,7 +293,7 @@ def ask_hosts(request: InitRequest) -> tuple[tuple[HostFacts, ...], SnapshotCand
         if not request.is_for_triage:
             raise
         argument = RequestedSnapshot()
-        rejected_snapshot = unusable_snapshot(error)
+        rejected_snapshot = unusable_snapshot(error, request.snapshot)
     plan = Plan("init", tuple(nodes_by_argument.values()))
     enter_lab(plan)
     nodes = [_with_configured_port(node) for node in nodes_by_argument.values()]
@@ -316,7 +316,7 @@ def ask_hosts(request: InitRequest) -> tuple[tuple[HostFacts, ...], SnapshotCand
         return hosts, complete_snapshot(snapshot, hosts, for_triage=request.is_for_triage)
     except (Refused, UsageError) as error:
         if request.is_for_triage:  # the hosts may need no snapshot at all
-            return hosts, unusable_snapshot(error)
+            return hosts, unusable_snapshot(error, request.snapshot)
         if not error.next:
             error.facts = NO_PLAN
             error.meaning = "this backup cannot be restored"

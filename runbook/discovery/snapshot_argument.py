@@ -27,11 +27,11 @@ from runbook.model.snapshot_url import (
 )
 from runbook.planfile.locations import check_snapshot_url
 from runbook.planfile.sources import route_through_store, store_file_url
-from runbook.sources.opening.flaws import Use
+from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.opener import open_snapshot
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.setup import FileStat
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource
 
 
 @dataclass(frozen=True)
@@ -156,7 +156,7 @@ def complete_snapshot(
         with_log = bool(snapshot.store and snapshot.store.option == "latest")
         snapshot = stored_snapshot.look_up(snapshot.url, hosts, with_log=with_log)
     if for_triage and snapshot.absent:
-        return SnapshotCandidate(damage=snapshot.damage, store=snapshot.store)
+        return SnapshotCandidate(damage=snapshot.damage, store=snapshot.store, unreadable=snapshot.unreadable)
     is_local = snapshot.url.startswith("file://")
     if snapshot.absent and snapshot.url.startswith(("file://", "host://")) and snapshot.url.endswith(PACKED_SUFFIXES):
         raise Refused(snapshot.damage, reference="snapshot-not-found")
@@ -167,12 +167,21 @@ def complete_snapshot(
     except Refused as error:
         if not for_triage:
             raise
-        return replace(unusable_snapshot(error), store=snapshot.store and replace(snapshot.store, newest=None))
+        store = snapshot.store and replace(snapshot.store, newest=None)
+        return replace(unusable_snapshot(error, snapshot.url), store=store)
 
 
-def unusable_snapshot(error: RunbookError) -> SnapshotCandidate:
-    """Return what triage goes on with after a bad ``--snapshot``."""
-    return SnapshotCandidate(damage=f"the named backup is not used: {error.message.removeprefix('--snapshot ')}")
+def unusable_snapshot(error: RunbookError, word: str) -> SnapshotCandidate:
+    """Return what triage goes on with if the ``--snapshot`` with this value cannot be read."""
+    why = error.message.removeprefix("--snapshot ")
+    flaw = error.flaw if isinstance(error, Flawed) else None
+    if error.reference == "snapshot-not-found":
+        why += "; check the path, and whether its disk is mounted"
+    elif flaw and not flaw.do:
+        why += "; name an intact and decrypted copy of it"
+    url = word if "://" in word else f"file://{quote(os.path.abspath(os.path.expanduser(word)))}"
+    unreadable = UnreadSource(url, why, is_damaged=bool(flaw and flaw.is_damage))
+    return SnapshotCandidate(damage=f"the named backup is not used: {why}", unreadable=unreadable)
 
 
 def _describe_non_file(stat: FileStat | None, name: str, host: str) -> str:

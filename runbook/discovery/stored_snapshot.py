@@ -31,7 +31,7 @@ from runbook.stores.known_location import find_location
 from runbook.stores.registry import open_store
 from runbook.stores.sidecar import Sidecar
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.snapshot import SnapshotCandidate, StoreState
+from runbook.survey.facts.snapshot import SnapshotCandidate, StoreState, UnreadSource
 
 STORE_TIMEOUT = 20.0
 """Seconds to wait for a store's list; a plan can be written without it."""
@@ -86,7 +86,9 @@ def _look_up(url: str, hosts: Sequence[HostFacts], with_log: bool) -> SnapshotCa
         if with_log and not (reference.name or is_gone):  # nothing has shown that the store has no log
             url = f"{reference.store_url}?latest"
         state = None if reference.name else StoreState(reference.store_url, trouble="" if is_gone else why)
-        return SnapshotCandidate(url, damage=f"{url} was not checked: {why}", store=state, absent=is_gone)
+        unreadable = UnreadSource(url if reference.name else reference.store_url, why)
+        damage = f"{url} was not checked: {why}"
+        return SnapshotCandidate(url, damage=damage, store=state, absent=is_gone, unreadable=unreadable)
 
 
 def _look_up_for_hosts(
@@ -206,7 +208,9 @@ def read_backup(source: SnapshotCandidate, hosts: Sequence[HostFacts]) -> Snapsh
     except NoneFits as error:
         raise Refused(str(error), reference="snapshot-invalid") from error
     except (StoreTrouble, OSError) as error:
-        return replace(source, damage=f"{source.url} was not checked: {error}")
+        return replace(
+            source, damage=f"{source.url} was not checked: {error}", unreadable=UnreadSource(source.url, str(error))
+        )
     held_copy.add_alias(backup.place, source.url)
     doubts = [warning.saw for warning in selection.choice.warnings()] if selection.choice else []
     snapshot = replace(describe_opened(opened, doubts), url=source.url, store=source.store, cluster=source.cluster)

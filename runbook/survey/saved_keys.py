@@ -49,13 +49,14 @@ FORMS: Forms = {
         when_set="in_doubt strangers given_up older",
         zero_if_unknown="revision",
     ),
+    snapshot.UnreadSource: Form("url why is_damaged"),
     snapshot.SearchedPlace: Form("place saw limit"),
     etcd.ClusterFacts: Form(
         "members voters snapshot survivor complete alarms compacted logged deletions found roster unconfigured "
         "began_empty log_lacks_writes setup dispute histories rivals compared set_aside kept other_source replay "
         "voters_at_start unnamed empty_snapshot saved_since stacked clients silent_hosts not_checked no_plan notes "
         "passed_over failed_logins copies searched",
-        when_set="undecided unexplained needs_restore before_deletion last_history",
+        when_set="undecided unexplained needs_restore before_deletion last_history unread_source",
     ),
     etcd.MemberFacts: Form(
         "node data why id revision has_database has_workloads answers serves bare refusal own_writes blamed "
@@ -109,7 +110,7 @@ FORMS: Forms = {
     services.LoggedError: Form("service line goes_on"),
     snapshot.SnapshotCandidate: Form(
         "url sha256 revision raw members damage hints marked_empty unread absent searched store size recipients",
-        when_set="newer_copies cluster shared is_database least_revision other_revisions",
+        when_set="newer_copies cluster shared is_database least_revision other_revisions unreadable",
     ),
     plan.NewerCopy: Form("source revision last_write", when_set="other_cluster"),
     snapshot.StoreState: Form("url newest trouble failed listed option"),

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import cached_property
+from urllib.parse import unquote
 
 from runbook.base.text import list_first_few, plural
 from runbook.cluster import writers
@@ -27,10 +28,10 @@ from runbook.sources.foreign import names
 from runbook.sources.foreign.belonging import UNPROVEN, WantedCluster
 from runbook.sources.opening.opener import OpenedSnapshot
 from runbook.sources.opening.stored import Backup
-from runbook.sources.selection import choose_foreign_backup, find
+from runbook.sources.selection import NoneFits, choose_foreign_backup, find
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sidecar import Sidecar, is_name
-from runbook.survey.facts.snapshot import SearchedPlace, SnapshotCandidate
+from runbook.survey.facts.snapshot import SearchedPlace, SnapshotCandidate, UnreadSource, is_part_of
 from runbook.triage import positions
 from runbook.triage.disk_copies import HOST_NOT_IN_PLAN, CopyOffer
 from runbook.triage.own_snapshots import RunbookStore
@@ -96,10 +97,16 @@ class Backups:
         self._kept_by_runs: set[Backup] = set()
         self._named_store: Store | None = None
         self._has_read_hosts = False
+        self.has_files_in_store = False
+        """Whether the store that was named has any file, or a place that was not searched."""
+        self.unreadable = given.unreadable if not given.store or given.store.trouble else None
+        """Set if the named source cannot be read. A store that answers is tried again by :meth:`read_store`."""
 
     @property
     def is_named(self) -> bool:
-        """Whether the user has chosen the snapshot, by its name or its time."""
+        """Whether the user has chosen the snapshot, by its name or its time, and something is known of it."""
+        if self.unreadable and not self.given.recipients:  # without its key, a snapshot still has its metadata file
+            return False
         store = self.given.store
         if store:
             return store.option.startswith("at=")
@@ -143,15 +150,39 @@ class Backups:
             shelf.read(self.reading, self.with_runbook_copies(known))
             saw = [plural(len(shelf.backups), "file of another tool", "files of other tools")]
             saw += [f"snapshots of runbook in {folder or '.'}/" for folder in shelf.runbook_folders]
-            limits = (
-                *in_store.warnings_about_unsearched(shelf.find_unsearched()),
-                *in_store.warnings_about_missing_disks(store),
-            )
+            unsearched = shelf.find_unsearched()
+            missing_disks = in_store.warnings_about_missing_disks(store)
+            limits = (*in_store.warnings_about_unsearched(unsearched), *missing_disks)
+            self.has_files_in_store = bool(shelf.nonempty_folders or unsearched)
+            if missing_disks:
+                self.unreadable = UnreadSource(state.url, missing_disks[0].saw)
             self.searched.append(SearchedPlace(state.url, ", ".join(saw)))
             self.searched += [SearchedPlace(state.url, limit=limit.saw) for limit in limits]
         except StoreTrouble as error:
             self.searched.append(SearchedPlace(state.url, limit=f"the named backup is not used: {error}"))
             self.given = SnapshotCandidate(store=state)
+            self.unreadable = UnreadSource(state.url, str(error))
+
+    def list_data_directories(self, host: SearchedHost) -> list[Hit]:
+        """Return the copies of a ``member`` directory on a host: those that were found, and those that were named."""
+        hits = {hit.path: hit for hit in host.data.hits_of_kind("data")}
+        in_use = [f"{node.paths.data_dir}/member" for node in self.wanted.members if node.name == host.name]
+        for path in self.list_named_directories(f"host://{host.name}"):
+            if path not in in_use:
+                hits[path] = Hit(path, kind="data")
+        return list(hits.values())
+
+    def list_named_directories(self, machine: str) -> list[str]:
+        """Return the copies of a ``member`` directory in the named store, if its URL begins with ``machine``."""
+        state = self.given.store
+        if not state or state.trouble or self.is_named or not state.url.startswith(f"{machine}/"):
+            return []
+        top = state.url.removeprefix(machine)
+        try:
+            paths = [f"{unquote(top)}/{entry.name}" for entry in self._store_at(state.url).tree()]
+        except StoreTrouble:  # read_store reports it
+            return []
+        return [path.removesuffix("/snap/db") for path in paths if path.endswith("/snap/db")]
 
     def _read_at_its_time(self, shelf: StoreFiles, option: str) -> None:
         if self.given.unread:
@@ -225,9 +256,11 @@ class Backups:
                 replace(offer, unplanned_host=unplanned) for offer in runbook_store.offers(known)
             ]
         except StoreTrouble as error:
-            self.searched.append(
-                SearchedPlace(runbook_store.store.url, limit=f"{runbook_store.store.url} is not used: {error}")
-            )
+            url = runbook_store.store.url
+            self.searched.append(SearchedPlace(url, limit=f"{url} is not used: {error}"))
+            is_in_named_store = self.given.store and is_part_of(url, self.given.store.url)
+            if is_in_named_store and not isinstance(error, NoneFits):
+                self.unreadable = UnreadSource(url, str(error))
 
     def with_runbook_copies(self, known: Sequence[Copy]) -> list[Copy]:
         """Return these copies, and those in the stores of runbook that were read."""

@@ -20,8 +20,10 @@ from runbook.triage import disk_copies, given_snapshot, old_data, orphan_logs, r
 from runbook.triage.backups import Backups
 from runbook.triage.deletions import find_deletions, select_deletions_to_undo
 from runbook.triage.disk_copies import CopyOffer, SetAsideDirectory
+from runbook.triage.unread_source import find_unread_source
 
 _NEW_CA = "it does not know the hosts' CA, so it is of another cluster, or from before a new CA"
+_HELD_BACK = "it is the best copy that could be read, but the source that you named may be newer"
 _UNDECIDED = "nothing shows which history the cluster ran last, so a person must choose"
 
 
@@ -67,7 +69,8 @@ def with_ranked_copies(cluster: ClusterFacts, locations: CopyLocations) -> Clust
     offers, undecided = _withhold_competing_copies(cluster, offers)
     ranking = _rank_offers(offers)
     backups.searched += [SearchedPlace("", limit=saw) for saw in orphan_logs.describe_unused_logs(logs, ranking.chosen)]
-    cluster = _with_sources(replace(cluster, undecided=undecided), offers, ranking, locations)
+    cluster = replace(cluster, undecided=undecided, unread_source=find_unread_source(backups, offers, ranking))
+    cluster = _with_unread_warning(_with_sources(cluster, offers, ranking, locations))
     member = next((copy for copy in ranking.copies if copy.source == cluster.survivor), None)
     if cluster.is_viable and member and not member.unusable:
         needs_restore = old_data.why_restore_is_needed(cluster, member, ranking)
@@ -87,12 +90,25 @@ def with_ranked_copies(cluster: ClusterFacts, locations: CopyLocations) -> Clust
 
 def with_copies_beside_members(cluster: ClusterFacts, ranked: ClusterFacts) -> ClusterFacts:
     """Take from :func:`with_ranked_copies` only what concerns a cluster that keeps its data, if it may."""
+    cluster = _with_unread_warning(replace(cluster, unread_source=ranked.unread_source))
     is_behind = ranked.needs_restore or ranked.copies_lacked_by(cluster.survivor)
     if not (is_behind or any(copy.in_doubt for copy in ranked.copies)):
         return cluster
     if is_behind and not cluster.has_quorum:
         return ranked
     return replace(cluster, copies=ranked.copies, searched=ranked.searched, unexplained=ranked.unexplained)
+
+
+def _with_unread_warning(cluster: ClusterFacts) -> ClusterFacts:
+    """Add why the named source could not be read to the snapshot's warnings, unless they have it."""
+    snapshot = cluster.snapshot
+    unread = cluster.unread_source
+    if not unread or cluster.serves_its_data or unread.why in snapshot.damage:
+        return cluster
+    if snapshot.recipients and not (cluster.other_source or cluster.must_wait_for_named_source(snapshot.url)):
+        return cluster  # the way that restores it asks for the key
+    damage = "; ".join(filter(None, (unread.why, snapshot.damage)))
+    return replace(cluster, snapshot=replace(snapshot, damage=damage))
 
 
 def find_backup_before_deletion(cluster: ClusterFacts, backups: Backups) -> SnapshotCandidate | None:
@@ -122,7 +138,7 @@ def _gather_offers(
     )
     known += [offer.copy for offer in aside.values()]
     backups.read_store(known)
-    named = list(given_snapshot.offer_named_snapshot(backups, cluster, locations.disks))
+    named = list(given_snapshot.offer_named_source(backups, cluster, locations.disks, locations.prefix))
     backups.read_hosts([*known, *(offer.copy for offer in named)])
     backups.reading.look_for_restores(backups.with_runbook_copies(known), samples=cluster.serves_its_data)
     others = [*aside.values(), *named, *backups.offers()]
@@ -237,7 +253,7 @@ def _choose_snapshot_source(best: CopyOffer | None, ranking: Ranking, backups: B
     given = source = backups.given
     if best and best.snapshot and not backups.is_named:
         source = best.snapshot
-    elif not (backups.is_named or (given.store and given.store.trouble)):
+    elif not (backups.is_named or (given.url and backups.unreadable)):
         source = SnapshotCandidate()
     was_read = given.store and any(searched.place == given.store.url for searched in backups.searched)
     doubts = [] if was_read else [given.damage]
@@ -286,13 +302,14 @@ def _describe_copies(
                 copy.source, recipients=source.recipients, cluster=source.cluster, is_database=source.is_database
             )
         is_compared = copy.source in planned or (copy.kind is CopyKind.MEMBER and not copy.unusable)
+        is_held_back = copy == ranking.chosen and cluster.must_wait_for_named_source(copy.source)
         lacked = ranking.lacked_by(copy) if is_compared else []
         timings = {other.source: judge_timing(other, copy) for other in lacked}
         yield FoundCopy(
             source=copy.source,
             kind=copy.kind,
             state=copy.state,
-            reason=ranking.explain(copy),
+            reason=_HELD_BACK if is_held_back else ranking.explain(copy),
             revision=copy.revision,
             last_write=copy.last_write,
             chosen=copy == ranking.chosen,

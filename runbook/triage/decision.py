@@ -57,11 +57,27 @@ def decide(situation: Situation) -> list[Way]:
     if choice := find_only_choice(situation):
         ways[choice.way.id] = choice.way
     fence = ways.pop(Cure.FENCE)  # it only gains time, so another way must follow it
+    ways = _hold_back_other_copies(ways, situation)
     if all(way.rank > Rank.OTHERWISE for way in ways.values()):
         ways[Cure.INVESTIGATE] = Investigate().as_last_answer(situation)
     first, *others = sorted([*ways.values(), replace(fence, rank=Rank.OFFER)], key=_sort_key)
     ordered = [replace(first, why_not=""), *others]
     return ordered if WAYS[first.id].stops_empty_cluster(situation, first) else with_fence_first(ordered)
+
+
+def _hold_back_other_copies(ways: Mapping[Cure, Way], situation: Situation) -> dict[Cure, Way]:
+    """Recommend no other backup or set-aside copy while the source that the user has named cannot be read."""
+    cluster = situation.cluster
+    best = min(ways.values(), key=_sort_key)
+    if not (cluster.unread_source and best.rank <= Rank.OTHERWISE and cluster.must_wait_for_named_source(best.source)):
+        return dict(ways)
+    why_not = "the source that you named may be newer"
+    held = {
+        cure: replace(way, rank=Rank.HELD_BACK if way is best else Rank.OFFER, why_not=why_not)
+        for cure, way in ways.items()
+        if way.source and way.rank <= Rank.OTHERWISE
+    }
+    return {**ways, **held, Cure.INVESTIGATE: Investigate().for_unread_source(cluster, cluster.unread_source)}
 
 
 def _sort_key(way: Way) -> tuple[bool, Rank]:

@@ -140,7 +140,7 @@ def offer_set_aside_data(
             copy = replace(copy, state=CopyState.UNREAD, unusable=TOO_MANY_DIRECTORIES)
         else:
             verified += 1
-            copy = _verify_directory(set_aside, wanted, prefix)
+            copy = verify_directory(set_aside.url, CopyKind.SET_ASIDE, set_aside.disk, wanted, prefix)
             copy = replace(
                 copy, withheld=left_behind or _why_withheld(set_aside, survivor), abandoned=bool(left_behind)
             )
@@ -166,13 +166,14 @@ def _find_continuing_copy(position: Copy, known: Sequence[Copy]) -> Copy | None:
     return None
 
 
-def _verify_directory(place: SetAsideDirectory, wanted: WantedCluster, prefix: str) -> Copy:
-    state, why = _judge_disk(place.disk, wanted)
-    copy = replace(as_copy.describe_disk(place.url, CopyKind.SET_ASIDE, place.disk), state=state, unusable=why)
+def verify_directory(url: str, kind: CopyKind, disk: Disk, wanted: WantedCluster, prefix: str) -> Copy:
+    """Read a copy of a data directory whose position was read, and apply its log. Raises OSError for this machine."""
+    state, why = _judge_disk(disk, wanted, is_named=kind is CopyKind.BACKUP)
+    copy = replace(as_copy.describe_disk(url, kind, disk), state=state, unusable=why)
     if why not in ("", OTHER_CA):
         return copy
-    copy = with_misfits(as_copy.with_writes(copy, place.disk, place.disk, prefix), wanted)
-    return as_copy.describe_restore_source(copy) if as_copy.has_never_run(place.disk) else copy
+    copy = with_misfits(as_copy.with_writes(copy, disk, disk, prefix), wanted)
+    return as_copy.describe_restore_source(copy) if as_copy.has_never_run(disk) else copy
 
 
 def find_cluster_marks(set_asides: Sequence[SetAsideDirectory], wanted: WantedCluster) -> ClusterMarks | None:
@@ -186,15 +187,15 @@ def find_cluster_marks(set_asides: Sequence[SetAsideDirectory], wanted: WantedCl
     return None
 
 
-def _judge_disk(disk: Disk, wanted: WantedCluster) -> tuple[CopyState, str]:
-    """Return its state, and why it cannot restore this cluster; "" if it can."""
+def _judge_disk(disk: Disk, wanted: WantedCluster, *, is_named: bool = False) -> tuple[CopyState, str]:
+    """Return its state, and why it cannot restore this cluster; "" if it can. A named one may list other members."""
     if not disk.applied:
         return CopyState.DAMAGED, disk.read_error or "it is not a member's database"
     peers = disk.position.members.values()
     lists_a_member = any(
         peer.name == node.name or peer.peer_urls & set(node.peer_urls) for peer in peers for node in wanted.members
     )
-    if not lists_a_member:
+    if not (lists_a_member or is_named):
         return CopyState.UNREAD, "it is of another cluster"
     disk.read_log()
     if started_empty(disk.candidate()) and not (disk.cluster_identity and disk.cluster_identity.workloads):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -13,23 +14,28 @@ from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.cluster.identity import BY_WORKLOADS, ClusterMarks, ClusterProfile, SetupStage
 from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.wal.summary import LogTail
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery.candidate import started_empty
-from runbook.members.recovery.disks import Disk, HostDisk
+from runbook.members.recovery.disks import CopiedDisk, Disk, HostDisk
 from runbook.members.recovery.keyspace import Keyspace
 from runbook.members.recovery.rebuild import open_database, refusing_damage
 from runbook.model.snapshot_url import is_store_reference
 from runbook.sources.copies import copy as copies
-from runbook.sources.copies.copy import Copy, SetupEvidence, copy_from_content
+from runbook.sources.copies.copy import Copy, CopyKind, CopyState, Presence, SetupEvidence, copy_from_content
 from runbook.sources.copies.ranking import EMPTY
 from runbook.sources.download import UNAVAILABLE, open_stored
+from runbook.sources.foreign.belonging import OTHER_CA
 from runbook.sources.opening import held_copy
-from runbook.sources.opening.flaws import Flaw, Flawed, Use
+from runbook.sources.opening.flaws import NO_TRAILER, Flaw, Flawed, Use
 from runbook.sources.opening.opener import OpenedSnapshot, open_snapshot
 from runbook.survey.facts.etcd import ClusterFacts
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource
+from runbook.triage import disk_copies
 from runbook.triage.backups import Backups
 from runbook.triage.disk_copies import CopyOffer
+from runbook.triage.member_data import list_members
+from runbook.triage.unread_source import describe_missing_key
 
 
 def read_content(cluster: ClusterFacts, disks: Sequence[Disk]) -> Content | None:
@@ -40,8 +46,7 @@ def read_content(cluster: ClusterFacts, disks: Sequence[Disk]) -> Content | None
 
 def _open_given_snapshot(cluster: ClusterFacts, disks: Sequence[Disk]) -> OpenedSnapshot | Flaw | None:
     """Return None if it is out of reach, or would have to be downloaded although no restore is due."""
-    is_needless = cluster.serves_its_data or any(member.unread for member in cluster.members)
-    if not cluster.snapshot.url or (is_needless and not cluster.snapshot.members):
+    if not (cluster.snapshot.url and _is_worth_opening(cluster)):
         return None
     with contextlib.suppress(SourceError), contextlib.ExitStack() as stack:
         if file := open_plain_file(cluster.snapshot, disks, stack):
@@ -50,6 +55,12 @@ def _open_given_snapshot(cluster: ClusterFacts, disks: Sequence[Disk]) -> Opened
             except Flawed as error:
                 return error.flaw
     return None
+
+
+def _is_worth_opening(cluster: ClusterFacts) -> bool:
+    """Return True if a restore may be due, or if the snapshot is on this machine already."""
+    is_needless = cluster.serves_its_data or any(member.unread for member in cluster.members)
+    return not is_needless or bool(cluster.snapshot.members)
 
 
 def drop_empty_snapshot(cluster: ClusterFacts, snapshot_content: Content | None) -> ClusterFacts:
@@ -70,32 +81,83 @@ def drop_empty_snapshot(cluster: ClusterFacts, snapshot_content: Content | None)
     )
 
 
-def offer_named_snapshot(backups: Backups, cluster: ClusterFacts, disks: Sequence[Disk]) -> Iterator[CopyOffer]:
-    """Yield the snapshot that the user has chosen, if there is one. Raises OSError."""
+def offer_named_source(
+    backups: Backups, cluster: ClusterFacts, disks: Sequence[Disk], prefix: str
+) -> Iterator[CopyOffer]:
+    """Yield the snapshot or the data directories that the user has named. Raises OSError.
+
+    If the source cannot be read, ``backups`` learns of that, and the source is listed as unusable.
+    """
     given = backups.given
-    if not (backups.is_named and given.url):
-        return
-    cluster = replace(cluster, snapshot=given)
-    copy = Copy(given.url, state=copies.CopyState.UNREAD, revision=given.revision)
+    for path in backups.list_named_directories("file://"):
+        if (member := Path(path)).name == "member":  # a plan can name no other
+            yield _offer_directory(f"{member.parent.as_uri()}/", backups, cluster, prefix)
+    if backups.is_named and given.url:
+        if given.url.startswith("file://") and given.url.endswith("/"):
+            offer = _offer_directory(given.url, backups, cluster, prefix)
+            _note_named_directory(offer, backups)
+        else:
+            offer = _offer_named_file(backups, replace(cluster, snapshot=given), disks)
+        if backups.is_named:
+            yield replace(offer, copy=replace(offer.copy, presence=Presence.NAMED), snapshot=backups.given)
+            return
+    if (unreadable := backups.unreadable) and not given.store:
+        state = CopyState.DAMAGED if unreadable.is_damaged else CopyState.UNREAD
+        yield CopyOffer(Copy(unreadable.url, state=state, unusable=unreadable.why))
+
+
+def _offer_directory(url: str, backups: Backups, cluster: ClusterFacts, prefix: str) -> CopyOffer:
+    """Read a copy of a data directory on this machine, with its log."""
+    with contextlib.closing(CopiedDisk(Path(unquote(urlsplit(url).path)))) as disk:
+        disk.cluster_setup = cluster.setup
+        disk.read_position()
+        copy = disk_copies.verify_directory(url, CopyKind.BACKUP, disk, backups.wanted, prefix)
+    if copy.unusable == OTHER_CA:  # as for a file, the hosts may have been built anew
+        copy = replace(copy, unusable="", doubt=OTHER_CA)
+    if disk.log and disk.log.tail is LogTail.CORRUPT:
+        copy = replace(copy, remark=f"its log is damaged, so its last writes may be missing: {disk.log.why}")
+    return CopyOffer(copy, SnapshotCandidate(url, members=list_members(disk.position)), disk=disk)
+
+
+def _note_named_directory(offer: CopyOffer, backups: Backups) -> None:
+    copy = offer.copy
+    if copy.state is not CopyState.VERIFIED:
+        why = f"{copy.source} cannot be read: {copy.unusable}; check its permissions, or copy the directory again"
+        backups.unreadable = UnreadSource(copy.source, why, is_damaged=copy.state is CopyState.DAMAGED)
+    elif offer.snapshot and not copy.unusable:
+        backups.given = replace(backups.given, members=offer.snapshot.members)
+    else:
+        backups.given = SnapshotCandidate(damage=f"the named backup is not used: {copy.source}: {copy.unusable}")
+
+
+def _offer_named_file(backups: Backups, cluster: ClusterFacts, disks: Sequence[Disk]) -> CopyOffer:
+    given = backups.given
+    copy = Copy(given.url, state=CopyState.UNREAD, revision=given.revision)
     snapshot = _open_given_snapshot(cluster, disks)
     wanted = backups.wanted
     if isinstance(snapshot, Flaw):
-        copy = replace(copy, state=copies.CopyState.DAMAGED, unusable=snapshot.saw)
-        doubts = [snapshot.describe(given.url)]
+        backups.unreadable = UnreadSource(given.url, snapshot.describe(given.url), snapshot.is_damage)
+        copy = replace(copy, state=CopyState.DAMAGED, unusable=snapshot.saw)
     elif snapshot:
-        flaw = snapshot.find_obstacle(Use.TRUST)
+        # A copy of member/snap/db has no checksum, but all of its pages and revisions were checked.
+        flaw = next((flaw for flaw in snapshot.flaws if flaw.rules_out(Use.TRUST) and flaw.id != NO_TRAILER), None)
         copy = replace(
-            copy_from_content(given.url, snapshot.content), unusable=wanted.find_objection_to_uid(snapshot.cluster)
+            copy_from_content(given.url, snapshot.content),
+            unusable=wanted.find_objection_to_uid(snapshot.cluster),
+            doubt=flaw.saw if flaw else wanted.find_objection(snapshot.content),
         )
-        copy = replace(copy, doubt=flaw.saw if flaw else wanted.find_objection(snapshot.content))
-        doubts = [] if given.members else list(snapshot.warnings())  # whoever has read its members has named its flaws
-    else:
-        doubts = []
+        doubts = () if given.members else snapshot.warnings()  # whoever has read its members has named its flaws
+        damage = "; ".join(filter(None, (given.damage, *doubts)))
+        backups.given = replace(given, damage=damage, is_database=not (snapshot.facts.has_trailer or flaw))
+    elif _is_worth_opening(cluster):
+        why = f"{given.url} could not be downloaded; `runbook snapshot verify {shlex.quote(given.url)}` shows why"
+        backups.unreadable = UnreadSource(given.url, describe_missing_key(given) or why)
+    elif given.revision is None:
+        copy = replace(copy, unusable="it was not read, because the members have their data")
     if drop_empty_snapshot(cluster, snapshot.content if isinstance(snapshot, OpenedSnapshot) else None).empty_snapshot:
         copy = replace(copy, unusable=EMPTY)
-    backups.given = replace(given, damage="; ".join(filter(None, (given.damage, *doubts))))
-    copy = replace(copies.with_misfits(copy, wanted), presence=copies.Presence.NAMED)
-    yield CopyOffer(copy if wanted.by_kubeadm else copies.without_kubeadm(copy), given)
+    copy = copies.with_misfits(copy, wanted)
+    return CopyOffer(copy if wanted.by_kubeadm else copies.without_kubeadm(copy))
 
 
 def read_snapshot_marks(cluster: ClusterFacts, disks: Sequence[Disk]) -> ClusterMarks | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import IO
 
 from runbook.base import scratch
@@ -85,8 +86,9 @@ def _may_reach(disk: Disk, copy: Copy) -> bool:
 
 def _as_snapshot_source(base: CopyOffer) -> SnapshotCandidate | None:
     """A directory's database is a snapshot without a checksum. A shipped log has its base as a copy of its own."""
-    if base.copy.kind is CopyKind.SET_ASIDE and (disk := base.disk):
-        url = f"host://{disk.name}{disk.database_path}"
+    if base.copy.kind is not CopyKind.MEMBER and (disk := base.disk):
+        is_local = base.copy.source.startswith("file://")
+        url = Path(disk.database_path).as_uri() if is_local else f"host://{disk.name}{disk.database_path}"
         return SnapshotCandidate(url, revision=disk.revision, is_database=True, members=list_members(disk.position))
     return None if base.other_source else base.snapshot
 
@@ -103,7 +105,7 @@ def _continue_with_log(base: CopyOffer, logs: Sequence[Disk], disks: Sequence[Di
             copy = _replay_log(base.copy, file, disk, prefix) if file else _estimate_replay(base.copy, disk)
             if copy:
                 url = with_option(snapshot.url, f"until={copy.revision}")
-                origin = "the database that was set aside" if base.disk else "the snapshot"
+                origin = "the database that was set aside" if base.copy.kind is CopyKind.SET_ASIDE else "the snapshot"
                 what = f"the log of {disk.name} continues {origin} up to revision {copy.revision}"
                 loses = f"only writes that the log of {disk.name} lacks; "
                 loses += "none if that member was up to date, and its log is whole"

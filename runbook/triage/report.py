@@ -101,6 +101,7 @@ class TriageReport:
         way = (option and option.way) or find_way_for_copy(self.situation.cluster, copy, all_ways)
         document = {key: getattr(copy, key) for key in ("source", "kind", "state", "chosen", "reason", "count")}
         document |= {"revision": copy.revision, "last_write": rfc3339(copy.last_write) or None}
+        document["chosen"] = copy.chosen and not self.situation.cluster.must_wait_for_named_source(copy.source)
         document["newer"] = bool(option and option.timing is Timing.NEWER)
         document["given_up"] = bool(option and option.timing is Timing.GIVEN_UP)
         if way and way.plan:

@@ -36,7 +36,7 @@ from runbook.triage.newer_copies import NewerOption
 from runbook.triage.plan_checks import has_unignorable
 from runbook.triage.repair_plans import PlanWriter, describe_write_error, make_plans_directory
 from runbook.triage.situation import Situation
-from runbook.triage.way import Way, Work, by_hand
+from runbook.triage.way import Rank, Way, Work, by_hand
 from runbook.triage.ways import restoring
 from runbook.triage.ways.readdress import situation_after_move
 
@@ -280,7 +280,8 @@ def _draft_plan(
         plan_hosts = with_planned_credentials(request.origin.plan, plan_hosts)
     source = restoring.find_source(cluster, way)
     copy = cluster.copy_of(way.source)
-    comment = OFFERED_BY_TRIAGE if copy and not copy.chosen else CHOSEN_BY_TRIAGE
+    is_only_offered = way.rank is Rank.HELD_BACK or (copy and not copy.chosen)
+    comment = OFFERED_BY_TRIAGE if is_only_offered else CHOSEN_BY_TRIAGE
     generated = make_plan_from(init, plan_hosts, replace(source, hints=(comment, *source.hints)))
     return _DraftedPlan(file, init, plan_hosts, generated, source.size)
 

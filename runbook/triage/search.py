@@ -92,7 +92,7 @@ class CopySearch:
             for host, (visit_target, host_facts) in zip(backups.hosts, self._answering_hosts(), strict=True):
                 disk_target = target_of(host_facts, len(self.seen)) if host.unplanned_address else visit_target
                 disk_target = replace(disk_target, host=replace(disk_target.node, name=host.name))
-                for hit in host.data.hits_of_kind("data"):
+                for hit in backups.list_data_directories(host):
                     disk = stack.enter_context(contextlib.closing(HostDisk(disk_target, member_dir=hit.path)))
                     aside.append(SetAsideDirectory(disk, hit.path, host.why_withheld(hit), host.unplanned_address))
             yield aside
@@ -161,4 +161,4 @@ class CopySearch:
         try:
             return replace(stored_snapshot.read_backup(self.given, self.seen), unread=False)
         except Refused as error:
-            return unusable_snapshot(error)
+            return unusable_snapshot(error, self.given.url)

@@ -26,7 +26,7 @@ from runbook.triage.evidence import LABEL_WIDTH, format_steps
 from runbook.triage.grouping import ProblemGroup, describe_evidence, group_by, group_problems, merge_sentences
 from runbook.triage.newer_copies import NewerOption
 from runbook.triage.situation import Situation
-from runbook.triage.way import Way
+from runbook.triage.way import Rank, Way
 from runbook.triage.ways.restoring import find_restore_blockers
 from runbook.triage.ways.salvage import is_salvage_the_only_option
 
@@ -299,7 +299,9 @@ class VerdictScreen:
             )
         for way in select_offered_ways(self.situation, self.ways):
             title = WAYS[way.id].title
-            if way.id is Cure.READDRESS and way.source:
+            if way.rank is Rank.HELD_BACK:
+                title = f"restore {way.source} instead"
+            elif way.id is Cure.READDRESS and way.source:
                 title += f" by a restore of {way.source}"
             yield from self._format_option("Or:", f"{title} ({way.why_not})", way)
 
@@ -359,7 +361,7 @@ class VerdictScreen:
     def _format_option(self, label: str, what: str, way: Way) -> Iterator[str]:
         if not way.open:
             yield from self._format_labelled(label, f"{what}. It has no plan: {way.why}")
-        elif self.brevity < Brevity.OTHER_STEPS:
+        elif self.brevity < Brevity.OTHER_STEPS or way.rank is Rank.HELD_BACK:
             yield from self._format_labelled(label, f"{what}. That loses {way.loses}")
             yield from self._format_commands(step for step in way.steps if step not in self.ways[0].steps)
         else:
@@ -415,7 +417,7 @@ def _first_open(ways: Sequence[Way], *ids: Cure) -> Way | None:
 def select_offered_ways(situation: Situation, ways: Sequence[Way]) -> list[Way]:
     """Return the options that spare a person the remedy, or that are left if a dead host stays dead."""
     first, *others = ways
-    options = [_first_open(others, Cure.REVERT)]
+    options = [_first_open(others, Cure.REVERT), *(way for way in others if way.rank is Rank.HELD_BACK)]
     if first.id is Cure.INVESTIGATE:
         options += [_first_open(others, Cure.READDRESS), _first_open(others, Cure.REISSUE)]
         if is_salvage_the_only_option(situation):
@@ -426,7 +428,7 @@ def select_offered_ways(situation: Situation, ways: Sequence[Way]) -> list[Way]:
         options.append(_first_open(others, Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT))
     if situation.cluster.log_lacks_writes and first.id is Cure.NOTHING:
         options.append(_first_open(others, Cure.SURVIVOR))
-    return [way for way in options if way]
+    return [way for number, way in enumerate(options) if way and way not in options[:number]]
 
 
 def _has_dead_host(cluster: ClusterFacts) -> bool:

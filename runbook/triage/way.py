@@ -33,6 +33,8 @@ class Rank(IntEnum):
     RESTORE = auto()
     OTHERWISE = auto()
     """The answer if no way cures a fault. There is always one of this rank, or of a better one."""
+    HELD_BACK = auto()
+    """It would be recommended, but the source that the user has named could not be read, and may be newer."""
     BEST_OFFER = auto()
     OFFER = auto()
     """Neither is ever recommended: it rests on a person's choice, or nothing proves that it is needed."""

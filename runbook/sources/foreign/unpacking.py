@@ -7,6 +7,7 @@ refused before it is unpacked.
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import os
 import tarfile
@@ -18,17 +19,20 @@ from runbook.base import scratch, tars
 from runbook.base.errors import Refused
 from runbook.base.packing import HEAD_BYTES, READABLE_FORMATS, detect_format
 from runbook.base.tars import Stream
-from runbook.base.text import listed, printable, size
+from runbook.base.text import printable, size
 from runbook.etcd_files import zipped
 from runbook.etcd_files.format.bolt import MAGIC, Database, NotBolt
 from runbook.etcd_files.format.trailer import TRAILER
 from runbook.etcd_files.zipped import MAX_UNPACKED_BYTES, MAX_UNUSED_BYTES
 from runbook.model.bundle import File
 from runbook.sources.foreign import decompression, names
+from runbook.sources.foreign.archived_databases import ArchivedDatabase, describe_choice, why_ambiguous
 from runbook.stores.sealing import HashedStream
 
 MAX_ENTRIES = 20_000
 """The most entries of an archive."""
+_MAX_COMPARED = 20
+"""The most databases of an archive that are read."""
 _PIECE = 1 << 20
 _PAGE = 4096
 """The smallest page of a database."""
@@ -58,6 +62,8 @@ class Unpacked:
     files: list[File] = field(default_factory=list)
     sha256: str = ""
     """Of the packed file."""
+    choice: str = ""
+    """A warning that says which of several databases was taken."""
 
 
 def unpack(
@@ -86,7 +92,7 @@ def unpack(
     else:
         scratch.write(stream, into, directory)
         return Unpacked()
-    return Unpacked(kind, search.files, stored.sha256)
+    return Unpacked(kind, search.files, stored.sha256, search.describe_choice())
 
 
 def read_small_files(pieces: Iterable[bytes], name: str) -> list[File]:
@@ -102,9 +108,9 @@ class _Search:
     def __init__(self, name: str, into: IO[bytes] | None, directory: str) -> None:
         self._name, self._into, self._where = name, into, directory
         self.files: list[File] = []
-        self._snapshots: list[str] = []
-        self._raw: list[str] = []
-        """Databases without a checksum, such as member/snap/db. They count only if there is no snapshot."""
+        self._databases: list[ArchivedDatabase] = []
+        self._best = 0
+        """The index of the database that is in ``into``."""
         self._holders: list[str] = []
         """The entry that is the first snapshot, and those that it lies in."""
         self._others: dict[str, int] = {}
@@ -131,8 +137,15 @@ class _Search:
         elif entry and as_stored:
             self._take_other_file(stream, entry)
 
+    @property
+    def _has_snapshot(self) -> bool:
+        return any(not database.is_raw for database in self._databases)
+
+    def describe_choice(self) -> str:
+        return describe_choice(self._databases[self._best], self._databases) if self._databases else ""
+
     def require_one(self, kind: str) -> None:
-        databases = self._snapshots or self._raw
+        databases = self._databases
         if not databases and self._too_deep:
             raise self._too_large(
                 f"it has more than {_MAX_LAYERS} layers of archives and compression, which is the limit"
@@ -143,12 +156,13 @@ class _Search:
                 largest = printable(max(self._others, key=self._others.__getitem__)[-80:])
                 saw += f"; its largest file is {largest}: if that is encrypted, unpack and decrypt it first"
             raise NoSnapshot(self._name, saw, reference="snapshot-invalid")
-        if len(databases) > 1:
-            first_names = listed(printable(name[-80:]) for name in databases[:3])
-            saw = f"it has {len(databases)} databases ({first_names}), so take the right one out yourself"
-            raise BadArchive(self._name, saw, reference="archive-ambiguous")
+        if why := why_ambiguous(databases[self._best], databases):
+            raise BadArchive(self._name, why, reference="archive-ambiguous")
         for name, length in self._others.items():
-            if self._snapshots and self._was_a_snapshot(name, length):
+            if not self._has_snapshot and f"/{name}".endswith("/member/snap/db"):  # the rest may be old copies of it
+                saw = f"its database {printable(name[-80:])} is corrupt (its header is invalid)"
+                raise BadArchive(self._name, saw, reference="archive-damaged")
+            if self._has_snapshot and self._was_a_snapshot(name, length):
                 saw = f"its entry {printable(name[-80:])} looks like a second snapshot whose start is damaged"
                 raise BadArchive(self._name, saw, reference="archive-damaged")
 
@@ -182,9 +196,9 @@ class _Search:
                 self._count(max(0, entry.size) + entry.offset_data - entry.offset)
                 self._in_memory += entry.offset_data - entry.offset  # a small file is kept with its name
                 if file:
-                    had_one = bool(self._snapshots)
+                    had_one = self._has_snapshot
                     self.scan(Stream(_read_pieces(file)), entry, layer + 1)
-                    if self._snapshots and not had_one:
+                    if self._has_snapshot and not had_one:
                         self._holders.append(entry.name)
         except tars.DAMAGE_ERRORS:
             raise self._damaged("this tar archive is cut short or damaged", outer) from None
@@ -214,21 +228,56 @@ class _Search:
 
     def _take_database(self, stream: Stream, entry: tarfile.TarInfo | None) -> None:
         is_raw = entry is not None and (entry.size % 512 != TRAILER and "/snap/" in f"/{entry.name}")
-        (self._raw if is_raw else self._snapshots).append(entry.name if entry else "")
-        is_best = len(self._snapshots) + (len(self._raw) if is_raw else 0) == 1
-        if self._into is None or not is_best:
+        if self._into is None:
             return
-        head = stream.peek(_PIECE)
+        database = ArchivedDatabase(entry.name if entry else "", is_raw)
+        if not self._databases:
+            self._write_database(stream, entry, self._into, self._where)
+            self._databases.append(database)
+            return
+        if len(self._databases) == 1:
+            self._databases[0] = self._databases[0].with_content(self._into)
+        if not (is_raw or self._has_snapshot):
+            self._write_database(stream, entry, self._into, self._where)
+            self._best = len(self._databases)
+            database = database.with_content(self._into)
+        elif len(self._databases) < _MAX_COMPARED:
+            database = self._compare_database(database, stream, entry, self._into)
+        self._databases.append(database)
+
+    def _compare_database(
+        self, database: ArchivedDatabase, stream: Stream, entry: tarfile.TarInfo | None, into: IO[bytes]
+    ) -> ArchivedDatabase:
+        """Read a further database, and put it in the place of the best one if it is better.
+
+        It stays unread if its header is corrupt, or if this machine has no room for it.
+        """
+        with contextlib.ExitStack() as stack:
+            try:
+                file = stack.enter_context(scratch.create_file(_measure_database(stream)))
+            except (NotBolt, OSError):
+                return database
+            self._write_database(stream, entry, file, scratch.directory())
+            database = database.with_content(file)
+            if database.is_better_than(self._databases[self._best]):
+                into.seek(0)
+                into.truncate(0)
+                file.seek(0)
+                scratch.write(_read_pieces(file), into, self._where)
+                self._best = len(self._databases)
+        return database
+
+    def _write_database(self, stream: Stream, entry: tarfile.TarInfo | None, into: IO[bytes], directory: str) -> None:
         try:
-            used = Database(lambda offset, length: head[offset : offset + length], len(head)).meta.size
+            used = _measure_database(stream)
         except NotBolt as error:
             raise self._damaged(f"the database in it {error}", entry) from None
         if used > MAX_UNPACKED_BYTES:
             raise self._too_large(f"the database in it has {size(used)}, but the limit is {size(MAX_UNPACKED_BYTES)}")
-        self._into.seek(0)
-        self._into.truncate(0)
-        scratch.require_room(self._where, used)
-        scratch.write(itertools.islice(stream, (used + MAX_UNUSED_BYTES) // _PIECE + 1), self._into, self._where)
+        into.seek(0)
+        into.truncate(0)
+        scratch.require_room(directory, used)
+        scratch.write(itertools.islice(stream, (used + MAX_UNUSED_BYTES) // _PIECE + 1), into, directory)
         if stream.peek(1):
             raise self._too_large(f"it unpacks to far more than the {size(used)} of the database in it")
 
@@ -239,6 +288,12 @@ class _Search:
 
     def _too_large(self, saw: str) -> BadArchive:
         return BadArchive(self._name, saw, reference="archive-too-large")
+
+
+def _measure_database(stream: Stream) -> int:
+    """Return the bytes in use, as the database's header states them. Raises NotBolt."""
+    head = stream.peek(_PIECE)
+    return Database(lambda offset, length: head[offset : offset + length], len(head)).meta.size
 
 
 def _is_database(head: bytes) -> bool:

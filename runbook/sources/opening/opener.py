@@ -60,7 +60,8 @@ class OpenedSnapshot:
         """All that is wrong with it."""
         differences = flaws.find_sidecar_flaws(self.sidecar, self.facts, self.content) if self.sidecar else ()
         content_flaws = flaws.find_content_flaws(self.content, is_raw=not self.facts.has_trailer)
-        return (*flaws.find_file_flaws(self.facts), *content_flaws, *differences)
+        choice = [Flaw("several-databases", self.unpacked.choice)] if self.unpacked.choice else []
+        return (*choice, *flaws.find_file_flaws(self.facts), *content_flaws, *differences)
 
     @property
     def cluster(self) -> str:

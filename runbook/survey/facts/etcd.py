@@ -11,9 +11,10 @@ from runbook.cluster.identity import BY_KUBEADM, Setup
 from runbook.cluster.member_database import StoredMember
 from runbook.members.recovery.note_texts import PassedOver
 from runbook.model.plan import Node
+from runbook.model.recovery_url import parse_recovery
 from runbook.sources.copies.timing import Timing
 from runbook.survey.facts.gaps import NotChecked
-from runbook.survey.facts.snapshot import FoundCopy, SearchedPlace, SnapshotCandidate
+from runbook.survey.facts.snapshot import FoundCopy, SearchedPlace, SnapshotCandidate, UnreadSource, is_part_of
 
 NOT_NAMED = "not given with --host"
 """Why a member's data is unknown."""
@@ -339,6 +340,8 @@ class ClusterFacts:
     """Why a viable cluster must not simply start on its data."""
     before_deletion: SnapshotCandidate | None = None
     """The best backup from before the deletions to undo, if ``snapshot`` is later."""
+    unread_source: UnreadSource | None = None
+    """What could not be read of the source that the user has named."""
 
     @property
     def undo_snapshot(self) -> SnapshotCandidate:
@@ -351,6 +354,13 @@ class ClusterFacts:
             if source in (copy.source, f"{copy.source}?force=true", f"{copy.source}&force=true"):
                 return copy
         return None
+
+    def must_wait_for_named_source(self, source: str) -> bool:
+        """Return True for another backup or set-aside copy than the named source, if that could not be read."""
+        if not (source and self.unread_source) or is_part_of(source, self.unread_source.url):
+            return False
+        recovery = parse_recovery(source) if source.startswith("member://") else None
+        return not recovery or bool(recovery.member_dir)
 
     def copies_lacked_by(self, source: str, *timings: Timing) -> list[FoundCopy]:
         """Return the usable copies with writes that this source may lack; if ``timings`` are given, only those."""

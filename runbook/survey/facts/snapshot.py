@@ -27,6 +27,21 @@ class StoreState:
 
 
 @dataclass(frozen=True)
+class UnreadSource:
+    """A source that the user has named, and that could not be read. ``why`` also says what to do about it."""
+
+    url: str
+    why: str
+    is_damaged: bool = False
+
+
+def is_part_of(source: str, place: str) -> bool:
+    """Return True if a source's URL means that file, or data in that store or directory."""
+    place = place.rstrip("/")
+    return source == place or source.startswith((f"{place}/", f"{place}?", f"{place}&"))
+
+
+@dataclass(frozen=True)
 class SnapshotCandidate:
     """The snapshot named on the command line. ``revision`` None: unknown."""
 
@@ -66,6 +81,8 @@ class SnapshotCandidate:
     """A revision that it has reached, if only the run can tell its last one."""
     other_revisions: tuple[int, ...] = ()
     """The revisions of all copies with writes that it lacks, also older ones. Clients may have seen them."""
+    unreadable: UnreadSource | None = None
+    """Set if it was named, and the attempt to read it has failed."""
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,7 @@ from runbook.model.repairs import Restart
 from runbook.model.services import COMPONENTS
 from runbook.survey.cause import Cure, Layer, Need, Problem
 from runbook.survey.facts.etcd import ClusterFacts
+from runbook.survey.facts.snapshot import UnreadSource
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayRule, by_hand, join_evidence, make_repair
 from runbook.triage.ways.nothing import describe_blind_spot
@@ -51,6 +52,12 @@ class Investigate(WayRule):
             self._offer_with_outage(situation.cluster, Rank.OTHERWISE, why),
             remark=why if unverified_data else remark,
         )
+
+    def for_unread_source(self, cluster: ClusterFacts, unread: UnreadSource) -> Way:
+        """Return the way that comes before the restore of any other copy than the one that the user has named."""
+        remark = "the source that you named could not be read, and may be newer than the other copies"
+        way = self._offer_with_outage(cluster, Rank.NEEDED_FIRST, f"{remark}: {unread.why}")
+        return replace(way, remark=remark)
 
     def _offer_with_outage(self, cluster: ClusterFacts, rank: Rank, why: str) -> Way:
         return self.offer(rank, why, outage="none for etcd" if cluster.has_quorum else "until the cause is corrected")
@@ -97,6 +104,8 @@ def list_investigation_steps(situation: Situation) -> Iterator[NextStep]:
     cluster = situation.cluster
     for problem in find_manual_problems(situation) or (situation.faults if cluster.is_viable else ()):
         yield from (*problem.steps, by_hand(problem.remedy))
+    if cluster.unread_source and not cluster.serves_its_data:
+        yield by_hand(f"make {cluster.unread_source.url} readable; the warning says why it is not")
     if cluster.undecided:
         yield by_hand("preview the plans of the copies below, and run one of them")
     elif is_salvage_the_only_option(situation):

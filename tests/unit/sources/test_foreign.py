@@ -417,9 +417,34 @@ def test_the_headers_of_earlier_entries_do_not_stay_in_memory():
     assert peak(12) < 2 * peak(2)
 
 
-def test_two_snapshots_in_one_archive_are_refused(home):
-    write(home, {"a.tar": tar({"main.db": GOOD, "events.db": at_revision(900)})})
+@pytest.mark.parametrize("order", [list, reversed])
+def test_of_two_databases_in_one_archive_the_newer_one_is_taken(home, order):
+    write(home, {"a.tar": tar(dict(order([("a.db", GOOD), ("b.db", at_revision(900))])))})
+    assert answer("verify", "a.tar")["revision"] == 1000
+    assert "and not b.db" in typed("verify", "a.tar").output
+
+
+@pytest.mark.parametrize("order", [list, reversed])
+@pytest.mark.parametrize(
+    "other",
+    [at_revision(900, cluster_data.real(cluster_data.OTHER_UID)), GOOD[:8192] + bytes(len(GOOD) - 8192)],
+    ids=["of another cluster", "corrupt"],
+)
+def test_an_archive_is_refused_if_nothing_proves_which_database_is_newer(home, other, order):
+    write(home, {"a.tar": tar(dict(order([("a.db", GOOD), ("b.db", other)])))})
     assert answer("verify", "a.tar", code=3)["reference"] == "archive-ambiguous"
+
+
+def test_an_old_copy_in_an_archive_does_not_stand_in_for_a_corrupt_database(home):
+    write(home, {"a.tar": tar({"etcd/member/snap/db": bytes(8192), "upgrade/member/snap/db": GOOD[:-32]})})
+    assert answer("verify", "a.tar", code=3)["reference"] == "archive-damaged"
+
+
+@pytest.mark.parametrize("order", [list, reversed])
+def test_an_old_snapshot_in_an_archive_does_not_hide_the_database_beside_it(home, order):
+    write(home, {"a.tar": tar(dict(order([("member/snap/db", GOOD[:-32]), ("old.db", at_revision(900))])))})
+    assert answer("verify", "a.tar")["revision"] == 900
+    assert "member/snap/db may have newer writes" in " ".join(typed("verify", "a.tar").output.split())
 
 
 def test_objects_below_another_prefix_count(home):

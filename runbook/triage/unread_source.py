@@ -1,0 +1,41 @@
+"""Decide whether the store that the user has named could be read well enough to recommend another copy."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.base import age_keys
+from runbook.base.text import list_first_few, listed
+from runbook.sources.copies.copy import CopyState
+from runbook.sources.copies.ranking import Ranking
+from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource, is_part_of
+from runbook.triage.backups import Backups
+from runbook.triage.disk_copies import CopyOffer
+
+
+def find_unread_source(backups: Backups, offers: Sequence[CopyOffer], ranking: Ranking) -> UnreadSource | None:
+    """Return what could not be read of the named source, if that may be newer than the other copies."""
+    store = backups.given.store
+    if backups.unreadable or backups.is_named or not store:
+        return backups.unreadable
+    for file in backups.reading.find_skipped(ranking):
+        if file.copy.state is CopyState.UNREAD and is_part_of(file.copy.source, store.url):
+            return UnreadSource(file.copy.source, f"{file.copy.source} could not be read: {file.copy.unusable}")
+    in_store = [offer for offer in offers if is_part_of(offer.copy.source, store.url)]
+    for offer in in_store:
+        if offer.snapshot and (why := describe_missing_key(offer.snapshot)):
+            return UnreadSource(store.url, why)
+    if backups.has_files_in_store and not any(offer.copy.state is CopyState.VERIFIED for offer in in_store):
+        faults = list_first_few([f"{offer.copy.source} ({offer.copy.unusable})" for offer in in_store], 2)
+        why = f"no file in {store.url} can be read as a snapshot{f': {faults}' if faults else ''}"
+        return UnreadSource(store.url, f"{why}; if the backups are encrypted, decrypt the newest one, and name it")
+    return None
+
+
+def describe_missing_key(snapshot: SnapshotCandidate) -> str:
+    """Say why this machine cannot decrypt a snapshot, and what to do; "" if it can."""
+    why = age_keys.describe_missing_identity(snapshot.recipients) if snapshot.recipients else ""
+    if not why:
+        return ""
+    advice = f"fetch the private key, and set {age_keys.IDENTITY_VARIABLE} to its file"
+    return f"{snapshot.url} is encrypted for {listed(snapshot.recipients)}, but {why}: {advice}"
