@@ -266,3 +266,5 @@ class CopyOffer:
     unplanned_host: str = ""
     is_kept_by_run: bool = False
     """Whether it is the snapshot of a run that is not finished."""
+    is_unfetched: bool = False
+    """Whether its store did not deliver it, so that only its metadata file is known."""

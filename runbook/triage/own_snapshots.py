@@ -70,7 +70,7 @@ class RunbookStore:
         ).backups  # otherwise ?latest may mean another tool's file
         first = series.offer(newest)
         if self.given and first.snapshot and is_alone:
-            series.offers[newest.name] = self._offer_as_given(first.copy, first.snapshot, newest)
+            series.offers[newest.name] = self._offer_as_given(first, first.snapshot, newest)
         yield from series.offers.values()
         for last in ends:
             # Every log that may continue the snapshot is offered. The ranking says whether it does.
@@ -129,7 +129,15 @@ class RunbookStore:
         source = stored_snapshot.describe_sidecar(url, sidecar)
         objection = self.wanted.find_objection_to_uid(copy.uid)
         is_certain = bool(copy.uid and self.wanted.uids)
-        if not (objection or _is_overtaken(copy, known)) and (read_file := self._read(sidecar)):
+        is_needed = not (objection or _is_overtaken(copy, known))
+        read_file = self._read(sidecar) if is_needed else None
+        lacks_key = bool(source.recipients and age_keys.describe_missing_identity(source.recipients))
+        is_unfetched = is_needed and not (read_file or lacks_key)
+        if is_unfetched:
+            shows_why = self.store.command_line("verify", sidecar.name)
+            remark = f"it could not be downloaded, so only its metadata file was compared; `{shows_why}` shows why"
+            copy = replace(copy, remark=remark)
+        if read_file:
             copy = read_file.copy
             if read_file.opened:
                 opened_source = stored_snapshot.describe_opened(read_file.opened)
@@ -151,14 +159,15 @@ class RunbookStore:
         owner_warnings = in_store.warnings_about_strange_owner(self.store, sidecar.name) if self.given else ()
         doubts = [source.damage, *(warning.saw for warning in owner_warnings)]
         source = replace(source, cluster=cluster, damage="; ".join(filter(None, doubts)))
-        return CopyOffer(copy, source if copy.unusable in ("", OTHER_CA) else None)
+        return CopyOffer(copy, source if copy.unusable in ("", OTHER_CA) else None, is_unfetched=is_unfetched)
 
-    def _offer_as_given(self, copy: Copy, source: SnapshotCandidate, newest: Sidecar) -> CopyOffer:
+    def _offer_as_given(self, offer: CopyOffer, source: SnapshotCandidate, newest: Sidecar) -> CopyOffer:
         """Let the plan name the store, as the user has: a snapshot that is saved meanwhile is better, or suspect."""
         url = f"{self.store.url}?{LATEST}"
         held_copy.add_alias(source.url, url)
         hints = stored_snapshot.describe_sidecar(url, newest, is_latest=True).hints
-        return CopyOffer(replace(copy, source=url), replace(source, url=url, sha256="", hints=hints))
+        source = replace(source, url=url, sha256="", hints=hints)
+        return replace(offer, copy=replace(offer.copy, source=url), snapshot=source)
 
     def _offer_shipped_log(
         self, base: restoring.BaseSnapshot, newest: CopyOffer, known: Sequence[Copy], is_latest: bool

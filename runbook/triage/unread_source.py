@@ -23,6 +23,8 @@ def find_unread_source(backups: Backups, offers: Sequence[CopyOffer], ranking: R
             return UnreadSource(file.copy.source, f"{file.copy.source} could not be read: {file.copy.unusable}")
     in_store = [offer for offer in offers if is_part_of(offer.copy.source, store.url)]
     for offer in in_store:
+        if offer.is_unfetched:
+            return UnreadSource(store.url, f"{offer.copy.source}: {offer.copy.remark}")
         if offer.snapshot and (why := describe_missing_key(offer.snapshot)):
             return UnreadSource(store.url, why)
     if backups.has_files_in_store and not any(offer.copy.state is CopyState.VERIFIED for offer in in_store):

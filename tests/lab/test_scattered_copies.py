@@ -104,9 +104,10 @@ def test_no_loss_goes_unstated(site, scene, tmp_path, story):
     report = json.loads(responder.runbook(*triage_words(lab, "-o", tmp_path / "ways", *given)).stdout)
     print(text := responder.runbook("triage", "--facts", report["facts"]).stdout)
     way = report["ways"][0]
-    assert not Judgement.of(scene, way["source"], text).faults()
+    explained = responder.runbook("triage", "--facts", report["facts"], "--explain").stdout
+    assert not Judgement.of(scene, way["source"], text, explained).faults()
     taken = next(
-        one for one in report["copies"] if (one["newer"] if story == "newer" else one.get("plan") == way["plan"])
+        one for one in report["copies"] if ("steps" in one if story == "newer" else one.get("plan") == way["plan"])
     )
 
     print(result := responder.runbook("run", taken["plan"], "--yes").stdout)
@@ -114,4 +115,5 @@ def test_no_loss_goes_unstated(site, scene, tmp_path, story):
     assert served(responder, pools.OBJECTS) == restored.state.objects
     assert taken["revision"] == restored.state.revision
     assert datetime.fromisoformat(taken["last_write"]).timestamp() == pytest.approx(restored.state.at, abs=5)
-    assert not Judgement(scene, restored, named_in(scene, result)).hidden
+    older = tuple(one for one in scene.usable if one.state.at < restored.state.at)
+    assert not Judgement(scene, restored, named_in(scene, result), older=older).hidden

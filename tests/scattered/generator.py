@@ -54,7 +54,7 @@ class Placed:
     state: State
     written: int = 0
     flaw: str = ""
-    """A key of DAMAGE; or raw (no checksum), no-log, or orphan (a segment after damage)."""
+    """A key of DAMAGE; or raw (no checksum), no-log, orphan (a segment after damage), denied or missing."""
     exposed: bool = False
     origin: Path | None = None
 
@@ -100,6 +100,13 @@ class Scene:
     has_new_ca: bool = False
     has_lies: bool = False
     """Whether a name or a file's time says nothing of its content, or something false."""
+    line: list[State] = field(default_factory=list)
+    """The states that the cluster has gone through."""
+    named: Placed | None = None
+    """The one copy that ``given`` means, if it lies where no search looks."""
+    other_files: dict[str, bytes] = field(default_factory=dict)
+    """Files that are not snapshots."""
+    has_key: bool = True
 
     @property
     def member(self) -> Placed | None:
@@ -140,9 +147,8 @@ class Scene:
 
     def __str__(self) -> str:
         shown = (repr(one) for one in self.placed.values() if one.kind != "metadata")
-        return "\n".join(
-            (f"--snapshot: {self.given or None}; reset: {self.reset or None}; new CA: {self.has_new_ca}", *shown)
-        )
+        facts = f"reset: {self.reset or None}; new CA: {self.has_new_ca}; key: {self.has_key}"
+        return "\n".join((f"--snapshot: {self.given or None}; {facts}", *shown, *self.other_files))
 
 
 class _Generator:
@@ -156,6 +162,7 @@ class _Generator:
             self.line += pool.states["bumped"][:ROLLED_BACK_AFTER]
         if simulation:
             self.line += pool.states[simulation][: self.chance.randint(1, 10)]
+        self.scene.line = self.line
         self.scene.has_new_ca = simulation == "new-ca"
         self.empty = pool.states["empty"][: self.one_of(0, 0, 0, 1, 2, 5, 7)]
         self.scene.given = self.one_of("", NAMED)

@@ -23,7 +23,7 @@ def meant(scene: Scene, url: str) -> Placed | None:
     path = parts.netloc + path if parts.netloc else NAMED + path.partition(f"/{NAMED}")[2]
     file = f"{path}/{query['name']}" if "name" in query else path
     if "latest" not in query:
-        return None if "until" in query else scene.placed.get(file)
+        return None if "until" in query else scene.placed.get(_directory_or_file(scene, file))
     kinds = ("base",) if query.get("latest") else ("base", "log")
     own = [one for one in scene.placed.values() if one.kind in kinds and one.path.startswith(file)]
     own = [one for one in own if file in scene.placed or path == posixpath.dirname(one.path)]
@@ -35,12 +35,18 @@ def meant(scene: Scene, url: str) -> Placed | None:
     return max(own, key=lambda one: (one.state.at, one in scene.usable), default=None)
 
 
+def _directory_or_file(scene: Scene, path: str) -> str:
+    """A data directory is also meant by the path of its database."""
+    places = (path.removesuffix(end) for end in ("/", "/member/snap/db", "/snap/db"))
+    return next((place for place in places if place in scene.placed), path)
+
+
 def named_in(scene: Scene, text: str) -> list[Placed]:
     urls = re.findall(r"(?:host|file|member)://[^\s,;()]*[^\s,;:.()]", text)
     return [one for url in urls if (one := meant(scene, url))]
 
 
-def _labelled(verdict: str, label: str) -> str:
+def labelled(verdict: str, label: str) -> str:
     return "\n".join(re.findall(rf"^ *(?:{label}):.*(?:\n {{4,}}.*)*", verdict, re.MULTILINE))
 
 
@@ -64,9 +70,9 @@ class Judgement:
     @classmethod
     def of(cls, scene: Scene, source: str, text: str, explained: str = "") -> Judgement:
         verdict = text.partition("Verdict:")[2]
-        newer = named_in(scene, _labelled(verdict, "Newer|Either|Or"))
-        unread = tuple(named_in(scene, _labelled(verdict, "Unread")))
-        older = tuple(named_in(scene, _labelled((explained or text).partition("Verdict:")[2], "Older")))
+        newer = named_in(scene, labelled(verdict, "Newer|Either|Or"))
+        unread = tuple(named_in(scene, labelled(verdict, "Unread")))
+        older = tuple(named_in(scene, labelled((explained or text).partition("Verdict:")[2], "Older")))
         return cls(scene, meant(scene, source) if source else None, newer, unread, not source, older)
 
     @property

@@ -8,7 +8,7 @@ from runbook.etcd_files.format import content
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import copy_from_content
-from tests.scattered import pool, without_lab
+from tests.scattered import pool, reassurance, without_lab
 from tests.scattered.generator import DATA, Placed, Scene, scatter
 from tests.support import seeds
 from tests.support.following import Site
@@ -40,6 +40,12 @@ def test_the_best_copy_is_chosen_and_newer_ones_are_named(triage):
     for number, seed in enumerate(seeds.chance("scenes").sample(range(2000), 25)):
         judgement, text = triage.judged(scatter(triage.pool, seed), searches=number < 3)
         assert not judgement.faults(), f"seed {seed}\n{judgement.scene}\n{text}"
+
+
+def test_less_evidence_never_gives_a_more_reassuring_answer(triage):
+    for seed in seeds.chance("named scenes").sample(range(300), 20):
+        for scene, answer, faults in reassurance.judge_seed(triage, seed):
+            assert not faults, f"seed {seed}\n{scene}\n{answer.text}"
 
 
 @pytest.mark.parametrize(

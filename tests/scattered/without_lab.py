@@ -3,33 +3,57 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import os
 import shutil
 import tempfile
+import time
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import cache, partial
 from pathlib import Path
 from unittest import mock
 
+from click.testing import CliRunner
+
 from runbook.base import age_keys
+from runbook.cli.main import cli
+from runbook.discovery import init, stored_snapshot
 from runbook.members.recovery.disks import CopiedDisk
+from runbook.model.plan import Ssh
 from runbook.sources.copies import reading
 from runbook.sources.copies.search import Hit, Listing
 from runbook.sources.opening import held_copy
+from runbook.stores.base import StoreTrouble
+from runbook.stores.files import LocalStore
 from runbook.survey.cause import Cure
-from runbook.survey.facts import Facts
+from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState
+from runbook.survey.facts.setup import DatabaseOnDisk, FileStat
+from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import own_snapshots
-from runbook.triage.backups import SearchedHost
+from runbook.triage.backups import Backups, SearchedHost
 from runbook.triage.disk_copies import SetAsideDirectory
 from runbook.triage.run import replay
 from runbook.triage.search import CopySearch
+from runbook.triage.ways.restoring import find_source
+from tests.scattered import dry_run
 from tests.scattered.generator import DATA, NAMED, Placed, Scene
 from tests.scattered.judge import Judgement
 from tests.scattered.pool import Pool
 from tests.support import local_copies
 from tests.unit.triage.sketches import cluster, facts_of
+
+
+@dataclass(frozen=True)
+class Answer:
+    """What triage says, and what the dry run of its plan and ``snapshot list`` say. None or "" if nobody asked."""
+
+    judgement: Judgement
+    text: str
+    you_lose: str = ""
+    restored: int | None = None
+    """The revision of the data that the plan restores."""
+    max_age_code: int | None = None
 
 
 class Triage:
@@ -39,17 +63,77 @@ class Triage:
 
     def judged(self, scene: Scene, *, searches: bool) -> tuple[Judgement, str]:
         """Return the judgement, and triage's text. ``searches``: the hosts' real script lists the files."""
-        (self.home / NAMED).mkdir(parents=True)
-        try:
-            for one in scene.placed.values():
-                if searches or not one.is_disk:
-                    one.write(self.home)
-            report = replay(facts_of(self._facts(scene, searches)), Path("facts.json"))
-        finally:
+        with self._staged(scene, searches):
+            answer, _ = self._ask_triage(scene, searches)
+        return answer.judgement, answer.text
+
+    def answer(self, scene: Scene, max_age: float) -> Answer:
+        """Also make the dry run of the recommended plan, and ask for the age of a store that was named."""
+        with self._staged(scene, searches=False):
+            answer, source = self._ask_triage(scene, searches=False)
             held_copy.release_all()
-            shutil.rmtree(self.home)
-        way, text = next(way for way in report.ways if way.id is not Cure.FENCE), report.text()
-        return Judgement.of(scene, way.source, text, report.text(explain=True)), text
+            if (chosen := answer.judgement.chosen) and chosen in scene.usable and scene.has_key:
+                you_lose, restored = dry_run.summarize(self.home, source, partial(self._open_disks, scene))
+                answer = replace(answer, you_lose=you_lose, restored=restored)
+            if scene.given == NAMED:
+                age = f"{max_age + time.time() - self.pool.now:.0f}s"
+                done = CliRunner().invoke(cli, ["snapshot", "list", str(self.home / NAMED), "--max-age", age])
+                assert done.exit_code != 1, done.output
+                answer = replace(answer, max_age_code=done.exit_code)
+        return answer
+
+    @contextlib.contextmanager
+    def _staged(self, scene: Scene, searches: bool) -> Iterator[None]:
+        (self.home / NAMED).mkdir(parents=True)
+        with contextlib.ExitStack() as stack:
+            stack.callback(shutil.rmtree, self.home)
+            stack.callback(held_copy.release_all)
+            for one in scene.placed.values():
+                if searches or not one.is_disk or one == scene.named:
+                    one.write(self.home)
+            for path, content in scene.other_files.items():
+                (self.home / path).parent.mkdir(parents=True, exist_ok=True)
+                (self.home / path).write_bytes(content)
+            denied = {self.home / one.path for one in scene.placed.values() if one.flaw == "denied"}
+            stack.enter_context(_denying(denied))
+            stack.enter_context(mock.patch.object(stored_snapshot, "store_at", self._open_store))
+            if not scene.has_key:
+                stack.enter_context(mock.patch.dict(os.environ, {age_keys.IDENTITY_VARIABLE: ""}))
+            yield
+
+    def _open_store(self, url: str, _hosts: object) -> contextlib.AbstractContextManager[LocalStore]:
+        return contextlib.nullcontext(local_copies.store_at(self.home, url))
+
+    def _ask_triage(self, scene: Scene, searches: bool) -> tuple[Answer, SnapshotCandidate]:
+        facts = self._facts(scene, searches)
+        warnings = (("snapshot-doubtful", facts.snapshot.damage),) if facts.snapshot.damage else ()
+        report = replay(facts_of(replace(facts, notes=warnings)), Path("facts.json"))
+        way = next(way for way in report.ways if way.id is not Cure.FENCE)
+        text = report.text()
+        judgement = Judgement.of(scene, way.source, text, report.text(explain=True))
+        return Answer(judgement, text), find_source(facts, way)
+
+    def _given(self, scene: Scene) -> SnapshotCandidate:
+        """Parse ``--snapshot`` as triage does. The hosts only answer what kind of file a path is."""
+        on_host = scene.given and not scene.given.startswith(NAMED)
+        word = f"host://{scene.given}" if on_host else scene.given and str(self.home / scene.given)
+        hosts = []
+        for member in cluster("wiped").members:
+            place = self.home / scene.given
+            kind = "directory" if place.is_dir() else "regular file" if place.exists() else ""
+            stats = {scene.given.removeprefix(member.name): FileStat(0, 0, "600", "root", kind) if kind else None}
+            hosts.append(HostFacts(member.node, named_file=DatabaseOnDisk(stats=stats)))
+        with mock.patch.multiple(
+            init,
+            _survey_hosts=lambda *_: tuple(hosts),
+            require_distinct_machines=mock.DEFAULT,
+            shared_copy=mock.DEFAULT,
+        ):
+            _, given = init.ask_hosts(init.InitRequest(("cp1",), Ssh(), word, verb="triage"))
+        return given
+
+    def _open_disks(self, scene: Scene, member_dir: str) -> list[CopiedDisk]:
+        return [self._disk(name, scene.placed.get(f"{name}{member_dir or f'/{DATA}'}")) for name in self.pool.peers]
 
     def _facts(self, scene: Scene, searches: bool) -> ClusterFacts:
         names = list(self.pool.peers)
@@ -63,33 +147,33 @@ class Triage:
             node = replace(m.node, peer_urls=(self.pool.loopback[m.name],))
             members.append(replace(m, node=node, data=MemberDataState.UNKNOWN, has_database=bool(own[m.name])))
         c = replace(c, members=tuple(members))
-        aside = [
-            SetAsideDirectory(
-                self._disk(host.name, scene.placed[host.name + hit.path]),
-                hit.path,
-                host.why_withheld(hit),
-                host.unplanned_address,
-            )
-            for host in hosts
-            for hit in host.data.hits_of_kind("data")
-        ]
-        search = CopySearch(
-            local_copies.given(scene.given and self.home / scene.given), (), None, (), Facts(), self.held
-        )
+
+        def open_set_aside(backups: Backups) -> contextlib.AbstractContextManager[list[SetAsideDirectory]]:
+            aside = []
+            for host in hosts:
+                for hit in backups.list_data_directories(host):
+                    disk = self._disk(host.name, scene.placed[host.name + hit.path])
+                    aside.append(SetAsideDirectory(disk, hit.path, host.why_withheld(hit), host.unplanned_address))
+            return contextlib.nullcontext(aside)
+
+        search = CopySearch(self._given(scene), (), None, (), Facts(), self.held)
         search._search_hosts = lambda _: (hosts, [self.pool.new_ca if scene.has_new_ca else self.pool.ca])
-        search._store_at = functools.partial(local_copies.store_at, self.home)
-        search._open_set_aside = lambda _: contextlib.nullcontext(aside)
+        search._store_at = partial(local_copies.store_at, self.home)
+        search._open_set_aside = open_set_aside
         c = search.judge_members(replace(c, snapshot=search.given), disks, {}, self.pool.now)
         return search.with_copies(c, disks, "/registry", self.pool.now)
 
     def _listed(self, scene: Scene, name: str) -> SearchedHost:
         files, data = [], []
-        for one in (one for one in scene.placed.values() if one.host == name):
+        for one in (one for one in scene.placed.values() if one.host == name and one != scene.named):
             hit = Hit(one.path.removeprefix(name), exposed="it is another user's" if one.exposed else "")
             if one.kind == "set-aside":
                 data.append(replace(hit, kind="data"))
             elif one.kind in ("file", "base"):
                 files.append(replace(hit, size=(self.home / one.path).stat().st_size, modified_at=one.written))
+        for path, content in scene.other_files.items():
+            if path.startswith(f"{name}/"):
+                files.append(Hit(path.removeprefix(name), len(content), int((self.home / path).stat().st_mtime)))
         return SearchedHost(name, Listing(tuple(files)), Listing(tuple(data)))
 
     def _disk(self, host: str, one: Placed | None) -> CopiedDisk:
@@ -101,10 +185,22 @@ class Triage:
             disk = self.disks[key] = self.held.enter_context(contextlib.closing(CopiedDisk(home / host, host)))
             disk.allows_threads = False
             disk.read_position()
-            disk.read_log, disk.verify = functools.cache(disk.read_log), functools.cache(disk.verify)
+            disk.read_log, disk.verify = cache(disk.read_log), cache(disk.verify)
             disk.read_log()
             disk.verify()
         return self.disks[key]
+
+
+def _denying(paths: set[Path]) -> contextlib.AbstractContextManager[object]:
+    """Let the stores refuse these files, as a bucket does with an archived one."""
+    read = LocalStore.read
+
+    def read_unless_denied(store: LocalStore, name: str) -> Iterator[bytes]:
+        if store.path / name in paths:
+            raise StoreTrouble(f"cannot read {store.url}/{name}: Permission denied", "check its permissions", "denied")
+        return read(store, name)
+
+    return mock.patch.object(LocalStore, "read", read_unless_denied)
 
 
 @contextlib.contextmanager

@@ -17,6 +17,7 @@ from runbook.sources.copies.timing import Timing, has_replaced, judge_timing
 
 EMPTY = "it is of an empty cluster"
 _GIVEN_UP = "a restore gave up its history, and it has no write from after the chosen copy's last one"
+_SEEMS_CONTINUED = "the chosen copy seems to continue it by its revision, but their objects were not compared"
 _NOT_SET_UP = "it seems to be of an empty cluster: it has workloads, but a new UID and no kubeadm-config"
 _WHY_UNRELATED = {
     Relation.FORKED: "it is of another history than the chosen copy",
@@ -85,7 +86,8 @@ class Ranking:
         if copy.unusable or not self.chosen:
             return copy.unusable or copy.withheld
         if not self._has_more(copy, self.chosen):
-            return copy.withheld or "the chosen copy has all of its writes"
+            is_proven = (copy.writes and self.chosen.writes) or (copy.history and copy.history == self.chosen.history)
+            return copy.withheld or ("the chosen copy has all of its writes" if is_proven else _SEEMS_CONTINUED)
         if judge_timing(copy, self.chosen) is Timing.GIVEN_UP and not copy.abandoned:
             return _GIVEN_UP
         if copy.withheld:

@@ -1,0 +1,52 @@
+"""The summary of a dry run, for a scene whose hosts have no etcd that answers."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import time
+from collections.abc import Callable
+from pathlib import Path
+from unittest import mock
+
+import yaml
+
+from runbook.base.layout import UNLIMITED
+from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.etcd_files.format import content
+from runbook.members.recovery.disks import Disk
+from runbook.model.step import RunInputs
+from runbook.operate.snapshots import recovered_snapshot
+from runbook.operate.snapshots.snapshot_supply import local_snapshot
+from runbook.planfile.load import load
+from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.view.preview.restore import summarize_stakes
+from tests.support.backup_plan import NODES
+
+
+def summarize(home: Path, source: SnapshotCandidate, open_disks: Callable[[str], list[Disk]]) -> tuple[str, int]:
+    """Build the snapshot as a run would. Return the row ``You lose``, and the revision of the restored data."""
+    snapshot = {
+        "from": source.url.replace("host://", f"file://{home}/"),
+        "allowMissingTrailer": source.is_database,
+        "newerCopies": [{"source": copy.source} for copy in source.newer_copies],
+    }
+    login = home / "login"
+    login.touch()
+    ssh = {"identityFile": os.fspath(login), "knownHostsFile": os.fspath(login)}
+    spec = {"snapshot": snapshot, "nodes": NODES, "ssh": ssh}
+    document = {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "prod"}, "spec": spec}
+    (home / "plan.yaml").write_text(yaml.safe_dump(document))
+
+    def open_host_disks(_members, member_dir=""):
+        return contextlib.nullcontext(open_disks(member_dir))
+
+    with (
+        mock.patch.object(recovered_snapshot, "open_host_disks", open_host_disks),
+        local_snapshot(load(home / "plan.yaml"), "again", None) as plan,
+    ):
+        restored = content.read(plan.snapshot.path)
+        no_answers = [(node, None) for node in plan.nodes]
+        findings = list(WhatIsLost()._describe_loss(plan, restored, no_answers, time.time()))
+        rows = summarize_stakes(plan, RunInputs(), findings, UNLIMITED).summary
+    return next(row.text for row in rows if row.label == "You lose"), max(restored.revision, restored.compacted)
