@@ -105,8 +105,6 @@ def _with_unread_warning(cluster: ClusterFacts) -> ClusterFacts:
     unread = cluster.unread_source
     if not unread or cluster.serves_its_data or unread.why in snapshot.damage:
         return cluster
-    if snapshot.recipients and not (cluster.other_source or cluster.must_wait_for_named_source(snapshot.url)):
-        return cluster  # the way that restores it asks for the key
     damage = "; ".join(filter(None, (unread.why, snapshot.damage)))
     return replace(cluster, snapshot=replace(snapshot, damage=damage))
 

@@ -190,7 +190,8 @@ def find_cluster_marks(set_asides: Sequence[SetAsideDirectory], wanted: WantedCl
 def _judge_disk(disk: Disk, wanted: WantedCluster, *, is_named: bool = False) -> tuple[CopyState, str]:
     """Return its state, and why it cannot restore this cluster; "" if it can. A named one may list other members."""
     if not disk.applied:
-        return CopyState.DAMAGED, disk.read_error or "it is not a member's database"
+        is_unknown = disk.is_host_silent or disk.is_changing
+        return CopyState.UNREAD if is_unknown else CopyState.DAMAGED, disk.read_error or "it is not a member's database"
     peers = disk.position.members.values()
     lists_a_member = any(
         peer.name == node.name or peer.peer_urls & set(node.peer_urls) for peer in peers for node in wanted.members

@@ -49,6 +49,7 @@ def _was_all_read(cluster: ClusterFacts) -> bool:
     if (
         cluster.silent_hosts
         or cluster.unnamed
+        or cluster.unread_source
         or why_no_restore(cluster)
         or any(copy.in_doubt for copy in cluster.copies)
     ):

@@ -96,6 +96,8 @@ def _describe_search(cluster: ClusterFacts) -> str:
     saw = list_first_few([f"{searched.place} ({searched.saw})" for searched in cluster.searched if searched.saw], 3)
     text = f" or --snapshot host://{cluster.members[0].name}/PATH; it has searched {search.SEARCHED_PLACES}"
     result = f"only {saw}" if saw else "nothing"
+    if any(searched.limit for searched in cluster.searched):
+        result += ", but the search was incomplete"
     return f"{text}, and saw {result}"
 
 

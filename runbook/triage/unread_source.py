@@ -15,7 +15,12 @@ from runbook.triage.disk_copies import CopyOffer
 
 def find_unread_source(backups: Backups, offers: Sequence[CopyOffer], ranking: Ranking) -> UnreadSource | None:
     """Return what could not be read of the named source, if that may be newer than the other copies."""
-    store = backups.given.store
+    given = backups.given
+    store = given.store
+    # If the named source is chosen by its metadata file, the way that restores it asks for the key.
+    is_chosen = bool(ranking.chosen and is_part_of(ranking.chosen.source, store.url if store else given.url))
+    if is_chosen and not store and describe_missing_key(given):
+        return None
     if backups.unreadable or backups.is_named or not store:
         return backups.unreadable
     for file in backups.reading.find_skipped(ranking):
@@ -25,7 +30,7 @@ def find_unread_source(backups: Backups, offers: Sequence[CopyOffer], ranking: R
     for offer in in_store:
         if offer.is_unfetched:
             return UnreadSource(store.url, f"{offer.copy.source}: {offer.copy.remark}")
-        if offer.snapshot and (why := describe_missing_key(offer.snapshot)):
+        if offer.snapshot and not is_chosen and (why := describe_missing_key(offer.snapshot)):
             return UnreadSource(store.url, why)
     if backups.has_files_in_store and not any(offer.copy.state is CopyState.VERIFIED for offer in in_store):
         faults = list_first_few([f"{offer.copy.source} ({offer.copy.unusable})" for offer in in_store], 2)

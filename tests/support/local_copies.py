@@ -5,6 +5,7 @@ import subprocess
 from dataclasses import replace
 from pathlib import Path
 
+from runbook.base.errors import RunbookError
 from runbook.discovery import snapshot_argument
 from runbook.model.step import Result
 from runbook.sources.copies import search
@@ -40,9 +41,11 @@ def store_at(home, url):
 
 
 def given(snapshot):
-    return snapshot_argument.read_snapshot(
-        snapshot_argument.parse_snapshot_argument(str(snapshot), str, for_triage=True)
-    )
+    try:
+        argument = snapshot_argument.parse_snapshot_argument(str(snapshot), str, for_triage=True)
+        return snapshot_argument.read_snapshot(argument)
+    except RunbookError as error:
+        return snapshot_argument.unusable_snapshot(error, str(snapshot))
 
 
 def with_copies(c, home, hosts=(), *, snapshot="", disks=(), aside=(), wanted=None):

@@ -74,6 +74,9 @@ def _describe_found_source(cluster: ClusterFacts) -> str:
         return ""
     if cluster.copies_newer_than(cluster.snapshot.url):
         return "the best backup that triage may choose by itself"
+    has_unread = any(copy.in_doubt for copy in cluster.copies) or any(place.limit for place in cluster.searched)
+    if has_unread or cluster.silent_hosts:
+        return "the newest good backup that triage could read"
     return "the newest good backup on the hosts"
 
 

@@ -414,3 +414,36 @@ def test_backups_among_which_a_person_chooses_are_not_called_skipped(tmp_path):
     facts = triage(tmp_path).situation.cluster
     assert len(facts.undecided) == 2
     assert "skipped" not in facts.snapshot.damage
+
+
+@pytest.mark.parametrize("trouble", ["missing", "cut", "no-store", "only-encrypted-files"])
+def test_no_other_backup_is_recommended_while_the_named_source_cannot_be_read(tmp_path, trouble):
+    write(tmp_path, {f"m1/{USUAL}/old.db": taken(5), "cut": taken(1)[:9000]})
+    write(tmp_path, {"only-encrypted-files/etcd.db.gpg": os.urandom(9000)})
+    word = f"file://{tmp_path}/{trouble}{'?latest' if trouble == 'no-store' else ''}"
+    report = triage(tmp_path, snapshot=word)
+    first, held_back, *_ = report.ways
+    assert (first.id, held_back.source) == ("investigate", f"host://m1/{USUAL}/old.db")
+    assert trouble in first.why
+    assert not any(copy["chosen"] for copy in report.document()["copies"])
+    assert f"restore {held_back.source} instead" in verdict(report)
+    (tmp_path / "facts.json").write_text(saved.serialize(report.situation.facts))
+    assert verdict(replay(saved.read(tmp_path / "facts.json"), Path())) == verdict(report)
+
+
+def test_an_unknown_revision_is_saved_as_zero_and_read_as_unknown(tmp_path):
+    write(tmp_path, {f"m1/{USUAL}/etcd.db": taken(1)[:9000]})
+    (tmp_path / "facts.json").write_text(saved.serialize(triage(tmp_path).situation.facts))
+    stored = json.loads((tmp_path / "facts.json").read_text())
+    assert [copy["revision"] for copy in stored["facts"]["etcd"]["copies"]] == [0]
+    assert [copy.revision for copy in saved.read(tmp_path / "facts.json").etcd.copies] == [None]
+
+
+def test_a_history_that_a_restore_gave_up_is_not_newer_but_counts_for_the_bump(tmp_path):
+    lost = cluster_data.real() | {b"/registry/secrets/a/lost": b"{}"}
+    write(tmp_path / "b", {"before.db": taken(2, lost), "after.db": taken(1, bump=10**9)})
+    report = triage(tmp_path, snapshot=tmp_path / "b")
+    source = find_source(report.situation.cluster, report.ways[0])
+    assert (source.newer_copies, source.other_revisions) == ((), (8996,))
+    assert ("a restore gave up" in verdict(report), "ewer" in verdict(report)) == (True, False)
+    assert "before.db" not in typed("verify", tmp_path / "b").output
