@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import click
 
 from runbook.base.errors import RunbookError
@@ -10,6 +12,7 @@ from runbook.base.text import as_json, visible
 from runbook.cli.options import OUTPUT
 from runbook.procedures.replay import replay, replay_run
 from runbook.runs import directory as runs
+from runbook.runs.run_history import RunHistory, line_time
 from runbook.view import run_list, status
 
 
@@ -23,21 +26,40 @@ def runs_(every: bool, output: str) -> None:
         click.echo(as_json({"runs": [_build_document(run) for run in all_runs]}, 2))
         return
     rows = []
+    has_unattended_outage = False
     for run in all_runs:
         try:
-            history = replay_run(run)
+            history = _read_history(run)
+            is_running = run.find_engine_process() is not None
+            has_unattended_outage |= history.are_controllers_stopped and not (is_running or history.superseded_at)
             if every or not history.was_refused:
-                rows.append(run_list.build_row(history, is_running=run.find_engine_process() is not None))
+                rows.append(run_list.build_row(history, is_running=is_running))
         except RunbookError as error:
             rows.append(run_list.build_unreadable_row(run.id, error))
     click.echo(visible(run_list.format_runs(rows, Screen.current())))
+    if has_unattended_outage:
+        click.echo("\n".join(Screen.current().wrap(run_list.HOSTS_NOT_ASKED)))
     if hidden_count := len(all_runs) - len(rows):
         click.echo(f"{hidden_count} refused, not shown: runbook runs --all")
 
 
+def _read_history(run: runs.Run) -> RunHistory:
+    """If `status` has seen that another machine went on with the run, the journal's clocks stop at its last line."""
+    history = replay_run(run)
+    if history.lines and not history.superseded_at and run.takeover_marker_path(history.lines).exists():
+        return replace(history, superseded_at=line_time(history.lines[-1]))
+    return history
+
+
 def _build_document(run: runs.Run) -> dict[str, object]:
     try:
-        history = replay_run(run)
-        return status.document(history.lines, history, engine=run.find_engine_process())
+        history = _read_history(run)
+        document = status.document(history.lines, history, engine=run.find_engine_process())
+        return document | {"taken_over": history.superseded_at is not None}
     except RunbookError as error:
-        return status.document([], replay([])) | {"run": run.id, "why": error.message, "unreadable": error.reference}
+        return status.document([], replay([])) | {
+            "run": run.id,
+            "why": error.message,
+            "unreadable": error.reference,
+            "taken_over": False,
+        }

@@ -249,8 +249,11 @@ class Engine(ActiveRun):
             summary += f"; {lock_failure}"
             message += f"\n{lock_failure}"
         self.machine.fire(Trigger.FAIL_VERIFICATION, summary, CHECK_FAILED)
+        achieved = self.procedure.past_participle
+        if self.generation.is_rollback:
+            achieved = f"the {self.generation.incoming_data} data is in place"
         raise Unverified(
-            f"{self.procedure.past_participle}, but not verified: {message}",
+            f"{achieved}, but not verified: {message}",
             reference="not-verified",
             **self.describe_situation(),
         )

@@ -22,7 +22,7 @@ from runbook.model.check import CheckStep
 from runbook.model.command_lines import adopt_command
 from runbook.model.events import Event
 from runbook.model.plan import Plan
-from runbook.model.reason import Reason
+from runbook.model.reason import ANSWERS_AGAIN, Reason
 from runbook.model.run_status import Trigger
 from runbook.model.states import (
     FINISHED,
@@ -227,6 +227,9 @@ class Executor:
             return answer
         failure = self.failures[host]
         verdict = ProbeVerdict.UNKNOWN if answer.is_unknown or failure.is_unknown else ProbeVerdict.NO
+        if answer.is_no and failure.is_unknown:  # the lost command is the cause, so it comes first
+            again = Reason(ANSWERS_AGAIN, "the host answers again")
+            return HostAnswer(verdict, (*failure.reasons, again, *answer.reasons))
         return HostAnswer(verdict, (*answer.reasons, *failure.reasons))
 
     def act(self, step: Step, send: ActionSender | None = None) -> None:
@@ -454,6 +457,8 @@ class Executor:
             if answer.is_yes or host not in self.operation.unjournalled_hosts
         }
         fields: dict[str, object] = {"from": source, "to": dest, "trigger": trigger, "saw": journalled_answers}
+        if answering := [host for host in journalled_answers if answers[host].find_reason(ANSWERS_AGAIN)]:
+            fields["answering"] = answering
         if self.inputs.returning_node:
             fields["joining"] = self.inputs.returning_node
         elif dest in FINISHED:

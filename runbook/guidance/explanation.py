@@ -10,6 +10,7 @@ from runbook.guidance import fresh_hosts, own_steps, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.outage import describe_last_seen, describe_service, has_stopped
 from runbook.guidance.run_commands import awaited_hosts, catch_up_command
+from runbook.model.generation import OLD_DATA
 from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, StepState
@@ -36,6 +37,9 @@ DATA_IN_EITHER_PLACE = (
     "each host has the {kept} data, either as etcd's current data or in a hidden directory next to it"
 )
 OLD_DATA_KEPT = "the old data is kept until `runbook finish`"
+OLD_DATA_IS_BACK = (
+    "the cluster has its old data from before the restore again, at a higher revision than any that clients had seen"
+)
 NO_DATA = "no host had old data, so there is none to go back to"
 NO_ROLLBACK = "a rollback is no longer possible"
 MASK_KUBELET, UNMASK_KUBELET = "systemctl mask --now kubelet", "systemctl unmask kubelet && systemctl start kubelet"
@@ -46,6 +50,13 @@ ABSENT_ETCD_HARMLESS = (
 ABSENT_ETCD_FAILS_REQUESTS = (
     "an absent host that boots starts its own etcd, which has no quorum, so API requests that reach it fail"
 )
+
+
+def has_old_data_again(history: RunHistory) -> bool:
+    """Return True if a late rollback has put the old data in place, whether or not that is verified."""
+    is_swapped = history.steps.get(history.step_with_effect(Effect.REPLACES_DATA)) in FINISHED
+    is_rolled_back = history.status == RunStatus.ROLLED_BACK
+    return history.generation.data_to_restore == OLD_DATA and (is_swapped or is_rolled_back)
 
 
 def describe_closed(history: RunHistory) -> str:
@@ -203,6 +214,8 @@ def _statements_by_state(history: RunHistory) -> list[str]:
         lines = [PUT_BACK if history.has_effect_begun(Effect.BEGINS_OUTAGE) else NOT_STOPPED]
     else:
         lines = [describe_service(history), _describe_old_data(history)]
+        if has_old_data_again(history):
+            lines.insert(0, OLD_DATA_IS_BACK)
     silent_hosts = awaited_hosts(history)
     if silent_hosts:
         lines.append(f"to continue or roll back, the run needs an answer from {', '.join(silent_hosts)}")
@@ -222,7 +235,8 @@ def _describe_unreached_hosts(history: RunHistory) -> list[str]:
 def _describe_ended_run(history: RunHistory) -> list[str]:
     """The meaning for a run that is over, or that is being removed; empty for others."""
     had_outage = history.has_effect_begun(Effect.BEGINS_OUTAGE)
-    if history.status == RunStatus.ROLLED_BACK and history.generation.is_rollback:
+    has_ended = history.status == RunStatus.ROLLED_BACK or history.closed or history.finishing
+    if has_ended and has_old_data_again(history):
         return _describe_restored_old_data(history)
     if history.status == RunStatus.ROLLED_BACK and history.status_claimed_by_copy:
         return [
@@ -259,12 +273,12 @@ def _describe_ended_run(history: RunHistory) -> list[str]:
 
 def _describe_restored_old_data(history: RunHistory) -> list[str]:
     """The meaning for a run with old data that a rollback has restored."""
-    lines = [
-        "the old data was restored, with a higher revision than any that clients had seen",
-        describe_last_seen(history),
-    ]
-    if history.closed or history.finishing:
-        return lines if history.closed else [*lines, REMOVING]
+    lines = [OLD_DATA_IS_BACK, describe_last_seen(history)]
+    if history.closed:
+        cleaned_hosts = "the other hosts" if _describe_uncleaned_hosts(history) else "the hosts"
+        return [*lines, f"the restored data, which the rollback had set aside, was removed from {cleaned_hosts}"]
+    if history.finishing:
+        return [*lines, "`runbook finish` has started to remove the restored data, which the rollback had set aside"]
     return [*lines, describe_discarded_data(history)]
 
 

@@ -10,7 +10,16 @@ from runbook.base.layout import Screen
 from runbook.base.text import group_hosts_by_message, listed, plural, printable
 from runbook.model import check_ids
 from runbook.model.check import Check
-from runbook.model.finding import ADVICE_FOR_LATER, DEAD_WORKER, NO_ACTION, NO_WAY_BACK, REVISION_UNKNOWN, Finding, Rank
+from runbook.model.finding import (
+    ADVICE_FOR_LATER,
+    DEAD_WORKER,
+    EARLIER_RUN_DATA,
+    NO_ACTION,
+    NO_WAY_BACK,
+    REVISION_UNKNOWN,
+    Finding,
+    Rank,
+)
 from runbook.model.plan import Plan
 from runbook.model.step import Target
 from runbook.procedures.registry import RESTORE, known_checks, procedure_for_plan
@@ -62,6 +71,7 @@ def drop_follow_on_findings(findings: Sequence[Finding]) -> list[Finding]:
 
     If the snapshot itself blocks, a revision that could not be read is left out.
     """
+    findings = _rank_bump_warnings(findings)
     lock_findings = [finding for finding in findings if finding.severity == "held"]
     is_snapshot_damaged = any(
         finding.check == check_ids.SNAPSHOT_WHOLE and finding.severity == "blocks" for finding in findings
@@ -70,6 +80,19 @@ def drop_follow_on_findings(findings: Sequence[Finding]) -> list[Finding]:
         finding
         for finding in findings
         if not (is_snapshot_damaged and finding.check == check_ids.BUMP and finding.code == REVISION_UNKNOWN)
+    ]
+
+
+def _rank_bump_warnings(findings: Sequence[Finding]) -> list[Finding]:
+    """A doubt about the revision bump is minor only if nothing suggests that an earlier restore has used a bump."""
+    if not any(finding.has_mark(EARLIER_RUN_DATA) for finding in findings):
+        return list(findings)
+    evidence = "a host has data of an earlier run, so the cluster may have been restored before"
+    return [
+        replace(finding, saw=f"{finding.saw}; {evidence}", rank=Rank.UNRANKED)
+        if finding.check == check_ids.BUMP and finding.rank is Rank.MINOR and not finding.has_mark(NO_ACTION)
+        else finding
+        for finding in findings
     ]
 
 

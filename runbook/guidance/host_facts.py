@@ -205,7 +205,7 @@ class _FactCollector:
                 continue
             fact = self.facts.setdefault(host, HostFact())
             verdict, detail = parse_journalled_answer(answer)
-            fact.is_silent = verdict == "unknown"
+            fact.is_silent = verdict == "unknown" and host not in entry.answering
             fact.answered_at = fact.answered_at if fact.is_silent else entry.at
             # What a check leaves behind describes the control plane, not a worker.
             is_check_on_worker = host in self.workers and isinstance(self.procedure.find_step(step_id), CheckStep)

@@ -121,7 +121,7 @@ def _describe_hosts(history: RunHistory, answers: Mapping[str, HostAnswer], sile
     facts = host_facts.gather_facts(history.lines, history)
     facts |= {host: host_facts.HostFact() for host in answers if host and host not in facts}
     silent_hosts = {name for name, fact in facts.items() if fact.is_silent}
-    silent_hosts |= {name for name, answer in answers.items() if answer.is_unknown}
+    silent_hosts |= {name for name, answer in answers.items() if answer.is_silent}
     descriptions = []
     for name, fact in facts.items():
         silence_suffix = f"; {silence_text}" if name in silent_hosts else ""

@@ -7,6 +7,7 @@ from datetime import datetime
 from runbook.base.clock import seconds_between
 from runbook.base.text import duration, format_timestamp, listed
 from runbook.guidance import host_facts
+from runbook.model import check_ids
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, ProbeVerdict, StepState
 from runbook.model.step import Effect
@@ -37,6 +38,11 @@ def is_api_down(history: RunHistory) -> bool:
         has_stopped(history, history.step_with_effect(Effect.BEGINS_OUTAGE))
         and history.steps.get(history.step_with_effect(Effect.ENDS_OUTAGE)) not in FINISHED
     )
+
+
+def may_have_second_cluster(history: RunHistory) -> bool:
+    """True if the last verification has found a member outside the plan that runs, or could not rule one out."""
+    return any(finding.check == check_ids.NO_SECOND_CLUSTER and finding.is_blocking for finding in history.findings)
 
 
 def describe_outage(history: RunHistory) -> str:
@@ -140,6 +146,8 @@ def _find_lasting_revival(history: RunHistory) -> Revival | None:
 def _describe_revival(revival: Revival) -> str:
     state = "was ready" if revival.api_ready else "was not ready"
     started = f"somebody else has started the cluster on the {listed(revival.served)} data during the outage"
+    if not revival.api_ready:
+        started += ", or a member that was behind has caught up"
     return f"{started}; the Kubernetes API {state} at {format_timestamp(revival.at)}"
 
 

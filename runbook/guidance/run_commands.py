@@ -13,7 +13,8 @@ from runbook.cluster import admission
 from runbook.cluster.admission import REENABLE_ADVICE
 from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
-from runbook.guidance.lost_plan import plan_arguments
+from runbook.guidance.lost_plan import plan_arguments, quoted_plan_path
+from runbook.guidance.outage import may_have_second_cluster
 from runbook.model import check_ids
 from runbook.model.command_lines import accept_arguments, ignore_arguments
 from runbook.model.generation import OLD_DATA, RESTORED_DATA
@@ -123,7 +124,9 @@ def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         return report, NextStep(f"runbook finish {run_id}", "removes the damaged files: copy them first")
     finish_removes = "the run's files" if history.is_on_fresh_hosts else "the old data"
     finish_note = f"removes {finish_removes}, so a rollback is no longer possible"
-    if had_no_data(history):
+    if history.generation.data_to_restore == OLD_DATA:
+        finish_note = "removes the restored data; the cluster keeps the old data"
+    elif had_no_data(history):
         finish_note = "removes the run's files"
     elif has_no_way_back(history):
         finish_note = "removes the damaged files, so copy them first"
@@ -154,6 +157,7 @@ def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         return report, finish_step, rollback_command(history, run_id)
     if history.status == RunStatus.UNVERIFIED:
         return (
+            *_second_cluster_advice(history),
             *_approval_advice(history, run_id),
             NextStep(f"runbook resume {run_id}", "runs the checks again"),
             _resume_with_plan_command(history, run_id, "if the plan was wrong: first correct spec.verify in that file"),
@@ -169,6 +173,13 @@ def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     if history.status == RunStatus.STUCK:
         return _stuck_advice(history, run_id)
     return _unfinished_run_advice(history, run_id)
+
+
+def _second_cluster_advice(history: RunHistory) -> list[NextStep]:
+    if not may_have_second_cluster(history):
+        return []
+    note = "first: another cluster may run, with newer data; this asks its hosts too, and shows what each cluster has"
+    return [NextStep(f"runbook triage {quoted_plan_path(history)} --discover", note)]
 
 
 def _rolled_back_advice(history: RunHistory, run_id: str, report: NextStep) -> tuple[NextStep, ...]:

@@ -55,9 +55,12 @@ def _describe_loss_beyond_consent(history: RunHistory) -> list[str]:
         objects = plural(count.unaccepted.count, "object")
         names = list_first_few(count.unaccepted.names, MAX_NAMES, total=count.unaccepted.count)
         sentences.append(f"{only_copy} {objects} from after revision {accepted.revision}, which you accepted: {names}.")
-    elif stakes.revivals_of_outgoing_data(history) and loss_in_kept_data.has_objects:
+    elif (revivals := stakes.revivals_of_outgoing_data(history)) and loss_in_kept_data.has_objects:
         # They may have restored other data by hand, so neither its revisions nor its counts can be compared.
-        sentences.append(f"{only_copy} {loss_in_kept_data}. Somebody else had started the cluster during the outage.")
+        cause = "Somebody else had started the cluster during the outage"
+        if not any(revival.api_ready for revival in revivals):
+            cause += ", or a member that was behind had caught up"
+        sentences.append(f"{only_copy} {loss_in_kept_data}. {cause}.")
     elif count.unaccepted is None and loss_in_kept_data.exceeds(accepted.loss):
         sentences.append(f"{only_copy} {loss_in_kept_data}. That is more than was counted when you agreed.")
     # No prompt has counted the writes to these.

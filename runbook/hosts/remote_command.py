@@ -34,7 +34,8 @@ NO_SHELL = 127
 """The code for commands that never ran, if the program started instead of a shell exited with 0."""
 LOGGED_LINES = 20
 """Lines of a failed command's output in the log."""
-NO_EXIT_CODE_MESSAGE = "the command was killed, or the host restarted, before the exit code was recorded"
+NO_EXIT_CODE_MESSAGE = "the command was killed before its exit code was recorded"
+REBOOTED_MESSAGE = "the host has rebooted, which ended the command before its exit code was recorded"
 UNKNOWN_OUTCOME_NOTE = "the command may have run, or may still be running on the host"
 
 _LAST_LOCATIONS: dict[tuple[str, Command], str] = {}
@@ -373,6 +374,8 @@ class DetachedCommand:
             err=_tail(frame.err, f"{output_path}.err", self._tail_bytes),
         )
         result = _result_from_frame(shortened, self._elapsed, self._timeout)
+        if frame.code == "rebooted":  # what the command had printed says nothing about that
+            return replace(result, err=REBOOTED_MESSAGE)
         if frame.code == "lost":
             return replace(result, err=f"{NO_EXIT_CODE_MESSAGE}\n{result.err}".rstrip())
         return result

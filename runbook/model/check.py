@@ -53,7 +53,10 @@ class Check(ABC):
     always_recorded: ClassVar[bool] = False
     """The journal has its findings even if all is well, because the result of the run needs their data."""
     proves: ClassVar[str] = ""
-    """What works if a check of the verification has passed, for the result. It may use ``{saw}`` and ``{hosts}``."""
+    """What works if a check of the verification has passed, for the result.
+
+    It may use ``{saw}``, ``{hosts}``, and ``{data}`` for the data that the run has put in place.
+    """
     fetches_snapshot: ClassVar[bool] = False
     """It reads the snapshot on this machine, so one on a node is downloaded, unless that node is silent or left out."""
     needs_download: ClassVar[bool] = False

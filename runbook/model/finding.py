@@ -70,6 +70,8 @@ NO_OLD_DATA: Mapping[str, Any] = {**SETTLED_BY_RESTORE, "no_old_data": True}
 """The ``data`` of the warning that a host has no data to set aside."""
 NO_WAY_BACK: Mapping[str, Any] = {"no_way_back": True}
 """The ``data`` of the warning that no host has old data that a rollback could read."""
+EARLIER_RUN_DATA: Mapping[str, Any] = {"earlier_run_data": True}
+"""In the data of a warning: the host has data of an earlier run, so the cluster may have been restored."""
 OBSTACLE = "obstacle"
 """In the data of a warning about a rollback: what may prevent one, in a few words."""
 DEAD_WORKER: Mapping[str, Any] = {"dead_worker": True}

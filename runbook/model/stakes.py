@@ -166,6 +166,11 @@ class Stakes:
         proven_service = None if self.service is ServiceLevel.NO_API else self.service
         if self.revivals > accepted.revivals:
             text = "Somebody else has started the cluster since this run stopped it, and the run replaces its data."
+            if self.service is not ServiceLevel.API:
+                text = (
+                    "Somebody else has started the cluster since this run stopped it, or a member that was behind has "
+                    "caught up. The run replaces that data."
+                )
             worsenings.append(Worsening("revived", text))
         elif proven_service and accepted.service and _rank(proven_service) > _rank(accepted.service):
             text = "The cluster serves again." if self.service is ServiceLevel.API else "etcd serves again."

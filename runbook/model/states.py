@@ -12,6 +12,7 @@ from runbook.base.untrusted import brief, cut_middle
 from runbook.model.host_fault import describe_host_fault
 from runbook.model.host_lock import foreign_lock_reason
 from runbook.model.reason import (
+    ANSWERS_AGAIN,
     COMMAND_FAILED,
     HOST_FAULT,
     NEWER_WRITES,
@@ -72,6 +73,11 @@ class HostAnswer:
     def is_unknown(self) -> bool:
         """True if the host has given no usable answer."""
         return self.verdict is ProbeVerdict.UNKNOWN
+
+    @property
+    def is_silent(self) -> bool:
+        """True if the answer is unknown, and the host has not answered since."""
+        return self.is_unknown and not self.find_reason(ANSWERS_AGAIN)
 
     @property
     def is_final(self) -> bool:

@@ -99,7 +99,10 @@ def _format_question(plan: Plan, history: RunHistory) -> str:
     if not plan.fresh_hosts:
         lines.append(UNDO_FIRST)
     question = f"Remove {_describe_kept_data(plan, history)}, the snapshot copies and the run's directory from {names}?"
-    if history.status == RunStatus.ROLLED_BACK or has_no_way_back(history):
+    if explanation.has_old_data_again(history):
+        lines.append("The cluster keeps the old data from before the restore, which the rollback has brought back.")
+        lines.append(f"{question} This cannot be undone.")
+    elif history.status == RunStatus.ROLLED_BACK or has_no_way_back(history):
         lines.append(f"{question} This cannot be undone.")
     else:
         lines.append(f"{question} A rollback is impossible afterwards.")
@@ -107,6 +110,8 @@ def _format_question(plan: Plan, history: RunHistory) -> str:
 
 
 def _describe_kept_data(plan: Plan, history: RunHistory) -> str:
+    if explanation.has_old_data_again(history):
+        return "the restored data with all writes to it, the spare copy of the old data"
     if history.status == RunStatus.ROLLED_BACK:
         return "any data that the rollback has set aside"
     if plan.fresh_hosts or had_no_data(history):

@@ -13,7 +13,7 @@ import shlex
 import socket
 import stat
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -125,6 +125,10 @@ class Run:
     def later_refusal_path(self) -> Path:
         """Path of the empty file that says that a later run of the same plan was refused."""
         return self.path / "later-run-refused"
+
+    def takeover_marker_path(self, lines: Sequence[Line]) -> Path:
+        """Path of the empty file that says that another machine has continued the run after these lines."""
+        return self.path / f"taken-over-after-{len(lines)}"
 
     @property
     def why_not_a_run(self) -> str | None:

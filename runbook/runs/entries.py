@@ -71,6 +71,8 @@ class StepChange(Entry):
     generation: int = 0
     log_positions: dict[str, str] = field(default_factory=dict)
     """Once the API servers are stopped: where each member's log ended then."""
+    answering: list[str] = field(default_factory=list)
+    """The hosts that answer, although their answer in ``saw`` is unknown: the end of a command was lost."""
 
 
 @dataclass

@@ -14,6 +14,10 @@ from runbook.runs.run_history import RunHistory
 from runbook.view.status import needs_a_process
 
 EMPTY_CELL = "-"
+HOSTS_NOT_ASKED = (
+    "This list shows only this machine's journals. If a colleague has taken a run over, its outage may be over: "
+    "`runbook status PLAN` asks the hosts."
+)
 
 
 class RunRow(NamedTuple):
@@ -37,16 +41,27 @@ def build_row(history: RunHistory, *, is_running: bool) -> RunRow:
         state += ", unsigned (0.1.0)"
     if is_running:
         state += ", running now"
+    elif history.superseded_at and not history.is_outdated:
+        state += " (then taken over by another machine)"
     elif needs_a_process(history):
         state += ", nobody is running it"
+    outage = _format_time(history.outage_seconds(), is_cut=bool(history.superseded_at and history.in_outage))
+    controllers_stopped = _format_time(
+        history.controllers_stopped_seconds(), is_cut=bool(history.superseded_at and history.are_controllers_stopped)
+    )
     return RunRow(
         run=history.run_id,
         state=state,
         step=procedure_of_run(history.header).name_of_step(history.current_step) or EMPTY_CELL,
-        outage=duration(history.outage_seconds()) if history.outages else EMPTY_CELL,
-        controllers_stopped=duration(history.controllers_stopped_seconds()) if history.outages else EMPTY_CELL,
+        outage=outage if history.outages else EMPTY_CELL,
+        controllers_stopped=controllers_stopped if history.outages else EMPTY_CELL,
         last_activity=format_timestamp(history.lines[-1]["at"]) if history.lines else EMPTY_CELL,
     )
+
+
+def _format_time(seconds: float, *, is_cut: bool) -> str:
+    """``is_cut``: only another machine knows when this time has ended."""
+    return f"at least {duration(seconds)}" if is_cut else duration(seconds)
 
 
 def build_unreadable_row(run_id: str, error: RunbookError) -> RunRow:

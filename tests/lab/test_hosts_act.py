@@ -130,7 +130,7 @@ def test_a_host_that_crashes_loses_the_command_and_says_so(bench: Bench) -> None
         result = ssh_hosts.act({"m3": [do("echo x >>/root/t/ran; sleep 100", 120)]}, key, ListRecorder())["m3"]
     bench.sh("systemctl stop kubelet", "m3")
     assert result.unknown
-    assert remote_command.NO_EXIT_CODE_MESSAGE in result.err
+    assert result.err == remote_command.REBOOTED_MESSAGE
     assert bench.sh("cat /root/t/ran", "m3") == "x\n"
     assert ssh_hosts.wait_idle_and_claim(["m3"], 5)["m3"].ok
 

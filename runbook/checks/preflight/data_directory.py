@@ -15,7 +15,7 @@ from runbook.cluster.host_config import MemberConfig
 from runbook.hosts.commands import is_member, read_only_script, ssh_command
 from runbook.model import data_directories
 from runbook.model.check import Answers, Check, hosts_that_answered
-from runbook.model.finding import ADVICE_FOR_LATER, NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Rank
+from runbook.model.finding import ADVICE_FOR_LATER, EARLIER_RUN_DATA, NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Rank
 from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
@@ -126,7 +126,7 @@ class DataDirectory(Check, id="DataDirectory"):
             commands = "; ".join(f"runbook finish {run}" for run in earlier_runs)
             saw = f"{node.paths.data_dir} contains data of earlier runs: {listed(earlier_runs)}"
             do = f"when you no longer need this data, remove it (after this restore, with --accept): {commands}"
-            yield self.warns(node.name, saw, do, rank=Rank.MINOR)
+            yield self.warns(node.name, saw, do, EARLIER_RUN_DATA, rank=Rank.MINOR)
         elif not missing and has_member:
             yield self.ok(node.name, "; ".join(map(_describe_directory, directories)))
 

@@ -41,6 +41,10 @@ DOWN_ERRORS = (
 )
 REFUSED_LOGIN = re.compile(r"x509: [^\"\\]{1,120}|tls: [^\"\\]{1,120}|etcdserver: permission denied")
 """etcdctl errors if the server rejects the client's certificate, or the client rejects the server's."""
+COMPARE_FIRST = (
+    "that member may have newer data than this rollback brings back, so first type `runbook triage` with all hosts; "
+    "only if you do not need its data"
+)
 STOP_MEMBER = (
     "on that host, move etcd.yaml and kube-apiserver.yaml out of the manifests directory and keep both stopped; "
     "then repeat this rollback; afterwards, join the host to the cluster again"
@@ -51,10 +55,13 @@ NEVER_START = "this member must never start with its old data: keep its host off
 
 
 def advise_on_unplanned_member(plan: Plan, inputs: RunInputs, add: str) -> str:
-    """Return the advice for a running member outside the plan: ``add``, or in a rollback, to stop the member."""
-    if inputs.generation.is_rollback and (unit := plan.runs_as.etcd_unit):
-        return f"on that host, type `systemctl disable --now {unit}` and stop its API server; then repeat this rollback"
-    return STOP_MEMBER if inputs.generation.is_rollback else add
+    """Return the advice for a running member outside the plan: ``add``, or in a rollback, to compare and stop it."""
+    if not inputs.generation.is_rollback:
+        return add
+    stop = STOP_MEMBER
+    if unit := plan.runs_as.etcd_unit:
+        stop = f"on that host, type `systemctl disable --now {unit}` and stop its API server; then repeat this rollback"
+    return f"{COMPARE_FIRST}: {stop}"
 
 
 class Members(Surveyed, id=check_ids.MEMBERS):

@@ -19,7 +19,7 @@ from runbook.model.unknown_answer import UnknownAnswer
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 SHORT_LIST = "/api/v1/namespaces?limit=1"
-UNPROVEN = "it is unproven that the API serves the restored data"
+UNPROVEN = "it is unproven that the API serves the {} data"
 LOOK_FOR_YOURSELF = "look at an object that the restore should have changed"
 CHECK_ETCD = "check etcd's log on the members, then type `runbook resume`"
 OTHER_ETCD = (
@@ -71,7 +71,7 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
 
     advice = "Make the API server's `--etcd-servers` lead to the members of the plan, then resume the run."
     guards = UNVERIFIED_RESULT
-    proves = "the API serves the restored data"
+    proves = "the API serves the {data}"
     collectors = (SERVED_REVISION, RESTORED_SNAPSHOT)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
@@ -95,23 +95,27 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without a bump, nothing can show it, so that only warns."""
+        data_name = inputs.generation.incoming_data
         bump = plan.as_restore.cluster.bump_revision
         revisions = map(_parse_snapshot_revision, RESTORED_SNAPSHOT.of(answers).values())
         snapshot_revision = max(filter(None, revisions), default=None)
         if not (bump and snapshot_revision):
             why = "no host has the snapshot's revision" if bump else "the plan has no revision bump"
-            yield self.warns("", f"{why}, so {UNPROVEN}", LOOK_FOR_YOURSELF)
+            yield self.warns("", f"{why}, so {UNPROVEN.format(data_name)}", LOOK_FOR_YOURSELF)
             return
         restored = snapshot_revision + bump
         reads = (_parse_revision(read) for _, (read,) in hosts_that_answered(answers, plan.members))
         newest = max(filter(None, reads), default=None)
         for node, served in SERVED_REVISION.of(answers).items():
-            yield self._judge_api_server(node.name, served, restored, newest)
+            yield self._judge_api_server(node.name, served, restored, newest, data_name)
 
-    def _judge_api_server(self, host: str, served: ServedRevision, restored: int, newest: int | None) -> Finding:
+    def _judge_api_server(
+        self, host: str, served: ServedRevision, restored: int, newest: int | None, data_name: str
+    ) -> Finding:
         if served.revision is None:
-            return self.blocks(host, f"{UNPROVEN}: cannot list the namespaces: {served.error}", CHECK_API_SERVERS)
-        saw = f"the API server does not serve the restored data: it is at revision {served.revision}"
+            saw = f"{UNPROVEN.format(data_name)}: cannot list the namespaces: {served.error}"
+            return self.blocks(host, saw, CHECK_API_SERVERS)
+        saw = f"the API server does not serve the {data_name} data: it is at revision {served.revision}"
         if served.revision < restored and newest is not None and newest < restored:
             return self.blocks(host, f"{saw}, and etcd no longer has the restored revision {restored}", DATA_REPLACED)
         if served.revision < restored:

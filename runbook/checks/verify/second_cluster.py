@@ -9,6 +9,7 @@ from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.unlisted_members import MEMBERS_IN_DATA, Peers
 from runbook.cluster.etcd import Member
+from runbook.model import check_ids
 from runbook.model.check import UNVERIFIED_RESULT, Answers
 from runbook.model.finding import UNKNOWN_ANSWER, Finding
 from runbook.model.plan import Plan
@@ -20,7 +21,7 @@ STOP_ONE = (
 )
 
 
-class NoSecondCluster(Peers, id="NoSecondCluster"):
+class NoSecondCluster(Peers, id=check_ids.NO_SECOND_CLUSTER):
     """No member of the old cluster runs beside the restored one."""
 
     advice = "Ask `runbook triage` with all hosts, which shows what each cluster has. Stop one, then resume the run."

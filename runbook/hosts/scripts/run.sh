@@ -6,12 +6,15 @@ key=$1 intent=$2 runner=$3 limit=$4 kill=$5
 shift 5
 enter 95
 f=commands/$key
+boot=
+{ read -r boot </proc/sys/kernel/random/boot_id; } 2>/dev/null
 [ ! -e "$f.rc" ] || report
 if await_flock "$wait"; then
   [ ! -e "$f.rc" ] || report
   if [ ! -e "$f.intent" ]; then
     claim
     owned
+    printf '%s\n' "$boot" >running.boot
     intend "$intent"
     printf '%s\n' "$key" >running
     setsid /bin/sh -c "$runner" runner "$f" "$limit" "$kill" "$@" </dev/null >"$f.out" 2>"$f.err" &
@@ -26,4 +29,8 @@ await_flock 2147483647
 exec 9>&-
 [ ! -e "$f.rc" ] || report
 tails
+# A power cut may have emptied that file. That is a reboot too.
+boot_at_start=
+{ read -r boot_at_start <running.boot; } 2>/dev/null
+[ "$boot_at_start" = "$boot" ] || answer rebooted
 answer lost

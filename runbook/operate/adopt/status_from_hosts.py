@@ -1,4 +1,7 @@
-"""``status PLAN`` and ``status --from-hosts``: a run as its hosts know it. Nothing is written, here or there."""
+"""``status PLAN`` and ``status --from-hosts``: a run as its hosts know it.
+
+Nothing is written on a host or into a journal. An empty file on this machine tells `runs` of a takeover.
+"""
 
 from __future__ import annotations
 
@@ -53,6 +56,9 @@ def watch_plan(plan: Plan, *, needs_hosts: bool = False) -> Generator[StatusRead
         if may_use_journals and not listing.known_runs:
             yield from _watch_without_hosts(plan)
             return
+        for local in open_runs:
+            if meant_run.is_gone(local, listing):
+                _note_takeover(local)
         meant = _require_meant_run(hosts, listing, open_runs)
         others = [local for local in open_runs if local.run.id != meant.id]
         for reading in _watch_meant_run(hosts, plan, meant):
@@ -106,8 +112,17 @@ def _watch_on_hosts(hosts: Hosts, plan: Plan, run_id: str) -> Iterator[StatusRea
 
 
 def _read(hosts: Hosts, plan: Plan, on_hosts: RunOnHosts) -> StatusReading:
+    local = run_selection.find_local_run(on_hosts.id)
+    if local and MeantRun(on_hosts.id, local, on_hosts).is_taken_over:
+        _note_takeover(local)
     reading = _read_if_owned_here(on_hosts) or _read_foreign_run(hosts, plan, on_hosts)
     return _with_sources(reading, on_hosts)
+
+
+def _note_takeover(local: LocalRun) -> None:
+    if local.history:
+        with contextlib.suppress(OSError):  # the status matters more
+            local.run.takeover_marker_path(local.history.lines).touch(0o600)
 
 
 def _with_runs_to_close(reading: StatusReading, others: Sequence[LocalRun], listing: RunListing) -> StatusReading:

@@ -17,7 +17,7 @@ from runbook.model.finding import Finding
 from runbook.model.reason import MORE_AT_STAKE
 from runbook.model.stakes import COPY_OUTDATED, Stakes
 from runbook.model.step import Step
-from runbook.operate.consent import newer_writes
+from runbook.operate.consent import newer_writes, revival
 from runbook.operate.consent.assessment import has_begun_changing, is_before_outage
 from runbook.operate.consent.checking import RunChecks, first_check_step
 from runbook.operate.consent.last_look import LastLook
@@ -35,6 +35,7 @@ class Guard:
         self._checks = checks
         self._consent = consent
         self._has_acted = False
+        self._serves_despite_stop = False
         self._latest = Assessment(Stakes())
 
     def before_locking(self, step: Step) -> None:
@@ -49,7 +50,8 @@ class Guard:
         if is_first_step and self._has_unaccepted_revival():
             return self._require_consent(self._look_closely())
         if has_begun_changing(self._active_run.history):
-            return ()
+            self._serves_despite_stop = is_first_step and revival.serves_despite_unfinished_stop(self._active_run)
+            return self._require_consent(self._look_closely()) if self._serves_despite_stop else ()
         if is_first_step:
             known = self._find_current_assessment()
             findings = self._require_consent(known or self._look_closely(after_wait=True))
@@ -85,7 +87,7 @@ class Guard:
 
     def _look_closely(self, *, after_wait: bool = False) -> Assessment:
         last_look = self._last_look()
-        if self._active_run.history.was_revived:
+        if self._active_run.history.was_revived or self._serves_despite_stop:
             assessment = last_look.after_revival()
         else:
             assessment = last_look.after_wait() if after_wait else last_look.after_change()
@@ -106,7 +108,7 @@ class Guard:
         consent = self._consent
         stakes = replace(assessment.stakes, revivals=run_stakes.count_revivals(run.history))
         assessment = self._latest = replace(assessment, stakes=stakes)
-        is_consent_due = is_before_outage(run.history) or stakes.revivals
+        is_consent_due = is_before_outage(run.history) or stakes.revivals or self._serves_despite_stop
         if run.plan.repair or blocking_groups(assessment.findings) or not is_consent_due:
             return assessment.findings
         if consent.accepted is None and not self._is_unprompted_start():
@@ -169,7 +171,7 @@ class Guard:
         run = self._active_run
         why = _describe(decision)
         run.halt(MORE_AT_STAKE, why)
-        halted = "halted" if run.history.was_revived else "halted before the outage"
+        halted = "halted" if run.history.was_revived or self._serves_despite_stop else "halted before the outage"
         return Halted(f"{halted}, because {why}", reference="more-at-stake", **run.describe_situation())
 
 

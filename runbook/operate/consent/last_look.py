@@ -78,7 +78,7 @@ class LastLook:
         return self._look_closely(_is_guard_or_sees_stakes)
 
     def after_revival(self) -> Assessment:
-        """The same within an outage that somebody else has ended. The other guards would mind the run's own stops."""
+        """The same within an outage that does not hold. The other guards would mind the run's own stops."""
         wanted = (*WHO_ELSE_ACTS, Bump, RestoreNeeded)
         return self._look_closely(lambda check: check.reads_data or isinstance(check, wanted))
 

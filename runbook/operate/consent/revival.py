@@ -28,7 +28,7 @@ from runbook.supervisors.registry import supervisor
 STOPS = (Effect.BEGINS_OUTAGE, Effect.STOPS_ETCD)
 API_STARTED = "somebody else has started the API server"
 ETCD_STARTED = "somebody else has started etcd"
-CLIENTS_WROTE = "clients have written to etcd during the outage"
+CLIENTS_WROTE = "clients have written to etcd during the outage, or this member was behind and has caught up"
 MAX_LOG_FILES = 100
 """The newest files of a member's log that the journal notes. etcd keeps five, and more only until its next snapshot."""
 
@@ -73,6 +73,21 @@ def find_revival(run: RunHandle) -> dict[str, object] | None:
         "api_ready": bool(_find_confirming(run, api_hosts, run.procedure.outage_questions.probe_api_ready)),
         "repeats": _list_steps_to_repeat(run, signs),
     }
+
+
+def serves_despite_unfinished_stop(run: RunHandle) -> bool:
+    """Return True if a restore has begun to stop the API servers, has not proven that stop, and one of them is ready.
+
+    That is no revival, because nobody need have started anything. But clients have not lost the API, so the run is
+    as good as before its outage.
+    """
+    history = run.history
+    if history.generation.is_rollback or history.was_revived or history.is_on_fresh_hosts:
+        return False
+    if not _is_within_outage(history) or _find_proof_of_stop(history):
+        return False
+    api_hosts = [target for target in run.executor.nodes if target.runs_service(API_SERVER)]
+    return bool(_find_confirming(run, api_hosts, run.procedure.outage_questions.probe_api_ready))
 
 
 def require_swap_completable(run: RunHandle) -> None:

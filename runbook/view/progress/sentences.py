@@ -117,7 +117,7 @@ def _describe_open_step(row: StepRow, entry: StepChange, title: str) -> str:
         StepState.PENDING: "checking again before the start",
         StepState.BLOCKED: "cannot start",
         StepState.FAILED: f"FAILED{after}",
-        StepState.UNKNOWN: f"UNKNOWN{after}, because a host does not answer",
+        StepState.UNKNOWN: f"UNKNOWN{after}, because a host has not reported its result",
         StepState.STUCK: "could not be undone",
     }
     return f"{words.get(row.state, row.state)}: {title}"

@@ -31,7 +31,7 @@ from runbook.model.finding import (
     Severity,
     reference_of_check,
 )
-from runbook.model.generation import generation_tag
+from runbook.model.generation import OLD_DATA, generation_tag
 from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.loss_amount import Counted, Uncounted
 from runbook.model.plan import Plan
@@ -412,11 +412,12 @@ def list_verified(history: RunHistory) -> list[str]:
     """Return a few words for each check that has passed everywhere (``Check.proves``)."""
     findings, checks = history.findings, known_checks()
     doubted = {finding.check for finding in findings if finding.severity is not Severity.OK}
+    data = "old data from before the restore" if history.generation.incoming_data == OLD_DATA else "restored data"
     hosts: dict[tuple[str, str], list[str]] = {}
     for finding in findings:
         if finding.check in checks and finding.check not in doubted and (words := checks[finding.check].proves):
             hosts.setdefault((words, finding.saw), []).append(finding.host)
-    return list(dict.fromkeys(words.format(saw=saw, hosts=listed(on)) for (words, saw), on in hosts.items()))
+    return list(dict.fromkeys(words.format(saw=saw, hosts=listed(on), data=data) for (words, saw), on in hosts.items()))
 
 
 def undelete_shortfalls(history: RunHistory) -> list[Finding]:

@@ -9,6 +9,7 @@ from typing import Any
 from runbook.base.plain_data import to_plain
 from runbook.guidance import stakes
 from runbook.guidance.before_the_run import hosts_with_other_data
+from runbook.guidance.outage import may_have_second_cluster
 from runbook.guidance.run_selection import ENDED_STATES
 from runbook.model import check_ids
 from runbook.model.counted_loss import VERBS, LossCount, OtherCluster, parse_newer_copies
@@ -192,7 +193,8 @@ def _list_uncounted_writes(history: RunHistory, copies: Sequence[NewerCopy], *, 
     """Name the writes that the count itself cannot know of. The first checks have named the newer copies."""
     later = "" if final else "any writes between the first checks and the outage"
     again = "the writes while the old data was back" if _has_uncounted_return(history) else ""
-    return [later, again, describe_writes_in(copies) if final else ""]
+    outside = "any writes to the members outside the plan" if may_have_second_cluster(history) else ""
+    return [later, again, outside, describe_writes_in(copies) if final else ""]
 
 
 def _count_of_rollback(history: RunHistory) -> LossCount | None:

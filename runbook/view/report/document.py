@@ -83,6 +83,7 @@ def gather_contents(lines: Sequence[Line], history: RunHistory, plan: Plan | Non
             "accepted": history.failures_accepted,
             "superseded": history.is_outdated,
             **({"cluster_down": True} if leaves_cluster_down(history) else {}),
+            **({"old_data_back": True} if explanation.has_old_data_again(history) else {}),
             "means": explanation.describe_meaning(history),
             "statements": explanation.list_statements(history),
             "purpose": repairs.describe_purpose(history),
@@ -266,7 +267,7 @@ def _remains_of_restore(history: RunHistory, plan: Plan | None, data_dirs: str, 
 def _describe_old_data(history: RunHistory) -> str:
     if had_no_data(history):
         return "whatever was in the data directory; the checks found no data there"
-    return "the damaged files, unchanged" if was_salvaged(history) else "the old data, complete"
+    return "the damaged files, unchanged" if was_salvaged(history) else "the old data, as it was before the run"
 
 
 def _remains_on_absent_hosts(history: RunHistory) -> list[str]:
@@ -280,7 +281,7 @@ def _remains_on_absent_hosts(history: RunHistory) -> list[str]:
 def _remains_of_generations(history: RunHistory, data_dirs: str, run_dir: str) -> list[str]:
     """Return the data that was set aside by a run with a rollback that restores, oldest first."""
     first_name = HiddenDirectory.OLD.name_for(history.run_id)
-    left = [f"{first_name} in {data_dirs}: the old data, complete, from before the run"]
+    left = [f"{first_name} in {data_dirs}: the old data, as it was before the run"]
     for generation in [earlier.generation for earlier in history.earlier_generations[1:]] + [history.generation]:
         if generation is not history.generation or history.has_effect_begun(Effect.REPLACES_DATA):
             name = HiddenDirectory.OLD.name_for(generation_tag(history.run_id, generation.number))

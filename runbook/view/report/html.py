@@ -148,6 +148,8 @@ def title(report: Mapping[str, Any]) -> str:
         return "Paused as planned"
     if outcome["state"] == RunStatus.COMPLETE and outcome.get("cluster_down"):
         return "The cluster is still down after the repair"
+    if outcome["state"] == RunStatus.UNVERIFIED and outcome.get("old_data_back"):
+        return "Rolled back to the old data, but not verified"
     if outcome["state"] == RunStatus.OUTAGE and report["outages"] and report["outages"][-1]["to"]:
         return "In progress: the API is back"
     if outcome["state"] == RunStatus.HALTED and report["outages"] and not report["outages"][-1]["to"]:

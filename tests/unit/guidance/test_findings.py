@@ -6,10 +6,11 @@ import json
 from dataclasses import replace
 
 from runbook.checks.facts.cluster import STATUS
+from runbook.checks.preflight.data_directory import DataDirectory
 from runbook.checks.preflight.host_locks import Locks
 from runbook.checks.preflight.revision_bump import Bump
 from runbook.guidance import findings
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import EARLIER_RUN_DATA, Finding, Rank, Severity
 from runbook.model.step import Result, RunInputs, Target
 from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support.check_facts import surveyed
@@ -158,3 +159,12 @@ def test_a_finding_holds_no_secret() -> None:
     assert "hunter2" not in found.saw
     assert "abcdefghijkl" not in found.saw
     assert found.saw.startswith("curl said: ")
+
+
+def test_a_doubt_about_the_bump_is_not_minor_if_a_host_has_data_of_an_earlier_run() -> None:
+    doubt = Bump().warns("", "the revision may fall", "raise the bump", rank=Rank.MINOR)
+    leftovers = DataDirectory().warns("m1", "data of earlier runs", "finish them", EARLIER_RUN_DATA, rank=Rank.MINOR)
+    assert findings.drop_follow_on_findings([doubt]) == [doubt]
+    ranked = findings.drop_follow_on_findings([doubt, leftovers])
+    assert [finding.rank for finding in ranked] == [Rank.UNRANKED, Rank.MINOR]
+    assert findings.drop_follow_on_findings(ranked) == ranked

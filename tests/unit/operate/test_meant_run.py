@@ -205,3 +205,19 @@ def test_the_hosts_are_asked_with_the_logins_of_the_option_and_not_those_left_ou
     team.silent = {"m3"}
     team.type("resume", FILE, "--plan", str(logins), "--without", "m3")
     assert asked == [("m1", "ops"), ("m2", "ops")]
+
+
+@pytest.mark.parametrize("is_finished", [False, True])
+def test_runs_stops_the_clock_of_an_outage_once_status_has_seen_a_takeover(team: Colleagues, is_finished: bool) -> None:
+    team.restore("--pause-at", "before-controllers", code=4)
+    team.use_machine("colleague")
+    team.type("adopt", FILE)
+    team.type("resume", FILE)
+    if is_finished:
+        team.type("finish", FILE, "--yes")
+    team.use_machine("state")
+    assert "runbook status PLAN" in " ".join(team.type("runs").out.split())
+    team.type("status", FILE, code=2 if is_finished else 0)
+    (earlier,), (later,) = (team.document("runs")["runs"] for _ in range(2))
+    assert (later["taken_over"], later["controllers_stopped_seconds"]) == (True, earlier["controllers_stopped_seconds"])
+    assert "taken over" in " ".join(team.type("runs").out.split())

@@ -2,15 +2,25 @@
 
 from __future__ import annotations
 
+import re
 from unittest import mock
 
 import pytest
 
+from runbook.checks.verify.restored_data import ServesRestoredData
+from runbook.checks.verify.second_cluster import NoSecondCluster
 from runbook.engine.executor import Executor
 from runbook.guidance import unaccepted_loss
-from runbook.procedures.replay import replay
+from runbook.guidance.explanation import OLD_DATA_IS_BACK
+from runbook.guidance.next_steps import SILENT_NOW_TEXT
+from runbook.hosts.remote_command import REBOOTED_MESSAGE
+from runbook.model.states import answer_for_failure
+from runbook.model.step import Result
+from runbook.procedures.replay import replay, replay_run
+from runbook.view.report.aftercare import list_verified
 from tests.fake.machine import MANIFEST
 from tests.fake.responder import FakeResponder
+from tests.support.patching import everywhere
 from tests.support.waiting_cluster import WaitingCluster
 
 pytestmark = pytest.mark.slow
@@ -96,6 +106,92 @@ def test_a_repeated_stop_that_has_sent_nothing_leaves_the_first_proof_in_force(c
     put_back(responder.world)
     responder.type("resume", code=4)
     assert kinds_of_data(responder.world) == {"old"}
+
+
+def stop_only(hosts):
+    """Press Ctrl-C once the API servers are stopped on these hosts alone."""
+    run_actions = Executor.run_actions
+
+    def cut_off(executor, step, actions, *more):
+        if step.id() != "StopApiServers":
+            return run_actions(executor, step, actions, *more)
+        run_actions(executor, step, {host: actions[host] for host in hosts}, *more)
+        raise KeyboardInterrupt
+
+    return mock.patch.object(Executor, "run_actions", cut_off)
+
+
+def test_a_dead_cluster_that_recovers_during_an_unfinished_stop_needs_consent(cluster):
+    responder = cluster.responder
+    cluster.serves = False
+    with stop_only(["m1", "m2"]):
+        responder.type("run", str(responder.plan_path), "--yes", code=130)
+    cluster.serves = True
+    (result,) = responder.results(responder.type("resume", "--output=json", code=4))
+    assert result["reference"] == "more-at-stake"
+    assert "kube-apiserver" in responder.world.hosts["m3"].containers
+    responder.type(*result["next"][1].split()[1:])
+    assert (kinds_of_data(responder.world), responder.world.violations) == ({"the plan's snapshot"}, [])
+
+
+@pytest.mark.parametrize(("stopped", "questions"), [(["m1", "m2"], 1), (ALL, 0)])
+def test_after_an_unfinished_stop_a_person_is_asked_about_new_writes_only_if_the_api_serves(
+    cluster, stopped, questions
+):
+    with stop_only(stopped):
+        cluster.responder.type("run", str(cluster.responder.plan_path), "--yes", code=130)
+    cluster.write()
+    cluster.agrees = 1
+    cluster.give_a_terminal()
+    cluster.responder.type("resume")
+    assert len(cluster.prompts) == questions
+
+
+def test_a_second_cluster_leads_to_triage_first(cluster):
+    responder = cluster.responder
+    findings = [NoSecondCluster().blocks("", "there may be two clusters now", "compare them")]
+    inspect = cluster._inspect
+    everywhere(
+        responder.patch,
+        "runbook.operate.consent.checking.inspect",
+        lambda checks, *more, **options: findings if checks.name == "verify" else inspect(checks, *more, **options),
+    )
+    (result,) = responder.results(responder.type("run", str(responder.plan_path), "--yes", "--output=json", code=7))
+    assert result["next"][0].split()[:2] == ["runbook", "triage"]
+
+
+def test_a_host_that_answers_after_a_lost_command_is_not_called_silent(cluster):
+    responder = cluster.responder
+    run_actions = Executor.run_actions
+
+    def reboot_m3(executor, step, actions, *more):
+        if step.id() != "StopEtcd":
+            return run_actions(executor, step, actions, *more)
+        results = run_actions(executor, step, {host: actions[host] for host in ("m1", "m2")}, *more)
+        executor.failures["m3"] = answer_for_failure(Result(None, err=REBOOTED_MESSAGE))
+        return results
+
+    with mock.patch.object(Executor, "run_actions", reboot_m3):
+        (result,) = responder.results(responder.type("run", str(responder.plan_path), "--yes", "--output=json", code=4))
+    assert REBOOTED_MESSAGE in result["error"]
+    assert SILENT_NOW_TEXT not in str(result)
+    assert result["next"] == [f"runbook {verb} {cluster.history.run_id}" for verb in ("resume", "rollback")]
+
+
+def test_after_an_unverified_late_rollback_nothing_says_that_the_old_data_is_removed(tmp_path, monkeypatch):
+    responder = FakeResponder(tmp_path, monkeypatch)
+    run = responder.restore()
+    responder.findings["verify"] = [
+        ServesRestoredData().ok("m1", "it does"),
+        NoSecondCluster().blocks("", "no", "look"),
+    ]
+    said = [responder.type("rollback", "--discard-writes", code=7).err, responder.type("status").out]
+    assert list_verified(replay_run(run)) == ["the API serves the old data from before the restore"]
+    said += [responder.type("finish", "--accept", "--yes").out, responder.type("status", run.id).out]
+    for text in (" ".join(screen.split()) for screen in said):
+        assert OLD_DATA_IS_BACK in text
+        assert not re.search("removes the old data|the old data was removed", text)
+    assert "the restored data, which the rollback had set aside, was removed" in text
 
 
 def swap_only(hosts, purpose):
