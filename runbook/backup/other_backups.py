@@ -48,6 +48,8 @@ class BackupSummary:
     """By its Leases, in seconds since 1970; 0 if unknown."""
     encrypted: bool = False
     """It cannot be decrypted, but has the name and the size of a snapshot. So it counts, and stays unchecked."""
+    unreadable: bool = False
+    """The store or this machine has failed, as ``why`` says. So it does not count, although it may be good."""
 
     @staticmethod
     def from_content(content: Content) -> BackupSummary:
@@ -165,7 +167,7 @@ def build_table(
 
 
 def _mark_of(summary: BackupSummary | None) -> str:
-    if summary is None or summary.encrypted:
+    if summary is None or summary.encrypted or summary.unreadable:
         return "?"
     return "-" if summary.why else "+"
 

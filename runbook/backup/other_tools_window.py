@@ -62,9 +62,9 @@ def _read(backup: Backup) -> BackupSummary:
     except StoreTrouble as error:
         if error.is_transient:
             raise
-        return BackupSummary(why=f"it could not be read: {error}")
+        return BackupSummary(why=f"it could not be read: {error}", unreadable=True)
     except OSError as error:
-        return BackupSummary(why=f"it could not be read on this machine: {error}")
+        return BackupSummary(why=f"it could not be read on this machine: {error}", unreadable=True)
 
 
 def add_other_tools(
@@ -78,6 +78,8 @@ def add_other_tools(
     for group in _group_by_preference(own, files, list(counted)):
         dates = dates or _date_usable_files(own, {backup: counted[backup] for backup in group}, now)
     window = _extend_window(own, files, summaries, dates) if dates else own
+    if not window.period and any(summary is None or summary.unreadable for summary in summaries.values()):
+        window = replace(window, is_unchecked=True)
     return _name_faulty_files(window, summaries)
 
 

@@ -60,7 +60,7 @@ class RecoveryWindow:
     admits_other_tools: bool = False
     """``?latest`` would take another tool's file, if that is newer."""
     is_unchecked: bool = False
-    """The ``source`` is another tool's file, and nothing has shown that it is a snapshot."""
+    """The answer rests on files that were not read: the ``source``, or, without a ``period``, any that may be good."""
 
     @property
     def cluster_uid(self) -> str:
@@ -107,9 +107,9 @@ def _choose_own_data(argument: StoreArgument, contents: Catalogue, now: datetime
     except StoreTrouble as error:
         if error.is_transient:
             raise
-        return RecoveryWindow(obstacle=str(error))
+        return RecoveryWindow(obstacle=str(error), is_unchecked=True)
     except (Refused, Unsealable) as error:
-        return RecoveryWindow(obstacle=f"the newest log cannot be read: {error}")
+        return RecoveryWindow(obstacle=f"the newest log cannot be read: {error}", is_unchecked=True)
     base = point.base
     cluster_names = all_names_of(contents.items, base.sidecar.cluster)
     if argument.backup and base.sidecar.cluster not in all_names_of(contents.items, argument.cluster):

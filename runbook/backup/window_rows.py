@@ -50,7 +50,7 @@ def build_rows(window: RecoveryWindow, drill: LastDrill | None, now: datetime) -
         yield "Restorable", f"{moments} (unchecked)" if window.is_unchecked else moments
         yield "Newest data", "\n".join(_describe_newest(window, window.period.end, now))
         yield "Log", "\n".join(_describe_log(window))
-    elif window.snapshot:
+    elif window.snapshot or window.is_unchecked:
         yield "Restorable", f"unknown: {window.obstacle}"
     else:
         yield "Restorable", f"no: {window.obstacle}"

@@ -166,9 +166,10 @@ def problems_to_read(findings: Sequence[Finding], other_findings: Sequence[Findi
 def _mark_for_passed(passed: Finding) -> str:
     """A disk that cannot be used gets no tick. If the restore loses something by it, a warning says so.
 
-    Nor does the state of the members before a repair, which may be bad news.
+    Nor does the state of the members before a repair, which may be bad news, or a count of the loss that has a gap.
     """
-    return UNUSED_MARK if passed.data.get("usable") is False or "down" in passed.data else MARKS["ok"]
+    is_doubtful = passed.data.get("usable") is False or "down" in passed.data or passed.data.get("at_least")
+    return UNUSED_MARK if is_doubtful else MARKS["ok"]
 
 
 def always_recorded_check_ids() -> set[str]:

@@ -145,7 +145,7 @@ def count_loss(
             why=f"no host had any data of the old cluster but that which was set aside on {source}",
             other_clusters=other_clusters,
         )
-    return LossAtStop(why="no host had the old cluster's data any more", other_clusters=other_clusters)
+    return LossAtStop(why="no host had readable data of the old cluster any more", other_clusters=other_clusters)
 
 
 def _describe_other_cluster(hosts: Sequence[Disk], keys: LiveKeys) -> OtherCluster:

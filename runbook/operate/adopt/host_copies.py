@@ -250,14 +250,18 @@ def select_run(answers: Mapping[str, KnownRuns | HostFailure], request: AdoptReq
     require_any_answer(answers, request)
     locked_ids = sorted({answer.locked_run_id for answer in known_runs if answer.locked_run_id})
     existing_ids = sorted({run_dir.rsplit("/", 1)[-1] for answer in known_runs for run_dir in answer.run_dirs})
+    silent_hosts = ", ".join(host for host, answer in answers.items() if isinstance(answer, HostFailure))
+    asked_hosts = "the hosts that answer" if silent_hosts else "these hosts"
+    doubt = f"{silent_hosts} did not answer, and may have the run" if silent_hosts else ""
     if requested_id:
         if requested_id in existing_ids or requested_id in locked_ids:
             return requested_id
+        other_runs = ", ".join(existing_ids) or "no run"
         raise UsageError(
-            f"--run {requested_id}: none of these hosts has this run; they have {', '.join(existing_ids) or 'no run'}",
+            f"--run {requested_id}: none of {asked_hosts} has this run; they have {other_runs}",
             reference="run-unknown",
             facts="nothing was changed",
-            meaning="the run is in another workspace, or on hosts that you did not name",
+            meaning=doubt or "the run is in another workspace, or on hosts that you did not name",
             next=(NextStep(request.retry_command(requested_id, "DIR"), "DIR: spec.paths.workspace in the run's plan"),),
         )
     candidates = locked_ids if len(locked_ids) == 1 else existing_ids
@@ -265,10 +269,10 @@ def select_run(answers: Mapping[str, KnownRuns | HostFailure], request: AdoptReq
         return candidates[0]
     if not candidates:
         raise UsageError(
-            "none of these hosts has a run",
+            f"none of {asked_hosts} has a run",
             reference="no-run-known",
             facts="nothing was changed",
-            meaning="there is nothing to take over: no lock, and no run directory",
+            meaning=doubt or "there is nothing to take over: no lock, and no run directory",
             next=("runbook run PLAN",),
         )
     raise UsageError(

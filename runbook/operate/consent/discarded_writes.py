@@ -86,6 +86,8 @@ def count_discarded(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: H
         uncounted = DiscardedWrites(service=service, revisions_at_stake=revisions_at_stake(running_members))
         if not (start_revision and newest and newest.revision >= start_revision):
             return uncounted
+        if not newest.has_leader and len(running_members) < len(members):  # a silent member may have later writes
+            return uncounted
         objects = find_writes_since(newest, start_revision) if newest.is_complete else None
         return replace(uncounted, revisions=newest.revision - start_revision, objects=objects)
     return DiscardedWrites()

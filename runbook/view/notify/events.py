@@ -11,6 +11,7 @@ from datetime import datetime
 from typing import Any
 
 from runbook.base.text import duration
+from runbook.guidance.explanation import has_old_data_again
 from runbook.guidance.outage import describe_controller_stop
 from runbook.guidance.repair_outcome import STILL_DOWN, leaves_cluster_down
 from runbook.model.run_status import RunStatus
@@ -156,6 +157,8 @@ def _describe_event(event: str, history: RunHistory) -> str:
         messages["rolled-back"] = "the new machines were emptied again"
     if history.status == RunStatus.ROLLING_BACK:
         messages[OUTAGE] = "the outage begins: the control plane is being stopped for a rollback"
+    if has_old_data_again(history):
+        messages["unverified"] = "the run was rolled back to the old data, but a check failed"
     if leaves_cluster_down(history):
         messages["complete"] = f"{STILL_DOWN}, although the repair's steps are done"
     messages |= _with_own_steps(history, messages)

@@ -57,5 +57,5 @@ def render_for_resume(plan: Plan, inputs: RunInputs, findings: Sequence[Finding]
 
 
 def _count_passed_checks(findings: Sequence[Finding]) -> int:
-    with_problems = {finding.check for finding in findings if finding.severity != "ok"}
+    with_problems = {finding.check for finding in findings if finding.severity != "ok" or finding.data.get("at_least")}
     return len({finding.check for finding in findings} - with_problems)

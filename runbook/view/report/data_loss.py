@@ -16,6 +16,7 @@ from runbook.model.counted_loss import VERBS, LossCount, OtherCluster, parse_new
 from runbook.model.generation import OLD_DATA
 from runbook.model.loss_amount import PartlyCounted, Uncounted, add_gaps, describe_gap, objects_found
 from runbook.model.plan import NewerCopy
+from runbook.model.repair_order import nodes_discarding_writes
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.stakes import Stakes
 from runbook.model.states import FINISHED
@@ -63,7 +64,9 @@ class RunLoss:
     dropped: tuple[str, ...] = ()
     """The members whose own data a repair gives up."""
     warned_of: tuple[str, ...] = ()
-    """Those of them that may have had writes of their own, by the checks."""
+    """Those of them that may have had writes of their own, by the checks or by the plan."""
+    other_data_dirs: tuple[str, ...] = ()
+    """The data directories, with their hosts, to which a repair switches etcd. Nobody has compared them."""
 
     def document(self) -> dict[str, Any]:
         """Return the form for programs. With the old data back, the rollback's count takes the restore's place."""
@@ -137,6 +140,7 @@ def find_run_loss(history: RunHistory) -> RunLoss:
     what = _classify_loss(history)
     start, end = _find_serving_period(history) if what == SINCE_RESTORE else ("", "")
     dropped = tuple(dict.fromkeys(repair.target for repair in history.repairs if repair.changes_members))
+    may_have_own_writes = hosts_with_other_data(history).union(nodes_discarding_writes(history.repairs))
     return RunLoss(
         what=what,
         count=replace(count, amount=amount, details=tuple(dict.fromkeys((*count.details, *notes)))),
@@ -153,7 +157,10 @@ def find_run_loss(history: RunHistory) -> RunLoss:
         served_to=end,
         why_open=_explain_open_loss(history) if what == OPEN else "",
         dropped=dropped,
-        warned_of=tuple(sorted(hosts_with_other_data(history) & {*dropped})) if dropped else (),
+        warned_of=tuple(sorted(may_have_own_writes & {*dropped})),
+        other_data_dirs=tuple(
+            f"{repair.other_data_dir} on {repair.target}" for repair in history.repairs if repair.other_data_dir
+        ),
     )
 
 

@@ -14,6 +14,8 @@ from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, 
 
 def loss_headline(lost: RunLoss) -> str:
     """Return the loss since the snapshot in a few words, above the sentence of :func:`describe_loss`."""
+    if lost.other_data_dirs:
+        return "Unknown"
     if lost.what == REPAIR and lost.warned_of:
         return f"At most the writes that only {listed(lost.dropped)} had"
     if lost.what == REPAIR:
@@ -42,8 +44,10 @@ def loss_headline(lost: RunLoss) -> str:
 
 def describe_loss(lost: RunLoss) -> str:
     """Return the lost changes in one sentence."""
+    if lost.other_data_dirs:
+        return f"any write that {listed(lost.other_data_dirs)} lacks, which runbook has not counted"
     if lost.what == REPAIR and lost.warned_of:
-        return f"the checks warned that the data on {listed(lost.warned_of)} may have writes that the cluster lacks"
+        return f"the data on {listed(lost.warned_of)} may have writes that the cluster lacks"
     if lost.what == REPAIR and lost.dropped:
         return f"the cluster keeps all that it has stored; only the copy on {listed(lost.dropped)} is given up"
     if lost.what == REPAIR:

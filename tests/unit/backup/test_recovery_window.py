@@ -507,6 +507,7 @@ def test_a_file_that_the_store_refuses_does_not_count(history, monkeypatch):
     put_file(history, "etcd-{}.db", 1, DATA)
     monkeypatch.setattr("runbook.backup.other_backups.read_backup", refuse)
     assert "could not be read" in history.json(history.plan(), "--max-age=2h", code=3)["error"]
+    assert history.list(history.plan(), "--max-age=2h", code=3).stdout.split()[:2] == ["Restorable", "unknown:"]
 
 
 @pytest.mark.parametrize(

@@ -48,3 +48,14 @@ def test_each_case_has_its_own_words() -> None:
 def test_silent_hosts_do_not_show_that_etcd_is_down() -> None:
     hosts = SimpleNamespace(ask=lambda asks: {host: [Result(None)] * len(asks[host]) for host in asks})
     assert count_discarded(plan(), RUN_INPUTS, RunHistory(PROCEDURE.effects), hosts).service is None
+
+
+def test_a_member_without_a_leader_does_not_show_that_the_silent_ones_took_no_write() -> None:
+    def ask(asks):
+        answers = {host: [Result(None)] * len(asks[host]) for host in asks}
+        keys = "plain\nleaderless\npage 570 1 end"
+        return answers | {"m1": [Result(0, FIGURES if c.argv[0] == "cat" else keys) for c in asks.get("m1", ())]}
+
+    history = RunHistory(PROCEDURE.effects, generation=Generation(1, revision=70, bump=500))
+    writes = count_discarded(plan(), RUN_INPUTS, history, SimpleNamespace(ask=ask))
+    assert writes == DiscardedWrites(service=ServiceLevel.DOWN)

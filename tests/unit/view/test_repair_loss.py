@@ -2,9 +2,12 @@
 
 import pytest
 
+from runbook.model.repairs import Replace, RevertManifests, repairs_for_journal
+from runbook.procedures.replay import replay
 from runbook.view.report import loss_text
 from runbook.view.report.data_loss import find_run_loss
 from runbook.view.status_page import content
+from tests.support.journal_lines import HEADER, line
 from tests.support.repair_journals import at
 
 
@@ -28,3 +31,11 @@ def test_a_member_whose_data_is_dropped_takes_nothing_from_the_cluster(entries, 
 def test_a_repair_that_drops_no_data_loses_no_object():
     headline, sentence, page = said("renewCertificates: m1", "RestartClients-1")
     assert (headline, sentence) == page == ("Nothing", "no object: this repair replaces no member's data")
+
+
+@pytest.mark.parametrize("repair", [RevertManifests("m1", data_dir="/var/lib/old"), Replace("m2", discard_writes=True)])
+def test_a_repair_that_gives_uncounted_writes_up_does_not_say_nothing(repair):
+    history = replay([line("run", 0, **HEADER, repair=repairs_for_journal([repair]))])
+    lost = find_run_loss(history)
+    assert not loss_text.loss_headline(lost).startswith("Nothing")
+    assert "write" in loss_text.describe_loss(lost)
