@@ -146,6 +146,7 @@ bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 	$(BIN)/python -m tests.bench.reading
 	$(BIN)/python -m tests.bench.recovery
 	$(BIN)/python -m tests.bench.copies
+	$(BIN)/python -m tests.bench.unknown
 	$(BIN)/python -m tests.bench.line
 	$(BIN)/python -m tests.bench.verification
 	$(BIN)/python -m tests.bench.wal_fuzz

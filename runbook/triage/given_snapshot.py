@@ -14,27 +14,24 @@ from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.cluster.identity import BY_WORKLOADS, ClusterMarks, ClusterProfile, SetupStage
 from runbook.etcd_files.format.content import Content
-from runbook.etcd_files.wal.summary import LogTail
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery.candidate import started_empty
-from runbook.members.recovery.disks import CopiedDisk, Disk, HostDisk
+from runbook.members.recovery.disks import Disk, HostDisk
 from runbook.members.recovery.keyspace import Keyspace
 from runbook.members.recovery.rebuild import open_database, refusing_damage
 from runbook.model.snapshot_url import is_store_reference
 from runbook.sources.copies import copy as copies
-from runbook.sources.copies.copy import Copy, CopyKind, CopyState, Presence, SetupEvidence, copy_from_content
+from runbook.sources.copies.copy import Copy, CopyState, Presence, SetupEvidence, copy_from_content
 from runbook.sources.copies.ranking import EMPTY
 from runbook.sources.download import UNAVAILABLE, open_stored
-from runbook.sources.foreign.belonging import OTHER_CA
 from runbook.sources.opening import held_copy
 from runbook.sources.opening.flaws import NO_TRAILER, Flaw, Flawed, Use
 from runbook.sources.opening.opener import OpenedSnapshot, open_snapshot
 from runbook.survey.facts.etcd import ClusterFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource
-from runbook.triage import disk_copies
 from runbook.triage.backups import Backups
 from runbook.triage.disk_copies import CopyOffer
-from runbook.triage.member_data import list_members
+from runbook.triage.local_directories import offer_directories
 from runbook.triage.unread_source import describe_missing_key
 
 
@@ -89,12 +86,12 @@ def offer_named_source(
     If the source cannot be read, ``backups`` learns of that, and the source is listed as unusable.
     """
     given = backups.given
-    for path in backups.list_named_directories("file://"):
-        if (member := Path(path)).name == "member":  # a plan can name no other
-            yield _offer_directory(f"{member.parent.as_uri()}/", backups, cluster, prefix)
+    in_store = (Path(path) for path in backups.list_named_directories("file://"))
+    urls = [f"{path.parent.as_uri()}/" for path in in_store if path.name == "member"]  # a plan can name no other
+    yield from offer_directories(urls, backups.wanted, cluster.setup, prefix)
     if backups.is_named and given.url:
         if given.url.startswith("file://") and given.url.endswith("/"):
-            offer = _offer_directory(given.url, backups, cluster, prefix)
+            (offer,) = offer_directories([given.url], backups.wanted, cluster.setup, prefix)
             _note_named_directory(offer, backups)
         else:
             offer = _offer_named_file(backups, replace(cluster, snapshot=given), disks)
@@ -104,19 +101,6 @@ def offer_named_source(
     if (unreadable := backups.unreadable) and not given.store:
         state = CopyState.DAMAGED if unreadable.is_damaged else CopyState.UNREAD
         yield CopyOffer(Copy(unreadable.url, state=state, unusable=unreadable.why))
-
-
-def _offer_directory(url: str, backups: Backups, cluster: ClusterFacts, prefix: str) -> CopyOffer:
-    """Read a copy of a data directory on this machine, with its log."""
-    with contextlib.closing(CopiedDisk(Path(unquote(urlsplit(url).path)))) as disk:
-        disk.cluster_setup = cluster.setup
-        disk.read_position()
-        copy = disk_copies.verify_directory(url, CopyKind.BACKUP, disk, backups.wanted, prefix)
-    if copy.unusable == OTHER_CA:  # as for a file, the hosts may have been built anew
-        copy = replace(copy, unusable="", doubt=OTHER_CA)
-    if disk.log and disk.log.tail is LogTail.CORRUPT:
-        copy = replace(copy, remark=f"its log is damaged, so its last writes may be missing: {disk.log.why}")
-    return CopyOffer(copy, SnapshotCandidate(url, members=list_members(disk.position)), disk=disk)
 
 
 def _note_named_directory(offer: CopyOffer, backups: Backups) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import argparse
 import sys
 import tempfile
+import traceback
 from collections import Counter
 from pathlib import Path
 
@@ -29,7 +30,13 @@ def main() -> int:
         without_lab.triage(kept(Path(options.keep or home).resolve())) as triage,
     ):
         for seed in seeds:
-            for scene, answer, faults in reassurance.judge_seed(triage, seed):
+            try:
+                variants = list(reassurance.judge_seed(triage, seed))
+            except Exception:  # the other seeds are still worth running
+                print(f"seed {seed}: crash: {traceback.format_exc(limit=-4)}", flush=True)
+                wrong["crash"] += 1
+                continue
+            for scene, answer, faults in variants:
                 asked.update(
                     {"triage": 1, "dry run": bool(answer.you_lose), "--max-age": answer.max_age_code is not None}
                 )

@@ -43,6 +43,7 @@ def find_faults(answer: Answer, young_since: float) -> dict[str, object]:
         "a newer copy is called older": chosen and [one for one in judgement.older if one.state.at > chosen.state.at],
         "no restore gave it up": chosen and chosen.state.history not in _RESTORES and given_up,
         "the plan restores other data": _restores_other_data(answer) and answer.restored,
+        "the recommended plan is refused": answer.refusal,
         "a loss is denied": lacks_writes and re.search("nothing|no object", answer.you_lose) and answer.you_lose,
         "--max-age passes": answer.max_age_code == 0 and not _has_young_backup(scene, young_since),
     }

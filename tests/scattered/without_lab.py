@@ -16,6 +16,7 @@ from unittest import mock
 from click.testing import CliRunner
 
 from runbook.base import age_keys
+from runbook.base.errors import Refused
 from runbook.cli.main import cli
 from runbook.discovery import init, stored_snapshot
 from runbook.members.recovery.disks import CopiedDisk
@@ -53,6 +54,7 @@ class Answer:
     you_lose: str = ""
     restored: int | None = None
     """The revision of the data that the plan restores."""
+    refusal: str = ""
     max_age_code: int | None = None
 
 
@@ -73,8 +75,11 @@ class Triage:
             answer, source = self._ask_triage(scene, searches=False)
             held_copy.release_all()
             if (chosen := answer.judgement.chosen) and chosen in scene.usable and scene.has_key:
-                you_lose, restored = dry_run.summarize(self.home, source, partial(self._open_disks, scene))
-                answer = replace(answer, you_lose=you_lose, restored=restored)
+                try:
+                    you_lose, restored = dry_run.summarize(self.home, source, partial(self._open_disks, scene))
+                    answer = replace(answer, you_lose=you_lose, restored=restored)
+                except Refused as error:
+                    answer = replace(answer, refusal=error.message)
             if scene.given == NAMED:
                 age = f"{max_age + time.time() - self.pool.now:.0f}s"
                 done = CliRunner().invoke(cli, ["snapshot", "list", str(self.home / NAMED), "--max-age", age])

@@ -431,6 +431,21 @@ def test_no_other_backup_is_recommended_while_the_named_source_cannot_be_read(tm
     assert verdict(replay(saved.read(tmp_path / "facts.json"), Path())) == verdict(report)
 
 
+def test_a_named_directory_whose_log_may_not_be_read_is_unread(tmp_path, monkeypatch):
+    write(tmp_path, {f"m1/{USUAL}/old.db": taken(5), "etcd/member/snap/db": taken(1)[:-32], "etcd/member/wal/a": b""})
+    listdir = os.listdir
+
+    def deny_the_log(path):
+        if str(path).endswith("member/wal"):
+            raise PermissionError(13, "Permission denied", str(path))
+        return listdir(path)
+
+    monkeypatch.setattr(os, "listdir", deny_the_log)
+    report = triage(tmp_path, snapshot=tmp_path / "etcd")
+    assert (report.ways[0].id, "member/wal: Permission denied" in report.ways[0].why) == ("investigate", True)
+    assert [(copy["state"], copy["revision"]) for copy in report.document()["copies"]][-1] == ("unread", None)
+
+
 def test_an_unknown_revision_is_saved_as_zero_and_read_as_unknown(tmp_path):
     write(tmp_path, {f"m1/{USUAL}/etcd.db": taken(1)[:9000]})
     (tmp_path / "facts.json").write_text(saved.serialize(triage(tmp_path).situation.facts))
