@@ -286,5 +286,5 @@ def _find_kubectl_errors(listing: Result) -> Iterator[str]:
 
 def _error_line(result: Result) -> str:
     """Return the line with the error; usage text may follow it."""
-    lines = [line for line in result.err.splitlines() if line.strip()] or [f"exit code {result.code}"]
+    lines = [line for line in result.err.splitlines() if line.strip()] or [replace(result, out="").tail(1)]
     return next((line for line in lines if _CLIENT_ERROR.search(line)), lines[-1])[:300]

@@ -18,6 +18,7 @@ from runbook.model.finding import NO_ACTION, Finding, Severity
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
+from runbook.model.unknown_answer import has_failed_on_host
 from runbook.survey import peers
 from runbook.survey.facts.member import MemberState
 
@@ -65,8 +66,13 @@ class PeerPorts(Surveyed, id="PeerPorts"):
             )
             for node, attempts in attempts_by_node.items()
         }
-        for node in attempts_by_node:
-            if members[node.name].peers:
+        for node, attempts in attempts_by_node.items():
+            if has_failed_on_host(attempts):
+                needs_peers = not plan.repair or node.name in repair_order.newcomers(plan.repair)
+                report = self.blocks if needs_peers else self.warns
+                saw = f"it is unknown whether this host can reach the other members: {attempts.tail(1)}"
+                yield report(node.name, saw, "find out why the host is slow or failing, then try again")
+            elif members[node.name].peers:
                 needed = [other.name for other in attempts_by_node if _must_connect(plan, node, other)]
                 yield self._judge_host(plan, node, members, needed)
             else:

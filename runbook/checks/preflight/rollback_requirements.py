@@ -44,6 +44,7 @@ from runbook.model.finding import NO_WAY_BACK, OBSTACLE, SETTLED_BY_RESTORE, Fin
 from runbook.model.plan import Node, Plan
 from runbook.model.stakes import DataState, OldData, Stakes
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.unknown_answer import has_failed_on_host
 from runbook.survey.facts.machine import FileSystem, reserved_bytes
 
 IDENTITY_SCRIPT = shell("old_data_identity", "way_back.IDENTITY")
@@ -85,6 +86,10 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
         if not inputs.returning_node:  # one node that catches up says nothing about the others
             yield from self._judge_old_data(plan, answers)
         for node, (requirements, mount, _fault) in hosts_that_answered(answers, plan.members):
+            if has_failed_on_host(requirements):
+                saw = f"it is unknown whether this host has what a rollback needs: {requirements.tail(1)}"
+                yield self.warns(node.name, saw, "find out why the host is slow or failing", SETTLED_BY_RESTORE)
+                continue
             target = Target(plan, inputs, node)
             rows = [line.split() for line in requirements.out.splitlines()]
             sizes = [parse_digits(row[-1]) or 0 for row in rows if row[:1] == ["bytes"]]

@@ -61,6 +61,6 @@ class EndpointAnswers(Surveyed, id="EndpointAnswers"):
                 if answer.ok:
                     yield self.ok(node.name, f"the API answers at {server}")
                 else:
-                    saw = f"the API does not answer at its endpoint {server}: {error_of(answer)}"
+                    saw = f"the API does not answer at its endpoint {server}: {answer.timeout_text or error_of(answer)}"
                     do = "check the load balancer or virtual IP; `runbook triage` names the cause"
                     yield replace(self.warns(node.name, saw, do), retry_seconds=GRACE_SECONDS)

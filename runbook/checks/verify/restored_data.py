@@ -123,7 +123,8 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
         if newest is not None and served.revision > newest:
             return self.blocks(host, f"{saw}, which the restored etcd has not reached ({newest})", OTHER_ETCD)
         if newest is None:
-            return self.blocks(host, f"{UNPROVEN}: no etcd member has told its revision", CHECK_ETCD)
+            saw = f"{UNPROVEN.format(data_name)}: no etcd member has reported its revision"
+            return self.blocks(host, saw, CHECK_ETCD)
         return self.ok(host, f"the API server's revision is the restored etcd's, which began at {restored}")
 
 

@@ -141,7 +141,8 @@ def _with_printed_manifests(bundle: Bundle, answer: Result) -> Bundle:
     """Raises ParseError."""
     if not answer.ok:
         lines = [line for line in answer.err.splitlines() if line.strip() and "stack trace" not in line]
-        raise ParseError(printable(lines[-1]) if lines else f"exit code {answer.code}")
+        reason = printable(lines[-1]) if lines else f"exit code {answer.code}"
+        raise ParseError(answer.timeout_text or reason)
     try:
         printed = {name: base64.b64decode(data) for name, data in map(str.split, answer.out.splitlines())}
     except ValueError:

@@ -59,7 +59,7 @@ def question(files: Sequence[Credential]) -> Command:
 def parse_answer(files: Sequence[Credential], answer: Result) -> Certificates:
     """Return what the answer to :func:`question` says of the files. Raises ParseError."""
     if not answer.ok:  # the files that it did not get to would look lost
-        raise ParseError(printable(answer.err)[-200:] or f"exit code {answer.code}")
+        raise ParseError(answer.timeout_text or printable(answer.err)[-200:] or f"exit code {answer.code}")
     return _parse_files(tuple(files), answer.out)
 
 
