@@ -4,6 +4,7 @@
 # which a failure is tried again, and kubectl. A line of the list has a wave, an object's word and its form. A wave that
 # ends with ? may leave objects behind. Further words in the line are objects without which this one is not created. The
 # waves `ready` and `bound` create nothing: they have pods or claims to wait for, each with further seconds.
+: from commit_file.sh commit_file
 : from must.sh must no_answer
 
 run_dir=$1
@@ -14,6 +15,12 @@ shift 3
 tab=$(printf '\t')
 printed='jsonpath={.apiVersion}/{.kind}/{.metadata.namespace}/{.metadata.name}{"\t"}{.metadata.uid}{"\n"}'
 touch created done.status done.applied || exit
+# A power cut can leave half a line, or zero bytes, at the end of a record. That would spoil the next line too.
+for appended in created done.status done.applied; do
+  [ -n "$(must tail -c 1 "$appended" | must tr '\000' 0)" ] || continue
+  whole_lines=$(must wc -l <"$appended")
+  head -n "$whole_lines" "$appended" >"$appended.part" && commit_file "./$appended.part" "./$appended" || exit
+done
 # `sending` has the objects whose UIDs are not on disk yet. After a crash, `unsure` keeps them for the undo.
 [ ! -s sending ] || { { echo && cat sending; } >>unsure && sync -d -- unsure .; } || exit
 : >present
