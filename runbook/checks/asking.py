@@ -172,15 +172,16 @@ class Survey:
     def _make_round_trip(self, checks: Sequence[Check]) -> bool:
         """Put the open questions, and return True if there were any.
 
-        Repeat important ones (``Command.always_retry_timeout``) that timed out.
+        An important one (``Command.needs_patience``) gets the longer limit of a retry at once. That wait overlaps with
+        the others, where a retry would only begin after them.
         """
         questions = list(dict.fromkeys(question for check in checks for question in self._open_questions(check)))
         self._results |= {
             question: self.silent[question.host] for question in questions if question.host in self.silent
         }
-        self._send([question for question in questions if question.host not in self.silent], lambda command: command)
-        important = (question for question in questions if question.command.always_retry_timeout)
-        self._repeat([question for question in important if has_timed_out(self._results[question])])
+        to_send = [question for question in questions if question.host not in self.silent]
+        self._repeated.update(question for question in to_send if question.command.needs_patience)
+        self._send(to_send, lambda command: with_longer_timeout(command) if command.needs_patience else command)
         return bool(questions)
 
     def _send(self, questions: Sequence[_Question], sent_as: Callable[[Command], Command]) -> None:

@@ -18,7 +18,7 @@ def leases_question(target: Target) -> Command:
     """Return the question for these keys. It needs no quorum, and none of a run's tools."""
     usual = etcdctl(target, "get", "--prefix", "--keys-only", "--consistency=s", PREFIX, timeout=5, early=True)
     elsewhere = below_prefix.keys_question(target, below_prefix.UNKNOWN, _DIRECTORY, "--prefix --keys-only")
-    return below_prefix.or_else(replace(usual, always_retry_timeout=True), elsewhere)
+    return below_prefix.or_else(replace(usual, needs_patience=True), elsewhere)
 
 
 def addresses_in_keys(keys: Iterable[str]) -> list[str]:

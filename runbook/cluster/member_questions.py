@@ -14,7 +14,7 @@ QUERY_TIMEOUT = 5.0
 def status_question(target: Target) -> Command:
     """Return the status command for the host's own member. It needs no quorum, and runs before tools are uploaded."""
     question = clients.etcdctl(target, "endpoint", "status", "-w", "json", timeout=QUERY_TIMEOUT, early=True)
-    return replace(question, always_retry_timeout=True)
+    return replace(question, needs_patience=True)
 
 
 def member_list_question(target: Target) -> Command:

@@ -121,8 +121,8 @@ class Command:
     """The command runs a script from the plan, which may leave processes running."""
     retry_variant: Command | None = None
     """For a program with its own time limit: the same question with ``RETRY_TIMEOUT_FACTOR`` times the time."""
-    always_retry_timeout: bool = False
-    """Much depends on the answer, so the question is always asked again after a time-out."""
+    needs_patience: bool = False
+    """Much depends on the answer, so a check gives the question the longer limit of a retry at once."""
     waits_for: str = ""
     """What the command waits for on the host, for the responder; "" if its own text is enough."""
     copied_files: tuple[str, str] | None = None

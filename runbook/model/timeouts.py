@@ -47,7 +47,7 @@ def with_longer_timeout(command: Command) -> Command:
         timeout=timeout,
         large_output=command.large_output,
         retry_variant=None,
-        always_retry_timeout=False,
+        needs_patience=False,
     )
 
 

@@ -98,7 +98,7 @@ def handshake_question(target: Target, key_pairs: Sequence[tuple[str, str]]) -> 
 
     return replace(
         build_question(HANDSHAKE_SECONDS),
-        always_retry_timeout=True,
+        needs_patience=True,
         retry_variant=build_question(HANDSHAKE_SECONDS * RETRY_TIMEOUT_FACTOR),
     )
 

@@ -17,7 +17,16 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from tests.support.broken_clusters import lock
 from tests.support.golden import golden
-from tests.support.healthy_cluster import PLAN, RUN_INPUTS, Change, FakeClock, FakeHosts, change_answer, findings
+from tests.support.healthy_cluster import (
+    PLAN,
+    RUN_INPUTS,
+    Change,
+    FakeClock,
+    FakeHosts,
+    change_answer,
+    findings,
+    plain_argv,
+)
 
 READ = Command(("id", "-u"), 5, changes=False)
 
@@ -147,15 +156,18 @@ def test_a_check_that_may_still_pass_is_repeated_even_after_a_slow_first_pass(fa
 
 @pytest.mark.slow
 @pytest.mark.parametrize("said", [Result(124), Result(1, err="Error: context deadline exceeded")])
-def test_whether_etcd_lives_is_asked_again(said: Result) -> None:
+def test_a_slow_member_gets_the_time_to_show_that_it_lives(said: Result) -> None:
     """On a busy machine a living cluster would be taken for a dead one."""
-    left = dict.fromkeys(("m1", "m2", "m3"), said)
+    asked = []
 
     def slow(target: Target, command: Command, result: Result) -> Result:
-        return left.pop(target.name, result) if command.always_retry_timeout else result
+        if plain_argv(command)[-4:] != ("endpoint", "status", "-w", "json"):
+            return result
+        asked.append(target.name)
+        return result if command.timeout >= 15 else said
 
     found = {f.check: f for f in findings(slow) if f.check in ("Members", "Bump", "EtcdVersion")}
-    assert not left
+    assert sorted(asked) == ["m1", "m2", "m3"]
     assert {f.severity for f in found.values()} == {Severity.OK}
 
 
