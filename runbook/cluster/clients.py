@@ -109,6 +109,11 @@ def requiring_quorum(target: Target, question: Command) -> Command:
     return _unless_hopeless(target, question, "etcd")
 
 
+def requiring_leader(target: Target, question: Command) -> Command:
+    """Return an early kubectl question, so that it does not wait for the API server of a lone member."""
+    return _unless_hopeless(target, question, "api")
+
+
 def early_nodes_question(target: Target, path: str, timeout: float) -> Command:
     """Return the request for a list of Nodes. It waits only for an API server that may have some to show."""
     question = kubectl(target, "get", "--raw", path, timeout=timeout, early=True)

@@ -1,12 +1,15 @@
 # Runs a read-only request that needs a quorum, with a short timeout if this host's etcd member has no leader or no
 # data.
 #
-# Arguments: the client and peer ports of all members, `etcd` or `nodes`, a number, that many words of an etcdctl for this
-# host's member, then a question that needs a quorum: to etcd, or to the API server for its Nodes. Read-only.
+# Arguments: the client and peer ports of all members, `etcd`, `api` or `nodes`, a number, that many words of an etcdctl
+# for this host's member, then a question that needs a quorum: to etcd, to the API server, or to the API server
+# for its Nodes.
 #
 # A member without a leader accepts such a question, and lets it wait until its time is over. So does its API server. The
 # question gets only a moment if the member says that it has no leader, and nothing here is connected to etcd on another
-# host: then no election is under way, and the API server has no other member.
+# host: then no election is under way, and the API server has no other member. The kernel keeps a connection to a host
+# that has left the network for a quarter of an hour. After five retransmissions in a row, which take more than six
+# seconds, such a connection does not count.
 #
 # An API server whose etcd has started again empty may hang too, or refuse the admin. It has no Node to show but those in
 # its cache, and these come at once. The exit code 69 says that a longer wait is of no use.
@@ -19,8 +22,11 @@ for port in $ports; do
   listens="${listens:+$listens or }sport = :$port" connects="${connects:+$connects or }dport = :$port"
 done
 is_alone() {
-  sockets=$(ss -Htn state established "( $connects )") || return 1
-  printf '%s\n' "$sockets" | while read -r _ _ here there; do [ "${here%:*}" = "${there%:*}" ] || exit 1; done
+  sockets=$(ss -Htno state established "( $connects )") || return 1
+  printf '%s\n' "$sockets" | while read -r _ _ here there timer; do
+    case $timer in 'timer:(on,'*,[5-9]')' | 'timer:(on,'*,[1-9][0-9]')') continue ;; esac
+    [ "${here%:*}" = "${there%:*}" ] || exit 1
+  done
 }
 has_no_node() {
   found=$("$@" get "$prefix/minions/" --prefix --keys-only --limit=1 --consistency=s) && [ -z "$found" ]
@@ -44,7 +50,7 @@ lacking=$(lacks "$@" 2> /dev/null)
 shift "$count"
 case $about/$lacking in
   etcd/leader) exec "$@" --command-timeout=500ms ;;
-  nodes/leader) exec "$@" --request-timeout=1s ;;
+  api/leader | nodes/leader) exec "$@" --request-timeout=1s ;;
   nodes/data)
     RUNBOOK_ALLOWED_WITHIN=0 "$@" --request-timeout=2s
     code=$?

@@ -5,9 +5,12 @@ from __future__ import annotations
 import contextlib
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from concurrent.futures import Future, as_completed, wait
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 from runbook.base import untrusted
+from runbook.base.background import await_result, run_in_thread
 from runbook.base.ip_versions import loopback_for, with_port
 from runbook.checks.preflight import etcd_tools
 from runbook.checks.preflight.client_access import (
@@ -42,6 +45,8 @@ from runbook.survey.requests import as_parallel_request
 
 KeyPair = tuple[str, str]
 """A certificate and its key, by their paths on the host."""
+LATE_HOST_SECONDS = 2.5
+"""A host that needs this much longer than the first host does not hold up the questions to the others."""
 
 
 def _collect_inventory(visit: Visit) -> Collecting[tuple[Result, ...]]:
@@ -58,12 +63,46 @@ PLAN_COLLECTORS = (
 
 
 def survey(connections: Hosts, places: Sequence[Node]) -> tuple[HostFacts, ...]:
-    """Return what each host runs, and whom it knows. The hosts keep their names from the command line."""
-    first = collect(connections, [Visit(target_of(HostFacts(place))) for place in places], (setup.SETUP, setup.UNITS))
-    unread = {gap.host: HostSetup(gap.why) for gap in first.not_checked}
-    surveyed = add_facts(
-        connections, [replace(host, setup=unread.get(host.name, host.setup)) for host in first.hosts], MACHINE
-    )
+    """Return what each host runs, and whom it knows. The hosts keep their names from the command line.
+
+    A host that is late is probably silent, so the others are asked about the cluster while its login times out. If it
+    does answer, all are asked again, because the members' statuses must be of one moment.
+    """
+    readings = [run_in_thread(partial(_read_setup, connections, place)) for place in places]
+    _await_prompt_hosts(readings)
+    late = {index for index, reading in enumerate(readings) if not reading.done()}
+    assumed = [
+        HostFacts(places[index], setup=HostSetup("no answer yet")) if index in late else reading.result()
+        for index, reading in enumerate(readings)
+    ]
+    surveyed = _ask_about_cluster(connections, assumed)
+    hosts = [await_result(reading) for reading in readings]
+    if all(hosts[index].why_silent for index in late):
+        return tuple(hosts[index] if index in late else host for index, host in enumerate(surveyed))
+    return _ask_about_cluster(connections, hosts)
+
+
+def _await_prompt_hosts(readings: Sequence[Future[HostFacts]]) -> None:
+    """Wait until one host has answered, and then a little for the others."""
+    for reading in as_completed(readings):
+        if not reading.result().why_silent:
+            break
+    wait(readings, LATE_HOST_SECONDS)
+
+
+def _read_setup(connections: Hosts, place: Node) -> HostFacts:
+    facts = collect(connections, [Visit(target_of(HostFacts(place)))], (setup.SETUP, setup.UNITS))
+    (host,) = facts.hosts
+    for gap in facts.not_checked:
+        host = replace(host, setup=HostSetup(gap.why))
+    if host.why_silent and host.overload:
+        reason = f"{host.why_silent}; the host is overloaded: {host.overload.load.description}"
+        host = replace(host, setup=replace(host.setup, why_silent=reason))
+    return host
+
+
+def _ask_about_cluster(connections: Hosts, hosts: Sequence[HostFacts]) -> tuple[HostFacts, ...]:
+    surveyed = add_facts(connections, hosts, MACHINE)
     etcd_collectors = (cluster.STATUS, cluster.ROSTER)
     surveyed = add_facts(
         connections,

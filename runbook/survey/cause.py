@@ -150,6 +150,7 @@ class Cause:
         details: Mapping[str, str] | None = None,
         explains: tuple[str, ...] | None = None,
         margin: float = 0,
+        overloaded_hosts: tuple[str, ...] = (),
     ) -> Problem:
         """Return a problem of this cause. What is not given is as the catalogue has it."""
         return Problem(
@@ -165,6 +166,7 @@ class Cause:
             details=details or {},
             consequences=self.explains if explains is None else explains,
             margin=margin,
+            overloaded_hosts=overloaded_hosts,
         )
 
 
@@ -197,6 +199,8 @@ class Problem:
     """The part of the evidence that another program has said. Only this part may be shortened."""
     margin: float = 0
     """How much is left, such as time or space. Of several hosts with this cause, the one with the least is shown."""
+    overloaded_hosts: tuple[str, ...] = ()
+    """Its only evidence is that requests timed out on these hosts, so their overload explains it."""
 
     def with_quote(self, quote: str) -> Problem:
         """Return the problem with this part of its evidence marked as another program's words."""

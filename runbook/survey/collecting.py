@@ -12,10 +12,11 @@ from runbook.base.shell import NO_ANSWER
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError, brief
 from runbook.cluster.host_config import HostConfig
-from runbook.model.sequels import ask_with_sequels
+from runbook.model.sequels import AskHosts, ask_with_sequels
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Hosts
 from runbook.survey.facts import Facts, HostFacts, NotChecked
+from runbook.survey.overload import OverloadWatch
 
 Collected = TypeVar("Collected")
 NamedQuestions = Mapping[str, Command]
@@ -46,6 +47,8 @@ class Visit:
     known: Facts = field(default_factory=Facts)
     recent_answers: dict[Command, Result] = field(default_factory=dict, compare=False)
     """What the host has just said. Each answer stands in once for its question."""
+    lacks_leader: bool = False
+    """Members have just answered, and none of them had a leader."""
 
     @property
     def host_facts(self) -> HostFacts:
@@ -82,13 +85,14 @@ def collect(
     facts = known or Facts()
     new_hosts = (HostFacts(visit.target.host) for visit in visits if not facts.host(visit.target.name))
     facts = replace(facts, hosts=(*facts.hosts, *new_hosts))
+    watch = OverloadWatch(hosts, facts.hosts)
     for cost in Cost:
         due = [collector for collector in collectors if collector.cost is cost]
         jobs = [CollectorJob(collector, replace(visit, known=facts)) for visit in visits for collector in due]
         while waiting := [job for job in jobs if job.questions is not None]:
             tell(listed(dict.fromkeys(job.collector.subject for job in waiting)))
-            _ask(hosts, waiting)
-        facts = _with_results(facts, jobs)
+            _ask(watch.ask, waiting)
+        facts = watch.add_overloads(_with_results(facts, jobs))
     return facts
 
 
@@ -145,7 +149,7 @@ class CollectorJob:
         self.gap = NotChecked(self.collector.field.replace("_", "-"), self.host, message)
 
 
-def _ask(hosts: Hosts, jobs: Sequence[CollectorJob]) -> None:
+def _ask(ask: AskHosts, jobs: Sequence[CollectorJob]) -> None:
     """Make one round trip. A command that several collectors share runs once."""
     commands: dict[str, list[Command]] = {}
     results: dict[str, dict[Command, Result]] = {job.host: {} for job in jobs}
@@ -156,7 +160,7 @@ def _ask(hosts: Hosts, jobs: Sequence[CollectorJob]) -> None:
             elif command not in results[job.host] and command not in commands.setdefault(job.host, []):
                 commands[job.host].append(command)
     if commands:
-        for host, answers in ask_with_sequels(hosts.ask, commands).items():
+        for host, answers in ask_with_sequels(ask, commands).items():
             results[host].update(zip(commands[host], answers, strict=True))
     for job in jobs:
         job.advance({name: results[job.host][command] for name, command in (job.questions or {}).items()})

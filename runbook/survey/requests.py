@@ -1,4 +1,4 @@
-"""What the collectors share that send requests: how long to wait, whom to ask, and how to quote an error."""
+"""What the collectors share that send requests: how long to wait, whom to ask, and why a tool had no answer."""
 
 from __future__ import annotations
 
@@ -7,14 +7,14 @@ from dataclasses import replace
 
 from runbook.base.errors import NextStep
 from runbook.base.text import printable
-from runbook.base.untrusted import ParseError, cut_middle
+from runbook.base.untrusted import ParseError
 from runbook.cluster import clients, etcd
 from runbook.hosts.commands import ssh_command
 from runbook.model.services import ETCD
 from runbook.model.step import RETRY_TIMEOUT_FACTOR, Command, Result, Target
-from runbook.model.timeouts import TIMED_OUT
 from runbook.survey.cause import InspectionStep
 from runbook.survey.collecting import Visit
+from runbook.survey.errors import describe_wait, error_of
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.member import MemberState
 from runbook.survey.facts.setup import Roster
@@ -32,7 +32,7 @@ NO_TOOL = "no usable etcdctl on the host or in its etcd container"
 _SHORT_REASONS = {
     "connection refused": "connection refused",
     "was refused": "connection refused",
-    "context deadline exceeded": "no answer in time",
+    "context deadline exceeded": "",
     "x509": "a certificate is not accepted (x509)",
     "no leader": "no leader",
 }
@@ -59,26 +59,18 @@ def curl(url: str, seconds: float, *options: str) -> Command:
     return as_parallel_request(Command((*words, *options, "--url", url), seconds, changes=False))
 
 
-def error_of(result: Result) -> str:
-    """Return a client's last error, masked; "" if it has succeeded. Its output is never quoted."""
-    if result.ok:
-        return ""
-    if result.code == TIMED_OUT:
-        return "no answer in time"
-    curl_errors = [line for line in result.err.splitlines() if line.startswith("curl:")]
-    last_line = Result(result.code, err=curl_errors[0] if curl_errors else result.err).tail(1)
-    return cut_middle(printable(last_line), 500) or f"exit code {result.code}"
-
-
 def may_run(host: HostFacts, service: str) -> bool:
     """Return False if the service is known not to run on the host."""
     return not (host.services and service in host.services.stopped)
 
 
 def is_quorum_possible(visit: Visit) -> bool:
-    """Return False if too many members are known to be stopped. A longer wait would then only prolong the outage."""
+    """Return False if too many members are known to be stopped. A longer wait would then only prolong the outage.
+
+    A member whose host is silent may still vote, unless the other members lack a leader all the same.
+    """
     hosts = [visit.known.host(node.name) for node in visit.target.plan.members]
-    may_be_running = [host for host in hosts if not host or may_run(host, ETCD)]
+    may_be_running = [host for host in hosts if (may_run(host, ETCD) if host else not visit.lacks_leader)]
     return not hosts or 2 * len(may_be_running) > len(hosts)
 
 
@@ -87,9 +79,10 @@ def speaks_for_cluster(visit: Visit) -> bool:
     statuses = {host.name: host.member.status for host in visit.known.hosts if host.member and host.member.status}
     sizes = Counter(status.cluster_id for status in statuses.values())
 
-    def rank(host: HostFacts) -> tuple[int, int]:
+    def rank(host: HostFacts) -> tuple[int, bool, int]:
         status = statuses.get(host.name)
-        return (sizes[status.cluster_id], status.revision) if status else (0, 0)
+        has_time = not host.overload
+        return (sizes[status.cluster_id], has_time, status.revision) if status else (0, has_time, 0)
 
     ready_hosts = [host for host in visit.known.hosts if host.api and host.api.ready and not host.api.admin_error]
     return bool(ready_hosts) and max(ready_hosts, key=rank).name == visit.target.name
@@ -109,7 +102,7 @@ def reason_of(result: Result, without_tool: str = NO_TOOL) -> str:
         return without_tool
     for phrase, reason in _SHORT_REASONS.items():
         if phrase in result.err.lower():
-            return reason
+            return reason or describe_wait(result)
     return error_of(result)[:200] or "unexpected answer"
 
 

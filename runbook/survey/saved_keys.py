@@ -21,15 +21,16 @@ from runbook.survey.facts import (
     machine,
     member,
     nodes,
+    overload,
     services,
     snapshot,
 )
 
 FORMS: Forms = {
-    Facts: Form("hosts not_checked etcd kubeadm_version line blockers"),
+    Facts: Form("hosts not_checked etcd kubeadm_version line blockers", when_set="overloads"),
     HostFacts: Form(
         "place machine disks kubelet services logged certificates member api routes requests nodes usage former",
-        left_out="setup roster registered kubeadm data named_file secrets backups inventory unseen",
+        left_out="setup roster registered kubeadm data named_file secrets backups inventory unseen overload",
     ),
     certificates.Certificates: Form("now files not_renewable", when_set="not_links"),
     certificates.Credential: Form(
@@ -101,6 +102,8 @@ FORMS: Forms = {
     nodes.Nodes: Form("nodes leaders watched pods_error"),
     nodes.NodeState: Form("name host control_plane ready since why pressures lease addresses placeholder ignored_pod"),
     nodes.LeaderLease: Form("service lease renewed"),
+    overload.Overload: Form("address load first_timeout lasting_timeouts patient_triage"),
+    overload.Load: Form("cores average cpu_pressure memory_pressure io_pressure"),
     gaps.Blocker: Form("way id host saw do commands", when_set="if_ignored"),
     services.Services: Form(
         "services runtime_error blank upgrade_backup upgrade_left fenced dangers forces_new_cluster config_file",

@@ -12,7 +12,7 @@ from runbook.cluster import data_location
 from runbook.cluster.identity import setup_of
 from runbook.discovery.draft import Draft
 from runbook.members.recovery import kept_history
-from runbook.members.recovery.disks import Disk, HostDisk, in_parallel, open_host_disks
+from runbook.members.recovery.disks import Disk, HostDisk, open_host_disks
 from runbook.model.plan import Plan
 from runbook.model.step import Result, Target
 from runbook.model.transport import Hosts
@@ -171,9 +171,9 @@ def _judge_disks(unjudged: ClusterFacts, visit: DiskVisit, disks: Sequence[HostD
         for member in unjudged.members
         if not member.serves and not process_of(visit.facts, member.name).is_stopped
     }
-    in_parallel(
-        [disk for disk in disks if disk.name in waiting and not disk.is_skimmed], lambda disk: disk.has_quorum()
-    )
+    for disk in disks:
+        if disk.name in waiting and not disk.is_skimmed:
+            disk.assume_no_quorum()
     cluster = visit.search.judge_members(unjudged, disks, visit.has_setup_object, visit.since)
     if cluster.dispute and not any(disk.is_skimmed for disk in disks):
         visit.tell("the objects on each side of the split brain")

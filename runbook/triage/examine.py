@@ -87,7 +87,7 @@ def examine(draft: Draft, seen: Sequence[HostFacts], options: TriageOptions, tel
         contextlib.closing(connect([visit.target for visit in visits], READ_ONLY_CLAIM)) as hosts,
         contextlib.ExitStack() as stack,
     ):
-        facts = _run_collectors(hosts, visits, tell)
+        facts = _with_overloads(_run_collectors(hosts, visits, tell), seen)
         kubeadm_version = next((host.kubeadm.get("kubernetesVersion", "") for host in seen if host.kubeadm), "")
         facts = replace(facts, kubeadm_version=printable(kubeadm_version).removeprefix("v"))
         cluster = cluster_of(facts, analyze(facts, analyzers()).problems)
@@ -150,7 +150,14 @@ def examine_without_plan(seen: Sequence[HostFacts], refusal: RunbookError, tell:
     ]
     visits += _make_visits(Plan("triage", tuple(nodes)), {}, [host for host in seen if host not in nodes.values()])
     with contextlib.closing(connect([visit.target for visit in visits], READ_ONLY_CLAIM)) as hosts:
-        return _facts_without_data(_run_collectors(hosts, visits, tell), seen, refusal)
+        facts = _with_overloads(_run_collectors(hosts, visits, tell), seen)
+    return _facts_without_data(facts, seen, refusal)
+
+
+def _with_overloads(facts: Facts, seen: Sequence[HostFacts]) -> Facts:
+    """Add the overloads of the visited hosts, and of those that were too slow even for the first question."""
+    hosts = (*facts.hosts, *(host for host in seen if host.why_silent))
+    return replace(facts, overloads=tuple(host.overload for host in hosts if host.overload))
 
 
 def _infer_services(host: HostFacts) -> tuple[str, ...]:
@@ -188,16 +195,19 @@ def _make_visits(plan: Plan, nodes: Mapping[Node, HostFacts], seen: Sequence[Hos
         for address, host_facts in others.items()
         if all(address != node.name for node in nodes)
     ]
-    return [
+    visits = [
         *(_make_visit(plan, node, host_facts) for node, host_facts in nodes.items() if not host_facts.why_silent),
         *(_make_visit(plan, worker, host_facts) for worker, host_facts in workers),
     ]
+    statuses = [status for host_facts in seen if host_facts.setup.is_recent for status in host_facts.statuses]
+    lacks_leader = bool(statuses) and not any(status.leader for status in statuses)
+    return [replace(visit, lacks_leader=lacks_leader) for visit in visits]
 
 
 def _make_visit(plan: Plan, place: Node | Worker, host: HostFacts) -> collecting.Visit:
     """Return a visit that uses the host's own tools: triage uploads none."""
     other_target = Target(replace(plan, tools=target_of(host).plan.tools), RunInputs(run="triage"), place)
-    known = HostFacts(place, host.machine, setup=host.setup)
+    known = HostFacts(place, host.machine, setup=host.setup, overload=host.overload)
     answered = {}
     if host.setup.is_recent:
         answered = dict(host.setup.recent_answers)

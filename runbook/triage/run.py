@@ -12,7 +12,8 @@ from runbook.cluster.tested_versions import describe_untested
 from runbook.discovery import api_hosts, failed_logins
 from runbook.discovery.draft import Draft
 from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts
-from runbook.model.login_options import HostArgument
+from runbook.model.login_options import HostArgument, LoginOptions
+from runbook.survey.analyzers.overload import patient_triage_step
 from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.etcd import ClusterFacts
@@ -36,6 +37,9 @@ from runbook.triage.ways.investigate import list_investigation_steps, list_resta
 
 _CHECKED_COPIES = 5
 """Triage checks the plans of so many newer copies. Each check logs in to all hosts, and `run` repeats it anyway."""
+_PATIENCE_FACTOR = 5
+_PATIENT_CONNECT_TIMEOUT = 60.0
+"""For an overloaded host, triage suggests this multiple of the command timeout, and these seconds for a login."""
 
 
 def run_triage(
@@ -51,12 +55,16 @@ def run_triage(
     finder = finder or HostFinder()
     request, first_answers, snapshot = finder.ask_hosts(replace(request, plans=out))
     facts, draft, seen = _collect_facts(request, first_answers, snapshot, options, tell)
-    situation = Situation.from_facts(facts)
+    patient_triage = _with_longer_timeouts(request).command_line() if facts.overloads else ""
+    overloads = tuple(replace(overload, patient_triage=patient_triage) for overload in facts.overloads)
+    situation = Situation.from_facts(replace(facts, overloads=overloads))
     if wider_request := finder.widen_request(request, seen, unnamed_hosts.find_leads(situation.cluster)):
         return run_triage(wider_request, options, out, digest, tell, finder)
     former_manifests = FormerManifestSearch(request, seen, snapshot.url)
     situation = former_manifests.search(situation, draft, tell)
     next_triage = _next_triage(request, situation.cluster, request.ssh.user if request.origin else draft.ssh.user)
+    if patient_triage:
+        next_triage = patient_triage_step(patient_triage)
     if any(map(failed_logins.lacks_users_keys, seen)):
         next_triage = _next_triage_without_sudo(request, seen)
 
@@ -328,6 +336,21 @@ def _add_investigation_steps(way: Way, writer: PlanWriter, next_triage: NextStep
         "after that: starts the pods without the back-off",
     )
     return replace(way, plan="", steps=(*way.steps, next_triage))
+
+
+def _with_longer_timeouts(request: InitRequest) -> InitRequest:
+    """Return the request for an overloaded host, on which a login is slow too."""
+    timeouts = LoginOptions(
+        connect_timeout=max(float(request.ssh.connect_timeout), _PATIENT_CONNECT_TIMEOUT),
+        command_timeout=float(request.ssh.command_timeout) * _PATIENCE_FACTOR,
+    )
+    origin = request.origin
+    if origin:
+        typed_login = replace(
+            origin.typed_login, connect_timeout=timeouts.connect_timeout, command_timeout=timeouts.command_timeout
+        )
+        origin = replace(origin, typed_login=typed_login)
+    return replace(request, ssh=timeouts.override(request.ssh), origin=origin)
 
 
 def _next_triage_without_sudo(request: InitRequest, seen: Sequence[HostFacts]) -> NextStep:

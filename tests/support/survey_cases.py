@@ -6,6 +6,7 @@ recorded        instead: a file of facts in ``recorded/``, where it is compresse
 hosts           by name, or ``all``: what differs in ``HostFacts``. Null is a silent host, a new name a worker
 members         likewise, for ``Member``
 etcd            what differs in ``Cluster``
+overloads       the overloaded hosts by name, each with the errors of its requests that timed out for good
 problems        all root causes and risks: ``id``, and optionally ``host``, ``severity``, ``evidence``, ``remedy``
 follows         IDs that must be folded under a root cause
 absent          IDs that must not be reported at all
@@ -36,12 +37,18 @@ KEYS = {
     "hosts",
     "members",
     "etcd",
+    "overloads",
     "problems",
     "follows",
     "absent",
     "not_checked",
     "way",
     "verdict",
+}
+OVERLOAD = {
+    "load": {"cores": 2, "average": 14.2, "cpu_pressure": 97.0},
+    "first_timeout": "the command timed out after 15 s",
+    "patient_triage": "runbook triage plan.yaml --command-timeout 5m",
 }
 
 
@@ -82,6 +89,10 @@ def facts_of(case):
     plain["hosts"] = _changed({host.name: to_plain(host, forms=FORMS) for host in base.hosts}, hosts)
     plain["etcd"] = merged(plain["etcd"], case.get("etcd", {}))
     plain["etcd"]["members"] = _changed(members, case.get("members", {}))
+    plain["overloads"] = [
+        {"address": members[name]["node"]["host"], "lasting_timeouts": errors, **OVERLOAD}
+        for name, errors in case.get("overloads", {}).items()
+    ]
     if not recorded:
         plain["blockers"] = []
     unknown = []

@@ -75,8 +75,23 @@ def _collect_cluster_view(visit: Visit) -> Collecting[ClusterView]:
     state = yield from _collect_status(visit)
     if not state.has_leader:
         return ClusterView(state.status)
+    roster = visit.host_facts.roster
+    if _lacks_only_absent_members(roster, visit.target):
+        return ClusterView(state.status, roster.members, roster.all_statuses)
     listing, everyone = view_questions(visit.target)
     return parse_cluster_view(state.status, **(yield {"listing": listing, "everyone": everyone}))
+
+
+def _lacks_only_absent_members(roster: Roster, target: Target) -> bool:
+    """Return True if triage has the status of each member whose host the checks can ask.
+
+    Only triage's trial of a plan knows a roster beforehand. The checks of `run` always ask, and wait for every member.
+    """
+    present_urls = {url for node in target.present_members for url in node.peer_urls}
+    answering_ids = {status.member_id for status in roster.all_statuses}
+    return bool(answering_ids and roster.members) and all(
+        member.id in answering_ids or present_urls.isdisjoint(member.peer_urls) for member in roster.members
+    )
 
 
 def _collect_control_plane_nodes(visit: Visit) -> Collecting[RegisteredNodes]:

@@ -14,7 +14,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
-from runbook.survey.requests import error_of
+from runbook.survey.errors import error_of
 
 
 def _readyz_question(target: Target, server: str) -> Command:

@@ -567,6 +567,10 @@ class HostDisk(Disk):
         self._no_quorum = not self.ask(etcdctl(self._target, "get", "health", "--keys-only", timeout=4, early=True)).ok
         return not self._no_quorum
 
+    def assume_no_quorum(self) -> None:
+        """Note that the member was seen not to serve, which spares the wait of :meth:`has_quorum`."""
+        self._no_quorum = True
+
     def download(self, path: str, out: IO[bytes]) -> None:
         """Replace the content of ``out`` with a file of the host. Raises SourceError and OSError."""
         self.files.download(path, out)

@@ -51,7 +51,10 @@ def api_servers(facts: Facts) -> Iterator[Problem | NotChecked]:
         if may_run(host, API_SERVER):
             evidence = f"{API_SERVER} on {host.name} was not ready: {api.said}"
             steps = steps_to_show_log(host, API_SERVER)
-            yield causes.API_NOT_READY.report(host.name, evidence, service=API_SERVER, steps=steps).with_quote(api.said)
+            overloaded_hosts = facts.find_overloaded((host, api.said))
+            yield causes.API_NOT_READY.report(
+                host.name, evidence, service=API_SERVER, steps=steps, overloaded_hosts=overloaded_hosts
+            ).with_quote(api.said)
         if re.search(causes.ADMIN_FORBIDDEN.pattern, api.said):
             evidence = f"{API_SERVER} on {host.name} forbids the admin even to ask whether it is ready: {api.said}"
             explains = (causes.API_NOT_READY.id,)
@@ -93,7 +96,14 @@ def _judge_etcd_connection(facts: Facts, host: HostFacts, api: ApiState) -> Iter
                 "correct --etcd-servers, or mend that certificate: "
                 f"{certificate_flaws.describe_remedy(host.place, flaw)}"
             )
-        yield causes.CANNOT_REACH_ETCD.report(host.name, evidence, service=API_SERVER, remedy=remedy, prevents=prevents)
+        yield causes.CANNOT_REACH_ETCD.report(
+            host.name,
+            evidence,
+            service=API_SERVER,
+            remedy=remedy,
+            prevents=prevents,
+            overloaded_hosts=facts.find_overloaded(*((host, connection.error) for connection in api.etcd)),
+        )
     elif api.wrong_port:
         evidence = f"{API_SERVER} on {host.name} has {api.etcd[0].what} in --etcd-servers, but no member uses that port"
         remedy = f"correct --etcd-servers on {host.name}"
@@ -149,7 +159,10 @@ def backends(facts: Facts) -> Iterator[Problem]:
                 else ProblemSeverity.RISK
             )
             yield causes.KUBELET_UNREACHABLE.report(
-                host.name, f"{evidence}: {requests.kubelet_error}", severity=severity
+                host.name,
+                f"{evidence}: {requests.kubelet_error}",
+                severity=severity,
+                overloaded_hosts=facts.find_overloaded((host, requests.kubelet_error)),
             ).with_quote(requests.kubelet_error)
 
 
@@ -177,7 +190,12 @@ def _judge_write(
         evidence = f"{posixpath.basename(kubeconfig)} on {host.name} has no rights: {error}"
         return causes.ADMIN_FORBIDDEN.report("", evidence, steps=_steps_to_bind_admins(facts))
     if re.search(causes.REQUEST_FAILS.pattern, error) or not _REFUSED.search(error):
-        return causes.REQUEST_FAILS.report("", evidence + error, steps=steps_to_show_log(host, API_SERVER))
+        return causes.REQUEST_FAILS.report(
+            "",
+            evidence + error,
+            steps=steps_to_show_log(host, API_SERVER),
+            overloaded_hosts=facts.find_overloaded((host, error)),
+        )
     return refused
 
 

@@ -14,6 +14,7 @@ from runbook.survey import logs
 from runbook.survey.analyzing import Analyzer
 from runbook.survey.cause import InspectionStep, Problem, ProblemSeverity
 from runbook.survey.causes import quorum as causes
+from runbook.survey.causes.machine import OVERLOADED
 from runbook.survey.facts import Facts, NotChecked
 from runbook.survey.facts.etcd import NOT_NAMED, ClusterFacts, MemberFacts, list_names
 from runbook.survey.members import process_of
@@ -47,6 +48,8 @@ def silent_hosts(facts: Facts) -> Iterator[Problem | NotChecked]:
             yield causes.LOGIN_REFUSED.report(member.name, evidence, remedy=remedy, steps=steps)
         else:
             evidence = f"the data of {member.name} could not be read, and may be intact: {why}"
+            if any(overload.address == member.node.host for overload in facts.overloads):
+                remedy = f"on {member.name}, {OVERLOADED.remedy}"
             yield causes.HOST_SILENT.report(member.name, evidence, remedy=remedy)
 
 
@@ -76,9 +79,11 @@ def _report_no_leader(facts: Facts, cluster: ClusterFacts, member: MemberFacts) 
     awaited = _find_awaited(facts, cluster)
     host = facts.host(member.name)
     service = host.services.named(ETCD) if host and host.services else None
+    overloaded_hosts = facts.find_overloaded((host, host.member.said)) if host and host.member else ()
     if service and service.running is False:
         evidence = f"etcd does not run on {member.name}"
         awaited = []
+        overloaded_hosts = ()
     else:
         evidence = f"etcd on {member.name} {'has no leader' if member.answers else 'does not answer'}"
         error = logs.quote_decisive_line(service.log if service else ()) or (
@@ -95,6 +100,7 @@ def _report_no_leader(facts: Facts, cluster: ClusterFacts, member: MemberFacts) 
         steps=(InspectionStep(log, f"shows the log of etcd on {member.name}"),) if log else (),
         details={causes.WAITS_FOR: " ".join(other.name for other in awaited)},
         explains=None if cluster.stacked else (),  # otherwise its API server uses the other members too
+        overloaded_hosts=overloaded_hosts,
     )
 
 

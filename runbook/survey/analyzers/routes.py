@@ -126,9 +126,12 @@ def _report_endpoint(facts: Facts, cause: Cause, group: Sequence[tuple[HostFacts
     evidence = (
         f"the endpoint {route.server} in {posixpath.basename(route.path)} fails from {names}: {_describe_error(route)}"
     )
+    failures = ((host, failing.error) for host, failing in group)
+    problem = cause.report("", evidence, overloaded_hosts=facts.find_overloaded(*failures))
     if cause in _NETWORK_CAUSES and facts.is_api_reachable(route.server):
-        return cause.report("", f"{evidence}; other hosts reach the API all the same", severity=ProblemSeverity.RISK)
-    return _with_port_remedy(cause.report("", evidence), facts, *group[0])
+        evidence += "; other hosts reach the API all the same"
+        return replace(problem, evidence=evidence, severity=ProblemSeverity.RISK)
+    return _with_port_remedy(problem, facts, *group[0])
 
 
 @Analyzer
@@ -154,14 +157,13 @@ def services(facts: Facts) -> Iterator[Problem]:
 
 def _report_service(facts: Facts, host: HostFacts, route: Route, cause: Cause, evidence: str) -> Problem:
     """A kubelet that renews its Lease still has an older connection, or an older file."""
+    overloaded_hosts = facts.find_overloaded((host, route.error))
+    problem = cause.report(host.name, evidence, service=route.service, overloaded_hosts=overloaded_hosts)
     if route.service != KUBELET:
-        return cause.report(
-            host.name, evidence, service=route.service, explains=("leases-stale", "dependency-was-down")
-        )
+        return replace(problem, consequences=("leases-stale", "dependency-was-down"))
     works = any(node.lease is LeaseState.FRESH for node in facts.nodes.nodes if node.host == host.name)
     severity = ProblemSeverity.RISK if works else ProblemSeverity.FAULT
-    effects = ("node-not-ready", "workers-not-ready")
-    return cause.report(host.name, evidence, service=KUBELET, severity=severity, explains=effects)
+    return replace(problem, severity=severity, consequences=("node-not-ready", "workers-not-ready"))
 
 
 @Analyzer
@@ -180,4 +182,6 @@ def proxies(facts: Facts) -> Iterator[Problem]:
             if route.service:
                 yield _report_service(facts, host, route, causes.PROXY, evidence)
             else:
-                yield causes.PROXY.report(host.name, evidence)
+                yield causes.PROXY.report(
+                    host.name, evidence, overloaded_hosts=facts.find_overloaded((host, route.error))
+                )

@@ -1,6 +1,7 @@
 """What a client can meet on its way to a write: the endpoint, the API server, its rights, and the webhooks."""
 
 from runbook.survey.cause import NEEDS_TO_RUN_API, Cause, Layer, LogKind, ProblemSeverity
+from runbook.survey.causes.machine import OVERLOADED
 
 _CUT_OFF = ("node-not-ready", "nodes-not-ready", "workers-not-ready", "leases-stale")
 
@@ -128,6 +129,7 @@ KUBELET_UNREACHABLE = Cause(
         other.host == problem.host
         and other.is_fault
         and other.cause.layer <= Layer.KUBELET
+        and other.cause is not OVERLOADED
         and not other.cause.is_fallback
     ),
     symptoms=("error dialing backend", "Forbidden (user=kube-apiserver-kubelet-client"),
@@ -140,7 +142,7 @@ REQUEST_FAILS = Cause(
     "--max-requests-inflight",
     explains=("leases-stale",),
     pattern=r"\((?:Timeout|ServerTimeout|TooManyRequests|InternalError|ServiceUnavailable)\)|etcdserver: "
-    "|Unable to connect|was refused|deadline exceeded|Client.Timeout|no answer in time"
+    "|Unable to connect|was refused|deadline exceeded|Client.Timeout|no answer in time|timed out after"
     "|unexpected EOF|stream error: |rpc error: |http2: |connection reset",
     symptoms=("the server has received too many requests", "the server was unable to return a response in the time"),
 )

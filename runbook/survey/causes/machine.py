@@ -94,6 +94,13 @@ MEMORY_LOW = Cause(
     remedy="stop other processes, or give the host more memory",
     severity=ProblemSeverity.RISK,
 )
+OVERLOADED = Cause(
+    id="host-overloaded",
+    layer=Layer.HOST,
+    title="A host is so busy that requests time out",
+    remedy="reduce the load, or use longer timeouts",
+    also_explains=lambda overload, other: overload.host in other.overloaded_hosts,
+)
 LIMIT_REACHED = Cause(
     id="limit-reached",
     layer=Layer.HOST,

@@ -17,13 +17,13 @@ from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import has_timed_out
 from runbook.survey.causes.client import SECRETS_UNREADABLE
 from runbook.survey.collecting import Collecting, Collector, Cost, NamedAnswers, Visit
+from runbook.survey.errors import error_of
 from runbook.survey.facts.client import ApiState, RequestAttempt
 from runbook.survey.requests import (
     PATIENT_TIMEOUT,
     QUICK_TIMEOUT,
     as_parallel_request,
     curl,
-    error_of,
     is_quorum_possible,
     kubectl,
     may_run,
@@ -39,7 +39,7 @@ _REFUSED = 7
 
 
 def _collect(visit: Visit) -> Collecting[ApiState]:
-    readiness = (yield {"ready": _readyz_question(visit.target, QUICK_TIMEOUT)})["ready"]
+    readiness = (yield {"ready": _first_readyz_question(visit)})["ready"]
     closer_answers: NamedAnswers = {}
     if not readiness.ok and (closer_questions := _closer_questions(visit, readiness)):
         closer_answers = yield closer_questions
@@ -98,6 +98,13 @@ def _all_etcd_urls_refuse(visit: Visit, answers: NamedAnswers) -> bool:
 
 def _readyz_question(target: Target, seconds: float) -> Command:
     return as_parallel_request(clients.kubectl(target, "get", "--raw", "/readyz", timeout=seconds, early=True))
+
+
+def _first_readyz_question(visit: Visit) -> Command:
+    question = _readyz_question(visit.target, QUICK_TIMEOUT)
+    if visit.lacks_leader and visit.target.node.is_member and not is_quorum_possible(visit):
+        return clients.requiring_leader(visit.target, question)
+    return question
 
 
 def _may_have_etcd(visit: Visit) -> bool:

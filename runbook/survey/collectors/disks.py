@@ -13,6 +13,7 @@ from runbook.hosts.commands import has_pods, is_member, is_node, read_only_scrip
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
+from runbook.survey.errors import error_of
 from runbook.survey.facts.machine import DatabaseFile, DirectoryUse, Disks, FileSystem
 
 READ_DISKS_SCRIPT = Script("survey.DISKS", STORE_OF + load(__file__, "disks"))
@@ -30,7 +31,7 @@ def parse_answer(places: Places, result: Result) -> tuple[FileSystem, ...]:
     """Parse the answer to :func:`question`. Raises ParseError."""
     lines = [[printable(word) for word in line.split("\t")] for line in result.out.splitlines()]
     if [len(words) for words in lines] != [11] * len(places):
-        raise ParseError(result.tail(1) or "no answer in time")
+        raise ParseError(result.tail(1) or error_of(result) or "no output")
     disks = []
     for (use, directory), columns in zip(places, lines, strict=True):
         *figures, mode, error, mount, device, other_directory = columns
@@ -83,7 +84,7 @@ def _collect(visit: Visit) -> Collecting[Disks]:
     directories = _data_directories(visit) if is_member(visit.target) else []
     answers = yield {"disks": question(places), "databases": read_only_script(DATABASES_SCRIPT, *directories)}
     if not answers["databases"].ok:
-        raise ParseError(answers["databases"].tail(1) or "no answer in time")
+        raise ParseError(answers["databases"].tail(1) or error_of(answers["databases"]))
     files: dict[str, DatabaseFile] = {}
     for directory, line in zip(directories, answers["databases"].out.splitlines(), strict=False):
         match line.split():

@@ -20,8 +20,8 @@ from runbook.supervisors import log_lines
 from runbook.supervisors.observing import TELLING, last_messages, masked_lines, parse_rows
 from runbook.supervisors.systemd import state
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
+from runbook.survey.errors import error_of
 from runbook.survey.facts.kubelet import Complaint, Daemon, Kubelet
-from runbook.survey.requests import error_of
 
 SETTINGS = kubelet_settings.with_kubelet_functions(load(__file__, "kubelet_settings", "survey.KUBELET_SETTINGS"))
 ERRORS_SCRIPT = Script("survey.KUBELET_ERRORS", TELLING + load(__file__, "kubelet_errors"))

@@ -12,6 +12,7 @@ from runbook.hosts.commands import read_only_script
 from runbook.model.network_address import parse_ip_address
 from runbook.supervisors.observing import parse_rows
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
+from runbook.survey.errors import error_of
 from runbook.survey.facts.machine import MachineFacts, clock_offset
 
 READ_MACHINE_SCRIPT = Script("survey.MACHINE", load(__file__, "virtual_ips") + load(__file__, "machine"))
@@ -25,7 +26,7 @@ def _collect(_visit: Visit) -> Collecting[MachineFacts]:
     seconds, _, fraction = first_values.get("now", "").partition(".")
     now = parse_digits(seconds)
     if now is None:
-        raise ParseError(f"`date` printed {short_repr(seconds)}" if seconds else answer.tail(1) or "no answer in time")
+        raise ParseError(f"`date` printed {short_repr(seconds)}" if seconds else answer.tail(1) or error_of(answer))
     nanoseconds = parse_digits(fraction)
     if nanoseconds is None:  # BusyBox has none, so its time is rounded down
         before -= 1

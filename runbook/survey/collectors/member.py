@@ -19,13 +19,13 @@ from runbook.model.services import ETCD
 from runbook.model.step import Command, Result
 from runbook.survey import peers
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
+from runbook.survey.errors import error_of
 from runbook.survey.facts.member import DatabaseUsage, KindUsage, MemberMetrics, MemberState, PeerConnection
 from runbook.survey.requests import (
     PATIENT_TIMEOUT,
     QUICK_TIMEOUT,
     as_parallel_request,
     curl,
-    error_of,
     etcdctl,
     is_quorum_possible,
     may_run,

@@ -10,6 +10,7 @@ import contextlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
+from urllib.parse import quote
 
 from runbook.base.redaction import redact
 from runbook.base.text import printable
@@ -21,10 +22,11 @@ from runbook.model.services import CONTROLLERS, KUBE_SYSTEM
 from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import has_timed_out
 from runbook.survey.collecting import Collecting, Collector, Cost, NamedAnswers, Visit
+from runbook.survey.errors import error_of
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG
 from runbook.survey.facts.nodes import LeaderLease, LeaseState, Nodes, NodeState
-from runbook.survey.requests import PATIENT_TIMEOUT, error_of, kubectl, may_run, speaks_for_cluster
+from runbook.survey.requests import PATIENT_TIMEOUT, QUICK_TIMEOUT, kubectl, may_run, speaks_for_cluster
 
 NODE_LEASE_NAMESPACE = "kube-node-lease"
 PAUSES = (2, 2, 2, 3, 3, 4, 3, 3, 3, 5, 6)
@@ -190,6 +192,8 @@ def _watch_leases(
         awaits_kubelet = seconds < RECONNECT_WAIT and any(map(_is_kubelet_starting, nodes.nodes))
         if not awaits_kubelet and all(lease in fresh or wait <= seconds for lease, wait in waits.items()):
             break
+        if not seconds and (yield from _are_lists_outdated(visit.target, nodes)):
+            break
         yield {"pause": read_only_command("sleep", str(pause))}
         answers = yield {"leases": _leases_question(visit.target)}
         renewals = _parse_renewals(answers["leases"])
@@ -198,6 +202,19 @@ def _watch_leases(
         seconds += pause
         fresh |= {lease for lease, renewed_at in renewals.items() if renewed_at != first_reading.renewed.get(lease)}
     return _LeaseWatch(fresh, waits, seconds)
+
+
+def _are_lists_outdated(target: Target, nodes: Nodes) -> Collecting[bool]:
+    """Return True if etcd lacks a listed Node. Then the Leases cannot change, so they are not worth a wait.
+
+    An API server whose etcd has started again empty still lists the old objects from its cache. It only asks etcd for
+    a single object.
+    """
+    if not nodes.nodes:
+        return False
+    path = f"/api/v1/nodes/{quote(nodes.nodes[0].name, '')}"
+    answers = yield {"node": kubectl(target, QUICK_TIMEOUT, "get", "--raw", path)}
+    return f'nodes "{nodes.nodes[0].name}" not found' in answers["node"].err
 
 
 def _is_kubelet_starting(node: NodeState) -> bool:

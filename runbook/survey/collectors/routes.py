@@ -14,16 +14,10 @@ from runbook.model.services import API_SERVER, CONTROLLERS
 from runbook.model.step import Command, Result
 from runbook.model.timeouts import TIMED_OUT
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
+from runbook.survey.errors import error_of
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG, PERSONAL, Credential
 from runbook.survey.facts.client import Route, Routes
-from runbook.survey.requests import (
-    PATIENT_TIMEOUT,
-    QUICK_TIMEOUT,
-    as_parallel_request,
-    error_of,
-    is_quorum_possible,
-    may_run,
-)
+from runbook.survey.requests import PATIENT_TIMEOUT, QUICK_TIMEOUT, as_parallel_request, is_quorum_possible, may_run
 
 THROUGH_PROXY_SCRIPT = load(__file__, "through_proxy", "survey.THROUGH_PROXY")
 GETENT_NOT_FOUND = 2

@@ -20,6 +20,7 @@ from runbook.survey.facts.kubelet import Kubelet
 from runbook.survey.facts.machine import Disks, MachineFacts
 from runbook.survey.facts.member import DatabaseUsage, MemberState
 from runbook.survey.facts.nodes import LeaseState, Nodes
+from runbook.survey.facts.overload import Overload
 from runbook.survey.facts.services import FormerManifestChoice, LoggedError, Services
 from runbook.survey.facts.setup import DatabaseOnDisk, HostSetup, RegisteredNodes, Roster
 
@@ -64,6 +65,8 @@ class HostFacts:
     inventory: tuple[Result, ...] = ()
     unseen: tuple[NotChecked, ...] = ()
     """Those of these looks that have failed."""
+    overload: Overload | None = field(default=None, compare=False)
+    """Triage saves this in ``Facts.overloads``, which also has the hosts that could not be read."""
 
     @property
     def name(self) -> str:
@@ -150,6 +153,14 @@ class Facts:
     """Bytes per second from the responder's machine to a host; 0 if that was not measured."""
     blockers: tuple[Blocker, ...] | None = None
     """Why the checks have refused triage's plans; None if that is unknown."""
+    overloads: tuple[Overload, ...] = ()
+
+    def find_overloaded(self, *failures: tuple[HostFacts, str]) -> tuple[str, ...]:
+        """Return the names of these hosts if each is overloaded and its error is a timeout; otherwise none."""
+        timeouts = {(overload.address, error) for overload in self.overloads for error in overload.lasting_timeouts}
+        if all((host.place.host, error) in timeouts for host, error in failures):
+            return tuple(host.name for host, _ in failures)
+        return ()
 
     @property
     def largest_database(self) -> int:

@@ -257,6 +257,19 @@ def test_only_a_lone_member_without_a_leader_is_not_waited_for(
     assert last == (["--command-timeout=500ms", "--request-timeout=1s"] if hurried else ["list", "/nodes"])
 
 
+@pytest.mark.parametrize(
+    ("timer", "hurried"),
+    [("timer:(on,14sec,10)", True), ("timer:(on,3sec,5)", True), ("timer:(on,200ms,1)", False), ("", False)],
+)
+def test_a_connection_to_a_host_that_has_left_the_network_is_no_election(host: Host, timer: str, hurried: bool) -> None:
+    host.program("bin/ss", f'echo "0 124 10.0.0.1:44156 10.0.0.3:2380 {timer}"')
+    host.program("bin/kubectl", 'echo "$*"')
+    cases = """version) echo "etcdctl version: 3.5.24" ;; *fields) echo '"Leader" : 0' ;;"""
+    host.program("bin/etcdctl", f'case "$*" in {cases} esac')
+    question = clients.requiring_leader(host.target, clients.kubectl(host.target, "get", "--raw", "/readyz"))
+    assert host.ask(question).out.split()[-1] == ("--request-timeout=1s" if hurried else "/readyz")
+
+
 NO_NODE = '*" get / "*) echo /own/leases/a ;; *"get /own/namespaces/kube-system"*) echo found ;;'
 
 

@@ -18,11 +18,14 @@ def listed(name, ready):
     return {"metadata": {"name": name}, "status": {"conditions": [{"type": "Ready", "status": ready}]}}
 
 
-def watch(worker, *, ready="True", scheduler=lambda now: now, differences=None, alone="", duration="", pods=""):
+def watch(
+    worker, *, ready="True", scheduler=lambda now: now, differences=None, alone="", duration="", pods="", node_error=""
+):
     """Return the Nodes. ``worker`` and ``scheduler`` return the time in their Leases at the host's time."""
     facts = facts_of({"control_planes": 1, "hosts": {"m1": differences or {}}})
     node, now = facts.hosts[0].place, NOW
     running = NODES.collect(Visit(Target(Plan("prod", (node,)), RunInputs(run="triage"), node), known=facts))
+    failures = {"node": Result(1, err=node_error)} if node_error else {}
     asked = next(running)
     while True:
         if "pause" in asked:
@@ -39,9 +42,10 @@ def watch(worker, *, ready="True", scheduler=lambda now: now, differences=None, 
             "pause": "",
             "alone": alone,
             "pods": pods,
+            "node": "",
         }
         try:
-            asked = running.send({name: Result(0, said[name]) for name in asked})
+            asked = running.send({name: Result(0, said[name]) for name in asked} | failures)
         except StopIteration as end:
             return end.value
 
@@ -55,6 +59,11 @@ def test_a_healthy_cluster_is_read_once():
 def test_a_wrong_clock_neither_makes_a_lease_stale_nor_hides_that_it_is(clock):
     assert not watch(lambda now: now // 10 * 10 + clock).most_workers_are_down
     assert watch(lambda _: NOW + clock).most_workers_are_down
+
+
+def test_the_cached_leases_of_a_wiped_cluster_are_not_waited_for():
+    assert watch(lambda _: 1, node_error='Error from server (NotFound): nodes "m1" not found').watched == 0
+    assert watch(lambda _: 1, node_error="context deadline exceeded").most_workers_are_down
 
 
 def test_a_lease_must_advance_to_excuse_a_failing_endpoint():

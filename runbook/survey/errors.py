@@ -1,0 +1,31 @@
+"""How the facts quote the error of a request."""
+
+from __future__ import annotations
+
+from runbook.base.text import printable
+from runbook.base.untrusted import cut_middle
+from runbook.model.step import Result
+from runbook.model.time_limit import describe_timeout
+from runbook.model.timeouts import TIMED_OUT, has_timed_out
+
+
+def error_of(result: Result) -> str:
+    """Return a client's last error, masked; "" if it has succeeded. Its output is never quoted."""
+    if result.ok:
+        return ""
+    if result.code == TIMED_OUT:
+        return describe_wait(result)
+    curl_errors = [line for line in result.err.splitlines() if line.startswith("curl:")]
+    last_line = Result(result.code, err=curl_errors[0] if curl_errors else result.err).tail(1)
+    error = cut_middle(printable(last_line), 500) or f"exit code {result.code}"
+    names_its_limit = bool(curl_errors)
+    if has_timed_out(result) and result.seconds >= 1 and not names_its_limit:
+        return f"{error}; {describe_wait(result)}"
+    return error
+
+
+def describe_wait(result: Result) -> str:
+    """Say how long a request that timed out was awaited, and which setting raises the limit, if one does."""
+    if result.timeout_text:
+        return result.timeout_text
+    return describe_timeout("the request", round(result.seconds)) if result.seconds >= 1 else "no answer in time"

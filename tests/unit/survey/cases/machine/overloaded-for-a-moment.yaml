@@ -1,0 +1,3 @@
+overloads: {m2: []}
+problems: [{id: host-overloaded, host: m2, severity: risk}]
+way: nothing

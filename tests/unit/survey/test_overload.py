@@ -1,0 +1,96 @@
+"""An overloaded host is noticed by its timeouts, and then gets its requests one at a time."""
+
+import subprocess
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from runbook.model.plan import Node
+from runbook.model.step import Command, Result
+from runbook.survey.errors import error_of
+from runbook.survey.facts import HostFacts
+from runbook.survey.overload import LOAD_QUESTION, OverloadWatch, parse_load
+from runbook.triage.decision import decide
+from runbook.triage.situation import Situation
+from tests.support.survey_cases import DIRECTORY, facts_of
+
+ENDED = Result(124, seconds=15, timeout_text="the command timed out after 15 s")
+GAVE_UP = Result(1, err="context deadline exceeded", seconds=4.2)
+BUSY = "cores 2\nload 1.0\ncpu 96.5\n"
+IDLE = "cores 2\nload 1.0\ncpu 3.0\nmemory 0.00\nio 0.00\n"
+REQUESTS = [Command((name,), 15, changes=False, parallel=True) for name in ("etcdctl", "kubectl")]
+
+
+class SlowHost:
+    """Gives one answer to the requests that run together, and another to those that run alone."""
+
+    def __init__(self, load, together, alone):
+        self.load = load
+        self.answers = {True: together, False: alone}
+        self.sent = []
+
+    def ask(self, commands_by_host):
+        self.sent += commands_by_host["m1"]
+        return {"m1": [self._answer(command) for command in commands_by_host["m1"]]}
+
+    def _answer(self, command):
+        return Result(0, self.load) if command == LOAD_QUESTION else self.answers[command.parallel]
+
+
+def watching(host):
+    return OverloadWatch(host, [HostFacts(Node("m1", "10.0.0.1", (), ()))])
+
+
+def test_requests_that_timed_out_are_retried_one_at_a_time_and_so_are_later_ones_sent():
+    host = SlowHost(BUSY, together=ENDED, alone=Result(0))
+    watch = watching(host)
+    assert watch.ask({"m1": REQUESTS}) == watch.ask({"m1": REQUESTS}) == {"m1": [Result(0), Result(0)]}
+    one_at_a_time = [replace(request, parallel=False) for request in REQUESTS]
+    assert host.sent == [*REQUESTS, LOAD_QUESTION, *one_at_a_time, *one_at_a_time]
+    assert watch.overloads["m1"].lasting_timeouts == ()
+
+
+def test_a_timeout_that_lasts_is_noted_as_the_other_facts_quote_it():
+    watch = watching(SlowHost(BUSY, together=ENDED, alone=GAVE_UP))
+    watch.ask({"m1": REQUESTS})
+    assert watch.overloads["m1"].lasting_timeouts == (error_of(GAVE_UP),)
+    assert error_of(GAVE_UP).startswith("context deadline exceeded; the request timed out after 4 s")
+
+
+@pytest.mark.parametrize(
+    ("load", "answer", "reads_load"),
+    [(BUSY, Result(0), False), (BUSY, GAVE_UP, False), (IDLE, ENDED, True), ("", ENDED, True)],
+    ids=["busy but in time", "busy beside a dead server", "idle", "unknown load"],
+)
+def test_an_overload_needs_both_a_high_load_and_a_command_that_the_host_had_to_end(load, answer, reads_load):
+    host = SlowHost(load, together=answer, alone=Result(0))
+    watch = watching(host)
+    assert watch.ask({"m1": REQUESTS}) == {"m1": [answer, answer]}
+    assert not watch.overloads
+    assert (LOAD_QUESTION in host.sent) == reads_load
+
+
+def test_the_load_average_is_enough_on_a_kernel_without_pressure_figures():
+    assert parse_load(Result(0, "cores 2\nload 9.5\n")).is_high
+    assert not parse_load(Result(0, "cores 16\nload 9.5\ncpu nan\n")).is_high
+
+
+def test_the_script_reads_the_figures_without_any_program():
+    out = subprocess.check_output(LOAD_QUESTION.unmasked_argv(), executable="/bin/sh", env={"PATH": ""}, text=True)
+    assert parse_load(Result(0, out)).cores >= 1
+    assert "\nload " in out
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("path", sorted((DIRECTORY / "cases").rglob("*.yaml")), ids=lambda path: path.stem)
+def test_an_overload_hides_no_other_cause_and_rules_out_no_recovery_option(path):
+    case = yaml.safe_load(path.read_text())
+    facts = facts_of(case | {"overloads": {}})
+    everywhere = {member.name: ["a timeout"] for member in facts.etcd.members if member.name.startswith("m")}
+    plain = Situation.from_facts(facts)
+    overloaded = Situation.from_facts(facts_of(case | {"overloads": everywhere}))
+    roots_before, roots_after = ({(root.id, root.host) for root in one.analysis.roots} for one in (plain, overloaded))
+    assert roots_before <= roots_after
+    open_before, open_after = ({way.id for way in decide(one) if way.open} for one in (plain, overloaded))
+    assert open_before - {"nothing"} <= open_after
