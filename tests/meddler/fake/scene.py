@@ -25,9 +25,9 @@ from tests.support.patching import everywhere
 class FakeScene:
     def __init__(self, case: Case, home: Path, patch: pytest.MonkeyPatch) -> None:
         self.case = case
-        self.responder = FakeResponder(home, patch)
-        self.world = self.responder.world
-        self.plan = self.responder.plan_path
+        self._program = FakeResponder(home, patch)
+        self.world = self._program.world
+        self.plan = self._program.plan_path
         self.responder = home / "responder"
         self.colleague = home / "colleague"
         self.record = Record()
@@ -51,7 +51,7 @@ class FakeScene:
             if manner is InvocationMode.PERSON:
                 _give_a_terminal(patch, questions.append)
             try:
-                typed = self.responder.type(*words, "--output=json", code=None)
+                typed = self._program.type(*words, "--output=json", code=None)
             except EngineKilled:
                 self._await_commands()
                 return self.note(Command(words, -signal.SIGKILL, 0, {}, ""))
@@ -121,7 +121,7 @@ class FakeScene:
                 job.step()
 
     def _connect(self, targets, claim) -> FakeHosts:
-        return FakeHosts(self.world, targets, claim.epoch, self.responder.injector)
+        return FakeHosts(self.world, targets, claim.epoch, self._program.injector)
 
 
 class _Trigger:
