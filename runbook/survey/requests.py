@@ -12,6 +12,7 @@ from runbook.cluster import clients, etcd
 from runbook.hosts.commands import ssh_command
 from runbook.model.services import ETCD
 from runbook.model.step import RETRY_TIMEOUT_FACTOR, Command, Result, Target
+from runbook.model.timeouts import CLIENT_START_SECONDS
 from runbook.survey.cause import InspectionStep
 from runbook.survey.collecting import Visit
 from runbook.survey.errors import describe_wait, error_of
@@ -22,8 +23,6 @@ from runbook.survey.facts.setup import Roster
 QUICK_TIMEOUT = 5.0
 """Seconds for the first try: a server that works answers at once."""
 PATIENT_TIMEOUT = QUICK_TIMEOUT * RETRY_TIMEOUT_FACTOR
-CLIENT_START_SECONDS = 10.0
-"""Seconds more, in which an overloaded host starts the client."""
 TOOL_SEARCH_SECONDS = 3.0
 """Seconds more for finding a tool in etcd's image."""
 NOT_INSTALLED = (126, 127)
