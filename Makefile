@@ -140,6 +140,7 @@ acks: setup tools ## kill three members 1,000 times, and look for every acknowle
 bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 	$(BIN)/python -m tests.bench.cockpit
 	$(BIN)/python -m tests.bench.silence
+	$(BIN)/python -m tests.bench.waiting
 	$(BIN)/python -m tests.bench.startup
 	$(BIN)/python -m tests.bench.staging
 	$(BIN)/python -m tests.bench.outage

@@ -22,6 +22,7 @@ from runbook.model.transport import Hosts
 from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer, has_failed_on_host
 from runbook.survey.collecting import CollectorJob, Visit
 from runbook.survey.facts import Facts, HostFacts, NotChecked
+from runbook.survey.overload import find_overloaded_hosts
 
 
 class _Question(NamedTuple):
@@ -184,7 +185,13 @@ class Survey:
         self._send(to_send, lambda command: with_longer_timeout(command) if command.needs_patience else command)
         return bool(questions)
 
-    def _send(self, questions: Sequence[_Question], sent_as: Callable[[Command], Command]) -> None:
+    def _send(
+        self,
+        questions: Sequence[_Question],
+        sent_as: Callable[[Command], Command],
+        overloaded_hosts: Iterable[str] = (),
+    ) -> None:
+        """An overloaded host gets its questions one at a time."""
         questions_by_host: dict[str, list[_Question]] = {target.name: [] for target in self._targets}
         for question in questions:
             questions_by_host[question.host].append(question)
@@ -193,6 +200,8 @@ class Survey:
             for host, host_questions in questions_by_host.items()
             if host_questions
         }
+        for host in overloaded_hosts:
+            commands_by_host[host] = [replace(command, parallel=False) for command in commands_by_host[host]]
         if commands_by_host:
             for host, results in ask_with_sequels(self._hosts.ask, commands_by_host).items():
                 self._results |= zip(questions_by_host[host], results, strict=True)
@@ -207,7 +216,8 @@ class Survey:
         )
         self._tell(f"no answer in time from {', '.join(hosts)}: trying again for up to {duration(seconds)}")
         self._repeated.update(late)
-        self._send(late, with_longer_timeout)
+        suspects = dict.fromkeys(question.host for question in late if self._results[question].timeout_text)
+        self._send(late, with_longer_timeout, overloaded_hosts=find_overloaded_hosts(self._hosts, suspects))
 
     def repeat_timeouts(self, checks: Sequence[Check]) -> bool:
         """Repeat questions that timed out. Return True if there were any; the caller must then call ``ask`` again."""

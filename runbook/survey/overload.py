@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base.shell import load
@@ -39,6 +39,14 @@ def parse_load(answer: Result) -> Load:
         memory_pressure=figures.get("memory", 0.0),
         io_pressure=figures.get("io", 0.0),
     )
+
+
+def find_overloaded_hosts(connections: Hosts, suspects: Iterable[str]) -> dict[str, Load]:
+    """Read the load of these hosts, each of which had to end a command. Return the loads that are high."""
+    questions = {host: [LOAD_QUESTION] for host in suspects}
+    answers = connections.ask(questions) if questions else {}
+    loads = {host: parse_load(results[0]) for host, results in answers.items()}
+    return {host: host_load for host, host_load in loads.items() if host_load.is_high}
 
 
 class OverloadWatch:
@@ -77,11 +85,10 @@ class OverloadWatch:
             for result in results:
                 if result.timeout_text and host not in self.overloads:
                     first_timeouts.setdefault(host, result.timeout_text)
-        for host, (answer,) in self._send({host: [LOAD_QUESTION] for host in first_timeouts}).items():
-            host_load = parse_load(answer)
-            if host_load.is_high:
-                self.overloads[host] = Overload(self._addresses[host], host_load, first_timeouts[host])
-        return [host for host in first_timeouts if host in self.overloads]
+        high_loads = find_overloaded_hosts(self._connections, first_timeouts)
+        for host, host_load in high_loads.items():
+            self.overloads[host] = Overload(self._addresses[host], host_load, first_timeouts[host])
+        return list(high_loads)
 
     def _retry_timeouts(
         self, hosts: Sequence[str], commands_by_host: Mapping[str, Sequence[Command]], answers: dict[str, list[Result]]

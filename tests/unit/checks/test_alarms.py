@@ -14,6 +14,7 @@ from runbook.guidance.before_the_run import noted_alarms
 from runbook.model.check import CheckList
 from runbook.model.finding import Severity
 from runbook.model.step import Result, RunInputs, Target
+from runbook.model.timeouts import with_longer_timeout
 from runbook.procedures.etcd.repair.sequence import STANDALONE_CHECK_STEPS, CheckRepair, VerifyRepair
 from tests.fake import sessions
 from tests.support.acting import run
@@ -29,11 +30,9 @@ def findings(check, made, *said, alarms=None):
     """Etcdctl gives these answers in turn."""
     left, inputs = list(said), RunInputs(run="r", alarms=alarms)
     target = Target(made, inputs, made.nodes[0])
-    hosts = SimpleNamespace(
-        ask=lambda asks: {
-            "m1": [left.pop(0) if c in check.all_host_commands(target)[:1] else run(c) for c in asks["m1"]]
-        }
-    )
+    first = check.all_host_commands(target)[0]
+    to_etcd = (first, with_longer_timeout(first))
+    hosts = SimpleNamespace(ask=lambda asks: {"m1": [left.pop(0) if c in to_etcd else run(c) for c in asks["m1"]]})
     return inspect(CheckList("", (check,)), made, inputs, hosts, [target], time)
 
 

@@ -17,6 +17,7 @@ from runbook.guidance.findings import group_problems
 from runbook.model.finding import Severity
 from runbook.model.plan import OwnCheck, Plan, Verify
 from runbook.model.step import Command, Result, Target
+from runbook.model.timeouts import with_longer_timeout
 from tests.support.check_lists import all_checks
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
@@ -109,12 +110,12 @@ def test_absent_nodes_are_not_missed() -> None:
     found = findings(group="verify", inputs=inputs, hosts=hosts)
     assert not_ok(found) == []
     golden(*(f.saw for f in found if f.check == "NodesReady"))
-    m1 = Target(PLAN, inputs, NODES[0])
+    own_status = with_longer_timeout(status_question(Target(PLAN, inputs, NODES[0])))
     words = [
         c.unmasked_argv()
         for asks in hosts.asked
         for c in asks["m1"]
-        if ("status" in c.unmasked_argv() and c != status_question(m1)) or etcd.HASHES_SCRIPT in c.unmasked_argv()
+        if ("status" in c.unmasked_argv() and c != own_status) or etcd.HASHES_SCRIPT in c.unmasked_argv()
     ]
     assert all("--cluster" not in w and "--endpoints=https://10.0.1.10:2379,https://10.0.1.12:2379" in w for w in words)
     assert len(words) == 2

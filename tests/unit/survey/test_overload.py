@@ -2,17 +2,20 @@
 
 import subprocess
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 import yaml
 
+from runbook.checks.asking import Survey
 from runbook.model.plan import Node
-from runbook.model.step import Command, Result
+from runbook.model.step import Command, Result, Target
 from runbook.survey.errors import error_of
-from runbook.survey.facts import HostFacts
+from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.overload import LOAD_QUESTION, OverloadWatch, parse_load
 from runbook.triage.decision import decide
 from runbook.triage.situation import Situation
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS
 from tests.support.survey_cases import DIRECTORY, facts_of
 
 ENDED = Result(124, seconds=15, timeout_text="the command timed out after 15 s")
@@ -49,6 +52,17 @@ def test_requests_that_timed_out_are_retried_one_at_a_time_and_so_are_later_ones
     one_at_a_time = [replace(request, parallel=False) for request in REQUESTS]
     assert host.sent == [*REQUESTS, LOAD_QUESTION, *one_at_a_time, *one_at_a_time]
     assert watch.overloads["m1"].lasting_timeouts == ()
+
+
+@pytest.mark.parametrize(("load", "is_parallel"), [(BUSY, False), (IDLE, True)])
+def test_the_checks_also_retry_one_at_a_time_on_an_overloaded_host(load, is_parallel):
+    check = Mock(host_commands=lambda _: REQUESTS)
+    host = SlowHost(load, together=ENDED, alone=Result(0))
+    survey = Survey(host, [Target(PLAN, RUN_INPUTS, PLAN.nodes[0])], Facts(), print)
+    survey.ask([check])
+    assert survey.repeat_timeouts([check])
+    retries = host.sent[host.sent.index(LOAD_QUESTION) + 1 :]
+    assert [retry.parallel for retry in retries] == [is_parallel, is_parallel]
 
 
 def test_a_timeout_that_lasts_is_noted_as_the_other_facts_quote_it():
