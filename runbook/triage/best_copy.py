@@ -249,9 +249,10 @@ def _with_sources(
 def _choose_snapshot_source(best: CopyOffer | None, ranking: Ranking, backups: Backups) -> SnapshotCandidate:
     """Return the source of the way ``snapshot``, with the warnings of the search."""
     given = source = backups.given
+    is_only_hope = given.url and backups.unreadable and all(copy.unusable for copy in ranking.copies)
     if best and best.snapshot and not backups.is_named:
         source = best.snapshot
-    elif not (backups.is_named or (given.url and backups.unreadable)):
+    elif not (backups.is_named or is_only_hope):
         source = SnapshotCandidate()
     was_read = given.store and any(searched.place == given.store.url for searched in backups.searched)
     doubts = [] if was_read else [given.damage]

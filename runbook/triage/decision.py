@@ -69,7 +69,11 @@ def _hold_back_other_copies(ways: Mapping[Cure, Way], situation: Situation) -> d
     """Recommend no other backup or set-aside copy while the source that the user has named cannot be read."""
     cluster = situation.cluster
     best = min(ways.values(), key=_sort_key)
-    if not (cluster.unread_source and best.rank <= Rank.OTHERWISE and cluster.must_wait_for_named_source(best.source)):
+    has_only_withheld_copies = (
+        best.id is Cure.SNAPSHOT and not best.source and any(one.snapshot for one in cluster.copies)
+    )
+    must_wait = has_only_withheld_copies or cluster.must_wait_for_named_source(best.source)
+    if not (cluster.unread_source and best.rank <= Rank.OTHERWISE and must_wait):
         return dict(ways)
     why_not = "the source that you named may be newer"
     held = {
@@ -123,6 +127,7 @@ def is_restore_needless(situation: Situation) -> bool:
         or situation.is_deadlocked
         or bool(cluster.needs_restore or cluster.unexplained)
     )
+    is_in_doubt |= cluster.began_empty and bool(cluster.unread_source)  # that source may show the real cluster
     is_in_doubt |= situation.needs_new_member_list or bool(cluster.last_history)
     is_in_doubt |= any(Need.TRUST_DATA in fault.prevents for fault in situation.faults)
     return bool(situation.faults) and len(lost) <= cluster.spare_voters and not is_in_doubt

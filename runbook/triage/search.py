@@ -56,7 +56,7 @@ class CopySearch:
         if cluster.began_empty:
             unjudged = replace(unjudged, snapshot=self.find_best_backup(cluster, disks, on_hosts=True))
             cluster = judge(unjudged)
-        if cluster.began_empty and not cluster.snapshot.url:
+        if cluster.began_empty:  # there is no backup, or it could not be read
             backups = self._open_backups(cluster, disks)
             with self._open_set_aside(backups) as aside:
                 if marks := disk_copies.find_cluster_marks(aside, backups.wanted):

@@ -43,7 +43,7 @@ def test_the_best_copy_is_chosen_and_newer_ones_are_named(triage):
 
 
 def test_less_evidence_never_gives_a_more_reassuring_answer(triage):
-    for seed in seeds.chance("named scenes").sample(range(300), 20):
+    for seed in seeds.chance("named scenes").sample(range(300), 40):
         for scene, answer, faults in reassurance.judge_seed(triage, seed):
             assert not faults, f"seed {seed}\n{scene}\n{answer.text}"
 
@@ -55,6 +55,14 @@ def test_a_later_disk_of_another_cluster_does_not_beat_data_that_was_set_aside(t
     *_, other = (one for one in triage.pool.states[history] if one.has_disks)
     ours = Placed(f"m1/{DATA}.bak", "set-aside", triage.pool.states["first"][-1])
     assert judged(triage, ours, Placed(f"m1/{path}", kind, other)).chosen == ours
+
+
+def test_a_backup_that_cannot_be_decrypted_does_not_vouch_for_an_empty_cluster(triage):
+    *_, empty = (one for one in triage.pool.states["empty"] if one.has_disks)
+    aside = Placed(f"m1/{DATA}.bak", "set-aside", triage.pool.states["first"][2])
+    placed = (aside, Placed(f"m1/{DATA}", "member", empty), *store(triage, "first"))
+    judgement, text = triage.judged(Scene({one.path: one for one in placed}, has_key=False), searches=False)
+    assert judgement.chosen.state == triage.pool.states["first"][-1], text
 
 
 @pytest.mark.parametrize("restored", ["bumped", "unbumped"])

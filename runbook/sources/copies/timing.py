@@ -27,6 +27,8 @@ def judge_timing(copy: Copy, chosen: Copy) -> Timing:
     """Judge a copy that has, or may have, writes that the chosen one lacks."""
     if lineage.continues(copy, chosen) or not 0 < copy.last_write < chosen.last_write:
         return Timing.NEWER
+    if copy.evidence > chosen.evidence and not lineage.have_one_uid(copy, chosen):
+        return Timing.NEWER  # the chosen cluster may have started empty, and then its dates say nothing
     if copy.abandoned or has_replaced(chosen, copy):
         return Timing.GIVEN_UP
     if chosen.last_write - copy.last_write <= CLOCK_TOLERANCE or copy.is_just_restored:
