@@ -11,10 +11,12 @@ from unittest import mock
 
 import yaml
 
+from runbook.base.errors import Refused
 from runbook.base.layout import UNLIMITED
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.etcd_files.format import content
 from runbook.members.recovery.disks import Disk
+from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.operate.snapshots import recovered_snapshot
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
@@ -24,6 +26,27 @@ from runbook.view.preview.restore import summarize_stakes
 from tests.support.backup_plan import NODES
 
 
+def _make_plan(home: Path, snapshot: dict[str, object]) -> Plan:
+    login = home / "login"
+    login.touch()
+    ssh = {"identityFile": os.fspath(login), "knownHostsFile": os.fspath(login)}
+    spec = {"snapshot": snapshot, "nodes": NODES, "ssh": ssh}
+    document = {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "prod"}, "spec": spec}
+    (home / "plan.yaml").write_text(yaml.safe_dump(document))
+    return load(home / "plan.yaml")
+
+
+def choose_latest(home: Path, store: Path) -> tuple[float, str]:
+    """Return the last write of what ``?latest`` restores, and its warnings of newer copies; (0, "") if it refuses."""
+    plan = _make_plan(home, {"from": f"{store.as_uri()}?latest"})
+    with contextlib.suppress(Refused), local_snapshot(plan, "again", None) as fetched:
+        report = fetched.snapshot.recovery_report
+        warnings = [warning.saw for warning in fetched.snapshot.warnings if warning.id == "newer-copy"]
+        warnings += [note["saw"] for note in (report.notes if report else ()) if note["id"] == "newer-copy"]
+        return content.read(fetched.snapshot.path).renewed, "\n".join(warnings)
+    return 0, ""
+
+
 def summarize(home: Path, source: SnapshotCandidate, open_disks: Callable[[str], list[Disk]]) -> tuple[str, int]:
     """Build the snapshot as a run would. Return the row ``You lose``, and the revision of the restored data."""
     snapshot = {
@@ -31,19 +54,13 @@ def summarize(home: Path, source: SnapshotCandidate, open_disks: Callable[[str],
         "allowMissingTrailer": source.is_database,
         "newerCopies": [{"source": copy.source} for copy in source.newer_copies],
     }
-    login = home / "login"
-    login.touch()
-    ssh = {"identityFile": os.fspath(login), "knownHostsFile": os.fspath(login)}
-    spec = {"snapshot": snapshot, "nodes": NODES, "ssh": ssh}
-    document = {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "prod"}, "spec": spec}
-    (home / "plan.yaml").write_text(yaml.safe_dump(document))
 
     def open_host_disks(_members, member_dir=""):
         return contextlib.nullcontext(open_disks(member_dir))
 
     with (
         mock.patch.object(recovered_snapshot, "open_host_disks", open_host_disks),
-        local_snapshot(load(home / "plan.yaml"), "again", None) as plan,
+        local_snapshot(_make_plan(home, snapshot), "again", None) as plan,
     ):
         restored = content.read(plan.snapshot.path)
         no_answers = [(node, None) for node in plan.nodes]

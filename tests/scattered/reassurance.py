@@ -40,6 +40,7 @@ def find_faults(answer: Answer, young_since: float) -> dict[str, object]:
         "an unreadable newer copy is not named": _find_unnamed_denied_copies(answer),
         "writes are hidden": chosen and scene.has_key and chosen.flaw != "denied" and judgement.hidden,
         "an older copy is called newer": chosen and [one for one in newer if one.state.at < chosen.state.at],
+        "?latest calls an older copy newer": _find_older_in_warnings(answer),
         "a newer copy is called older": chosen and [one for one in judgement.older if one.state.at > chosen.state.at],
         "no restore gave it up": chosen and chosen.state.history not in _RESTORES and given_up,
         "the plan restores other data": _restores_other_data(answer) and answer.restored,
@@ -48,6 +49,12 @@ def find_faults(answer: Answer, young_since: float) -> dict[str, object]:
         "--max-age passes": answer.max_age_code == 0 and not _has_young_backup(scene, young_since),
     }
     return {fault: evidence for fault, evidence in found.items() if evidence}
+
+
+def _find_older_in_warnings(answer: Answer) -> list:
+    last_write, warnings = answer.latest
+    named = re.findall(r"(file://\S+) \(revision", warnings)
+    return [one for one in named_in(answer.judgement.scene, " ".join(named)) if one.state.at < last_write]
 
 
 def _restores_other_data(answer: Answer) -> bool:

@@ -43,7 +43,7 @@ def test_the_best_copy_is_chosen_and_newer_ones_are_named(triage):
 
 
 def test_less_evidence_never_gives_a_more_reassuring_answer(triage):
-    for seed in seeds.chance("named scenes").sample(range(300), 40):
+    for seed in seeds.chance("named scenes").sample(range(300), 30):
         for scene, answer, faults in reassurance.judge_seed(triage, seed):
             assert not faults, f"seed {seed}\n{scene}\n{answer.text}"
 

@@ -56,6 +56,8 @@ class Answer:
     """The revision of the data that the plan restores."""
     refusal: str = ""
     max_age_code: int | None = None
+    latest: tuple[float, str] = (0, "")
+    """The last write of what ``?latest`` restores from the named store, and its warnings of newer copies."""
 
 
 class Triage:
@@ -84,7 +86,9 @@ class Triage:
                 age = f"{max_age + time.time() - self.pool.now:.0f}s"
                 done = CliRunner().invoke(cli, ["snapshot", "list", str(self.home / NAMED), "--max-age", age])
                 assert done.exit_code != 1, done.output
-                answer = replace(answer, max_age_code=done.exit_code)
+                answer = replace(
+                    answer, max_age_code=done.exit_code, latest=dry_run.choose_latest(self.home, self.home / NAMED)
+                )
         return answer
 
     @contextlib.contextmanager

@@ -18,6 +18,7 @@ from runbook.members.recovery.rebuild import LogToApply, open_database, refusing
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import Copy, copy_from_sidecar
 from runbook.sources.copies.reading import BackupLead, ReadBackup, read_backup
+from runbook.sources.copies.timing import Timing, judge_timing
 from runbook.sources.opening import held_copy
 from runbook.sources.opening.opener import OpenedSnapshot
 from runbook.sources.opening.stored import Backup
@@ -45,6 +46,17 @@ def continues_by_content(log: BaseSnapshot, later: Sidecar, identities: Sequence
     if not does_continue:
         held_copy.release(backup_of(log.store, log.sidecar).place)
     return does_continue
+
+
+def is_older_by_content(log: BaseSnapshot, late: Sidecar, identities: Sequence[Any]) -> bool:
+    """Return True if a snapshot has no marks of a restore, so that its date is its own, and a base is later."""
+    snapshot = read_snapshot(log.store, late, identities)
+    if not snapshot or snapshot.copy.unusable or snapshot.copy.is_restored or not snapshot.copy.raft.index:
+        return False
+    is_older = judge_timing(snapshot.copy, copy_from_sidecar(log.sidecar.name, log.sidecar)) is not Timing.NEWER
+    if is_older:
+        held_copy.release(backup_of(log.store, late).place)
+    return is_older
 
 
 def backup_of(store: Store, sidecar: Sidecar) -> Backup:

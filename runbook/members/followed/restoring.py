@@ -238,10 +238,10 @@ def as_last_resort(base: BaseSnapshot, until: str) -> BaseSnapshot | None:
     return None
 
 
-def warn_of_late_snapshots(base: BaseSnapshot, continues: ContinuityTest) -> Iterator[ChoiceWarning]:
-    """Yield a warning unless a base and its log continue each snapshot that came into the store after it."""
+def warn_of_late_snapshots(base: BaseSnapshot, is_not_newer: ContinuityTest) -> Iterator[ChoiceWarning]:
+    """Yield a warning if a snapshot that came into the store after a base may be newer than the base with its log."""
     compared = base.late[: late_arrivals.MAX_COMPARED]
-    unproven = [sidecar for sidecar in base.late if sidecar not in compared or not continues(base, sidecar)]
+    unproven = [sidecar for sidecar in base.late if sidecar not in compared or not is_not_newer(base, sidecar)]
     copies = [copy_from_sidecar(f"{base.store.url}/{sidecar.name}", sidecar) for sidecar in unproven]
     return late_arrivals.warn_of_late_copies(copies, base.sidecar.name)
 

@@ -33,6 +33,7 @@ from runbook.operate.snapshots.store_selection import (
     caching_downloads,
     find_in_store,
     find_selection_warnings,
+    has_no_newer_writes,
     list_fingerprints,
     log_continues,
     open_snapshot_store,
@@ -182,7 +183,7 @@ def _build_on_stored_base(
         else:
             bases = iter(restoring.find_bases(store, plan.name, recovery.until, requested_name, continues=continues))
         newest_base = next(bases)
-        late_warnings = tuple(restoring.warn_of_late_snapshots(newest_base, continues))
+        late_warnings = tuple(restoring.warn_of_late_snapshots(newest_base, partial(has_no_newer_writes, source)))
 
     def build_on(base: restoring.BaseSnapshot) -> RestorePlan:
         name = base.sidecar.name

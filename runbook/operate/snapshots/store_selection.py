@@ -72,18 +72,28 @@ def find_selection_warnings(store: Store, source: Snapshot, selection: SelectedS
         if selection.sidecar and selection.listing and not reference.moment:
             late = late_arrivals.find_late_snapshots(selection.listing, selection.sidecar)
             chosen = restoring.BaseSnapshot(store, selection.sidecar, (), late=late)
-            warnings += restoring.warn_of_late_snapshots(chosen, partial(log_continues, source))
+            warnings += restoring.warn_of_late_snapshots(chosen, partial(has_no_newer_writes, source))
     return tuple(warnings)
 
 
 def log_continues(source: Snapshot, log: restoring.BaseSnapshot, later: Sidecar) -> bool:
     """Return True if a base with its log continues a snapshot. Reads both with the plan's keys."""
+    return as_copies.continues_by_content(log, later, _load_identities_for_both(source, log, later))
+
+
+def has_no_newer_writes(source: Snapshot, log: restoring.BaseSnapshot, late: Sidecar) -> bool:
+    """Return True if a snapshot that came late into the store has no write from after a base with its log."""
+    identities = _load_identities_for_both(source, log, late)
+    return as_copies.is_older_by_content(log, late, identities) or as_copies.continues_by_content(log, late, identities)
+
+
+def _load_identities_for_both(source: Snapshot, log: restoring.BaseSnapshot, other: Sidecar) -> list[Any]:
     identities: list[Any] = []
-    for sidecar in (log.sidecar, later):
+    for sidecar in (log.sidecar, other):
         with contextlib.suppress(SnapshotUnavailable):  # only the one that is chosen needs a key
             url = f"{log.store.url}/{sidecar.name}"
             identities += load_keys_if_encrypted(source, SelectedSnapshot(sidecar.name, sidecar), url).identities
-    return as_copies.continues_by_content(log, later, identities)
+    return identities
 
 
 def list_fingerprints(selection: SelectedSnapshot) -> tuple[tuple[str, str], ...]:
