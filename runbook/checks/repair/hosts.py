@@ -105,7 +105,9 @@ def _find_obstacles(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iter
     joins = node.name in repair_order.newcomers(plan.repair)
     retired = [] if joins else lacks.get("retired", [])
     if files := lacks.get("manifest", []) + retired:
-        do = "put them back; if they were moved together with etcd.yaml, name that file as manifestFrom"
+        do = "put them back"
+        if not plan.runs_as.etcd_unit:
+            do += "; if they were moved together with etcd.yaml, name that file as manifestFrom"
         if concerns.is_only_removed(plan, node):
             do = "to remove only the member, take the node out of spec.nodes"
         elif joins and plan.is_stacked:
