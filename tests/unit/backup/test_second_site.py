@@ -8,8 +8,10 @@ import time
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
 from runbook.backup.pruning import Pruner
+from runbook.cli.main import cli
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile.load import load
 from runbook.stores import hold
@@ -132,9 +134,13 @@ def test_the_leftover_of_an_interrupted_rclone_is_no_backup(history, monkeypatch
     assert history.restore(history.plan())[1] == expected["latest"]
 
 
+def page_text(page):
+    return (Path(__file__).parents[3] / "docs" / page).read_text()
+
+
 def documented_commands(page, word):
     """Return the page's block of shell commands that has this word, without its lines for runbook."""
-    text = (Path(__file__).parents[3] / "docs" / page).read_text()
+    text = page_text(page)
     (block,) = [block for block in re.findall(r"```sh\n(.*?)```", text, re.DOTALL) if word in block]
     return re.sub(r"(?m)^runbook .*\n", "", block)
 
@@ -163,6 +169,10 @@ def test_the_documented_commands_bring_back_a_store_that_was_overwritten_twice(h
     run_with_two_remotes(history, documented_commands("reference/stores.md", "--ignore-existing"))
     recovered = (history.home / "recovered").as_uri()
     source, reaches = history.restore(history.plan(f"{recovered}?latest", **history.signed))
+    (query,) = set(
+        re.findall(r"snapshot verify \S+\?([a-z=]+)", page_text("reference/stores.md").partition("rclone")[2])
+    )
+    assert CliRunner().invoke(cli, ["snapshot", "verify", f"{recovered}?{query}"]).exit_code == 0
     assert (source.replace(recovered, history.shelf.path.as_uri()), reaches) == expected
 
 
