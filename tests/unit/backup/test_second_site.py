@@ -172,7 +172,8 @@ def test_the_documented_commands_bring_back_a_store_that_was_overwritten_twice(h
     (query,) = set(
         re.findall(r"snapshot verify \S+\?([a-z=]+)", page_text("reference/stores.md").partition("rclone")[2])
     )
-    assert CliRunner().invoke(cli, ["snapshot", "verify", f"{recovered}?{query}"]).exit_code == 0
+    verify = ["snapshot", "verify", f"{recovered}?{query}", "--identity-file", str(history.home / "age")]
+    assert CliRunner().invoke(cli, verify).exit_code == 0
     assert (source.replace(recovered, history.shelf.path.as_uri()), reaches) == expected
 
 
