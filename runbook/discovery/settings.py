@@ -61,7 +61,8 @@ def choose_bump(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     if last_revision is None or last_revision < (snapshot or 0):
         clock = unreachable_revision(time.time())
         restored = [restore.revision for restore in list_earlier_restores(draft.name, draft.nodes)]
-        highest = max([reached, *restored, *draft.source.other_revisions])
+        newer = [copy.revision for copy in draft.source.newer_copies]
+        highest = max([reached, *restored, *newer, *draft.source.other_revisions])
         if last_revision is None:
             why = "no etcd reported its revision"
         else:

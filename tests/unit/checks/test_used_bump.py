@@ -229,6 +229,7 @@ def test_data_that_is_ahead_of_the_clock_is_still_raised():
     ahead = 2 * unreachable_revision(time.time())
     assert drafted(revision=ahead) >= 10**9
     assert drafted(revision=50, newer_copies=(NewerCopy("etcd.db", ahead),)) > ahead
+    assert drafted(revision=50, other_revisions=(ahead,)) > ahead
 
 
 def test_a_bump_that_overtakes_the_clock_is_warned_of():
