@@ -1,5 +1,5 @@
-# Defines `setting KEY FILE...`, which sets `value` to the last path or URL that files of YAML, JSON or TOML give to a
-# key on the key's own line.
+# Defines `setting KEY FILE...`, which sets `value` to the last path, URL or number that files of YAML, JSON or TOML
+# give to a key on the key's own line.
 #
 # Otherwise `value` stays. Read-only. It starts no program, and needs no parser on the host. Of a file named *.toml,
 # only the top level counts.
@@ -16,7 +16,7 @@ setting() {
       case $line in *[\ \"\'\{,]"$key"[\ \"\':=]*) line=${line#*[\ \"\'\{,]"$key"} ;; *) continue ;; esac
       line=${line#"${line%%[!\ \"\':=]*}"}
       line=${line%%[!A-Za-z0-9_./:@+-]*}
-      case $line in */*) value=$line ;; esac
+      case $line in */*) value=$line ;; '' | *[!0-9]*) ;; *) value=$line ;; esac
     done < "$file"
   done
 }

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from runbook.base.shell import load
+from runbook.base.shell import SETTING, load
 
-SET_CRICTL_TIMEOUT = load(__file__, "crictl_timeout")
+SET_CRICTL_TIMEOUT = SETTING + load(__file__, "crictl_timeout")
 """The beginning of a script that calls crictl."""
