@@ -29,7 +29,11 @@ await_flock 2147483647
 exec 9>&-
 [ ! -e "$f.rc" ] || report
 tails
-# A power cut may have emptied that file. That is a reboot too.
+# A start that was prevented has never run, so no reboot has ended it.
+first=
+read -r first <"$f.intent"
+[ "$first" != '{"void": true}' ] || answer lost
+# A power cut may have emptied running.boot. That is a reboot too.
 boot_at_start=
 { read -r boot_at_start <running.boot; } 2>/dev/null
 [ "$boot_at_start" = "$boot" ] || answer rebooted

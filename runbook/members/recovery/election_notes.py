@@ -76,7 +76,8 @@ def _note_log(
     saw = f"uses the data of {winner.name}, because {why}"
     best = next(disk for disk in disks if disk.name == election.best)
     candidate, newest = winner.candidate(), best.candidate().log_end
-    if report.complete and (winner.is_detached or isinstance(winner, CopiedDisk)):
+    is_one_copied_directory = isinstance(winner, CopiedDisk) and len(disks) == 1
+    if report.complete and (winner.is_detached or is_one_copied_directory):
         report.add_note("majority", f"{saw}; this copy does not show what the cluster has written since it was made")
     elif report.complete:
         logs = "a majority of the logs" if election.complete else "the log of every member that has ever run"

@@ -434,6 +434,15 @@ def test_a_start_given_up_on_cannot_begin_any_more(host: Host) -> None:
     assert not (host.root / "ran").exists()
 
 
+def test_a_command_without_an_exit_code_was_ended_by_a_reboot_only_if_the_boot_id_differs(host: Host) -> None:
+    assert host.command("k.0", "true")[0] == "0"
+    (exit_code,) = host.root.rglob("k.0.rc")
+    exit_code.unlink()
+    assert host.command("k.0", "true")[0] == "lost"
+    (exit_code.parent.parent / "running.boot").write_text("an earlier boot\n")
+    assert host.command("k.0", "true")[0] == "rebooted"
+
+
 def test_settling_tells_what_was_ever_begun_there_but_nothing_that_was_barred(host: Host) -> None:
     assert host.settle() == ("0", b"", b"")
     host.command("StopEtcd.do.1.7.0", "true")
