@@ -262,10 +262,6 @@ class Pods(ClusterCheck, id="Pods"):
     proves = "control-plane pods are ready"
     collectors = (CONTROL_PLANE_PODS,)
 
-    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """``judge`` blocks without the API server's list. The other answers only let a pod pass sooner."""
-        return True
-
     def applies(self, plan: Plan) -> bool:
         """The plan can turn this check off."""
         return plan.verify.pods

@@ -95,7 +95,7 @@ def is_refused(guard, fault, trial, *, with_other_checks):
 @pytest.mark.parametrize(("reference", "path"), list(list_cases()))
 def test_a_guard_that_blocks_still_blocks_with_less_evidence(reference, path, tmp_path, monkeypatch, record_property):
     guard = GUARDS[reference]
-    fault = faults.of_case(path) if path else faults.GUARDED[reference].build(faults.Bench(tmp_path, monkeypatch))
+    fault = faults.of_case(path) if path else faults.GUARDED[reference].build(faults.FaultSetup(tmp_path, monkeypatch))
     asked = {}
     watched = replace(fault, override=lambda target, command: asked.update({(target.name, name_of(command)): None}))
     found = watched.findings(guard)
