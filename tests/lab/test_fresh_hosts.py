@@ -171,10 +171,7 @@ def test_data_above_the_quota_is_refused_and_the_halt_of_an_ignored_check_names_
     assert on(responder, FILES) == empty
 
     said = responder.runbook("run", responder.plan, "--yes", "--ignore-check", "quota", code=4).stderr
-    print(said)
-    (disarm, accept), *_ = re.findall(
-        r"NOSPACE.*?machine: (.*? alarm disarm) .*?((?: ?--accept-manifest m\d)+)", " ".join(said.split())
-    )
+    disarm, accept = re.findall(r"NOSPACE.*?`([^`]*alarm disarm)`.*?`(--accept[^`]*)`", " ".join(said.split()))[0]
     raise_quota = "sed 's/quota-backend-bytes=10000/quota-backend-bytes=100000000/' etcd.yaml > .new; mv .new etcd.yaml"
     on(responder, f"cd {MANIFESTS}; {raise_quota}")
     on(responder, "until pgrep -f 'quota-backend-bytes=10000000[0]'; do sleep 0.5; done")

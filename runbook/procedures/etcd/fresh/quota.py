@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import shlex
+from dataclasses import replace
 
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd
@@ -28,10 +29,12 @@ def probe_within_quota(target: Target) -> Probe:
 
 
 def _describe_alarm(target: Target) -> str:
-    accept = shlex.join(accept_arguments([node.name for node in target.plan.nodes]))
+    """All hosts give the same text, so that it is shown once."""
+    nodes = target.plan.nodes
+    disarm = etcdctl_by_hand(replace(target, host=nodes[0]), "alarm", "disarm")
+    accept = shlex.join(accept_arguments([node.name for node in nodes]))
     return (
         f"etcd has raised the alarm {NOSPACE}, and refuses every write, because the data exceeds its quota. "
-        f"Raise --quota-backend-bytes in etcd.yaml in {target.node.paths.manifests} on every machine, and wait until "
-        f"etcd has restarted. Then type on one machine: {etcdctl_by_hand(target, 'alarm', 'disarm')} "
-        f"and resume with {accept}"
+        "Raise --quota-backend-bytes in etcd's manifest on every machine, and wait until etcd has restarted. "
+        f"Then type `{disarm}` on {nodes[0].name}, and resume the run with `{accept}`"
     )
