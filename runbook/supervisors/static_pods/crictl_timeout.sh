@@ -2,6 +2,7 @@
 #
 # crictl's own default of two seconds is too short for an overloaded host. A longer limit in /etc/crictl.yaml is kept,
 # because the flag would override it. It follows setting.sh.
+: from setting.sh setting
 
 if [ -n "${CRICTL_SECONDS-}" ] && command -v crictl > /dev/null; then
   crictl_own_seconds=$(
