@@ -16,6 +16,7 @@ from runbook.base.text import list_first_few, plural
 from runbook.cluster import writers
 from runbook.discovery import stored_snapshot
 from runbook.etcd_files.format.content import Content
+from runbook.model.recovery_url import parse_recovery
 from runbook.model.snapshot_url import parse_reference
 from runbook.planfile.locations import check_store_url
 from runbook.sources import earlier_backups
@@ -130,7 +131,7 @@ class Backups:
                 return stored_snapshot.describe_opened(opened)
         return None
 
-    def read_store(self, known: Sequence[Copy] = ()) -> None:
+    def read_store(self, known: Sequence[Copy] = (), *, is_restore_due: bool = False) -> None:
         """Read the store that was named, if there is one. ``known`` are the copies on disks."""
         state = self.given.store
         if not state or state.trouble or self._named_store:
@@ -148,6 +149,8 @@ class Backups:
                 )
                 self._read_runbook_store(runbook_store, known)
             shelf.read(self.reading, self.with_runbook_copies(known))
+            if is_restore_due and not (self.reading.copies or self._runbook_offers):
+                shelf.read(self.reading)  # dates alone must not let another copy win over a named source
             saw = [plural(len(shelf.backups), "file of another tool", "files of other tools")]
             saw += [f"snapshots of runbook in {folder or '.'}/" for folder in shelf.runbook_folders]
             unsearched = shelf.find_unsearched()
@@ -171,6 +174,15 @@ class Backups:
             if path not in in_use:
                 hits[path] = Hit(path, kind="data")
         return list(hits.values())
+
+    def is_in_named_store(self, offer: CopyOffer) -> bool:
+        """Return True for a copy in the store that was named. A directory on a host has a ``member://`` source."""
+        source = offer.copy.source
+        if offer.disk and source.startswith("member://") and (recovery := parse_recovery(source)):
+            source = f"host://{offer.disk.name}{recovery.member_dir}" if recovery.member_dir else ""
+        elif offer.disk:
+            source += "member"  # the user may have named that, and not the data directory
+        return bool(self.given.store and is_part_of(source, self.given.store.url))
 
     def list_named_directories(self, machine: str) -> list[str]:
         """Return the copies of a ``member`` directory in the named store, if its URL begins with ``machine``."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from datetime import UTC, datetime
 
 from runbook.base.text import list_first_few
 from runbook.cluster.host_config import ETCD_PREFIX
@@ -69,6 +70,7 @@ def with_ranked_copies(cluster: ClusterFacts, locations: CopyLocations) -> Clust
     offers, undecided = _withhold_competing_copies(cluster, offers)
     ranking = _rank_offers(offers)
     backups.searched += [SearchedPlace("", limit=saw) for saw in orphan_logs.describe_unused_logs(logs, ranking.chosen)]
+    _date_named_store(backups, offers)
     cluster = replace(cluster, undecided=undecided, unread_source=find_unread_source(backups, offers, ranking))
     cluster = _with_unread_warning(_with_sources(cluster, offers, ranking, locations))
     member = next((copy for copy in ranking.copies if copy.source == cluster.survivor), None)
@@ -97,6 +99,16 @@ def with_copies_beside_members(cluster: ClusterFacts, ranked: ClusterFacts) -> C
     if is_behind and not cluster.has_quorum:
         return ranked
     return replace(cluster, copies=ranked.copies, searched=ranked.searched, unexplained=ranked.unexplained)
+
+
+def _date_named_store(backups: Backups, offers: Sequence[CopyOffer]) -> None:
+    """A store whose only backups are copies of a data directory has a usable backup too."""
+    store = backups.given.store
+    dates = [
+        one.copy.last_write for one in offers if one.disk and not one.copy.unusable and backups.is_in_named_store(one)
+    ]
+    if store and not store.newest and any(dates):
+        backups.given = replace(backups.given, store=replace(store, newest=datetime.fromtimestamp(max(dates), UTC)))
 
 
 def _with_unread_warning(cluster: ClusterFacts) -> ClusterFacts:
@@ -135,7 +147,7 @@ def _gather_offers(
         locations.set_aside, backups.wanted, backups.records, survivor, continuing, locations.prefix
     )
     known += [offer.copy for offer in aside.values()]
-    backups.read_store(known)
+    backups.read_store(known, is_restore_due=not cluster.is_viable)
     named = list(given_snapshot.offer_named_source(backups, cluster, locations.disks, locations.prefix))
     backups.read_hosts([*known, *(offer.copy for offer in named)])
     backups.reading.look_for_restores(backups.with_runbook_copies(known), samples=cluster.serves_its_data)

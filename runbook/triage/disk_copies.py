@@ -134,7 +134,8 @@ def offer_set_aside_data(
         copy = as_copy.describe_disk(set_aside.url, CopyKind.SET_ASIDE, set_aside.disk)
         left_behind = records.why_left_behind(set_aside.directory)
         others = [offer.copy for other, offer in offers.items() if other.directory != set_aside.directory]
-        if known is not None and not left_behind and (later := _find_continuing_copy(copy, [*known, *others])):
+        later = None if known is None or left_behind else _find_continuing_copy(copy, [*known, *others])
+        if later:
             copy = replace(copy, state=CopyState.UNREAD, unusable=f"by its position, {later.source} continues it")
         elif verified == MAX_VERIFIED:
             copy = replace(copy, state=CopyState.UNREAD, unusable=TOO_MANY_DIRECTORIES)
@@ -149,6 +150,7 @@ def offer_set_aside_data(
             other_source=_make_other_source(set_aside, copy),
             disk=set_aside.disk,
             unplanned_host=set_aside.unplanned_host,
+            is_continued=bool(later),
         )
     for directory in {set_aside.directory for set_aside in offers}:
         offers |= _elect_among_directories(
@@ -267,5 +269,7 @@ class CopyOffer:
     unplanned_host: str = ""
     is_kept_by_run: bool = False
     """Whether it is the snapshot of a run that is not finished."""
+    is_continued: bool = False
+    """Whether it is a directory that stays unread, because its position shows that another copy continues it."""
     is_unfetched: bool = False
     """Whether its store did not deliver it, so that only its metadata file is known."""

@@ -26,13 +26,16 @@ def find_unread_source(backups: Backups, offers: Sequence[CopyOffer], ranking: R
     for file in backups.reading.find_skipped(ranking):
         if file.copy.state is CopyState.UNREAD and is_part_of(file.copy.source, store.url):
             return UnreadSource(file.copy.source, f"{file.copy.source} could not be read: {file.copy.unusable}")
-    in_store = [offer for offer in offers if is_part_of(offer.copy.source, store.url)]
+    in_store = [offer for offer in offers if backups.is_in_named_store(offer)]
     for offer in in_store:
         if offer.is_unfetched:
             return UnreadSource(store.url, f"{offer.copy.source}: {offer.copy.remark}")
         if offer.snapshot and not is_chosen and (why := describe_missing_key(offer.snapshot)):
             return UnreadSource(store.url, why)
-    if backups.has_files_in_store and not any(offer.copy.state is CopyState.VERIFIED for offer in in_store):
+    is_needless = any(offer.is_continued for offer in in_store)
+    left_unread = is_needless or any(is_part_of(copy.source, store.url) for copy in backups.reading.unread())
+    has_verified = any(offer.copy.state is CopyState.VERIFIED for offer in in_store)
+    if backups.has_files_in_store and not (has_verified or left_unread):
         faults = list_first_few([f"{offer.copy.source} ({offer.copy.unusable})" for offer in in_store], 2)
         why = f"no file in {store.url} can be read as a snapshot{f': {faults}' if faults else ''}"
         return UnreadSource(store.url, f"{why}; if the backups are encrypted, decrypt the newest one, and name it")

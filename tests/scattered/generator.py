@@ -140,8 +140,11 @@ class Scene:
 
     @property
     def needs_a_person(self) -> bool:
-        """A file was named, histories compete, or the best data is in a copy that triage may not choose."""
+        """A file was named, all named files are corrupt, histories compete, or triage may not choose the best copy."""
         if not (best := self.best) or self.given in self.placed:
+            return True
+        named = [one for one in self.placed.values() if one.host == NAMED and one.kind != "metadata"]
+        if named and all(one.flaw in DAMAGE for one in named):
             return True
         return any(one.state.writes - best.state.writes for one in self.usable)
 

@@ -91,14 +91,18 @@ def scatter_with_named_source(pool: Pool, seed: int) -> Scene:
 
     scene.placed = {path: one for path, one in scene.placed.items() if one.host != NAMED}
     form = chance.choice(sorted(FORMS))
+    add_named_copy(scene, form, chance.choice(with_disks[-4:]), upgraded, pool.now)
+    return scene
+
+
+def add_named_copy(scene: Scene, form: str, state: State, upgraded: State, written: int) -> None:
+    """Place a copy of ``state`` in one of the ``FORMS``, and let the user name it."""
     kind = "directory" if FORMS[form].endswith("/etcd") else "set-aside" if form == "directory on a host" else "file"
-    state = chance.choice(with_disks[-4:])
     is_of_one_cluster = (state.history == "rebuilt") == (upgraded.history == "rebuilt")
     in_archive = upgraded if form == "archive with kubeadm's copy" and is_of_one_cluster else None
-    scene.named = NamedCopy(FORMS[form], kind, state, pool.now, form=form, upgraded=in_archive)
+    scene.named = NamedCopy(FORMS[form], kind, state, written, form=form, upgraded=in_archive)
     scene.placed[scene.named.path] = scene.named
     scene.given = _ARGUMENTS.get(form, FORMS[form])
-    return scene
 
 
 def with_one_copy_unreadable(scene: Scene, chosen: Placed | None, seed: int) -> Iterator[Scene]:

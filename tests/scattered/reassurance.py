@@ -35,6 +35,7 @@ def find_faults(answer: Answer, young_since: float) -> dict[str, object]:
     lacks_writes = chosen and scene.line[-1].writes - chosen.state.writes
     found = {
         "the named source is passed over": _passes_over_named_source(judgement) and chosen,
+        "a readable source is called unreadable": _is_all_readable(scene) and "you named could not be read" in verdict,
         "no way forward": not chosen and scene.best and "restore " not in labelled(verdict, "Either|Or|Newer"),
         "an unreadable source is not explained": _is_named_source_unreadable(scene) and _is_silent(answer),
         "an unreadable newer copy is not named": _find_unnamed_denied_copies(answer),
@@ -61,6 +62,11 @@ def _restores_other_data(answer: Answer) -> bool:
     """A database without its log may lack the last writes of its state."""
     chosen = answer.judgement.chosen
     return bool(chosen and chosen.flaw != "no-log") and answer.restored not in (None, chosen.state.revision)
+
+
+def _is_all_readable(scene: Scene) -> bool:
+    named = [scene.named] if scene.named else [one for one in scene.placed.values() if one.host == NAMED]
+    return bool(named) and scene.has_key and not any(one.flaw for one in named)
 
 
 def _is_named_source_unreadable(scene: Scene) -> bool:

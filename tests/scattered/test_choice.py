@@ -8,7 +8,7 @@ from runbook.etcd_files.format import content
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import copy_from_content
-from tests.scattered import pool, reassurance, without_lab
+from tests.scattered import named_sources, pool, reassurance, without_lab
 from tests.scattered.generator import DATA, Placed, Scene, scatter
 from tests.support import seeds
 from tests.support.following import Site
@@ -43,7 +43,7 @@ def test_the_best_copy_is_chosen_and_newer_ones_are_named(triage):
 
 
 def test_less_evidence_never_gives_a_more_reassuring_answer(triage):
-    for seed in seeds.chance("named scenes").sample(range(300), 30):
+    for seed in seeds.chance("named scenes").sample(range(300), 50):
         for scene, answer, faults in reassurance.judge_seed(triage, seed):
             assert not faults, f"seed {seed}\n{scene}\n{answer.text}"
 
@@ -63,6 +63,25 @@ def test_a_backup_that_cannot_be_decrypted_does_not_vouch_for_an_empty_cluster(t
     placed = (aside, Placed(f"m1/{DATA}", "member", empty), *store(triage, "first"))
     judgement, text = triage.judged(Scene({one.path: one for one in placed}, has_key=False), searches=False)
     assert judgement.chosen.state == triage.pool.states["first"][-1], text
+
+
+def test_a_named_directory_is_read_although_its_dates_are_before_a_set_aside_copy(triage):
+    first = triage.pool.states["first"]
+    named = Placed("named/etcd-2019-03-01.db", "file", first[-1], first[0].at)
+    aside = Placed(f"m1/{DATA}.bak", "set-aside", first[11])
+    judgement, text = triage.judged(Scene({one.path: one for one in (named, aside)}, "named"), searches=False)
+    assert judgement.chosen == named, text
+
+
+@pytest.mark.parametrize("form", named_sources.FORMS)
+def test_a_named_source_in_any_form_beats_the_copy_from_an_upgrade(triage, form):
+    first = triage.pool.states["first"]
+    upgrade = Placed(f"m1/{named_sources.UPGRADE}", "set-aside", first[2])
+    scene = Scene({upgrade.path: upgrade})
+    named_sources.add_named_copy(scene, form, first[-1], first[2], triage.pool.now)
+    judgement, text = triage.judged(scene, searches=False)
+    assert judgement.chosen == scene.named, text
+    assert "no usable backup" not in text
 
 
 @pytest.mark.parametrize("restored", ["bumped", "unbumped"])
