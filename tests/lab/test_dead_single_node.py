@@ -34,6 +34,7 @@ def responder(fresh_lab, tmp_path: Path) -> Responder:
     return made
 
 
+@pytest.mark.long
 def test_a_restore_works_although_reading_the_old_data_hangs(responder: Responder) -> None:
     do(responder, "stop m1")
     files = "/var/lib/etcd/member/snap/db /var/lib/etcd/member/wal/*.wal"
