@@ -24,7 +24,7 @@ Summaries = Mapping[Backup, BackupSummary | None]
 """What is known of each file; None if it was not read."""
 _UNFINISHED_SUFFIXES = (".part", ".partial", ".tmp")
 """etcdctl and most scripts rename such a file once it is complete."""
-_MAX_NAMED = 3
+_MAX_NAMED = 1
 
 
 def read_newest_files(

@@ -178,7 +178,7 @@ def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
 def _second_cluster_advice(history: RunHistory) -> list[NextStep]:
     if not may_have_second_cluster(history):
         return []
-    note = "first: another cluster may run, with newer data; this asks its hosts too, and shows what each cluster has"
+    note = "do this first, because another cluster may have newer data: shows what each cluster has"
     return [NextStep(f"runbook triage {quoted_plan_path(history)} --discover", note)]
 
 
