@@ -19,6 +19,8 @@ VOLATILE = (
     (re.compile(r"\d{8}t\d{6}z-[0-9a-f]{4}"), "<RUN>"),
     (re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?Z?"), "<TIME>"),
     (re.compile(r"\b[0-9a-f]{64}\b"), "<SHA256>"),
+    # A new check must not change the screens that count all checks.
+    (re.compile(r"(?<=Checks      )\d+(?= passed)|\b\d\d+(?= checks passed)"), "<N>"),
 )
 
 
@@ -31,7 +33,10 @@ class Golden:
         self._test, self._temporary, self._count = test.nodeid.partition("::")[2], temporary, 0
 
     def __call__(self, *texts: object) -> None:
-        """Fail unless the texts, one on each line, equal their record. Run ids, times, digests and paths are masked."""
+        """Fail unless the texts, one on each line, equal their record.
+
+        Run ids, times, digests, paths and the number of all checks that passed are masked.
+        """
         __tracebackhide__ = True
         self._count += 1
         name = self._test if self._count == 1 else f"{self._test} ({self._count})"
