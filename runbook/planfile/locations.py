@@ -153,8 +153,8 @@ def check_options_of_path(text: str) -> str | None:
     location, _, query = text.partition("?")
     if "://" in location or not re.fullmatch(r"[A-Za-z]+([=&].*)?", query):
         return None
-    fault = _check_source(f"file:///directory?{query}")
-    return fault.removesuffix("; write a ? in a file name as %3F") if fault else None
+    # A directory on a host takes the same options, and its errors have no advice that only fits a file:// URL.
+    return _check_source(f"host://node/directory?{query}")
 
 
 def _check_source(text: str) -> str | None:

@@ -9,7 +9,7 @@ import pytest
 
 from tests.support import targets
 
-HOME = Path(targets.__file__).parent
+HOME = Path(targets.__file__).parents[1]
 SUITE = """
 import pytest
 def test_fast(): pass

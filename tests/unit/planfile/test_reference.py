@@ -42,6 +42,7 @@ SPECS: dict[str, dict[str, Any]] = {
 }
 API_HOST = "spec.controlPlane.hosts[]"
 FRESH = "spec.restore.freshHosts"
+MIRROR_PODS = f"{FRESH}.fromMirrorPods"
 DESCRIBED = {"spec.nodes[].clientURLs": ["https://10.0.1.10:2379"], "spec.follow": {}, "spec.drill": {}}
 """Defaults that follow from other keys, for the node above."""
 
@@ -85,6 +86,9 @@ def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None, withi
     if FRESH in (within or key):
         plan["spec"]["snapshot"] = {"from": "s3://bucket/prod?latest=verified"}
         plan["spec"]["restore"] = {"freshHosts": {"endpoint": "a:1", "oldEndpoint": "a:1", "files": ["/etc/x"]}}
+    if MIRROR_PODS in (within or key):
+        entry = {"manifest": "/etc/kubernetes/manifests/etcd.yaml", "checksum": "ab" * 32}
+        plan["spec"]["restore"]["freshHosts"] |= {"newManifests": ["etcd"], "fromMirrorPods": [entry]}
     if NEWER in key + within:
         plan["spec"]["snapshot"] = {**plan["spec"]["snapshot"], "newerCopies": [{"source": "host://m1/etcd.db"}]}
     if STEP in key + within:
@@ -123,6 +127,7 @@ def test_the_defaults_are_those_of_the_program(kind: str, tmp_path: Path) -> Non
 
     needed = ("spec.verify.checks", "spec.notify[].urlFrom.env", FRESH)  # the plan above would lack them
     optional = [key for key in keys(kind) if key.default != "**required**" and key.path not in needed]
+    optional = [key for key in optional if key.path != MIRROR_PODS]  # no value means the same as its absence
     optional = [
         key for key in optional if key.path not in ("spec.targets.rto", "spec.targets.rpo", "spec.evidence.url")
     ]

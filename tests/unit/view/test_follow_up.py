@@ -88,7 +88,7 @@ def test_every_screen_and_page_has_the_same_items(cluster, count, tmp_path, monk
     responder.findings["verify"] = [finding]
     result = responder.type("run", str(responder.plan_path), "--yes").out
     work = json.loads(responder.type("status", "--output", "json").out)["follow_up"]
-    assert len(work) == count
+    assert len(work) == count + 1, "the fake hosts count no loss, so a reminder about revoked access is added"
     (run,) = all_runs()
     shown = (
         result,
