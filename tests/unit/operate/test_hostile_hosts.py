@@ -137,7 +137,7 @@ def test_an_answer_without_an_exit_code_does_not_pass_for_the_transports(monkeyp
     session.return_value.__enter__.return_value.next_frame.side_effect = [None, Frame("0", "x", b"", BAIT.encode())]
     monkeypatch.setattr(remote_command, "Session", session)
     results: list[Result] = []
-    remote_command._ask_once(Mock(address=Mock(node_file="")), [Command(("x",))], results)
+    remote_command._ask_once(Mock(address=Mock(node_file="", command_timeout=60.0)), [Command(("x",))], results)
     assert results[0].unknown
     assert EVIL not in str(results)
 
