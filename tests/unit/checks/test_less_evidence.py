@@ -101,7 +101,8 @@ def test_a_guard_that_blocks_still_blocks_with_less_evidence(reference, path, tm
     found = watched.findings(guard)
     assert any(finding.is_blocking for finding in found)
     if not refuses(found):
-        pytest.skip("this finding only predicts, and can be ignored")
+        assert guard.if_ignored, "only a check that also predicts may have a finding that can be ignored"
+        return
 
     questions = [*asked, *((host, "") for host in dict.fromkeys(host for host, _ in asked))]
     questions += [(EVERY_HOST, question) for question in dict.fromkeys(question for _, question in asked)]
