@@ -8,19 +8,26 @@
 #   foreign URL         the server there has a certificate of another CA
 #
 # etcdctl lists members only with a quorum. The peer port lists them without one, even before etcd serves clients.
-: from must.sh must
+: from must.sh must no_answer
 
 set -fu
 peers=$1 clients=$2 ca=$3 cert=$4 key=$5
 shift 5
+# A signal, for example for lack of memory, says nothing about the member. BusyBox's timeout ends with 143.
+refuse_if_killed() {
+  client_code=$1 client_name=$2
+  case $client_code in 141 | 143) ;; *) [ "$client_code" -le 128 ] || no_answer "$client_name" ;; esac
+}
 at_peer_port() {
   peer_url=$1
   if command -v curl > /dev/null; then
     curl -qsgf --http1.1 --noproxy '*' --max-time 3 --cacert "$ca" --cert "$cert" --key "$key" "$peer_url/members"
+    refuse_if_killed "$?" curl
   else
     printf 'GET /members HTTP/1.0\r\n\r\n' |
       timeout 3 openssl s_client -quiet -verify_return_error -CAfile "$ca" -cert "$cert" -key "$key" \
         -connect "${peer_url#*://}"
+    refuse_if_killed "$?" openssl
   fi
 }
 print_list() {
@@ -39,6 +46,7 @@ done
 for url in $clients; do
   {
     said=$("$@" "--endpoints=$url" member list -w json 2>&1)
+    refuse_if_killed "$?" etcdctl
     case $said in
       *'signed by unknown authority'*) printf 'foreign %s\n' "$url" ;;
       *) printf '%s\n' "$said" | print_list "$url" ;;

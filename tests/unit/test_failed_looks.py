@@ -196,6 +196,26 @@ def test_a_file_that_the_disk_refuses_hides_no_other(tmp_path, look):
     assert look.says in subprocess.check_output(argv, cwd=tmp_path, text=True)
 
 
+@pytest.mark.parametrize(("program_code", "code"), [(1, 0), (124, 0), (137, NO_ANSWER)])
+@pytest.mark.parametrize(
+    ("script", "program", "words"),
+    [
+        ("member_lists", "curl", ["https://peer.invalid", "", "ca", "cert", "key", "etcdctl"]),
+        ("member_lists", "openssl", ["https://peer.invalid", "", "ca", "cert", "key", "etcdctl"]),
+        ("member_lists", "etcdctl", ["", "https://peer.invalid", "ca", "cert", "key", "etcdctl"]),
+        ("served_certificate", "openssl", ["peer.invalid:6443"]),
+    ],
+)
+def test_a_killed_client_is_no_silent_server(tmp_path, script, program, words, program_code, code):
+    for name in ("grep", "sed", "timeout"):
+        (tmp_path / name).symlink_to(shutil.which(name))
+    (tmp_path / program).write_text(f'#!/bin/sh\n[ "$1" = version ] || exit {program_code}\n')
+    (tmp_path / program).chmod(0o755)
+    argv = [shutil.which("sh"), "-c", loaded(script), "runbook", *words]
+    done = subprocess.run(argv, env={"PATH": str(tmp_path)}, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (code, "")
+
+
 @pytest.mark.parametrize(("error", "code"), [("Stale file handle", 1), ("No such file or directory", 0)])
 def test_a_failing_disk_does_not_shorten_the_list_of_backups(tmp_path, error, code):
     text = f"find() {{ echo '1 1 old.db'; echo 'find: ./new: {error}' >&2; return 1; }}\n{loaded('list_tree')}"
