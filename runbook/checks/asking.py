@@ -273,7 +273,17 @@ class Survey:
     def unknown_answers(self, check: Check) -> list[UnknownAnswer]:
         """Return the questions of this check that timed out or broke on a host that still answers."""
         topics = self._topics_of(check)
-        unknown = [question for question in topics if has_failed_on_host(self._results[question])]
+        must_succeed = {
+            question
+            for collection in self._all_collections(check)
+            for question, name in collection.names.items()
+            if name in collection.collector.must_succeed
+        }
+        unknown = [
+            question
+            for question in topics
+            if has_failed_on_host(self._results[question], must_succeed=question in must_succeed)
+        ]
         answered = [
             question for question in topics if question not in unknown and _says_something(self._results[question])
         ]

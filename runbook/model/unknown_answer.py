@@ -39,14 +39,17 @@ class UnknownAnswer:
         raise TypeError("an unknown answer is neither true nor false")
 
 
-def has_failed_on_host(result: Result) -> bool:
+def has_failed_on_host(result: Result, *, must_succeed: bool = False) -> bool:
     """Return True if a command timed out or broke on the host, so that its output proves nothing.
 
     A program's own exit code is an answer, as when etcdctl finds no server. A script in which a program has failed ends
     with ``NO_ANSWER``. A program that is not installed is an answer too: the checks of the tools report it.
+    ``must_succeed`` is for a command that never answers with the exit code 1, so that this code is a failure too.
     """
     if result.code is None:
         return False
+    if must_succeed and result.code == 1:
+        return True
     if result.code in (TIMED_OUT, NO_ANSWER) or result.code > _LAST_OWN_EXIT_CODE:
         return True
     return result.code == _SHELL_ERROR and "cannot fork" in result.err.lower()

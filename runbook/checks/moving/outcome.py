@@ -177,6 +177,7 @@ WORKERS_AFTER_MOVE = Fact(
     _is_first_to_ask,
     lambda target: list(_lease_questions(target).values()),
     keeps_failures=True,
+    must_succeed=("listing",),
 )
 
 
@@ -192,7 +193,7 @@ class WorkersFollow(ClusterCheck, id="WorkersFollow"):
         return bool(plan.readdress or plan.endpoint) and plan.verify.nodes_ready
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The run answers only for the workers that it could log in to. The other check reports a missing list."""
+        """The run answers only for the workers that it could log in to."""
         for workers in WORKERS_AFTER_MOVE.of(answers).values():
             redirected = [
                 name for name, host in match_workers(plan, workers.nodes).items() if host not in inputs.workers.unfit

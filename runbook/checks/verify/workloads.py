@@ -247,6 +247,7 @@ CONTROL_PLANE_PODS = Fact(
     _has_static_pods,
     lambda target: [_system_pods_question(target, f"{NODE_SELECTOR}$NODE"), _probe_question("$URLS")],
     keeps_failures=True,
+    must_succeed=("containers",),
 )
 
 

@@ -86,3 +86,17 @@ def test_a_rollback_and_an_outage_get_no_new_refusal(inputs):
     unknown = [finding for finding in found if finding.has_mark(UNKNOWN_ANSWER)]
     assert {finding.check for finding in unknown} == {"Peers", "OtherJobs"}
     assert not blocking(unknown)
+
+
+@pytest.mark.parametrize(
+    ("check", "question"), [("Pods", "crictl ps -a -o json"), ("NoSecondCluster", "manifests.READ")]
+)
+def test_a_plain_error_of_a_local_command_is_not_verified(check, question):
+    def fails_on_m2(target, command, result):
+        is_asked = target.name == "m2" and question in command_names(command)
+        return Result(1, err="out of memory") if is_asked else result
+
+    (finding,) = [finding for finding in blocking(findings(fails_on_m2, group="verify")) if finding.check == check]
+    assert finding.host == "m2"
+    assert "it is unknown whether" in finding.saw
+    assert "out of memory" in finding.saw

@@ -134,7 +134,7 @@ def with_addresses(items: list[Any]) -> None:
         pod["status"]["hostIP"] = f"10.0.1.{9 + number}"
 
 
-NO_CRICTL = change_answer("crictl", fixed_answer("", 1, "no runtime"), on="")
+NO_CRICTL = change_answer("crictl", fixed_answer("", 127, "crictl: not found"), on="")
 
 
 @pytest.mark.parametrize("names", [("etcd-1", "etcd-2", "etcd-3"), ("m2", "m3", "m1")], ids=["others", "crossed"])
