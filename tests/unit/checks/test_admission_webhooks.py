@@ -56,7 +56,7 @@ def warnings(tmp_path, objects, fresh=None):
 )
 def test_a_webhook_that_may_refuse_writes(tmp_path, objects, on_old_hosts, on_new_machines) -> None:
     for fresh, is_named in ((None, on_old_hosts), (FRESH, on_new_machines)):
-        assert [SUSPEND in f.do for f in warnings(tmp_path, objects, fresh)] == ([True] if is_named else [])
+        assert [SUSPEND in finding.do for finding in warnings(tmp_path, objects, fresh)] == ([True] if is_named else [])
 
 
 def test_the_command_is_whole_in_the_question_and_without_one(tmp_path) -> None:
@@ -71,5 +71,5 @@ def test_the_command_is_whole_in_the_question_and_without_one(tmp_path) -> None:
 def test_a_step_does_not_wait_for_a_webhook(tmp_path) -> None:
     kubectl = ("sh", "-c", 'echo >> calls; echo "$0" >&2; exit 1', FAILURE)
     argv = ("sh", "-c", REMOVE_NODES, "runbook", "180", "lost", *kubectl)
-    done = subprocess.run(argv, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stderr.strip(), (tmp_path / "calls").read_text()) == (1, FAILURE, "\n\n")
+    completed = subprocess.run(argv, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (completed.returncode, completed.stderr.strip(), (tmp_path / "calls").read_text()) == (1, FAILURE, "\n\n")

@@ -32,7 +32,9 @@ def findings(check, made, *said, alarms=None):
     target = Target(made, inputs, made.nodes[0])
     first = check.all_host_commands(target)[0]
     to_etcd = (first, with_longer_timeout(first))
-    hosts = SimpleNamespace(ask=lambda asks: {"m1": [left.pop(0) if c in to_etcd else run(c) for c in asks["m1"]]})
+    hosts = SimpleNamespace(
+        ask=lambda asks: {"m1": [left.pop(0) if command in to_etcd else run(command) for command in asks["m1"]]}
+    )
     return inspect(CheckList("", (check,)), made, inputs, hosts, [target], time)
 
 
@@ -51,18 +53,18 @@ def findings(check, made, *said, alarms=None):
     ],
 )
 def test_a_repair(entry, before, after, severity):
-    made = plan(entry, 3)
-    alarms = noted_alarms(findings(AlarmsBefore(), made, before) if before else ())
-    assert [one.severity for one in findings(NoNewAlarm(), made, *after, alarms=alarms)] == [severity]
+    test_plan = plan(entry, 3)
+    alarms = noted_alarms(findings(AlarmsBefore(), test_plan, before) if before else ())
+    assert [finding.severity for finding in findings(NoNewAlarm(), test_plan, *after, alarms=alarms)] == [severity]
 
 
 def test_a_stopped_member_has_its_alarm_on_disk(tmp_path):
-    (node,) = (made := plan("restart: m1", 1)).nodes
-    made = replace(made, nodes=(replace(node, paths=replace(node.paths, data_dir=str(tmp_path))),))
-    assert noted_alarms(findings(AlarmsBefore(), made, SILENT)) == set()
+    (node,) = (test_plan := plan("restart: m1", 1)).nodes
+    test_plan = replace(test_plan, nodes=(replace(node, paths=replace(node.paths, data_dir=str(tmp_path))),))
+    assert noted_alarms(findings(AlarmsBefore(), test_plan, SILENT)) == set()
     (tmp_path / "member/snap").mkdir(parents=True)
     (tmp_path / "member/snap/db").write_bytes(keyspace([(2, b"k", b"v")], alarm={b"\x08\x07\x10\x01": b""}))
-    assert noted_alarms(findings(AlarmsBefore(), made, SILENT)) == {"NOSPACE"}
+    assert noted_alarms(findings(AlarmsBefore(), test_plan, SILENT)) == {"NOSPACE"}
 
 
 def test_every_repair_looks_before_and_after():
@@ -73,6 +75,8 @@ def test_every_repair_looks_before_and_after():
 
 @pytest.mark.parametrize("alarms", [[], [{"memberID": 1, "alarm": 1}]])
 def test_a_restore_looks_again_at_the_end(alarms):
-    said = Result(0, json.dumps({"header": {"cluster_id": 1, "member_id": 1}, "alarms": alarms}))
-    found = findings(EtcdHealthy().final_check(), sessions.plan(), said)
-    assert [(one.check, one.severity) for one in found] == [("EtcdHealthy", Severity.BLOCKS) for _ in alarms]
+    answer = Result(0, json.dumps({"header": {"cluster_id": 1, "member_id": 1}, "alarms": alarms}))
+    reported_findings = findings(EtcdHealthy().final_check(), sessions.plan(), answer)
+    assert [(finding.check, finding.severity) for finding in reported_findings] == [
+        ("EtcdHealthy", Severity.BLOCKS) for _ in alarms
+    ]

@@ -46,9 +46,9 @@ def test_the_check_does_not_read_the_keys_of_the_cas(hosts) -> None:
 @pytest.mark.slow
 def test_the_newcomer_gets_the_donors_other_pod_and_a_node_ip_of_its_own(hosts) -> None:
     hosts["m1"].put(VIP | {FLAGS: 'A="--node-ip=10.0.1.10 --pod-infra-container-image=pause"'})
-    (found,) = judged(hosts)
-    assert "kube-vip.yaml" in found.saw
-    assert "--node-ip=10.0.1.12" in found.saw
+    (finding,) = judged(hosts)
+    assert "kube-vip.yaml" in finding.saw
+    assert "--node-ip=10.0.1.12" in finding.saw
 
 
 @pytest.mark.slow
@@ -64,29 +64,29 @@ def test_the_newcomer_gets_the_donors_other_pod_and_a_node_ip_of_its_own(hosts) 
 )
 def test_what_the_newcomer_does_not_get_is_named_unless_it_has_that(hosts, host, files, word) -> None:
     hosts[host].put(files)
-    _, found = judged(hosts)
-    assert (found.severity, found.data, word in found.saw) == (Severity.WARNS, ADVICE_FOR_LATER, True)
+    _, finding = judged(hosts)
+    assert (finding.severity, finding.data, word in finding.saw) == (Severity.WARNS, ADVICE_FOR_LATER, True)
     hosts["m3"].put(files)
     assert len(judged(hosts)) == 1
 
 
 def test_a_file_that_the_donor_lacks_blocks(hosts) -> None:
     hosts["m1"].api_server(["--audit-policy-file", "/in/policy"], {"/in": "/srv/audit"})
-    (found,) = judged(hosts)
-    assert (found.severity, "/srv/audit/policy" in found.saw) == (Severity.BLOCKS, True)
+    (finding,) = judged(hosts)
+    assert (finding.severity, "/srv/audit/policy" in finding.saw) == (Severity.BLOCKS, True)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("kubeadm", "kubelet"), [("v1.31.0", "v1.31.9"), ("v1.32.1", "v1.28.15"), ("devel", "devel")])
 def test_versions_within_the_skew_policy_only_get_the_warning_about_the_keys(hosts, kubeadm: str, kubelet: str) -> None:
-    (found,) = judged(hosts, kubeadm, Result(0, f"Kubernetes {kubelet}"))
-    assert found.severity is Severity.WARNS
+    (finding,) = judged(hosts, kubeadm, Result(0, f"Kubernetes {kubelet}"))
+    assert finding.severity is Severity.WARNS
 
 
 @pytest.mark.slow
 def test_a_kubelet_that_is_not_on_the_path_is_not_judged(hosts) -> None:
-    (found,) = judged(hosts, "v1.31.4", Result(127, "", "kubelet: not found"))
-    assert found.severity is Severity.WARNS
+    (finding,) = judged(hosts, "v1.31.4", Result(127, "", "kubelet: not found"))
+    assert finding.severity is Severity.WARNS
 
 
 @pytest.mark.slow
@@ -100,16 +100,16 @@ def test_a_kubelet_that_is_not_on_the_path_is_not_judged(hosts) -> None:
     ],
 )
 def test_a_version_outside_the_skew_policy_blocks(hosts, kubeadm: str, kubelet: str, words: str) -> None:
-    (found,) = judged(hosts, kubeadm, Result(0, f"Kubernetes {kubelet}"))
-    assert found.severity is Severity.BLOCKS
-    assert words in found.saw
-    assert "1.31" in found.do
+    (finding,) = judged(hosts, kubeadm, Result(0, f"Kubernetes {kubelet}"))
+    assert finding.severity is Severity.BLOCKS
+    assert words in finding.saw
+    assert "1.31" in finding.do
 
 
 @pytest.mark.slow
 def test_swap_on_the_newcomer_blocks(hosts) -> None:
-    (found,) = judged(hosts, kubelet=Result(0, "Kubernetes v1.31.4"), signs="swap")
-    assert (found.severity, "swapoff" in found.do) == (Severity.BLOCKS, True)
+    (finding,) = judged(hosts, kubelet=Result(0, "Kubernetes v1.31.4"), signs="swap")
+    assert (finding.severity, "swapoff" in finding.do) == (Severity.BLOCKS, True)
 
 
 @pytest.mark.parametrize(

@@ -86,16 +86,24 @@ def verified(path: Path) -> list[Finding]:
     everything = findings(case.change, plan=plan, group=group)
     unknown = [f"{name} (on {host})" for host, name in sorted(case.unused)]
     assert not unknown, f"{path}: no check sends {', '.join(unknown)}; the checks send {', '.join(sorted(case.sent))}"
-    mine = [f for f in everything if of_check(f.check) == reference and f.severity is not Severity.OK]
-    leads_back = [f for f in mine if f.severity is Severity.BLOCKS and "type `runbook triage" in f.do]
-    assert group == "verify" or all(f.for_triage for f in leads_back), "triage would print this: use TriageAdvice"
-    expected = Counter((host, one["severity"]) for one in case.finds for host in hosts_of(one))
-    assert Counter((f.host, str(f.severity)) for f in mine) == expected, f"{path}: {mine}"
+    mine = [
+        finding
+        for finding in everything
+        if of_check(finding.check) == reference and finding.severity is not Severity.OK
+    ]
+    leads_back = [
+        finding for finding in mine if finding.severity is Severity.BLOCKS and "type `runbook triage" in finding.do
+    ]
+    assert group == "verify" or all(finding.for_triage for finding in leads_back), (
+        "triage would print this: use TriageAdvice"
+    )
+    expected = Counter((host, expected["severity"]) for expected in case.finds for host in hosts_of(expected))
+    assert Counter((finding.host, str(finding.severity)) for finding in mine) == expected, f"{path}: {mine}"
     for finding in mine:
         assert case.expected(finding), f"{path}: {finding}"
         assert finding.do, f"{path}: the finding does not say what to do"
     others = not_ok(everything)
-    assert {of_check(f.check) for f in others} <= {reference, *case.also}, f"{path}: {others}"
+    assert {of_check(finding.check) for finding in others} <= {reference, *case.also}, f"{path}: {others}"
     return mine
 
 
@@ -103,7 +111,7 @@ def test_every_check_has_a_case_of_its_worst_severity() -> None:
     """A check is never worse than its class says, and its title in the documents is right about that."""
     seen: dict[str, set[Severity]] = defaultdict(set)
     for path in CASES:
-        seen[path.parent.name] |= {Severity(one["severity"]) for one in read(path)[0].finds}
+        seen[path.parent.name] |= {Severity(expected["severity"]) for expected in read(path)[0].finds}
     assert set(CHECKS) == set(seen) | ELSEWHERE
     for reference, severities in seen.items():
         assert max(severities, key=SCALE.index) is CHECKS[reference].severity, reference
@@ -124,8 +132,12 @@ def test_the_example_in_contributing_md(tmp_path: Path) -> None:
 def test_all_hosts_are_reported_at_once(name: str) -> None:
     case, plan = read(CASES_DIR / f"{name}.yaml")
     case.hosts = {node.name: case.hosts["m2"] for node in plan.nodes}
-    found = not_ok(findings(case.change, plan=plan))
-    assert [f.host for f in found if of_check(f.check) == name.partition("/")[0]] == ["m1", "m2", "m3"]
+    reported_findings = not_ok(findings(case.change, plan=plan))
+    assert [finding.host for finding in reported_findings if of_check(finding.check) == name.partition("/")[0]] == [
+        "m1",
+        "m2",
+        "m3",
+    ]
 
 
 def test_a_command_that_no_check_sends_is_named(tmp_path: Path) -> None:

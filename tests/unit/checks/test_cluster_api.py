@@ -20,5 +20,5 @@ def test_the_snapshots_cluster_is_named_before_the_prompt(tmp_path):
     node = json.dumps({"apiVersion": "v1", "kind": "Node", "metadata": meta})
     plan = planned(tmp_path, [(2, b"/registry/minions/m1", node.encode())])
     answers = SurveyAnswers({}, {CONTROL_PLANE_NODES.field: {}}, read(plan.snapshot.path))
-    found = list(ClusterApiRestore().judge(plan, RUN_INPUTS, answers))
-    assert PAUSE in consent.render(plan, RUN_INPUTS, found, screen=Screen(120, 24))
+    reported_findings = list(ClusterApiRestore().judge(plan, RUN_INPUTS, answers))
+    assert PAUSE in consent.render(plan, RUN_INPUTS, reported_findings, screen=Screen(120, 24))

@@ -61,13 +61,13 @@ def of(check: str, plan: Plan, *changes: Change) -> list[Finding]:
     ],
 )
 def test_only_the_snapshots_cluster_is_healthy(tmp_path: Path, snapshot: Keys, running: Keys, state: str) -> None:
-    (found,) = of("RestoreNeeded", restoring(snapshot, tmp_path), holding(running))
-    assert (found.severity, found.data["state"]) == (Severity.WARNS, state)
+    (finding,) = of("RestoreNeeded", restoring(snapshot, tmp_path), holding(running))
+    assert (finding.severity, finding.data["state"]) == (Severity.WARNS, state)
 
 
 def test_one_empty_member_is_named(tmp_path: Path) -> None:
-    (found,) = of("RestoreNeeded", restoring(real(), tmp_path), holding(real()), holding(empty(), ("m1",)))
-    assert found.data == {"state": EMPTY, "hosts": ["m1"]}
+    (finding,) = of("RestoreNeeded", restoring(real(), tmp_path), holding(real()), holding(empty(), ("m1",)))
+    assert finding.data == {"state": EMPTY, "hosts": ["m1"]}
 
 
 def test_the_prefix_is_the_api_servers(tmp_path: Path) -> None:
@@ -81,17 +81,17 @@ def test_the_prefix_is_the_api_servers(tmp_path: Path) -> None:
         return Result(0, framed(files | {"kube-apiserver.yaml": api}))
 
     keys = {key.replace(b"/registry", b"/k8s"): value for key, value in real().items()}
-    (found,) = of("RestoreNeeded", restoring(keys, tmp_path), holding(keys), prefixed)
-    assert found.data["state"] == "healthy"
+    (finding,) = of("RestoreNeeded", restoring(keys, tmp_path), holding(keys), prefixed)
+    assert finding.data["state"] == "healthy"
 
 
 def test_a_warning_of_the_selection_stands_before_the_question() -> None:
     source = replace(
         PLAN.snapshot, store=StoreLocation("s3://bucket"), warnings=(ChoiceWarning("newer-log", "a", "b"),)
     )
-    (found,) = of("SnapshotChoice", replace(PLAN, snapshot=source))
-    assert (found.severity, found.data) == (Severity.WARNS, {"id": "newer-log", "empty": False})
-    assert found.rank is Rank.NEWER_DATA
+    (finding,) = of("SnapshotChoice", replace(PLAN, snapshot=source))
+    assert (finding.severity, finding.data) == (Severity.WARNS, {"id": "newer-log", "empty": False})
+    assert finding.rank is Rank.NEWER_DATA
 
 
 @pytest.mark.slow
@@ -111,8 +111,8 @@ def test_a_log_that_ends_long_before_a_members(written: str, revision: int, host
     source = replace(
         PLAN.snapshot, recovery=Recovery(base="s3://bucket", from_store=True), recovery_report=RecoveryReport(**account)
     )
-    (found,) = of("FollowedLogEnd", replace(PLAN, snapshot=source), wrote)
-    assert (found.data.get("hosts"), found.severity) == (hosts, Severity.WARNS if hosts else Severity.OK)
+    (finding,) = of("FollowedLogEnd", replace(PLAN, snapshot=source), wrote)
+    assert (finding.data.get("hosts"), finding.severity) == (hosts, Severity.WARNS if hosts else Severity.OK)
 
 
 @pytest.mark.slow
@@ -120,7 +120,7 @@ def test_triage_is_not_advised_if_it_chose_the_source(tmp_path: Path) -> None:
     plan = restoring(real(), tmp_path)
     elected = replace(plan, snapshot=replace(plan.snapshot, recovery=Recovery("freshest")))
     plans = (plan, replace(plan, text=f"# {CHOSEN_BY_TRIAGE}".encode()))
-    advice = [of("RestoreNeeded", one, holding(empty()))[0].do for one in plans]
+    advice = [of("RestoreNeeded", each_plan, holding(empty()))[0].do for each_plan in plans]
     assert ["runbook triage" in text for text in advice] == [True, False]
     assert elected.was_compared_with_disks
 
@@ -137,5 +137,9 @@ def test_a_running_member_outside_the_plan_blocks_also_if_the_first_answer_is_la
             else result
         )
 
-    found = findings(change, plan=replace(PLAN, nodes=PLAN.nodes[:2]))
-    assert ["m3" in f.saw for f in found if f.check == "Members" and f.severity is Severity.BLOCKS] == [True]
+    reported_findings = findings(change, plan=replace(PLAN, nodes=PLAN.nodes[:2]))
+    assert [
+        "m3" in finding.saw
+        for finding in reported_findings
+        if finding.check == "Members" and finding.severity is Severity.BLOCKS
+    ] == [True]

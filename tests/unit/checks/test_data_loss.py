@@ -73,7 +73,11 @@ DEAD = change_answer(key_listing.LIST_SCRIPT, fixed_answer("plain\nfailed no ans
 
 
 def named(plan: Plan, *changes: Change) -> dict[str, list[str]]:
-    return {f.data["about"]: f.data["names"] for f in of("WhatIsLost", plan, *changes) if "about" in f.data}
+    return {
+        finding.data["about"]: finding.data["names"]
+        for finding in of("WhatIsLost", plan, *changes)
+        if "about" in finding.data
+    }
 
 
 def built(plan: Plan, account: RecoveryReport, **how: Any) -> Plan:
@@ -113,9 +117,9 @@ def test_access_that_comes_back_also_if_it_was_revoked_by_creating_it_anew(plan:
 
 
 def test_keys_are_listed_as_etcdctl_quotes_them() -> None:
-    found = running_keys.parse_live_keys(Result(0, 'plain\nroles 2 3 a/b \\"c\\\\ é\\u00a0\\xff\npage 9 1 end'))
-    assert found
-    assert list(found.keys) == ['/registry/roles/a/b "c\\ é\u00a0'.encode() + b"\xff"]
+    live_keys = running_keys.parse_live_keys(Result(0, 'plain\nroles 2 3 a/b \\"c\\\\ é\\u00a0\\xff\npage 9 1 end'))
+    assert live_keys
+    assert list(live_keys.keys) == ['/registry/roles/a/b "c\\ é\u00a0'.encode() + b"\xff"]
 
 
 def test_an_empty_cluster_that_has_passed_the_snapshot_does_not_show_the_loss(plan: Plan) -> None:
@@ -148,19 +152,19 @@ def account_until(last: int) -> RecoveryReport:
 @pytest.mark.parametrize(("revision", "created"), [(20, 1), (21, 2)])
 def test_the_log_or_the_running_member_counts_never_both(plan: Plan, revision: int, created: int) -> None:
     now = UNCHANGED | {"configmaps shop/a": (20, 20), "configmaps shop/b": (21, 21)}
-    found = of("WhatIsLost", built(plan, account_until(20), member="m2", until="13"), serves(now, revision))
-    assert [f.data["created"] for f in found if "created" in f.data] == [created]
-    assert not [f for f in found if f.data.get("note") == "created"]
-    assert found[0].data["taken"] == "", "the date of a file that was just built says nothing"
+    reported_findings = of("WhatIsLost", built(plan, account_until(20), member="m2", until="13"), serves(now, revision))
+    assert [finding.data["created"] for finding in reported_findings if "created" in finding.data] == [created]
+    assert not [finding for finding in reported_findings if finding.data.get("note") == "created"]
+    assert reported_findings[0].data["taken"] == "", "the date of a file that was just built says nothing"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("revision", [5, 500])
 def test_a_wiped_node_is_not_taken_for_the_chosen_history(plan: Plan, revision: int) -> None:
     now = serves({"namespaces default": (3, 3)}, revision)
-    found = of("WhatIsLost", built(plan, account_until(20), member="m2", until="13"), now)
-    assert (found[0].data["created"], found[0].data["deleted"]) == (1, 0)
-    assert [f.data["beside"] for f in found if "beside" in f.data] == ["m1"]
+    reported_findings = of("WhatIsLost", built(plan, account_until(20), member="m2", until="13"), now)
+    assert (reported_findings[0].data["created"], reported_findings[0].data["deleted"]) == (1, 0)
+    assert [finding.data["beside"] for finding in reported_findings if "beside" in finding.data] == ["m1"]
 
 
 @pytest.mark.slow
@@ -180,8 +184,8 @@ def test_no_bump_is_advised_if_the_disks_show_the_revision(
     account = RecoveryReport("m3", LAST)
     account.add_note("disk", "a disk", name="m2", revision=on_disk)
     empty = change_answer(tail("endpoint", "status", "-w", "json"), fixed_answer(status_json(PLAN, revision=7)), on="")
-    (found,) = of("Bump", built(plan, account, **how), empty if wiped else no_etcd())
-    assert found.severity is severity
+    (finding,) = of("Bump", built(plan, account, **how), empty if wiped else no_etcd())
+    assert finding.severity is severity
 
 
 @pytest.mark.slow
@@ -222,9 +226,9 @@ def test_the_plan_of_a_history_says_what_has_become_of_the_others(plan: Plan, st
     account = RecoveryReport("m1", LAST)
     account.add_note("disk", "", name="m1", standing="same")
     account.add_note("disk", "", name="m2", standing=standing)
-    found = of("WhatIsLost", built(plan, account, member="m1", force=True), serves(UNCHANGED, LAST))
-    assert found[0].data["at_least"] == (standing == "other")
-    assert any(f.data.get("united") for f in found) == (standing == "same")
+    reported_findings = of("WhatIsLost", built(plan, account, member="m1", force=True), serves(UNCHANGED, LAST))
+    assert reported_findings[0].data["at_least"] == (standing == "other")
+    assert any(finding.data.get("united") for finding in reported_findings) == (standing == "same")
 
 
 COPIES = [{"member": "m1", "member_dir": "/etc/kubernetes/tmp/etcd/member"}, {"directory": "/srv/etcd"}]

@@ -108,18 +108,22 @@ PLUGIN = f"{BOTH}provider kms\nversion v2\nname vault\nsocket /etc/kubernetes/en
     ],
 )  # fmt: skip
 def test_the_keys_of_the_snapshot_on_one_host(tmp_path: Path, names: str, held: History, severity: Severity) -> None:
-    found = {f.host: f for f in of("Encryption", *with_config(names), plan=planned(tmp_path, held))}
-    assert found["m2"].severity is severity, found["m2"]
-    golden(found["m2"].saw)
-    assert bool(found["m2"].do) == (severity is not OK)
+    findings_by_name = {
+        finding.host: finding for finding in of("Encryption", *with_config(names), plan=planned(tmp_path, held))
+    }
+    assert findings_by_name["m2"].severity is severity, findings_by_name["m2"]
+    golden(findings_by_name["m2"].saw)
+    assert bool(findings_by_name["m2"].do) == (severity is not OK)
 
 
 def test_hosts_without_any_configuration(tmp_path: Path) -> None:
-    found = of("Encryption", plan=planned(tmp_path, HELD))
-    assert {(f.host, f.severity) for f in found} == {(h, BLOCKS) for h in ("m1", "m2", "m3")}
-    assert "--encryption-provider-config" in found[0].saw
-    golden(found[0].saw)
-    assert {f.severity for f in of("Encryption", plan=planned(tmp_path, [(2, POD, b"v")]))} == {OK}
+    reported_findings = of("Encryption", plan=planned(tmp_path, HELD))
+    assert {(finding.host, finding.severity) for finding in reported_findings} == {
+        (host, BLOCKS) for host in ("m1", "m2", "m3")
+    }
+    assert "--encryption-provider-config" in reported_findings[0].saw
+    golden(reported_findings[0].saw)
+    assert {finding.severity for finding in of("Encryption", plan=planned(tmp_path, [(2, POD, b"v")]))} == {OK}
 
 
 def taken(tmp_path: Path, config: str, edit: Callable[[str], str] = lambda text: text) -> Result:
@@ -133,8 +137,8 @@ def taken(tmp_path: Path, config: str, edit: Callable[[str], str] = lambda text:
     job.advance({"config": read})
     if not job.questions:
         return Result(0)
-    done = subprocess.run(job.questions["names"].unmasked_argv(), capture_output=True, text=True, check=False)
-    return Result(done.returncode, done.stdout, done.stderr)
+    completed = subprocess.run(job.questions["names"].unmasked_argv(), capture_output=True, text=True, check=False)
+    return Result(completed.returncode, completed.stdout, completed.stderr)
 
 
 def as_json(text: str) -> str:
@@ -165,7 +169,7 @@ def test_names_are_taken_from_every_form(tmp_path: Path, edit: str, form: str) -
     result = taken(tmp_path, config[form], EDITS[edit])
     assert (result.code, result.err) == (0, "")
     (names,) = [n for path, n in parse_key_names(result.out).items() if path == f"{tmp_path}/enc/config.yaml"]
-    assert [(p.kind, p.names) for p in names.providers] == TAKEN
+    assert [(provider.kind, provider.names) for provider in names.providers] == TAKEN
     assert (names.providers[1].version, names.providers[1].socket) == ("v2", "/run/kms/vault.sock")
     assert (names.is_parsed, names.has_unknown_parts) == (True, False)
     assert SECRET not in result.out

@@ -96,13 +96,13 @@ def test_the_default_quota_is_too_small_beside_peers_that_have_outgrown_it(machi
 )
 def test_another_setting_for_access_warns(machine, name):
     machine.edit("former", API, flag(f"--{name}=other"))
-    assert [one.severity for one in machine.findings() if name in one.saw] == [Severity.WARNS]
+    assert [finding.severity for finding in machine.findings() if name in finding.saw] == [Severity.WARNS]
 
 
 def test_a_finished_upgrade_goes_back_whole_by_one_version_and_after_its_kubelet(machine):
     for name in (API, MANAGER, SCHEDULER):
         machine.edit("now", name, NEWER)
-    assert [one.code for one in machine.findings() if one.do] == ["revert-version-skew"]
+    assert [finding.code for finding in machine.findings() if finding.do] == ["revert-version-skew"]
     assert not machine.blocking()
     assert "revert-version-skew" in machine.blocking(f", components: [{API}]")
     machine.kubelet = "v1.31.2"
@@ -131,8 +131,8 @@ def test_another_data_directory_needs_a_choice(machine, lost):
     machine.edit("now", "etcd", (f"{machine.root}/etcd", f"{machine.root}/etcd-restored"))
     if lost:
         (machine.root / "now/etcd.yaml").unlink()
-    said = machine.blocking()["revert-other-data"]
-    assert ("revision 700" in said, "revision 912" in said) == (True, True)
+    verdict = machine.blocking()["revert-other-data"]
+    assert ("revision 700" in verdict, "revision 912" in verdict) == (True, True)
     assert machine.blocking(f", dataDir: {machine.root}/etcd-restored")
     assert not machine.blocking(f", dataDir: {machine.root}/etcd")
 
@@ -178,10 +178,13 @@ def test_a_member_of_three_only_leaves_a_directory_that_its_peers_never_saw(mach
 
 @pytest.mark.parametrize(("serving", "safe"), [((1, 2, 3), True), ((1, 2), False), ((), True)])
 def test_a_resume_and_a_rollback_count_the_members_again(machine, serving, safe):
-    n = machine.target()
+    host_target = machine.target()
     lines = (status(1).out, listing(1, 2, 3), status(*serving).out) if serving else ()
-    step = procedure_for_plan(n.plan).step
-    for guard in (step("StopForRevert-1").probe_other_hosts_ready(n), step("StartFormer-1").may_undo(n)):
+    step = procedure_for_plan(host_target.plan).step
+    for guard in (
+        step("StopForRevert-1").probe_other_hosts_ready(host_target),
+        step("StartFormer-1").may_undo(host_target),
+    ):
         assert (not guard.questions[-1].judge(Result(1, "\n".join(lines)))) == safe
 
 
@@ -193,13 +196,13 @@ def test_the_name_of_a_file_says_what_it_reverts(machine):
 @pytest.mark.parametrize("more", ["/copy", f"/copy, components: [{API}]", "/none"])
 def test_a_wrong_source_is_one_finding(machine, more):
     (machine.root / "former/etcd.yaml").rename(machine.root / "former/copy")
-    assert [one.severity for one in machine.findings(more) if one.do] == [Severity.BLOCKS]
+    assert [finding.severity for finding in machine.findings(more) if finding.do] == [Severity.BLOCKS]
 
 
 @pytest.mark.parametrize(("place", "warnings"), [("now", []), ("former", ["revert-other-data"])])
 def test_only_an_etcd_outside_the_plan_may_have_other_data(machine, place, warnings):
     machine.edit(place, API, ("127.0.0.1:2379", "127.0.0.1:2479"))
-    assert [one.code for one in machine.findings() if one.do] == warnings
+    assert [finding.code for finding in machine.findings() if finding.do] == warnings
 
 
 def test_an_older_file_of_keys_is_refused(machine):
@@ -219,7 +222,7 @@ def test_a_backup_may_lack_what_the_plan_does_not_name(machine):
 
 def test_the_difference_keeps_indentation_and_hides_variables(machine):
     machine.edit("now", API, ("    image:", "    env:\n    - name: A\n      value: hunter2\n     image:"))
-    (lines,) = (one.lines for one in machine.findings() if one.lines)
+    (lines,) = (finding.lines for finding in machine.findings() if finding.lines)
     assert [line.partition(":")[0] for line in lines if "image:" in line] == ["-     image", "+    image"]
     assert "hunter2" not in str(lines)
 

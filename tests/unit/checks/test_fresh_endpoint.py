@@ -38,5 +38,5 @@ def test_who_will_serve_the_port(endpoint, pod, knock, severity) -> None:
     fresh = FreshHosts(endpoint, "10.0.0.1:6443", control_plane.parse_control_plane(files).files)
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, bundle=files), fresh_hosts=fresh)
     resolved = "api.internal 10.0.1.11" if endpoint.startswith("api") else ""
-    found = EndpointServed().judge(plan, RUN_INPUTS, {"m1": (Result(0, resolved), Result(0, knock))})
-    assert [f.severity for f in found] == [severity]
+    reported_findings = EndpointServed().judge(plan, RUN_INPUTS, {"m1": (Result(0, resolved), Result(0, knock))})
+    assert [finding.severity for finding in reported_findings] == [severity]

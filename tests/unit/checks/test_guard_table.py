@@ -24,7 +24,9 @@ from tests.support.healthy_cluster import PLAN
 def _guards(plan: Plan, operation: str) -> list[Check]:
     procedure = ON_FRESH_HOSTS if operation == "newMachines" else procedure_for_plan(plan)
     steps = procedure.rollback_steps if operation == "rollback" else procedure.steps
-    return [c for step in steps if isinstance(step, CheckStep) and step.phase is Phase.PREPARE for c in step.checks]
+    return [
+        check for step in steps if isinstance(step, CheckStep) and step.phase is Phase.PREPARE for check in step.checks
+    ]
 
 
 def _looks(check: Check, plan: Plan) -> bool:
@@ -42,7 +44,7 @@ def filled() -> dict[str, set[str]]:
     """Return each guard with its operations. All repairs share one list, so there each check chooses by the verb."""
     cells = [(check, operation) for operation in RESTORES for check in _guards(PLAN, operation)]
     for verb in GROUPS["repairs"]:
-        cells += [(c, verb) for plan in _repair_plans(verb) for c in _guards(plan, verb) if _looks(c, plan)]
+        cells += [(check, verb) for plan in _repair_plans(verb) for check in _guards(plan, verb) if _looks(check, plan)]
     return {check.id(): {operation for c, operation in cells if c.id() == check.id()} for check, _ in cells}
 
 
@@ -56,7 +58,7 @@ def test_each_empty_cell_has_one_reason_and_no_other_cell_has_any() -> None:
         for operation in GROUPS.get(word, (word,))
         if reason
     ]
-    empty = {(check, one) for check, has in filled().items() for one in OPERATIONS if one not in has}
+    empty = {(check, operation) for check, has in filled().items() for operation in OPERATIONS if operation not in has}
     assert sorted(empty - {*explained}) == [], "give the operation this check, or a reason in empty_cells.yaml"
     assert sorted({*explained} - empty) == [], "remove these reasons from empty_cells.yaml"
     assert len(explained) == len(empty), "a cell has two reasons"
@@ -64,4 +66,6 @@ def test_each_empty_cell_has_one_reason_and_no_other_cell_has_any() -> None:
 
 if __name__ == "__main__":
     for name, has in filled().items():
-        print(f"{name:22}", *(one if one in has else "-".center(len(one)) for one in OPERATIONS))
+        print(
+            f"{name:22}", *(operation if operation in has else "-".center(len(operation)) for operation in OPERATIONS)
+        )

@@ -98,9 +98,9 @@ def test_a_guard_that_blocks_still_blocks_with_less_evidence(reference, path, tm
     fault = faults.of_case(path) if path else faults.GUARDED[reference].build(faults.FaultSetup(tmp_path, monkeypatch))
     asked = {}
     watched = replace(fault, override=lambda target, command: asked.update({(target.name, name_of(command)): None}))
-    found = watched.findings(guard)
-    assert any(finding.is_blocking for finding in found)
-    if not refuses(found):
+    reported_findings = watched.findings(guard)
+    assert any(finding.is_blocking for finding in reported_findings)
+    if not refuses(reported_findings):
         assert guard.if_ignored, "only a check that also predicts may have a finding that can be ignored"
         return
 
@@ -113,8 +113,8 @@ def test_a_guard_that_blocks_still_blocks_with_less_evidence(reference, path, tm
     passed = []
     for trial in trials:
         if (reference, trial.host) in EXCEPTIONS:
-            found = replace(fault, override=trial.answer).findings(guard)
-            assert any(finding.severity is not Severity.OK for finding in found), trial
+            reported_findings = replace(fault, override=trial.answer).findings(guard)
+            assert any(finding.severity is not Severity.OK for finding in reported_findings), trial
         elif not is_refused(guard, fault, trial, with_other_checks=bool(path)):
             passed.append(str(trial))
     assert not passed, f"{reference} lets the run pass if: {'; '.join(passed)}"

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow
 @pytest.mark.parametrize("prefix", ["/registry", "/kubernetes.io/prod"])
 def test_it_is_counted_before_the_question_and_after_the_stop(prefix):
     with cluster(1, "3.5") as (member,):
-        for name in ("namespaces/kube-system", "jobs/shop/bill", *(f"secrets/shop/{n}" for n in range(25))):
+        for name in ("namespaces/kube-system", "jobs/shop/bill", *(f"secrets/shop/{number}" for number in range(25))):
             member.put(f"{prefix}/{name}")
         snapshot = member.snapshot()
         for name in ("namespaces/new", "jobs/shop/bill", "leases/a/b"):

@@ -44,7 +44,7 @@ def judged(check, made, answers):
 
 
 def severities(check, made, *results: Result) -> set[str]:
-    return {str(one.severity) for one in judged(check, made, {"m1": results})} - {"ok"}
+    return {str(finding.severity) for finding in judged(check, made, {"m1": results})} - {"ok"}
 
 
 @pytest.mark.parametrize(
@@ -68,8 +68,8 @@ def test_a_plan_that_cannot_work_is_refused(how, key: str) -> None:
 )
 @pytest.mark.parametrize("layout", ["", "etcd: {runsAs: systemd}"])
 def test_every_check_and_step_of_a_repair_takes_a_worker(entries: str, layout: str) -> None:
-    made = plan(entries, f"workers: [w1]\n  endpoint: api:443\n  {'' if 'readdress' in entries else layout}")
-    assert "w1" in outline_run(made, RunInputs(), procedure_for_plan(made)).sweep
+    test_plan = plan(entries, f"workers: [w1]\n  endpoint: api:443\n  {'' if 'readdress' in entries else layout}")
+    assert "w1" in outline_run(test_plan, RunInputs(), procedure_for_plan(test_plan)).sweep
 
 
 @pytest.mark.parametrize(
@@ -106,7 +106,7 @@ def test_the_member_list_takes_the_address(learner: bool, taken: bool, serving: 
         Member(at, node.name, node.peer_urls, (), is_learner=learner and at == 1) for at, node in enumerate(NODES, 1)
     ]
     members += [Member(4, "m4", ("https://10.0.2.10:2380",), (), is_learner=False)] if taken else []
-    assert [one.blocks for one in RepairSimulation(plan(), members, serving).find_objections()] == wanted
+    assert [objection.blocks for objection in RepairSimulation(plan(), members, serving).find_objections()] == wanted
 
 
 def test_the_outcome_needs_the_endpoint_and_the_nodes_address() -> None:
@@ -129,15 +129,15 @@ def test_a_worker_that_was_told_must_renew_its_lease() -> None:
 @pytest.mark.parametrize(("clock", "trial", "wanted"), [(0, YES, "ok"), (0, NO, "blocks"), (60, YES, "blocks")])
 def test_a_host_signs_only_with_its_ca_and_the_right_time(clock: int, trial: Result, wanted: str) -> None:
     answers = {"m1": (machine("", clock), trial)}
-    assert [one.severity for one in judged(Signing(), plan(), answers)] == [wanted]
+    assert [finding.severity for finding in judged(Signing(), plan(), answers)] == [wanted]
 
 
 @pytest.mark.parametrize(("code", "wanted"), [(124, "ok"), (0, "blocks")])
 def test_a_copy_does_not_take_workers_that_reach_the_original(code: int, wanted: str) -> None:
-    made = plan("readdress: m1, oldAddress: 10.0.1.10", "workers: [w1]", 1)
+    test_plan = plan("readdress: m1, oldAddress: 10.0.1.10", "workers: [w1]", 1)
     own = (Result(0, framed(four_manifests(NODES[0]))), machine("10.0.2.10"), NO, YES)
     answers = {"m1": own, "w1": (Result(0, f"{code} 10.0.1.10 6443"),)}
-    assert [one.severity for one in judged(NewAddresses(), made, answers)] == [wanted]
+    assert [finding.severity for finding in judged(NewAddresses(), test_plan, answers)] == [wanted]
 
 
 @pytest.mark.parametrize(
@@ -153,13 +153,16 @@ def test_a_copy_does_not_take_workers_that_reach_the_original(code: int, wanted:
     ],
 )
 def test_a_rollback_makes_nothing_worse(entries: str, address: str, serving: str, refused: bool) -> None:
-    made = plan(entries)
+    test_plan = plan(entries)
     (guard,) = (
-        procedure_for_plan(made).step("WriteAddress-1").may_undo(Target(made, RunInputs(), made.nodes[0])).questions
+        procedure_for_plan(test_plan)
+        .step("WriteAddress-1")
+        .may_undo(Target(test_plan, RunInputs(), test_plan.nodes[0]))
+        .questions
     )
     view = serving and f"{member_json(PLAN)}\n{status_json(PLAN, serving.split())}"
-    said = guard.judge(Result(0, f"{address} 10.9.9.9\n{view}"))
-    assert (bool(said), "10.9.9.9" in said) == (refused, refused and address != "has")
+    verdict = guard.judge(Result(0, f"{address} 10.9.9.9\n{view}"))
+    assert (bool(verdict), "10.9.9.9" in verdict) == (refused, refused and address != "has")
 
 
 @pytest.mark.parametrize("entry", ["readdress: m1", "readdress: m1, oldAddress: 10.0.1.10"])
@@ -167,5 +170,5 @@ def test_a_rollback_makes_nothing_worse(entries: str, address: str, serving: str
 def test_a_workload_with_the_old_address_of_the_api_server_is_named(entry: str, value: str) -> None:
     nodes, has = Result(0, nodes_json().replace("10.0.1.10", "10.0.2.10")), machine("10.0.2.10")
     answers = (nodes, has, YES, NO, YES, Result(0, f"DaemonSet/kube-system/cilium {value}\n"))
-    found = judged(Moved(), plan(entry), {"m1": answers})
-    assert any("kube-system/cilium" in one.saw for one in found) == (value == "10.0.1.10")
+    reported_findings = judged(Moved(), plan(entry), {"m1": answers})
+    assert any("kube-system/cilium" in finding.saw for finding in reported_findings) == (value == "10.0.1.10")

@@ -31,13 +31,16 @@ def test_an_advertised_loopback_address(ssh, peer, advertised, second, is_allowe
     text = manifests(host, [host])["etcd.yaml"].replace(f"{peer}:2379", f"{advertised}:2379")
     node = Node(name="m1", host=ssh, peer_urls=(f"https://{peer}:2380",), client_urls=(f"https://{advertised}:2379",))
     other = Node(name="m2", host=second, peer_urls=(f"https://{second}:12380",), client_urls=())
-    found = list(find_pod_differences(node, pod_manifest.parse_manifest(text), [node, other]))
-    assert [text.split()[0] for text in found] == ([] if is_allowed else ["--advertise-client-urls"])
+    differences = list(find_pod_differences(node, pod_manifest.parse_manifest(text), [node, other]))
+    assert [text.split()[0] for text in differences] == ([] if is_allowed else ["--advertise-client-urls"])
 
 
 @pytest.mark.parametrize(("first_host", "warnings"), [(OWN, 0), ("cp1", 3)])
 def test_loopback_peers_are_warned_of_unless_all_share_a_machine(first_host, warnings, tmp_path):
-    nodes = [{"name": f"m{n}", "host": f"127.1.0.{n}", "peerURLs": [f"https://127.1.0.{n}:2380"]} for n in (1, 2, 3)]
+    nodes = [
+        {"name": f"m{number}", "host": f"127.1.0.{number}", "peerURLs": [f"https://127.1.0.{number}:2380"]}
+        for number in (1, 2, 3)
+    ]
     nodes[0]["host"] = first_host
     plan = {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "a"}}
     (tmp_path / "plan.yaml").write_text(yaml.safe_dump(plan | {"spec": {"snapshot": {"from": "a.db"}, "nodes": nodes}}))

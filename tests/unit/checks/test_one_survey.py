@@ -53,12 +53,15 @@ class Hosts(FakeHosts):
 def asked_twice(plan, checks):
     """A question stays the same with another time limit, or in another wrapper."""
     hosts = Hosts(plan)
-    _Pass(hosts, plan, RUN_INPUTS, [Target(plan, RUN_INPUTS, p) for p in plan_hosts(plan)]).run(
-        [c for c in checks if c.applies(plan)]
+    _Pass(hosts, plan, RUN_INPUTS, [Target(plan, RUN_INPUTS, node) for node in plan_hosts(plan)]).run(
+        [check for check in checks if check.applies(plan)]
     )
     assert hosts.asked
     counts = Counter(
-        (host, *(getattr(w, "name", w) for w in plain_argv(c) if not w.startswith(("--dial-", "--command-"))))
+        (
+            host,
+            *(getattr(word, "name", word) for word in plain_argv(c) if not word.startswith(("--dial-", "--command-"))),
+        )
         for host, c in hosts.sent()
     )
     return [question for question, count in counts.items() if count > 1]
@@ -90,7 +93,13 @@ def checked(names, hosts, known=None, group="preflight"):
     checks, plan = LISTS[group].only(lambda check: check.id() in names.split()), hosts.plan
     return not_ok(
         inspect(
-            checks, plan, RUN_INPUTS, hosts, [Target(plan, RUN_INPUTS, n) for n in plan.nodes], FakeClock(), known=known
+            checks,
+            plan,
+            RUN_INPUTS,
+            hosts,
+            [Target(plan, RUN_INPUTS, node) for node in plan.nodes],
+            FakeClock(),
+            known=known,
         )
     )
 
@@ -100,20 +109,22 @@ def test_only_what_the_caller_lacks_is_collected():
         Hosts(PLAN),
         Facts((HostFacts(PLAN.nodes[0], machine=MachineFacts(clock=60)), HostFacts(PLAN.nodes[1]))),
     )
-    assert [found.host for found in checked("Clocks", hosts, known)] == ["m1"]
+    assert [finding.host for finding in checked("Clocks", hosts, known)] == ["m1"]
     assert [host for host, _ in hosts.sent()] == ["m2", "m3"]
 
 
 @pytest.mark.parametrize(("urls", "blocked"), [(PLAN.nodes[0].peer_urls, ["m1"]), (("https://old:2380",), [])])
 def test_facts_count_only_for_the_host_as_the_plan_has_it(urls, blocked):
     stopped = HostFacts(replace(PLAN.nodes[0], peer_urls=urls), kubelet=Kubelet(Daemon("kubelet", state="failed")))
-    assert [found.host for found in checked("KubeletActive", Hosts(PLAN), Facts((stopped,)))] == blocked
+    assert [finding.host for finding in checked("KubeletActive", Hosts(PLAN), Facts((stopped,)))] == blocked
 
 
 @pytest.mark.parametrize("answer", [fixed_answer("?"), fixed_answer(code=124), fixed_answer(code=None)])
 def test_an_unknown_fact_blocks(answer):
     hosts = Hosts(repair_plans.plan("renewCertificates: m2"), [change_answer(machine.READ_MACHINE_SCRIPT, answer)])
-    assert [(found.host, found.severity) for found in checked("Renewal", hosts, group="repair")] == [("m2", "blocks")]
+    assert [(finding.host, finding.severity) for finding in checked("Renewal", hosts, group="repair")] == [
+        ("m2", "blocks")
+    ]
 
 
 def test_what_follows_from_a_late_answer_is_collected_anew():
@@ -134,6 +145,6 @@ def test_a_check_that_polls_gets_fresh_facts():
 def test_triage_and_the_renewal_agree_on_a_clock(ahead):
     plan = repair_plans.plan("renewCertificates: m1")
     facts = Facts((HostFacts(plan.nodes[0], machine=MachineFacts(clock=ahead)),))
-    refused = any(found.do == SET_THE_CLOCK for found in checked("Renewal", Hosts(plan), facts, "repair"))
-    assert refused == any(Need.SIGN in one.prevents for one in analyze(facts, (clocks,)).problems)
+    refused = any(finding.do == SET_THE_CLOCK for finding in checked("Renewal", Hosts(plan), facts, "repair"))
+    assert refused == any(Need.SIGN in problem.prevents for problem in analyze(facts, (clocks,)).problems)
     assert refused == (not -300 <= ahead <= 10)

@@ -54,20 +54,24 @@ def unreachable(text: str) -> Change:
 @pytest.mark.slow
 @pytest.mark.parametrize("plan", [PLAN, THERE, replace(PLAN, owner="etcd:etcd")], ids=["local", "on a node", "owner"])
 def test_all_are_silent_on_healthy_hosts(plan: Plan) -> None:
-    found = findings(plan=plan)
-    assert not_ok(found) == []
-    assert {f.check for f in found} == {c.id() for c in all_checks("preflight") if c.applies(plan)}
+    reported_findings = findings(plan=plan)
+    assert not_ok(reported_findings) == []
+    assert {finding.check for finding in reported_findings} == {
+        check.id() for check in all_checks("preflight") if check.applies(plan)
+    }
 
 
 @pytest.mark.slow
 def test_a_given_token_is_not_called_new_where_no_etcd_can_be_asked() -> None:
     """Kubeadm's manifest has no token of an earlier restore: only the living cluster's id tells of one."""
     plan = replace(PLAN, cluster=Cluster(token="mine"))
-    asked = [f for f in findings(plan=plan) if f.check == "Token"]
+    asked = [finding for finding in findings(plan=plan) if finding.check == "Token"]
     assert {f.severity for f in asked} == {Severity.OK}
-    dead = [f for f in findings(no_etcd(), plan=plan) if f.check == "Token"]
-    assert {(f.host, f.severity) for f in dead if f.severity is not Severity.OK}, "at least where etcd did not answer"
-    golden(*(f.saw for f in dead if f.severity is WARNS))
+    dead = [finding for finding in findings(no_etcd(), plan=plan) if finding.check == "Token"]
+    assert {(finding.host, finding.severity) for finding in dead if finding.severity is not Severity.OK}, (
+        "at least where etcd did not answer"
+    )
+    golden(*(finding.saw for finding in dead if finding.severity is WARNS))
 
 
 @pytest.mark.slow
@@ -79,7 +83,7 @@ def test_a_lost_manifest_does_not_make_an_external_etcd() -> None:
     def refused(api: str) -> bool:
         signs = change_answer(distribution.SIGNS_SCRIPT, fixed_answer("pod kube-apiserver\n"))
         files = change_answer(manifest_files.READ_SCRIPT, fixed_answer(framed({"kube-apiserver.yaml": api})))
-        return any(f.check == "Distribution" for f in not_ok(findings(signs, files)))
+        return any(finding.check == "Distribution" for finding in not_ok(findings(signs, files)))
 
     assert not refused(own)
     assert not refused(own.replace("servers=https://127.0.0.1:2379", "servers\n    - https://127.0.0.1:2379"))
@@ -88,7 +92,7 @@ def test_a_lost_manifest_does_not_make_an_external_etcd() -> None:
 
 
 def peer_ports(*changes: Change, silent: Sequence[str] = ()) -> list[Finding]:
-    return [f for f in findings(*changes, silent=silent) if f.check == "PeerPorts"]
+    return [finding for finding in findings(*changes, silent=silent) if finding.check == "PeerPorts"]
 
 
 def refusing(name: str, on: str) -> Change:
@@ -132,9 +136,9 @@ def test_a_refused_port_is_an_answer_and_a_dead_hosts_is_not_asked_for() -> None
     ids=["m1 gets through", "m3 itself gets through", "its etcd answers m3", "m3 has no bash"],
 )
 def test_a_port_that_is_refused_though_an_etcd_lives_behind_it(changes: list[Change], blocked: set[str]) -> None:
-    told = not_ok(peer_ports(*changes))
-    assert {f.host for f in told} == blocked
-    assert all(f"m3 at 10.0.1.12:2380 ({peers.REFUSED})" in f.saw for f in told)
+    reported_findings = not_ok(peer_ports(*changes))
+    assert {finding.host for finding in reported_findings} == blocked
+    assert all(f"m3 at 10.0.1.12:2380 ({peers.REFUSED})" in finding.saw for finding in reported_findings)
 
 
 def test_the_page_about_the_checks_is_in_step() -> None:
@@ -152,14 +156,16 @@ def test_a_plan_may_name_a_certificate_of_a_client() -> None:
         client = certificate("DNS:client", usage="client")
         assert not_ok(findings(certs({stem + ".crt": client}, on=""), plan=plan)) == []
         own = certs({stem + ".crt": client, "/server.crt": certificate("DNS:other")}, on="")
-        found = not_ok(findings(own, plan=plan))
-        assert {f.check for f in found} == {"Certificates"}, "etcd's own certificate is still looked at"
+        reported_findings = not_ok(findings(own, plan=plan))
+        assert {finding.check for finding in reported_findings} == {"Certificates"}, (
+            "etcd's own certificate is still looked at"
+        )
 
 
 def test_half_a_pair_is_not_a_certificate_of_a_client() -> None:
     paths = Paths(etcd_cert="/etc/kubernetes/pki/etcd/healthcheck-client.crt")
     plan = replace(PLAN, nodes=tuple(replace(node, paths=paths) for node in PLAN.nodes))
-    assert "EtcdManifest" in {f.check for f in not_ok(findings(plan=plan)) if f.severity is BLOCKS}
+    assert "EtcdManifest" in {finding.check for finding in not_ok(findings(plan=plan)) if finding.severity is BLOCKS}
 
 
 @pytest.mark.slow
@@ -171,24 +177,28 @@ def test_a_dead_cluster_is_no_fault_of_the_commands() -> None:
         "failed to write client preface: write: connection reset by peer",
         "etcdserver: no leader",
     ]
-    for said in dead:
+    for verdict in dead:
         changes = [
             no_etcd(),
-            *etcdctl_says(said, on=""),
+            *etcdctl_says(verdict, on=""),
             change_answer(client_access.TRY_CERTIFICATES_SCRIPT, fixed_answer("silent /x "), on=""),
         ]
-        found = not_ok(findings(*changes))
-        assert not {"StepCommands", "ClientCertificate"} & {f.check for f in found}, said
+        reported_findings = not_ok(findings(*changes))
+        assert not {"StepCommands", "ClientCertificate"} & {finding.check for finding in reported_findings}, verdict
 
 
 def test_an_etcd_that_refuses_the_certificates_is_no_dead_cluster() -> None:
     refused = fixed_answer(
         "", 1, '{"error":"... tls: failed to verify certificate: x509: certificate signed by unknown authority\\""}'
     )
-    found = not_ok(
-        findings(change_answer(lambda w: "member" in w or ("endpoint" in w and "status" in w), refused, on=""))
+    reported_findings = not_ok(
+        findings(
+            change_answer(
+                lambda words: "member" in words or ("endpoint" in words and "status" in words), refused, on=""
+            )
+        )
     )
-    members = [f for f in found if f.check == "Members"]
+    members = [finding for finding in reported_findings if finding.check == "Members"]
     assert [(f.host, f.severity) for f in members] == [("", WARNS)]
     assert "m1: tls: failed to verify certificate" in members[0].saw
 
@@ -196,9 +206,11 @@ def test_an_etcd_that_refuses_the_certificates_is_no_dead_cluster() -> None:
 def test_an_etcd_that_began_anew_does_not_prove_the_bump() -> None:
     """After its data was lost, the kubelet starts an empty one: clients may have seen far higher revisions."""
     status = change_answer(tail("endpoint", "status", "-w", "json"), fixed_answer(status_json(PLAN, revision=7)), on="")
-    [found] = [f for f in findings(status) if f.check == "Bump"]
-    assert found.severity is WARNS
-    golden(found.saw)
-    bump = int(found.do.rpartition(" ")[2])
-    [found] = [f for f in findings(status, plan=with_bump(PLAN, bump)) if f.check == "Bump"]
-    assert found.severity is Severity.OK
+    [finding] = [each_finding for each_finding in findings(status) if each_finding.check == "Bump"]
+    assert finding.severity is WARNS
+    golden(finding.saw)
+    bump = int(finding.do.rpartition(" ")[2])
+    [finding] = [
+        each_finding for each_finding in findings(status, plan=with_bump(PLAN, bump)) if each_finding.check == "Bump"
+    ]
+    assert finding.severity is Severity.OK

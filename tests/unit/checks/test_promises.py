@@ -74,10 +74,10 @@ def test_a_damaged_snapshot_is_refused(tmp_path: Path, damage: Callable[[bytes],
     file = tmp_path / "s.db"
     file.write_bytes(damage(DB.read_bytes()))
     file.chmod(0o600)
-    found = [f for f in not_ok(findings(plan=local(file))) if f.check == "SnapshotWhole"]
-    assert [(f.severity, f.host) for f in found] == [(BLOCKS, "")]
-    golden(found[0].saw)
-    assert found[0].do
+    reported_findings = [finding for finding in not_ok(findings(plan=local(file))) if finding.check == "SnapshotWhole"]
+    assert [(finding.severity, finding.host) for finding in reported_findings] == [(BLOCKS, "")]
+    golden(reported_findings[0].saw)
+    assert reported_findings[0].do
 
 
 @pytest.mark.slow
@@ -90,24 +90,29 @@ def test_a_snapshot_that_is_another_than_planned_missing_or_changed(tmp_path: Pa
     golden(changed.saw)
     part = tmp_path / "s.db.part"
     part.write_bytes(DB.read_bytes())
-    assert ".part" in next(f for f in not_ok(findings(plan=local(part))) if f.check == "SnapshotWhole").saw
+    assert (
+        ".part"
+        in next(finding for finding in not_ok(findings(plan=local(part))) if finding.check == "SnapshotWhole").saw
+    )
 
 
 def test_a_world_readable_snapshot_is_warned_of(tmp_path: Path) -> None:
     file = tmp_path / "s.db"
     file.write_bytes(DB.read_bytes())
     file.chmod(0o644)
-    (told,) = not_ok(findings(plan=local(file)))
-    assert (told.check, told.severity) == ("SnapshotWhole", WARNS)
+    (finding,) = not_ok(findings(plan=local(file)))
+    assert (finding.check, finding.severity) == ("SnapshotWhole", WARNS)
 
 
 # --- what else is promised ---
 
 
 def test_only_the_connection_check_tells_of_a_host_that_does_not_answer() -> None:
-    found = not_ok(findings(silent=["m3"]))
-    assert [(f.check, f.host, f.severity) for f in found] == [("Reachable", "m3", BLOCKS)]
-    assert "no route to host" in found[0].saw
+    reported_findings = not_ok(findings(silent=["m3"]))
+    assert [(finding.check, finding.host, finding.severity) for finding in reported_findings] == [
+        ("Reachable", "m3", BLOCKS)
+    ]
+    assert "no route to host" in reported_findings[0].saw
 
 
 def test_an_unknown_host_key_is_told_with_what_to_type() -> None:
@@ -117,19 +122,21 @@ def test_an_unknown_host_key_is_told_with_what_to_type() -> None:
         None, trouble=HostFailure("no entry", HostFailureCause.KEY_UNKNOWN, compare=scan, fix=f"{scan} >> known")
     )
     hosts = FakeHosts(plan, [change_answer("id", lambda _n, _r: unknown, on="m1")])
-    (told,) = [f for f in not_ok(findings(plan=plan, hosts=hosts)) if f.host == "m1"]
-    assert f"{scan} >> known" in told.do
+    (finding,) = [
+        each_finding for each_finding in not_ok(findings(plan=plan, hosts=hosts)) if each_finding.host == "m1"
+    ]
+    assert f"{scan} >> known" in finding.do
 
 
 def test_a_slow_round_trip_is_no_wrong_clock() -> None:
     """A host that is asked late tells a late time: only what the waiting cannot explain is told."""
-    (check,) = [c for c in all_checks("preflight") if c.id() == "Clocks"]
+    (check,) = [check for check in all_checks("preflight") if check.id() == "Clocks"]
 
     def off(seconds: float, took: float) -> list[str]:
         answers = SurveyAnswers(
             {}, {"machine": {NODES[0]: MachineFacts(clock=clock_offset(1000 + seconds, 1000, 1000 + took))}}
         )
-        return [f.severity.value for f in check.judge(PLAN, RUN_INPUTS, answers)]
+        return [finding.severity.value for finding in check.judge(PLAN, RUN_INPUTS, answers)]
 
     assert off(3, 3.5) == ["ok"]
     assert off(5, 3.5) == ["warns"]
@@ -137,9 +144,9 @@ def test_a_slow_round_trip_is_no_wrong_clock() -> None:
 
 
 def test_a_dead_cluster_has_nothing_to_compare_with() -> None:
-    (told,) = [f for f in findings(no_etcd()) if f.check == "Members"]
-    assert (told.severity, told.host) == (Severity.OK, "")
-    golden(told.saw)
+    (finding,) = [each_finding for each_finding in findings(no_etcd()) if each_finding.check == "Members"]
+    assert (finding.severity, finding.host) == (Severity.OK, "")
+    golden(finding.saw)
 
 
 @pytest.mark.slow
@@ -153,7 +160,7 @@ def test_two_needs_on_one_file_system_are_added_up(tmp_path: Path) -> None:
     same, apart = "1 4096 2621440 {0} 9 9999\n" * 2, "1 4096 2621440 {0} 9 9999\n2 4096 2621440 {0} 9 9999\n"
 
     def short(text: str, blocks: int) -> bool:
-        return any(f.check == "DiskSpace" for f in not_ok(findings(room(text.format(blocks)), plan=plan)))
+        return any(finding.check == "DiskSpace" for finding in not_ok(findings(room(text.format(blocks)), plan=plan)))
 
     assert not short(same, free)
     assert short(same, free - 1)
@@ -165,7 +172,7 @@ def test_a_rollback_needs_room_for_what_it_discards() -> None:
     """On the first host it saves that as a snapshot; with the disk full in the outage nothing could be started."""
     generation = Generation(1, OLD_DATA, previous_status="complete", token="t", source_host="m2", sha256="a" * 64)
     plan, inputs = generation.adapt_plan(PLAN, RUN), replace(RUN_INPUTS, generation=generation)
-    staged = change_answer(lambda w: w[0] == "stat", fixed_answer(f"{GIB}\n"), on="m2")
+    staged = change_answer(lambda words: words[0] == "stat", fixed_answer(f"{GIB}\n"), on="m2")
     wanted = {"m1": 3 * GIB, "m2": GIB, "m3": 2 * GIB}  # the copy (m2 has made it), the data, what m1 discards
 
     def short(blocks: int, discarded: int) -> set[str]:
@@ -175,8 +182,10 @@ def test_a_rollback_needs_room_for_what_it_discards() -> None:
             staged,
             change_answer(disk_space.DISCARDED_SIZE_SCRIPT, fixed_answer(f"{discarded}\n"), on="m1"),
         )
-        found = findings(*answers, group="return", plan=plan, inputs=inputs)
-        return {f.host for f in found if f.check == "DiskSpace" and f.severity is BLOCKS}
+        reported_findings = findings(*answers, group="return", plan=plan, inputs=inputs)
+        return {
+            finding.host for finding in reported_findings if finding.check == "DiskSpace" and finding.severity is BLOCKS
+        }
 
     for host, need in wanted.items():
         blocks = -(-(need + 128 * (1 << 20) + 512 * (1 << 20)) // 4096)
@@ -194,25 +203,29 @@ echo --initial-cluster-token --initial-advertise-peer-urls --skip-hash-check --b
 @pytest.mark.slow
 def test_tools_that_are_brought_along(tmp_path: Path) -> None:
     plan = replace(PLAN, tools=Tools(upload=tmp_path))
-    found = [f for f in not_ok(findings(plan=plan)) if f.check == "EtcdTools"]
-    assert [f.severity for f in found] == [BLOCKS]
-    assert f"{tmp_path}/etcdctl" in found[0].saw
+    reported_findings = [finding for finding in not_ok(findings(plan=plan)) if finding.check == "EtcdTools"]
+    assert [finding.severity for finding in reported_findings] == [BLOCKS]
+    assert f"{tmp_path}/etcdctl" in reported_findings[0].saw
     for name in ("etcdctl", "etcdutl"):
         tool = tmp_path / name
         tool.write_text(TOOL)
         tool.chmod(0o755)
     assert not_ok(findings(plan=plan)) == []
     (tmp_path / "etcdutl").write_bytes(b"\x7fELF of another machine")
-    (told,) = [f for f in not_ok(findings(plan=plan)) if f.check == "EtcdTools"]
-    assert told.severity is WARNS
-    golden(told.saw)
+    (reported,) = [finding for finding in not_ok(findings(plan=plan)) if finding.check == "EtcdTools"]
+    assert reported.severity is WARNS
+    golden(reported.saw)
 
 
 def test_hosts_without_etcdctl_are_warned_of_where_it_is_brought_along(tmp_path: Path) -> None:
     plan = replace(PLAN, tools=Tools(upload=tmp_path))
-    gone = change_answer(lambda w: w[0] == "etcdctl", fixed_answer("", 127, "not found"), on="")
-    told = {f.check: f.severity for f in not_ok(findings(gone, plan=plan)) if f.check in ("Members", "Bump")}
-    assert told == {"Members": WARNS, "Bump": WARNS}
+    gone = change_answer(lambda words: words[0] == "etcdctl", fixed_answer("", 127, "not found"), on="")
+    severities = {
+        finding.check: finding.severity
+        for finding in not_ok(findings(gone, plan=plan))
+        if finding.check in ("Members", "Bump")
+    }
+    assert severities == {"Members": WARNS, "Bump": WARNS}
 
 
 def test_this_runs_own_lock_and_leftovers_are_no_matter() -> None:
@@ -221,11 +234,15 @@ def test_this_runs_own_lock_and_leftovers_are_no_matter() -> None:
 
 
 def test_a_mount_point_and_a_link_as_data_directory_are_fine() -> None:
-    found = findings(look("link /data/etcd\ndirectory 1\nmounted\nmember 1\n"))
-    assert not_ok(found) == []
-    (told,) = [f for f in found if f.check == "DataDirectory" and f.host == "m2"]
-    assert "/data/etcd" in told.saw
-    golden(told.saw)
+    reported_findings = findings(look("link /data/etcd\ndirectory 1\nmounted\nmember 1\n"))
+    assert not_ok(reported_findings) == []
+    (finding,) = [
+        each_finding
+        for each_finding in reported_findings
+        if each_finding.check == "DataDirectory" and each_finding.host == "m2"
+    ]
+    assert "/data/etcd" in finding.saw
+    golden(finding.saw)
 
 
 def test_the_suggested_bump_is_enough_and_round() -> None:
@@ -257,15 +274,17 @@ def test_the_preview_knows_every_further_question() -> None:
         trips.append(asks["m2"])
         return {
             "m2": [
-                changed.get(c) or (Result(0) if NAMING_FILES_SCRIPT in c.argv else healthy(target, c))
-                for c in asks["m2"]
+                changed.get(command) or (Result(0) if NAMING_FILES_SCRIPT in command.argv else healthy(target, command))
+                for command in asks["m2"]
             ]
         }
 
     for check in (check for check in all_checks("preflight") if check.id() != "Signing"):
         trips = []
         inspect(CheckList("", (check,)), plan, RUN_INPUTS, SimpleNamespace(ask=ask), [target], FakeClock())
-        assert {c.argv[:3] for trip in trips for c in trip} <= {c.argv[:3] for c in check.all_host_commands(target)}
+        assert {command.argv[:3] for trip in trips for command in trip} <= {
+            command.argv[:3] for command in check.all_host_commands(target)
+        }
         if trips[1:]:
             followed.add(check.id())
     assert followed >= {
@@ -305,16 +324,20 @@ def test_a_wal_directory_of_its_own_that_plan_and_manifest_agree_on() -> None:
     inside = replace(
         plan, nodes=tuple(replace(node, paths=replace(paths, wal_dir="/var/lib/etcd/member/w")) for node in NODES)
     )
-    told = [f for f in not_ok(findings(files(edit, on=""), plan=inside)) if f.check == "DataDirectory"]
-    assert len(told) == 3
-    assert all("/var/lib/etcd/member/w " in f.saw for f in told)
-    golden(*(f.saw for f in told))
+    reported_findings = [
+        finding for finding in not_ok(findings(files(edit, on=""), plan=inside)) if finding.check == "DataDirectory"
+    ]
+    assert len(reported_findings) == 3
+    assert all("/var/lib/etcd/member/w " in finding.saw for finding in reported_findings)
+    golden(*(finding.saw for finding in reported_findings))
 
 
 def test_a_cluster_with_an_alarm_is_not_called_healthy() -> None:
     alarmed = json.loads(status_json(PLAN, ["m2"]))
     alarmed[0]["Status"]["errors"] = ["memberID:7 alarm:CORRUPT "]
-    (found,) = [
-        f for f in findings(change_answer("status", fixed_answer(json.dumps(alarmed)))) if f.check == "RestoreNeeded"
+    (finding,) = [
+        each_finding
+        for each_finding in findings(change_answer("status", fixed_answer(json.dumps(alarmed))))
+        if each_finding.check == "RestoreNeeded"
     ]
-    assert (found.severity, "CORRUPT" in found.saw) == (Severity.OK, True)
+    assert (finding.severity, "CORRUPT" in finding.saw) == (Severity.OK, True)

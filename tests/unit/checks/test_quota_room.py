@@ -13,9 +13,9 @@ MIB = 1 << 20
     ("used", "left", "severity"), [(1024, "1.0 GiB", Severity.OK), (1848, "200 MiB", Severity.WARNS)]
 )
 def test_the_room_that_is_left_is_named(used: int, left: str, severity: Severity) -> None:
-    (found,) = changed_status("clearAlarm: NOSPACE", {"0/Status/dbSize": used * MIB}).findings(QuotaRoom())
-    assert (found.severity, left in found.saw) == (severity, True)
-    assert ("raise --quota-backend-bytes in" in found.do) == (used > 1024)
+    (finding,) = changed_status("clearAlarm: NOSPACE", {"0/Status/dbSize": used * MIB}).findings(QuotaRoom())
+    assert (finding.severity, left in finding.saw) == (severity, True)
+    assert ("raise --quota-backend-bytes in" in finding.do) == (used > 1024)
 
 
 def test_another_repair_says_nothing_of_it() -> None:

@@ -35,14 +35,14 @@ CASES = {
     "empty, with a client's Deployment": ("m1", [member(1, of=[1], config=NO), WIPED, STOPPED], "warns"),
     "one of three": ("m1", [member(1), member(2), member(3)], "warns"),
     "two of three": ("m1 m2", [member(1), member(2), member(3)], "blocks"),
-    "two of three, without kubeadm": ("m1 m2", [member(n, config=NO) for n in (1, 2, 3)], "blocks"),
+    "two of three, without kubeadm": ("m1 m2", [member(number, config=NO) for number in (1, 2, 3)], "blocks"),
     "one of the last two": ("m1", [member(1, down=[3]), member(2, down=[3]), STOPPED], "blocks"),
     "the only member": ("m1", [member(1, of=[1])], "blocks"),
     "the only member, beside an old disk": ("m1", [member(1, of=[1]), STOPPED], "blocks"),
     "restored alone": ("m1", [member(1, of=[1]), member(2, down=[1]), member(3, down=[1])], "warns"),
     "the majority, beside one that was restored with the same IDs": (
         "m2 m3",
-        [member(1, of=[1]), *(member(n, down=[1], leader=2) for n in (2, 3))],
+        [member(1, of=[1]), *(member(number, down=[1], leader=2) for number in (2, 3))],
         "warns",
     ),
     "the survivor": ("m3", [EMPTY, WIPED, member(3, leader=0)], "blocks"),
@@ -57,16 +57,18 @@ CASES = {
 def test_only_wrong_data_is_fenced(fenced: str, hosts: list, severity: str) -> None:
     planned = plan("; ".join(f"fence: {name}" for name in fenced.split()), len(hosts))
     answers = {f"m{number}": host for number, host in enumerate(hosts, 1)}
-    found = FenceSafe().judge(planned, RunInputs(), surveyed(planned, answers, STATUS, CONFIG, *[FENCE_ANSWERS] * 7))
-    assert {one.host: one.severity for one in found} == dict.fromkeys(fenced.split(), severity)
+    reported_findings = FenceSafe().judge(
+        planned, RunInputs(), surveyed(planned, answers, STATUS, CONFIG, *[FENCE_ANSWERS] * 7)
+    )
+    assert {finding.host: finding.severity for finding in reported_findings} == dict.fromkeys(fenced.split(), severity)
 
 
 def test_an_address_that_stays_is_named_with_its_command() -> None:
     planned = plan("fence: m1")
     answers = surveyed(planned, {"m1": (NO, Result(0, "10.0.1.99/32 eth0\n"))}, API_URLS, HELD_ADDRESSES)
-    (found,) = FencedAddress().judge(planned, RunInputs(), answers)
-    assert found.severity == "warns"
-    assert "ip address del 10.0.1.99/32 dev eth0" in found.do
+    (finding,) = FencedAddress().judge(planned, RunInputs(), answers)
+    assert finding.severity == "warns"
+    assert "ip address del 10.0.1.99/32 dev eth0" in finding.do
 
 
 def test_the_plans_secrets_are_not_read_on_a_fenced_host() -> None:

@@ -24,10 +24,10 @@ VERBS = f"{STARTS} remove renewCertificates prepareRestore fence".split()
 
 
 def found(entries: str, checks: set[str], *changes) -> list:
-    made = plan(entries)
-    targets = [Target(made, RUN_INPUTS, node) for node in made.nodes]
+    test_plan = plan(entries)
+    targets = [Target(test_plan, RUN_INPUTS, node) for node in test_plan.nodes]
     asked = LISTS["repair"].only(lambda check: check.id() in checks)
-    return not_ok(inspect(asked, made, RUN_INPUTS, FakeHosts(made, changes), targets, FakeClock()))
+    return not_ok(inspect(asked, test_plan, RUN_INPUTS, FakeHosts(test_plan, changes), targets, FakeClock()))
 
 
 def blocks(entries: str, fault: str) -> bool:
@@ -39,8 +39,12 @@ def blocks(entries: str, fault: str) -> bool:
         return replace(result, code=1, out="") if n.name == "m2" and "status" in command.argv else result
 
     check, differs, _ = FAULTS[fault]
-    blocking = [f for f in found(entries, {check}, Case(hosts={"m2": differs}).change, down) if f.severity == "blocks"]
-    assert {f.host for f in blocking} <= {"m2"}, blocking
+    blocking = [
+        finding
+        for finding in found(entries, {check}, Case(hosts={"m2": differs}).change, down)
+        if finding.severity == "blocks"
+    ]
+    assert {finding.host for finding in blocking} <= {"m2"}, blocking
     return bool(blocking)
 
 

@@ -21,35 +21,41 @@ from tests.support.repair_plans import plan
 def test_a_restart_does_not_wait_for_what_an_alarm_prevents(errors: list[str], severity: Severity) -> None:
     status = {"header": {"cluster_id": 1, "member_id": 1}, "leader": 1, "errors": errors}
     answers = {"m1": (Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}])), *[Result(1)] * 3)}
-    (found,) = Repaired().judge(made := plan("restart: m1", 1), RunInputs(run="r"), surveyed(made, answers, STATUS))
-    assert found.severity is severity
+    (finding,) = Repaired().judge(
+        test_plan := plan("restart: m1", 1), RunInputs(run="r"), surveyed(test_plan, answers, STATUS)
+    )
+    assert finding.severity is severity
 
 
 @pytest.mark.parametrize(("learner", "severity"), [(False, Severity.BLOCKS), (True, Severity.WARNS)])
 def test_a_renewal_does_not_wait_for_the_api_server_of_a_learner(learner, severity):
     status = {"header": {"cluster_id": 1, "member_id": 1}, "leader": 2, "isLearner": learner}
     answers = {"m1": (Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}])), *[Result(1)] * 3)}
-    (found,) = Repaired().judge(
-        made := plan("renewCertificates: m1", 1), RunInputs(run="r"), surveyed(made, answers, STATUS)
+    (finding,) = Repaired().judge(
+        test_plan := plan("renewCertificates: m1", 1), RunInputs(run="r"), surveyed(test_plan, answers, STATUS)
     )
-    assert found.severity is severity
+    assert finding.severity is severity
 
 
 @pytest.mark.parametrize(("leader", "severity"), [(1, Severity.BLOCKS), (0, Severity.WARNS)])
 def test_a_renewal_does_not_wait_for_an_api_server_whose_external_etcd_is_down(leader, severity):
-    made = plan("renewCertificates: m2", 2)
-    made = replace(
-        made, nodes=(replace(made.nodes[0], services=(ETCD,)), replace(made.nodes[1], services=API_AND_CONTROLLERS))
+    test_plan = plan("renewCertificates: m2", 2)
+    test_plan = replace(
+        test_plan,
+        nodes=(
+            replace(test_plan.nodes[0], services=(ETCD,)),
+            replace(test_plan.nodes[1], services=API_AND_CONTROLLERS),
+        ),
     )
     status = [{"Endpoint": "cp1", "Status": {"header": {"cluster_id": 1, "member_id": 1}, "leader": leader}}]
     answers = {"m1": (Result(0, json.dumps(status)),), "m2": (Result(0), *[Result(1)] * 3)}
-    (found,) = Repaired().judge(made, RunInputs(run="r"), surveyed(made, answers, STATUS))
-    assert found.severity is severity
+    (finding,) = Repaired().judge(test_plan, RunInputs(run="r"), surveyed(test_plan, answers, STATUS))
+    assert finding.severity is severity
 
 
 @pytest.mark.parametrize(("did_serve", "severity"), [(False, Severity.WARNS), (True, Severity.BLOCKS)])
 def test_a_cluster_that_is_down_after_a_renewal_only_warns_if_it_was_down_before(did_serve, severity):
-    made = plan("renewCertificates: m1", 1)
+    test_plan = plan("renewCertificates: m1", 1)
     inputs = RunInputs(run="r", earlier_look=EarlierLook(did_etcd_serve=did_serve))
-    (found,) = Repaired().judge(made, inputs, surveyed(made, {"m1": (Result(1),) * 4}, STATUS))
-    assert (found.severity, found.has_mark(CLUSTER_DOWN)) == (severity, True)
+    (finding,) = Repaired().judge(test_plan, inputs, surveyed(test_plan, {"m1": (Result(1),) * 4}, STATUS))
+    assert (finding.severity, finding.has_mark(CLUSTER_DOWN)) == (severity, True)

@@ -35,14 +35,18 @@ from tests.support.repair_quorum import quorum_findings, serving, status
     ],
 )
 def test_a_blamed_member_stays_only_with_a_majority(size: int, alarm: str, blocks: bool) -> None:
-    found = list(quorum_findings(plan("replace: m2", size), serving(size, alarm)))
-    assert ["CORRUPT" in one.saw for one in found if one.severity is Severity.BLOCKS] == [True] * blocks
+    reported_findings = list(quorum_findings(plan("replace: m2", size), serving(size, alarm)))
+    assert ["CORRUPT" in finding.saw for finding in reported_findings if finding.severity is Severity.BLOCKS] == [
+        True
+    ] * blocks
 
 
 def test_another_cluster_is_named_although_it_has_no_leader() -> None:
     answers = serving(1) | {"m2": (status(7, cluster=0xABC, leader=0), Result(1))}
-    found = list(quorum_findings(plan("add: m2", 2), answers))
-    assert [(one.severity, "abc" in one.saw) for one in found if one.host == "m2"] == [(Severity.WARNS, True)]
+    reported_findings = list(quorum_findings(plan("add: m2", 2), answers))
+    assert [(finding.severity, "abc" in finding.saw) for finding in reported_findings if finding.host == "m2"] == [
+        (Severity.WARNS, True)
+    ]
 
 
 @pytest.mark.parametrize(("chosen", "severity"), [(False, Severity.BLOCKS), (True, Severity.WARNS)])
@@ -51,14 +55,14 @@ def test_another_history_is_given_up_only_by_choice(chosen: bool, severity: Seve
     answers = serving(1) | {"m2": (status(2, cluster=0xABC), *serving(3)["m2"][1:])}
     compared = SurveyAnswers({}, {}, examined=[JoiningData("m2", False, DiskComparison(missing="secrets/shop/key"))])
     found = [*quorum_findings(planned, answers), *NewerData().judge(planned, RunInputs(), compared)]
-    assert [one.severity for one in found if one.host == "m2"] == [severity] * 2
+    assert [finding.severity for finding in found if finding.host == "m2"] == [severity] * 2
 
 
 @pytest.mark.parametrize(("leader", "warnings"), [(1, [Severity.WARNS]), (3, [])])
 def test_a_historys_plan_says_if_the_hosts_are_one_cluster_again(leader: int, warnings: list) -> None:
     planned = replace(plan("replace: m3"), repair=(Replace("m3", discard_writes=True),))
     answers = serving(3) | {"m3": (status(3, leader=leader), *serving(3)["m3"][1:])}
-    assert [one.severity for one in quorum_findings(planned, answers) if one.host] == warnings
+    assert [finding.severity for finding in quorum_findings(planned, answers) if finding.host] == warnings
 
 
 def test_kubeadms_config_map_is_looked_for_below_the_api_servers_prefix() -> None:
@@ -86,13 +90,13 @@ def test_workloads_count_without_kubeadm_unless_a_disk_may_have_the_real_cluster
     entry, members, workloads, log, severity
 ) -> None:
     answers = serving(members, config="", workloads=workloads) | {"m2": (Result(1), Result(1), Result(0, log))}
-    found = quorum_findings(plan(entry, len(answers)), answers)
-    assert [one.severity for one in found if one.host == "m1"] == [severity]
+    reported_findings = quorum_findings(plan(entry, len(answers)), answers)
+    assert [finding.severity for finding in reported_findings if finding.host == "m1"] == [severity]
 
 
 def test_nobody_is_told_to_put_a_fence_off() -> None:
-    found = quorum_findings(plan("fence: m1", 1), serving(1))
-    assert {one.severity for one in found} == {Severity.OK}
+    reported_findings = quorum_findings(plan("fence: m1", 1), serving(1))
+    assert {finding.severity for finding in reported_findings} == {Severity.OK}
 
 
 def test_members_that_stay_must_have_one_revision_at_one_entry() -> None:
@@ -102,11 +106,11 @@ def test_members_that_stay_must_have_one_revision_at_one_entry() -> None:
         return (Result(0, json.dumps([said])),)
 
     for revision, found in ((50, []), (40, [Severity.BLOCKS])):
-        seen = surveyed(
-            made := plan("replace: m4", 4), {"m2": at(2, 50), "m3": at(3, revision)}, CLUSTER_VIEW, STAYING_HASHES
+        answers = surveyed(
+            test_plan := plan("replace: m4", 4), {"m2": at(2, 50), "m3": at(3, revision)}, CLUSTER_VIEW, STAYING_HASHES
         )
-        judged = quorum.SameData().judge(made, RunInputs(), seen)
-        assert [one.severity for one in judged] == found
+        judged = quorum.SameData().judge(test_plan, RunInputs(), answers)
+        assert [finding.severity for finding in judged] == found
 
 
 @pytest.mark.parametrize(("weighed", "severity"), [("better", Severity.BLOCKS), ("outvoted", Severity.WARNS)])
@@ -114,7 +118,7 @@ def test_the_member_with_the_better_data_is_not_replaced(weighed: str, severity:
     compared = SurveyAnswers(
         {}, {}, examined=[JoiningData("m3", True, DiskComparison(**{weighed: "m1 lacks 5 objects of m3"}))]
     )
-    assert [one.severity for one in NewerData().judge(plan("replace: m3"), RunInputs(), compared)] == [severity]
+    assert [finding.severity for finding in NewerData().judge(plan("replace: m3"), RunInputs(), compared)] == [severity]
 
 
 @pytest.mark.parametrize("lasts", [False, True])

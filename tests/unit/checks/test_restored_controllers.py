@@ -54,7 +54,9 @@ def test_a_controller_is_known_in_both_encodings(tmp_path, workload, tool) -> No
     name = f"ops/{body['metadata']['name']}"
     for value in (protobuf, json.dumps(body).encode()):
         findings = warnings(tmp_path, value, f"{body['kind'].lower()}s/{name}")
-        assert [(f.data["tool"], f.data["workloads"]) for f in findings] == ([(tool, [name])] if tool else [])
+        assert [(finding.data["tool"], finding.data["workloads"]) for finding in findings] == (
+            [(tool, [name])] if tool else []
+        )
 
 
 def test_the_prompt_has_the_warning(tmp_path) -> None:

@@ -62,25 +62,25 @@ class Blind(Quiet, LookingCheck[str], id="Blind"):
 
 
 def survey(*checks: Check, hosts: FakeHosts | None = None) -> list[Finding]:
-    targets = [Target(PLAN, RUN_INPUTS, p) for p in PLAN.nodes]
+    targets = [Target(PLAN, RUN_INPUTS, node) for node in PLAN.nodes]
     return inspect(CheckList("toys", checks), PLAN, RUN_INPUTS, hosts or FakeHosts(PLAN), targets, FakeClock())
 
 
 def test_an_answer_that_got_lost_blocks_once_for_its_host() -> None:
     lost = change_answer("id", lambda _n, _r: Result(None, err="connection reset"))
-    found = survey(Quiet(), Second(), hosts=FakeHosts(PLAN, [lost]))
-    blocked = [f for f in found if f.severity is Severity.BLOCKS]
-    assert [(f.check, f.host) for f in blocked] == [("Quiet", "m2")]
+    reported_findings = survey(Quiet(), Second(), hosts=FakeHosts(PLAN, [lost]))
+    blocked = [finding for finding in reported_findings if finding.severity is Severity.BLOCKS]
+    assert [(finding.check, finding.host) for finding in blocked] == [("Quiet", "m2")]
     assert "connection reset" in blocked[0].saw
-    assert [f.host for f in found if f.severity is Severity.OK] == ["m1", "m3"] * 2
+    assert [finding.host for finding in reported_findings if finding.severity is Severity.OK] == ["m1", "m3"] * 2
 
 
 @pytest.mark.parametrize("check", [Broken(), Blind()], ids=["judge", "look"])
 def test_a_check_that_fails_itself_blocks(check: Check) -> None:
-    found = survey(check, Second())
-    assert [f.severity for f in found if f.check == check.id()] == [Severity.BLOCKS]
-    golden(found[0].saw)
-    assert len([f for f in found if f.check == "Second"]) == 3
+    reported_findings = survey(check, Second())
+    assert [finding.severity for finding in reported_findings if finding.check == check.id()] == [Severity.BLOCKS]
+    golden(reported_findings[0].saw)
+    assert len([finding for finding in reported_findings if finding.check == "Second"]) == 3
 
 
 def test_what_two_checks_ask_is_asked_once() -> None:
@@ -115,20 +115,22 @@ class Waiting(Strict, id="Waiting"):
 def late(times: int) -> Change:
     """m2's answer does not come in time, so many times."""
     left = [Result(124)] * times
-    return change_answer("id", lambda _n, r: left.pop() if left else r)
+    return change_answer("id", lambda _n, result: left.pop() if left else result)
 
 
 def test_a_question_that_timed_out_is_asked_again_before_it_blocks() -> None:
     hosts = FakeHosts(PLAN, [late(1)])
-    found = survey(Strict(), Second(), hosts=hosts)
-    assert [f.severity for f in found] == [Severity.OK] * 6
+    reported_findings = survey(Strict(), Second(), hosts=hosts)
+    assert [finding.severity for finding in reported_findings] == [Severity.OK] * 6
     assert hosts.asked[1] == {"m2": [replace(READ, timeout=15)]}
     assert len(hosts.asked) == 2
 
 
 def test_a_question_that_times_out_twice_blocks() -> None:
-    found = survey(Strict(), hosts=FakeHosts(PLAN, [late(2)]))
-    assert [(f.host, f.severity) for f in found if f.severity is not Severity.OK] == [("m2", Severity.BLOCKS)]
+    reported_findings = survey(Strict(), hosts=FakeHosts(PLAN, [late(2)]))
+    assert [
+        (finding.host, finding.severity) for finding in reported_findings if finding.severity is not Severity.OK
+    ] == [("m2", Severity.BLOCKS)]
 
 
 @pytest.mark.parametrize("check", [Lenient(), Waiting()])
@@ -148,9 +150,12 @@ def test_a_check_that_may_still_pass_is_repeated_even_after_a_slow_first_pass(fa
         clock.sleep(60)
         return left.pop() if left else result
 
-    hosts, targets = FakeHosts(PLAN, [change_answer("id", slowly)]), [Target(PLAN, RUN_INPUTS, p) for p in PLAN.nodes]
-    found = inspect(CheckList("toys", (Waiting(),)), PLAN, RUN_INPUTS, hosts, targets, clock)
-    assert [f.severity for f in found if f.host == "m2"] == [severity]
+    hosts, targets = (
+        FakeHosts(PLAN, [change_answer("id", slowly)]),
+        [Target(PLAN, RUN_INPUTS, node) for node in PLAN.nodes],
+    )
+    reported_findings = inspect(CheckList("toys", (Waiting(),)), PLAN, RUN_INPUTS, hosts, targets, clock)
+    assert [finding.severity for finding in reported_findings if finding.host == "m2"] == [severity]
     assert len(hosts.asked) == 2
 
 
@@ -166,9 +171,11 @@ def test_a_slow_member_gets_the_time_to_show_that_it_lives(said: Result) -> None
         asked.append(target.name)
         return result if command.timeout >= 15 else said
 
-    found = {f.check: f for f in findings(slow) if f.check in ("Members", "Bump", "EtcdVersion")}
+    findings_by_name = {
+        finding.check: finding for finding in findings(slow) if finding.check in ("Members", "Bump", "EtcdVersion")
+    }
     assert sorted(asked) == ["m1", "m2", "m3"]
-    assert {f.severity for f in found.values()} == {Severity.OK}
+    assert {f.severity for f in findings_by_name.values()} == {Severity.OK}
 
 
 @pytest.mark.slow
@@ -183,7 +190,7 @@ def test_a_slow_command_of_this_machine_is_run_again(tmp_path: Path) -> None:
         def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
             yield self.ok("", "well") if answers[""][0].ok else self.blocks("", "slow", "do something")
 
-    assert [f.severity for f in survey(Local())] == [Severity.OK]
+    assert [finding.severity for finding in survey(Local())] == [Severity.OK]
 
 
 def test_commands_of_this_machine() -> None:
@@ -222,9 +229,13 @@ def test_a_slow_look_is_taken_while_the_hosts_are_asked() -> None:
         slow.asked.set()
         return result
 
-    found = survey(slow, SlowAndBlind(), hosts=FakeHosts(PLAN, [asked]))
-    assert [f.saw for f in found if f.check == "Slow"] == ["True"]
-    (failed,) = [f for f in found if f.check == "SlowAndBlind" and f.severity is Severity.BLOCKS]
+    reported_findings = survey(slow, SlowAndBlind(), hosts=FakeHosts(PLAN, [asked]))
+    assert [finding.saw for finding in reported_findings if finding.check == "Slow"] == ["True"]
+    (failed,) = [
+        finding
+        for finding in reported_findings
+        if finding.check == "SlowAndBlind" and finding.severity is Severity.BLOCKS
+    ]
     assert "OSError: disk" in failed.saw
     golden(failed.saw)
 
@@ -233,11 +244,17 @@ def test_where_another_run_holds_a_host_nothing_else_is_asked() -> None:
     """It may be in its outage: whoever begins a second run is told at once whose it is."""
     theirs = lock('{"run": "prod-20260401t000000z-ffff", "holder": "ada@desk", "since": "x"}')
     hosts = FakeHosts(PLAN, [theirs])
-    found = findings(hosts=hosts)
-    assert {(f.check, f.severity) for f in found if f.severity is not Severity.OK} == {
-        ("Locks", Severity.LOCKED_BY_OTHER_RUN)
-    }
-    words = [word for asks in hosts.asked for commands in asks.values() for c in commands for word in c.unmasked_argv()]
+    reported_findings = findings(hosts=hosts)
+    assert {
+        (finding.check, finding.severity) for finding in reported_findings if finding.severity is not Severity.OK
+    } == {("Locks", Severity.LOCKED_BY_OTHER_RUN)}
+    words = [
+        word
+        for asks in hosts.asked
+        for commands in asks.values()
+        for command in commands
+        for word in command.unmasked_argv()
+    ]
     assert not [word for word in words if word in ("etcdctl", "kubectl", "crictl")]
 
 
@@ -249,11 +266,17 @@ class Opening(Quiet, id="Opening"):
 
 def test_who_waits_is_told_each_stage_before_it_is_asked() -> None:
     """Whoever did not answer at the first is named at the next, and is not waited for again."""
-    told: list[str] = []
+    messages: list[str] = []
     hosts = FakeHosts(PLAN, [change_answer("id", lambda _n, _r: Result(None, err="no route"))])
-    targets = [Target(PLAN, RUN_INPUTS, p) for p in PLAN.nodes]
+    targets = [Target(PLAN, RUN_INPUTS, node) for node in PLAN.nodes]
     inspect(
-        CheckList("toys", (Opening(), Quiet(), Second())), PLAN, RUN_INPUTS, hosts, targets, FakeClock(), told.append
+        CheckList("toys", (Opening(), Quiet(), Second())),
+        PLAN,
+        RUN_INPUTS,
+        hosts,
+        targets,
+        FakeClock(),
+        messages.append,
     )
-    assert ["m1, m2, m3" in line for line in told] == [True, False]
-    golden(*told)
+    assert ["m1, m2, m3" in line for line in messages] == [True, False]
+    golden(*messages)

@@ -117,8 +117,8 @@ def test_a_mount_point_inside_a_member(tmp_path: Path) -> None:
             "x",
             str(tmp_path / place),
         )
-        done = subprocess.run(words, capture_output=True, text=True, check=False)
-        assert f"inside {tmp_path}/etcd/member/wal" in done.stdout.splitlines(), done.stderr
+        completed = subprocess.run(words, capture_output=True, text=True, check=False)
+        assert f"inside {tmp_path}/etcd/member/wal" in completed.stdout.splitlines(), completed.stderr
 
 
 def test_missing_tools_are_named() -> None:
@@ -139,8 +139,8 @@ def test_other_tools_lack_the_options(tmp_path: Path) -> None:
     for name in ("mv", "cp", "sync", "chown", "chmod"):
         (tmp_path / name).write_text("#!/bin/sh\necho 'BusyBox: usage' >&2\nexit 1\n")
         (tmp_path / name).chmod(0o755)
-    said = sh(etcd_tools.MISSING_OPTIONS_SCRIPT, "node", path=str(tmp_path)).out.splitlines()
-    assert said == ["mv -T", "cp -a", "sync -d", "chown --reference", "chmod --reference"]
+    output_lines = sh(etcd_tools.MISSING_OPTIONS_SCRIPT, "node", path=str(tmp_path)).out.splitlines()
+    assert output_lines == ["mv -T", "cp -a", "sync -d", "chown --reference", "chmod --reference"]
 
 
 def damage(plan: Snapshot, path: Path) -> str:
@@ -277,22 +277,22 @@ def pki(tmp_path: Path) -> Path:
 @pytest.mark.usefixtures("kubectl")
 def test_certificates_are_read_and_keys_are_not(pki: Path) -> None:
     names = ["etcd/ca.crt", "sa.pub", "sa.key", "admin.conf", "broken.crt", "both.crt", "none.crt"]
-    result = sh(certificate_files.READ_SCRIPT, *(pki / n for n in names))
+    result = sh(certificate_files.READ_SCRIPT, *(pki / name for name in names))
     assert result.ok
     assert "PRIVATE" not in result.out
     assert "c2VjcmV0" not in result.out
     assert "UFJJVkFURQ" not in result.out
-    seen = certificate_files.parse_host_certificates(result.out)
-    cert = x509.parse_certificate(seen.pem(str(pki / "etcd/ca.crt")))
+    certificates = certificate_files.parse_host_certificates(result.out)
+    cert = x509.parse_certificate(certificates.pem(str(pki / "etcd/ca.crt")))
     assert cert.names == ("m1", "10.0.1.10", "fd00::1")
-    assert 8 <= (cert.not_after - seen.now).days <= 9
-    assert seen.pem(str(pki / "sa.pub")).strip() == PUB.strip()
-    assert seen.value(str(pki / "sa.key"), "sum") == hashlib.sha256(KEY.encode()).hexdigest()
-    assert x509.parse_certificate(seen.pem(str(pki / "admin.conf"))).fingerprint == cert.fingerprint
-    assert x509.parse_certificate(seen.pem(str(pki / "both.crt"))).fingerprint == cert.fingerprint
-    assert seen.texts[str(pki / "none.crt")] is None
+    assert 8 <= (cert.not_after - certificates.now).days <= 9
+    assert certificates.pem(str(pki / "sa.pub")).strip() == PUB.strip()
+    assert certificates.value(str(pki / "sa.key"), "sum") == hashlib.sha256(KEY.encode()).hexdigest()
+    assert x509.parse_certificate(certificates.pem(str(pki / "admin.conf"))).fingerprint == cert.fingerprint
+    assert x509.parse_certificate(certificates.pem(str(pki / "both.crt"))).fingerprint == cert.fingerprint
+    assert certificates.texts[str(pki / "none.crt")] is None
     with pytest.raises(ParseError):
-        x509.parse_certificate(seen.pem(str(pki / "broken.crt")))
+        x509.parse_certificate(certificates.pem(str(pki / "broken.crt")))
 
 
 def test_a_data_directory_and_what_is_left_in_it(tmp_path: Path) -> None:
@@ -318,30 +318,32 @@ def test_a_lock_and_its_holders_last_sign_of_life(tmp_path: Path) -> None:
     lock, workspace = tmp_path / "lock", tmp_path / "work"
     assert host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out) is None
     lock.write_text(json.dumps({"run": "prod-20260401t000000z-ffff", "holder": "ada@desk", "since": "x"}) + "\n")
-    seen = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out)
-    assert seen
-    assert (seen.run, seen.user_at_machine, seen.last_sign_of_life, seen.silent_seconds) == (
+    lock_state = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out)
+    assert lock_state
+    assert (lock_state.run, lock_state.user_at_machine, lock_state.last_sign_of_life, lock_state.silent_seconds) == (
         "prod-20260401t000000z-ffff",
         "ada@desk",
         "",
         None,
     )
-    commands = workspace / seen.run / "commands"
+    commands = workspace / lock_state.run / "commands"
     commands.mkdir(parents=True)
     (commands / "1.rc").write_text("0")
-    for path, at in ((workspace / seen.run, 900), (commands, 950), (commands / "1.rc", 1000)):
+    for path, at in ((workspace / lock_state.run, 900), (commands, 950), (commands / "1.rc", 1000)):
         os.utime(path, (at, at))
-    seen = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out)
-    assert seen
-    assert seen.last_sign_of_life == "1970-01-01T00:16:40Z"
-    lock.write_text(json.dumps({"run": seen.run, "holder": "ada@desk", "since": "x", "dir": f"{workspace}/{seen.run}"}))
+    lock_state = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out)
+    assert lock_state
+    assert lock_state.last_sign_of_life == "1970-01-01T00:16:40Z"
+    lock.write_text(
+        json.dumps({"run": lock_state.run, "holder": "ada@desk", "since": "x", "dir": f"{workspace}/{lock_state.run}"})
+    )
     elsewhere = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, "/var/lib/etcd-runbook").out)
     assert elsewhere
     assert (elsewhere.last_sign_of_life, elsewhere.workspace) == ("1970-01-01T00:16:40Z", str(workspace))
     for odd in ("", "garbage", '{"run": "../../etc"}', '{"run": 3}', '{"run": "a", "dir": "/etc"}'):
         lock.write_text(odd)
-        seen = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out)
-        assert seen is not None
+        lock_state = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out)
+        assert lock_state is not None
 
 
 def test_owners_and_names(tmp_path: Path) -> None:

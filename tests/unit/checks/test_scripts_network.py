@@ -35,11 +35,11 @@ def test_ports_that_are_open_refused_and_silent(listening: tuple[str, int]) -> N
     with socket.create_server(("127.0.0.1", 0)) as gone:
         refused = gone.getsockname()[1]
     # a server that accepts nobody and whose queue is full: the kernel drops what comes, as a firewall would
-    with socket.socket() as full, socket.socket() as one, socket.socket() as two:
+    with socket.socket() as full, socket.socket() as listener, socket.socket() as two:
         full.bind(("127.0.0.1", 0))
         full.listen(0)
         silent = full.getsockname()[1]
-        for filler in (one, two):
+        for filler in (listener, two):
             filler.setblocking(False)
             filler.connect_ex(("127.0.0.1", silent))
         ports = [str(p) for p in (listening[1], refused, silent)]
@@ -55,8 +55,8 @@ def test_ports_that_are_open_refused_and_silent(listening: tuple[str, int]) -> N
 def test_what_a_host_says_of_a_port_is_in_english(monkeypatch: pytest.MonkeyPatch) -> None:
     """A dead cluster's ports are refused in the host's own tongue, and a host abroad must not block for that."""
     monkeypatch.setenv("LC_ALL", "de_DE.UTF-8")
-    said = sh(f'bash() {{ echo "LC_ALL=$LC_ALL"; }}; timeout() {{ shift; "$@"; }}\n{REACH_SCRIPT}', "1", "h", "1")
-    assert said.out == "0 h 1 LC_ALL=C\n"
+    output = sh(f'bash() {{ echo "LC_ALL=$LC_ALL"; }}; timeout() {{ shift; "$@"; }}\n{REACH_SCRIPT}', "1", "h", "1")
+    assert output.out == "0 h 1 LC_ALL=C\n"
 
 
 def test_a_name_that_nobody_knows_is_no_answer() -> None:
@@ -67,14 +67,14 @@ def test_a_name_that_nobody_knows_is_no_answer() -> None:
 
 
 def test_a_host_without_bash_says_so(tmp_path: Path) -> None:
-    done = subprocess.run(
+    completed = subprocess.run(
         ["/bin/sh", "-c", REACH_SCRIPT, "x", "1", "127.0.0.1", "1"],
         env={"PATH": str(tmp_path)},
         capture_output=True,
         text=True,
         check=False,
     )
-    assert (done.returncode, done.stdout) == (0, "none\n")
+    assert (completed.returncode, completed.stdout) == (0, "none\n")
 
 
 @pytest.mark.slow

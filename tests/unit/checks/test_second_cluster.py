@@ -71,10 +71,10 @@ def lists(address: str):
     ],
 )
 def test_a_member_of_the_snapshot(tmp_path, stored, changes, severity, do) -> None:
-    (found,) = told(*changes, plan=with_members(tmp_path, stored, OUTSIDE))
-    assert found.severity == severity
-    assert do in (None, found.do)
-    assert (OUTSIDE in found.saw) == (severity != "ok")
+    (finding,) = told(*changes, plan=with_members(tmp_path, stored, OUTSIDE))
+    assert finding.severity == severity
+    assert do in (None, finding.do)
+    assert (OUTSIDE in finding.saw) == (severity != "ok")
 
 
 @pytest.mark.parametrize(
@@ -88,38 +88,40 @@ def test_a_member_of_the_snapshot(tmp_path, stored, changes, severity, do) -> No
 )
 def test_nodes_and_leases_name_members_too(tmp_path, key, value, severity) -> None:
     plan = with_members(tmp_path, OURS, history=[(2, b"/registry/" + key, value)])
-    assert [f.severity for f in told(lists(OURS), plan=plan)] == [severity]
-    assert [f.severity for f in told(plan=plan)] == ["ok"], "an API server's host need not have a member"
-    assert [f.severity for f in told(knocks(LISTENS), replies(f"own {OUTSIDE}"), plan=plan)] == ["ok"]
+    assert [finding.severity for finding in told(lists(OURS), plan=plan)] == [severity]
+    assert [finding.severity for finding in told(plan=plan)] == ["ok"], "an API server's host need not have a member"
+    assert [finding.severity for finding in told(knocks(LISTENS), replies(f"own {OUTSIDE}"), plan=plan)] == ["ok"]
 
 
 def test_a_snapshot_on_a_host_names_its_members_too(tmp_path) -> None:
     plan = with_members(tmp_path, OURS, OUTSIDE)
     plan = replace(plan, snapshot=replace(plan.snapshot, node="m2"))
-    found = findings(lists(OURS), plan=plan, fetching=Fetching(plan.snapshot.path))
-    assert [f.severity for f in found if f.check == "Peers"] == ["blocks"]
+    reported_findings = findings(lists(OURS), plan=plan, fetching=Fetching(plan.snapshot.path))
+    assert [finding.severity for finding in reported_findings if finding.check == "Peers"] == ["blocks"]
 
 
 def test_a_list_of_control_planes_that_comes_too_late_is_no_pass() -> None:
-    found = findings(
+    reported_findings = findings(
         change_answer(
             CONTROL_PLANES_PATH, fixed_answer(code=1, err="Client.Timeout exceeded while reading body"), on=""
         )
     )
-    assert not [f for f in found if f.check == "ControlPlaneNodes" and f.severity == "ok"]
-    assert [f for f in not_ok(found) if "control-plane-nodes" in f.saw]
+    assert not [
+        finding for finding in reported_findings if finding.check == "ControlPlaneNodes" and finding.severity == "ok"
+    ]
+    assert [finding for finding in not_ok(reported_findings) if "control-plane-nodes" in finding.saw]
 
 
 def test_an_unread_snapshot_blocks_only_where_no_host_remembers_the_members() -> None:
     unread = UnreadSnapshot(Obstacle.UNREADABLE, "no room")
     wiped = {"m1": [Result(1), Result(1), Result(1), Result(0)]}
     assert [
-        (f.severity, f.do)
-        for f in Peers().judge(PLAN, RUN_INPUTS, surveyed(PLAN, wiped, *Peers.collectors, looked=unread))
+        (finding.severity, finding.do)
+        for finding in Peers().judge(PLAN, RUN_INPUTS, surveyed(PLAN, wiped, *Peers.collectors, looked=unread))
     ] == [("blocks", MAKE_SNAPSHOT_READABLE)]
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, node="m2"))
-    found = findings(plan=plan, fetching=Fetching(fails=OSError("no room")))
-    assert [f.severity for f in found if f.check == "Peers"] == ["ok"]
+    reported_findings = findings(plan=plan, fetching=Fetching(fails=OSError("no room")))
+    assert [finding.severity for finding in reported_findings if finding.check == "Peers"] == ["ok"]
 
 
 @pytest.mark.parametrize(("group", "check"), [("preflight", "Peers"), ("verify", "NoSecondCluster")])
@@ -139,9 +141,9 @@ def test_a_member_that_could_not_be_asked_is_no_pass(tmp_path) -> None:
     (silent,) = told(plan=with_members(tmp_path, OURS, OUTSIDE))
     earlier_look = EarlierLook(named_members=silent.data[NAMED_MEMBERS], is_data_unchanged=True)
     inputs = replace(RUN_INPUTS, earlier_look=earlier_look, without_snapshot=True)
-    found = findings(
+    reported_findings = findings(
         change_answer(outside_members.LISTS_SCRIPT, fixed_answer(code=127, err="not found"), on=""),
         group="verify",
         inputs=inputs,
     )
-    assert {finding.severity for finding in found if finding.check == "NoSecondCluster"} == {"blocks"}
+    assert {finding.severity for finding in reported_findings if finding.check == "NoSecondCluster"} == {"blocks"}

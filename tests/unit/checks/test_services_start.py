@@ -26,7 +26,7 @@ def severities(plan, trouble, inputs=RUN_INPUTS):
     if not CHECK.concerns(plan, plan.node("m3")):
         return []
     found = CHECK.judge_facts(plan, inputs, facts_of({"hosts": {"m3": trouble | {"certificates": None}}}))
-    return [str(one.severity) for one in found if one.host == "m3" and one.do]
+    return [str(finding.severity) for finding in found if finding.host == "m3" and finding.do]
 
 
 @pytest.mark.parametrize(
@@ -72,4 +72,4 @@ def test_the_preview_shows_all_that_is_asked():
 
     inspect(CheckList("", (CHECK,)), PLAN, RUN_INPUTS, Hosts(), [target], FakeClock())
     assert not case.unused
-    assert {one.argv[:3] for one in sent} <= {one.argv[:3] for one in CHECK.all_host_commands(target)}
+    assert {command.argv[:3] for command in sent} <= {command.argv[:3] for command in CHECK.all_host_commands(target)}

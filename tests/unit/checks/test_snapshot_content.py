@@ -53,27 +53,29 @@ LEASE = b"/registry/leases/kube-node-lease/m1"
 
 
 def test_a_snapshot_without_a_live_key(tmp_path: Path) -> None:
-    (told,) = of("SnapshotContent", plan=planned(tmp_path, [(2, POD, b"v"), (3, POD, None)]))
-    assert (told.severity, told.host) == (BLOCKS, "")
-    golden(told.saw)
+    (finding,) = of("SnapshotContent", plan=planned(tmp_path, [(2, POD, b"v"), (3, POD, None)]))
+    assert (finding.severity, finding.host) == (BLOCKS, "")
+    golden(finding.saw)
 
 
 def test_a_snapshot_of_another_etcd(tmp_path: Path) -> None:
-    (told,) = of("SnapshotContent", plan=planned(tmp_path, [(i, b"/calico/%d" % i, b"v") for i in range(2, 20)]))
-    assert told.severity is WARNS
-    golden(told.saw)
+    (finding,) = of("SnapshotContent", plan=planned(tmp_path, [(i, b"/calico/%d" % i, b"v") for i in range(2, 20)]))
+    assert finding.severity is WARNS
+    golden(finding.saw)
 
 
 @pytest.mark.parametrize(
     "bucket", [{"cluster": {b"clusterVersion": b"3.6.0"}}, {"meta": {b"storageVersion": b"3.6.0"}}]
 )
 def test_a_snapshot_of_another_version(tmp_path: Path, bucket: dict[str, dict[bytes, bytes]]) -> None:
-    found = not_ok(of("SnapshotContent", plan=planned(tmp_path, [(2, CONFIG, b"v")], **bucket)))
-    assert {(f.host, f.severity) for f in found} == {(h, WARNS) for h in ("m1", "m2", "m3")}
-    (saw,) = {f.saw for f in found}
+    reported_findings = not_ok(of("SnapshotContent", plan=planned(tmp_path, [(2, CONFIG, b"v")], **bucket)))
+    assert {(finding.host, finding.severity) for finding in reported_findings} == {
+        (host, WARNS) for host in ("m1", "m2", "m3")
+    }
+    (saw,) = {finding.saw for finding in reported_findings}
     golden(saw)
     dead = not_ok(of("SnapshotContent", no_etcd(), plan=planned(tmp_path, [(2, CONFIG, b"v")], **bucket)))
-    assert {f.saw for f in dead} == {f.saw for f in found}  # by the image then
+    assert {finding.saw for finding in dead} == {finding.saw for finding in reported_findings}  # by the image then
 
 
 @pytest.mark.parametrize(
@@ -83,8 +85,8 @@ def test_a_snapshot_of_another_version(tmp_path: Path, bucket: dict[str, dict[by
 @pytest.mark.parametrize(("bucket", "key"), [("cluster", b"clusterVersion"), ("meta", b"storageVersion")])
 def test_a_snapshot_that_etcd_would_refuse_blocks(tmp_path: Path, taken, host, severity, bucket, key) -> None:
     plan = planned(tmp_path, [(2, CONFIG, b"v")], **{bucket: {key: f"{taken}.0".encode()}})
-    found = of("SnapshotContent", no_etcd(), etcd_yaml("3.5.24-0", f"{host}.5-0"), plan=plan)
-    assert [f.severity for f in found if f.host == "m2"] == [severity]
+    reported_findings = of("SnapshotContent", no_etcd(), etcd_yaml("3.5.24-0", f"{host}.5-0"), plan=plan)
+    assert [finding.severity for finding in reported_findings if finding.host == "m2"] == [severity]
 
 
 @pytest.mark.parametrize(
@@ -95,8 +97,12 @@ def test_a_snapshot_that_etcd_would_refuse_blocks(tmp_path: Path, taken, host, s
 def test_a_snapshot_of_an_empty_cluster_is_named(tmp_path: Path, keys, is_empty, node) -> None:
     plan = planned(tmp_path, [(number, *pair) for number, pair in enumerate(keys.items(), 2)])
     plan = replace(plan, snapshot=replace(plan.snapshot, node=node))
-    (told,) = [f for f in findings(plan=plan, fetching=Fetching(plan.snapshot.path)) if f.check == "SnapshotContent"]
-    assert (told.severity, told.do) == ((WARNS, flaws.USE_OLDER_SNAPSHOT) if is_empty else (OK, ""))
+    (finding,) = [
+        each_finding
+        for each_finding in findings(plan=plan, fetching=Fetching(plan.snapshot.path))
+        if each_finding.check == "SnapshotContent"
+    ]
+    assert (finding.severity, finding.do) == ((WARNS, flaws.USE_OLDER_SNAPSHOT) if is_empty else (OK, ""))
 
 
 def test_a_tree_that_is_damaged_though_the_checksum_is_right(tmp_path: Path) -> None:
@@ -105,33 +111,33 @@ def test_a_tree_that_is_damaged_though_the_checksum_is_right(tmp_path: Path) -> 
     at = raw.index(POD) - 2
     raw[at] = 0x12
     plan.snapshot.path.write_bytes(snapshot(bytes(raw)))
-    found = not_ok(findings(plan=plan))
-    assert [(f.check, f.severity) for f in found] == [("SnapshotContent", BLOCKS)]
+    reported_findings = not_ok(findings(plan=plan))
+    assert [(finding.check, finding.severity) for finding in reported_findings] == [("SnapshotContent", BLOCKS)]
 
 
 def test_a_reading_that_fails_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
     failed: Future[Content] = Future()
     failed.set_exception(OSError("the reading process died (exit -9)"))
     monkeypatch.setattr(opener, "_content", lambda *_: failed.result())
-    found = not_ok(findings())
-    assert [(f.check, f.severity) for f in found] == [("SnapshotContent", WARNS)]
-    assert "the reading process died (exit -9)" in found[0].saw
+    reported_findings = not_ok(findings())
+    assert [(finding.check, finding.severity) for finding in reported_findings] == [("SnapshotContent", WARNS)]
+    assert "the reading process died (exit -9)" in reported_findings[0].saw
 
 
 def test_of_a_file_that_is_not_whole_one_check_tells(tmp_path: Path) -> None:
     plan = planned(tmp_path, [(2, POD, b"v")])
     raw = plan.snapshot.path.read_bytes()
     plan.snapshot.path.write_bytes(raw[:-1] + bytes([raw[-1] ^ 1]))
-    assert {f.check for f in not_ok(findings(plan=plan))} == {"SnapshotWhole"}
+    assert {finding.check for finding in not_ok(findings(plan=plan))} == {"SnapshotWhole"}
 
 
 def test_the_plans_known_objects() -> None:
     rbac = ("clusterrole/cluster-admin", "role/kube-system/x", "ClusterRoleBinding/none", "rolebinding/a/b")
     plan = replace(PLAN, verify=Verify(secrets=("default/known", "default/none"), rbac=rbac))
-    (told,) = of("KnownObjects", plan=plan)
-    assert told.severity is BLOCKS
-    assert told.saw.endswith(": Secret default/none, ClusterRoleBinding/none, rolebinding/a/b")
-    golden(told.saw)
+    (finding,) = of("KnownObjects", plan=plan)
+    assert finding.severity is BLOCKS
+    assert finding.saw.endswith(": Secret default/none, ClusterRoleBinding/none, rolebinding/a/b")
+    golden(finding.saw)
     assert not snapshot_content.KnownObjects().applies(replace(PLAN, verify=Verify()))
 
 
@@ -140,18 +146,18 @@ def test_a_wanted_object_that_is_spelled_wrongly_is_named_with_similar_ones(tmp_
     role = b"/registry/clusterroles/cluster-admin"
     history = [(n, key, b"the value") for n, key in enumerate([*keys, role], 2)]
     wanted = Verify(secrets=("default/knwon",), rbac=("clusterrole/cluster-admim", "role/a/b"))
-    (told,) = of("KnownObjects", plan=replace(planned(tmp_path, history), verify=wanted))
-    assert told.severity is BLOCKS
-    assert "default/known" in told.saw
-    assert "cluster-admin" in told.saw
-    assert "default/other" not in told.saw.partition("cluster-admin")[2]
-    assert "the value" not in told.saw
+    (finding,) = of("KnownObjects", plan=replace(planned(tmp_path, history), verify=wanted))
+    assert finding.severity is BLOCKS
+    assert "default/known" in finding.saw
+    assert "cluster-admin" in finding.saw
+    assert "default/other" not in finding.saw.partition("cluster-admin")[2]
+    assert "the value" not in finding.saw
 
 
 def test_nothing_is_known_of_objects_under_another_prefix(tmp_path: Path) -> None:
-    plan = planned(tmp_path, [(n, b"/other/secrets/default/s%d" % n, b"v") for n in range(2, 20)])
-    (told,) = of("KnownObjects", plan=replace(plan, verify=Verify(secrets=("default/s2",))))
-    assert told.severity is WARNS
+    plan = planned(tmp_path, [(number, b"/other/secrets/default/s%d" % number, b"v") for number in range(2, 20)])
+    (finding,) = of("KnownObjects", plan=replace(plan, verify=Verify(secrets=("default/s2",))))
+    assert finding.severity is WARNS
 
 
 def test_at_most_so_many_are_named() -> None:
@@ -167,10 +173,10 @@ def lists(text: str) -> Change:
 
 
 def test_nothing_was_written_but_leases_and_events() -> None:
-    (told,) = of("WhatIsLost")
-    assert (told.severity, told.host) == (OK, "")
-    assert all(datum in told.saw for datum in ("4660", "m1", "2026-04-09T14:00:00Z"))
-    golden(timeless(told.saw))
+    (finding,) = of("WhatIsLost")
+    assert (finding.severity, finding.host) == (OK, "")
+    assert all(datum in finding.saw for datum in ("4660", "m1", "2026-04-09T14:00:00Z"))
+    golden(timeless(finding.saw))
 
 
 def test_what_was_created_changed_and_deleted() -> None:
@@ -185,22 +191,24 @@ def test_what_was_created_changed_and_deleted() -> None:
             "services/specs 99 99 shop/web",
         ]
 
-    (told, created, deleted, back, changed) = of("WhatIsLost", lists(listing(edit)))
+    (finding, created, deleted, back, changed) = of("WhatIsLost", lists(listing(edit)))
     assert (back.data["names"], changed.data["names"]) == (["roles/kube-system/x"], ["secrets/default/known"])
-    assert {f.severity for f in (told, created, deleted)} == {WARNS}
-    assert "4 created (2 persistentvolumes, 1 certificates.cert-manager.io object, 1 service)" in told.saw
-    assert "1 changed (1 secret)" in told.saw
-    assert "2 deleted (1 persistentvolume, 1 role)" in told.saw
+    assert {f.severity for f in (finding, created, deleted)} == {WARNS}
+    assert "4 created (2 persistentvolumes, 1 certificates.cert-manager.io object, 1 service)" in finding.saw
+    assert "1 changed (1 secret)" in finding.saw
+    assert "2 deleted (1 persistentvolume, 1 role)" in finding.saw
     assert created.saw.endswith(": pv-1, pv-2")
     assert deleted.saw.endswith(": pv-1")
     counted = {"created": 4, "changed": 1, "deleted": 2, "at_least": False}
-    assert told.data.items() >= {"taken": "2026-04-09T14:00:00+00:00", **counted}.items()
+    assert finding.data.items() >= {"taken": "2026-04-09T14:00:00+00:00", **counted}.items()
 
 
 def test_the_same_in_a_packed_list() -> None:
     text = listing(lambda lines: lines.append("pods 52 52 shop/web"))
     packed = "packed\n" + base64.b64encode(gzip.compress(text.partition("\n")[2].encode())).decode()
-    assert [f.saw for f in of("WhatIsLost", lists(packed))] == [f.saw for f in of("WhatIsLost", lists(text))]
+    assert [finding.saw for finding in of("WhatIsLost", lists(packed))] == [
+        finding.saw for finding in of("WhatIsLost", lists(text))
+    ]
     assert "1 created (1 pod)" in of("WhatIsLost", lists(packed))[0].saw
     (cut,) = of("WhatIsLost", lists(packed[:50]))
     golden(timeless(cut.saw))
@@ -219,31 +227,33 @@ def test_the_same_in_a_packed_list() -> None:
     ids=["no tool", "no etcd", "nothing", "late", "half", "another"],
 )
 def test_what_cannot_be_compared_is_told_with_the_age(text: str) -> None:
-    (told,) = of("WhatIsLost", change_answer(LIST_SCRIPT, fixed_answer(text), on=""))
-    assert told.severity is WARNS
-    golden(timeless(told.saw))
-    assert told.do
-    assert list(told.data) == ["taken", "why"], "what was not counted has no figures"
+    (finding,) = of("WhatIsLost", change_answer(LIST_SCRIPT, fixed_answer(text), on=""))
+    assert finding.severity is WARNS
+    golden(timeless(finding.saw))
+    assert finding.do
+    assert list(finding.data) == ["taken", "why"], "what was not counted has no figures"
 
 
 def test_a_host_that_is_silent_though_its_etcd_lives() -> None:
-    (told,) = not_ok([f for f in findings(silent=["m1"]) if f.check == "WhatIsLost"])
-    assert "https://10.0.1.10:2379" in told.saw
-    golden(timeless(told.saw))
+    (finding,) = not_ok(
+        [each_finding for each_finding in findings(silent=["m1"]) if each_finding.check == "WhatIsLost"]
+    )
+    assert "https://10.0.1.10:2379" in finding.saw
+    golden(timeless(finding.saw))
 
 
 def test_a_cluster_that_was_restored_since() -> None:
     text = listing().replace(str(MEMBER), "99")
-    (told,) = of("WhatIsLost", lists(text))
-    golden(timeless(told.saw))
-    assert told.data["at_least"]
+    (finding,) = of("WhatIsLost", lists(text))
+    golden(timeless(finding.saw))
+    assert finding.data["at_least"]
 
 
 def test_a_dead_cluster_and_a_fresh_snapshot(tmp_path: Path) -> None:
     fresh = json.dumps({"spec": {"renewTime": f"{time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime())}.000000Z"}})
     dead = change_answer(LIST_SCRIPT, fixed_answer("plain\nfailed no\n"), on="")
-    (told,) = of("WhatIsLost", dead, plan=planned(tmp_path, [(2, LEASE, fresh.encode())]))
-    assert told.severity is WARNS, "its title would say that nothing is lost"
+    (finding,) = of("WhatIsLost", dead, plan=planned(tmp_path, [(2, LEASE, fresh.encode())]))
+    assert finding.severity is WARNS, "its title would say that nothing is lost"
     plan = planned(tmp_path, [(2, POD, b"v")])
     os.utime(plan.snapshot.path, (0, time.time() - 7200))
     (old,) = of("WhatIsLost", dead, plan=plan)
@@ -284,8 +294,8 @@ def ran(
     words = read_only_script(
         LIST_SCRIPT, "https://own", before, str(seconds), "0", CONSTANTLY_WRITTEN_KINDS, str(tool), "--cacert=x y"
     ).unmasked_argv()
-    done = subprocess.run(words, capture_output=True, text=True, env=env, check=False)
-    return Result(done.returncode, done.stdout, done.stderr)
+    completed = subprocess.run(words, capture_output=True, text=True, env=env, check=False)
+    return Result(completed.returncode, completed.stdout, completed.stderr)
 
 
 KEYS = """/registry/a.io/things/n/x 3 9
@@ -302,10 +312,10 @@ KEYS = """/registry/a.io/things/n/x 3 9
 
 
 def test_keys_are_listed_in_pages_of_one_revision(tmp_path: Path) -> None:
-    found = running_keys.parse_live_keys(ran(tmp_path, KEYS, before="https://dead:2379"))
-    assert found is not None
-    assert (found.revision, found.member, found.is_complete, found.why) == (91, "11", True, "")
-    assert found.keys == {
+    live_keys = running_keys.parse_live_keys(ran(tmp_path, KEYS, before="https://dead:2379"))
+    assert live_keys is not None
+    assert (live_keys.revision, live_keys.member, live_keys.is_complete, live_keys.why) == (91, "11", True, "")
+    assert live_keys.keys == {
         b"/registry/a.io/things/n/x": (9, 3, 0),
         b"/registry/persistentvolumes/pv-1": (7, 7, 0),
         b"/registry/pods/n/p": (8, 8, 0),
@@ -368,14 +378,18 @@ def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> Non
 
 def test_the_token_of_the_present_cluster() -> None:
     default = replace(PLAN, cluster=Cluster(token="etcd-cluster"))
-    assert {(f.host, f.severity) for f in of("Token", plan=default)} == {(h, BLOCKS) for h in ("m1", "m2", "m3")}
+    assert {(finding.host, finding.severity) for finding in of("Token", plan=default)} == {
+        (host, BLOCKS) for host in ("m1", "m2", "m3")
+    }
     living = replace(PLAN, cluster=Cluster(token=RUN_INPUTS.run))
-    found = of("Token", plan=living)
-    assert {(f.host, f.severity) for f in found} == {(h, BLOCKS) for h in ("m1", "m2", "m3")}
-    assert RUN_INPUTS.run in found[0].saw
-    golden(found[0].saw)
+    reported_findings = of("Token", plan=living)
+    assert {(finding.host, finding.severity) for finding in reported_findings} == {
+        (host, BLOCKS) for host in ("m1", "m2", "m3")
+    }
+    assert RUN_INPUTS.run in reported_findings[0].saw
+    golden(reported_findings[0].saw)
     new = replace(PLAN, cluster=Cluster(token="new"))
-    assert {f.severity for f in of("Token", plan=new)} == {OK}
+    assert {finding.severity for finding in of("Token", plan=new)} == {OK}
     assert not of("Token")  # a run's own name
 
 
@@ -384,16 +398,16 @@ def test_namespaces_are_named() -> None:
         lines[:] = [line for line in lines if not line.endswith(" kube-system")]
         lines.append("namespaces 60 60 shop")
 
-    told = [f.saw for f in of("WhatIsLost", lists(listing(edit)))]
-    assert all(any(f": {name}" in saw for saw in told) for name in ("shop", "kube-system"))
-    golden(*map(timeless, told))
+    messages = [finding.saw for finding in of("WhatIsLost", lists(listing(edit)))]
+    assert all(any(f": {name}" in saw for saw in messages) for name in ("shop", "kube-system"))
+    golden(*map(timeless, messages))
 
 
 def test_missing_revisions_are_named_and_a_raw_copy_with_them_is_refused(tmp_path: Path) -> None:
     plan = planned(tmp_path, [(2, CONFIG, b"v"), (3, POD, b"v"), (9, POD, b"v")])
     raw = replace(plan, snapshot=replace(plan.snapshot, allow_missing_trailer=True))
     for source, severity in ((plan, WARNS), (raw, BLOCKS)):
-        (told,) = not_ok(of("SnapshotContent", plan=source))
-        assert (told.severity, "4 to 8" in told.saw) == (severity, True)
+        (finding,) = not_ok(of("SnapshotContent", plan=source))
+        assert (finding.severity, "4 to 8" in finding.saw) == (severity, True)
     with pytest.raises(Flawed):
         open_snapshot(plan.snapshot.path, Use.TRUST)

@@ -39,11 +39,13 @@ OK, WARNS, BLOCKS = Severity.OK, Severity.WARNS, Severity.BLOCKS
 POD = b"/registry/pods/a/b"
 SECRET = b"/registry/secrets/default/known"
 KNOWN = Verify(secrets=("default/known",))
-NO_ETCDUTL = change_answer(lambda w: "status" in w and "snapshot" in w, fixed_answer("", 127, "etcdutl: not found"))
+NO_ETCDUTL = change_answer(
+    lambda words: "status" in words and "snapshot" in words, fixed_answer("", 127, "etcdutl: not found")
+)
 """As stock kubeadm leaves its hosts: what the snapshot is, only the copy can tell."""
 
 
-def alike(found: Sequence[Finding], *names: str) -> set[tuple[str, str, str, str]]:
+def alike(reported_findings: Sequence[Finding], *names: str) -> set[tuple[str, str, str, str]]:
     """What is not ok, with one name for the snapshot, and one place for what is told of the file itself."""
 
     def said(text: str) -> str:
@@ -52,17 +54,29 @@ def alike(found: Sequence[Finding], *names: str) -> set[tuple[str, str, str, str
         return text
 
     return {
-        (f.check, "" if f.check == "SnapshotWhole" else f.host, f.severity.value, said(f.saw)) for f in not_ok(found)
+        (
+            finding.check,
+            "" if finding.check == "SnapshotWhole" else finding.host,
+            finding.severity.value,
+            said(finding.saw),
+        )
+        for finding in not_ok(reported_findings)
     }
 
 
-def of(found: Sequence[Finding], *checks: str) -> list[tuple[str, str, Severity]]:
-    return [(f.check, f.host, f.severity) for f in not_ok(found) if not checks or f.check in checks]
+def of(reported_findings: Sequence[Finding], *checks: str) -> list[tuple[str, str, Severity]]:
+    return [
+        (finding.check, finding.host, finding.severity)
+        for finding in not_ok(reported_findings)
+        if not checks or finding.check in checks
+    ]
 
 
 def summed(sha256: str) -> Change:
     """The host finds this sum of its file."""
-    return change_answer(snapshot_integrity.CHECKSUMS_SCRIPT, lambda _n, r: Result(0, r.out.replace("a" * 64, sha256)))
+    return change_answer(
+        snapshot_integrity.CHECKSUMS_SCRIPT, lambda _n, result: Result(0, result.out.replace("a" * 64, sha256))
+    )
 
 
 Buckets = Mapping[str, Mapping[bytes, bytes]]
@@ -112,19 +126,19 @@ def test_it_is_fetched_as_the_plan_reaches_its_host() -> None:
 
 @pytest.mark.slow
 def test_its_revision_is_known_where_the_host_has_no_etcdutl() -> None:
-    found = findings(NO_ETCDUTL, plan=THERE)
-    assert [f.saw for f in found if f.check == "Bump" and f.severity is OK]
+    reported_findings = findings(NO_ETCDUTL, plan=THERE)
+    assert [finding.saw for finding in reported_findings if finding.check == "Bump" and finding.severity is OK]
     assert of(findings(NO_ETCDUTL, plan=THERE, fetching=Fetching(fails=OSError("no room"))), "Bump") == [
         ("Bump", "", WARNS)
     ]
 
 
 def test_what_came_over_is_what_the_host_has() -> None:
-    found = findings(plan=THERE, fetching=Fetching(sha256="c" * 64))
-    assert of(found) == [("SnapshotWhole", "m2", BLOCKS)]
-    (told,) = not_ok(found)
-    assert all(datum in told.saw for datum in ("/opt/etcd.db", "aaaa", "cccc"))
-    golden(told.saw)
+    reported_findings = findings(plan=THERE, fetching=Fetching(sha256="c" * 64))
+    assert of(reported_findings) == [("SnapshotWhole", "m2", BLOCKS)]
+    (finding,) = not_ok(reported_findings)
+    assert all(datum in finding.saw for datum in ("/opt/etcd.db", "aaaa", "cccc"))
+    golden(finding.saw)
 
 
 def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
@@ -132,9 +146,9 @@ def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
     damage = Flawed(
         "/opt/etcd.db", Flaw("trailer", "its database is damaged: it has no bbolt magic number. Use another snapshot.")
     )
-    found = findings(NO_ETCDUTL, plan=THERE, fetching=Fetching(fails=damage))
-    assert of(found, "SnapshotWhole", "SnapshotContent") == [("SnapshotWhole", "m2", BLOCKS)]
-    assert "its database is damaged" in not_ok(found)[0].saw
+    reported_findings = findings(NO_ETCDUTL, plan=THERE, fetching=Fetching(fails=damage))
+    assert of(reported_findings, "SnapshotWhole", "SnapshotContent") == [("SnapshotWhole", "m2", BLOCKS)]
+    assert "its database is damaged" in not_ok(reported_findings)[0].saw
 
 
 @pytest.mark.slow
@@ -159,12 +173,12 @@ def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
     ids=["lost", "late", "changed", "damaged"],
 )
 def test_what_did_not_come_over_is_told_once(error: Exception, severity: Severity, text: str) -> None:
-    found = findings(plan=THERE, fetching=Fetching(fails=error))
-    assert of(found) == [("SnapshotContent", "", severity)]
-    (told,) = not_ok(found)
-    assert told.saw.startswith("/opt/etcd.db on m2")
-    assert text in told.saw
-    assert told.do
+    reported_findings = findings(plan=THERE, fetching=Fetching(fails=error))
+    assert of(reported_findings) == [("SnapshotContent", "", severity)]
+    (finding,) = not_ok(reported_findings)
+    assert finding.saw.startswith("/opt/etcd.db on m2")
+    assert text in finding.saw
+    assert finding.do
 
 
 def test_a_copy_that_is_cut_short_is_no_raw_copy() -> None:
@@ -172,24 +186,25 @@ def test_a_copy_that_is_cut_short_is_no_raw_copy() -> None:
     cut = change_answer(
         snapshot_integrity.CHECKSUMS_SCRIPT, lambda _n, _r: Result(0, f"size 24576\nmagic edda0ced\nwhole {'a' * 64}\n")
     )
-    found = findings(
+    reported_findings = findings(
         cut,
         plan=THERE,
         fetching=Fetching(fails=Flawed("/opt/etcd.db", Flaw("trailer", "it is cut short: it has 24576"))),
     )
-    (told,) = [f for f in not_ok(found) if f.check == "SnapshotWhole"]
-    assert "it is cut short" in told.saw
-    assert "allowMissingTrailer" not in told.saw + told.do
+    (finding,) = [each_finding for each_finding in not_ok(reported_findings) if each_finding.check == "SnapshotWhole"]
+    assert "it is cut short" in finding.saw
+    assert "allowMissingTrailer" not in finding.saw + finding.do
 
 
 def test_of_a_file_that_is_not_whole_on_the_host_one_check_tells() -> None:
     damaged = change_answer(
-        snapshot_integrity.CHECKSUMS_SCRIPT, lambda _n, r: Result(0, r.out.replace("trailer bb", "trailer bc"))
+        snapshot_integrity.CHECKSUMS_SCRIPT,
+        lambda _n, result: Result(0, result.out.replace("trailer bb", "trailer bc")),
     )
-    found = findings(
+    reported_findings = findings(
         damaged, plan=THERE, fetching=Fetching(fails=Flawed("/opt/etcd.db", Flaw("trailer", "its checksum is wrong")))
     )
-    assert of(found, "SnapshotWhole", "SnapshotContent", "Encryption") == [("SnapshotWhole", "m2", BLOCKS)]
+    assert of(reported_findings, "SnapshotWhole", "SnapshotContent", "Encryption") == [("SnapshotWhole", "m2", BLOCKS)]
 
 
 @pytest.mark.parametrize(
@@ -202,9 +217,11 @@ def test_from_a_host_that_is_not_asked_nothing_is_fetched(
 ) -> None:
     """It would only cost its time once more; and where another run holds a host, nothing else is done there."""
     fetching = Fetching()
-    found = findings(*changes, plan=THERE, inputs=replace(RUN_INPUTS, absent=absent), silent=silent, fetching=fetching)
+    reported_findings = findings(
+        *changes, plan=THERE, inputs=replace(RUN_INPUTS, absent=absent), silent=silent, fetching=fetching
+    )
     assert not fetching.asked
-    told = [(f.host, f.severity) for f in found if f.check == "SnapshotContent"]
+    told = [(finding.host, finding.severity) for finding in reported_findings if finding.check == "SnapshotContent"]
     assert told == [("", WARNS) for _ in absent]
 
 

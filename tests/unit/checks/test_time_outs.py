@@ -14,28 +14,35 @@ TARGETS = [Target(PLAN, RUN_INPUTS, node) for node in PLAN.nodes]
 WAITED = Result(1, err="context deadline exceeded")
 
 
-@pytest.mark.parametrize("check", [c for c in all_checks("preflight") if c.applies(PLAN)], ids=lambda c: c.id())
+@pytest.mark.parametrize(
+    "check", [check for check in all_checks("preflight") if check.applies(PLAN)], ids=lambda check: check.id()
+)
 @pytest.mark.parametrize("code", [124, 137])
 def test_each_question_of_each_check(check, code):
     well = FakeHosts(PLAN)
     inspect(CheckList("", (check,)), PLAN, RUN_INPUTS, well, TARGETS, FakeClock())
     for slow in (command_names(command) for asks in well.asked for command in asks.get("m1", ())):
-        hosts = FakeHosts(PLAN, [lambda _, c, r, slow=slow: Result(code) if command_names(c) & slow else r])
+        hosts = FakeHosts(
+            PLAN, [lambda _, command, result, slow=slow: Result(code) if command_names(command) & slow else result]
+        )
         assert any(
-            f.severity != "ok" for f in inspect(CheckList("", (check,)), PLAN, RUN_INPUTS, hosts, TARGETS, FakeClock())
+            finding.severity != "ok"
+            for finding in inspect(CheckList("", (check,)), PLAN, RUN_INPUTS, hosts, TARGETS, FakeClock())
         )
 
 
 def late(change):
-    return [f for f in findings(change) if f.data.get("late")]
+    return [finding for finding in findings(change) if finding.data.get("late")]
 
 
 def test_slow_api_servers_beside_a_quorum_are_one_warning():
-    assert len(late(lambda _, c, r: WAITED if "kubectl" in plain_argv(c) else r)) == 1
+    assert len(late(lambda _, command, result: WAITED if "kubectl" in plain_argv(command) else result)) == 1
 
 
 def test_a_dead_cluster_is_not_called_slow():
-    assert not late(lambda _, c, r: WAITED if c.needs_quorum or "kubectl" in plain_argv(c) else r)
+    assert not late(
+        lambda _, command, result: WAITED if command.needs_quorum or "kubectl" in plain_argv(command) else result
+    )
 
 
 def test_api_servers_without_data_are_asked_once():
@@ -53,10 +60,16 @@ def test_api_servers_without_data_are_asked_once():
 
 def test_an_api_server_without_data_does_not_excuse_the_slow_ones():
     answers = {"m1": Result(NO_SERVER_ANSWER_EXIT_CODE, err=WAITED.err), "m2": WAITED, "m3": WAITED}
-    assert late(lambda n, c, r: answers[n.name] if "kubectl" in plain_argv(c) and c.parallel else r)
+    assert late(
+        lambda host_target, command, result: (
+            answers[host_target.name] if "kubectl" in plain_argv(command) and command.parallel else result
+        )
+    )
 
 
 def test_an_answer_at_the_second_attempt_counts():
     answers = [Result(124)]
-    assert not not_ok(findings(lambda _, c, r: answers.pop() if answers and "uname" in plain_argv(c) else r))
+    assert not not_ok(
+        findings(lambda _, command, result: answers.pop() if answers and "uname" in plain_argv(command) else result)
+    )
     assert not answers

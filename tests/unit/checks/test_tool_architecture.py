@@ -22,10 +22,14 @@ from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, findi
 )
 def test_an_upload_is_compared_with_each_host(tmp_path, program, refused):
     (tmp_path / "etcdctl").write_bytes(program + bytes(99))
-    found = findings(
+    reported_findings = findings(
         change_answer("uname", fixed_answer("aarch64\n"), on="m2"), plan=replace(PLAN, tools=Tools(upload=tmp_path))
     )
-    own = {f.host: f.severity for f in not_ok(found) if f.check == ToolArchitecture.id()}
+    own = {
+        finding.host: finding.severity
+        for finding in not_ok(reported_findings)
+        if finding.check == ToolArchitecture.id()
+    }
     assert own == dict.fromkeys(refused, Severity.BLOCKS)
 
 
@@ -37,7 +41,7 @@ def test_the_server_for_a_rollback_is_read_on_the_host(tmp_path):
     header = Result(0, subprocess.check_output(question.unmasked_argv(), text=True))
     machines = {"m1": Result(0, "x86_64\n"), "m2": Result(0, "aarch64\n"), "m3": Result(1)}
     answers = surveyed(plan, {host: (machine, header) for host, machine in machines.items()}, OWN, SERVER_HEADER)
-    assert [f.severity for f in check.judge(plan, RUN_INPUTS, answers)] == [
+    assert [finding.severity for finding in check.judge(plan, RUN_INPUTS, answers)] == [
         Severity.BLOCKS,
         Severity.OK,
         Severity.WARNS,

@@ -51,10 +51,15 @@ def bad_findings(
 
 def objections(*arguments, **options) -> dict[str, str]:
     """The severity of each check that objects."""
-    found = bad_findings(*arguments, **options)
-    if found:
-        golden(*(timeless(f"{one.check} on {one.host}: {one.saw}; {one.do}") for one in found))
-    return {one.check: one.severity.value for one in found}
+    reported_findings = bad_findings(*arguments, **options)
+    if reported_findings:
+        golden(
+            *(
+                timeless(f"{finding.check} on {finding.host}: {finding.saw}; {finding.do}")
+                for finding in reported_findings
+            )
+        )
+    return {finding.check: finding.severity.value for finding in reported_findings}
 
 
 def test_a_healthy_cluster_has_no_finding(monkeypatch: pytest.MonkeyPatch) -> None:

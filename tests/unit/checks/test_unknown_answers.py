@@ -53,9 +53,9 @@ def test_a_failure_is_named_and_needs_no_longer_timeout():
 @pytest.mark.parametrize("slow", [(), ("m1", "m2")])
 def test_a_peer_that_is_switched_off_only_warns_if_one_host_has_finished_asking(slow):
     changes = [change_answer(outside_members.ASK_SCRIPT, TIMES_OUT, on=host) for host in slow]
-    found = findings(ALL_KNOW_M4, *changes)
-    assert not blocking(found)
-    assert any("does not answer" in finding.saw for finding in of_peers(found))
+    reported_findings = findings(ALL_KNOW_M4, *changes)
+    assert not blocking(reported_findings)
+    assert any("does not answer" in finding.saw for finding in of_peers(reported_findings))
 
 
 @pytest.mark.parametrize("question", ["etcdctl member list -w json", "kubectl get --raw /api/v1/nodes"])
@@ -70,9 +70,13 @@ def test_one_hosts_answer_about_the_cluster_is_enough(question):
 
 
 def test_old_data_that_cannot_be_read_only_warns():
-    found = findings(change_answer(member_database.NAMED, TIMES_OUT, on=""))
-    assert not blocking(found)
-    assert [finding.host for finding in of_peers(found) if finding.severity == "warns"] == ["m1", "m2", "m3"]
+    reported_findings = findings(change_answer(member_database.NAMED, TIMES_OUT, on=""))
+    assert not blocking(reported_findings)
+    assert [finding.host for finding in of_peers(reported_findings) if finding.severity == "warns"] == [
+        "m1",
+        "m2",
+        "m3",
+    ]
 
 
 @pytest.mark.parametrize(
@@ -82,8 +86,8 @@ def test_old_data_that_cannot_be_read_only_warns():
 )
 def test_a_rollback_and_an_outage_get_no_new_refusal(inputs):
     slow_jobs = change_answer(RUNNING_JOBS_SCRIPT, TIMES_OUT, on="")
-    found = findings(ALL_KNOW_M4, NOBODY_CAN_ASK, slow_jobs, inputs=inputs)
-    unknown = [finding for finding in found if finding.has_mark(UNKNOWN_ANSWER)]
+    reported_findings = findings(ALL_KNOW_M4, NOBODY_CAN_ASK, slow_jobs, inputs=inputs)
+    unknown = [finding for finding in reported_findings if finding.has_mark(UNKNOWN_ANSWER)]
     assert {finding.check for finding in unknown} == {"Peers", "OtherJobs"}
     assert not blocking(unknown)
 

@@ -37,23 +37,23 @@ def test_an_address_outside_the_plan(etcd: str, in_etcd: list, in_snapshot: list
     answers = {
         "m1": (Result(1), Result(1)) if etcd == "is down" else member,
     }
-    (found,) = ApiServersListed().judge(
+    (finding,) = ApiServersListed().judge(
         plan(apis=1),
         RunInputs("r"),
         surveyed(
             plan(apis=1), answers, STATUS, OWN, CONFIG, UNIT_HOST_ADDRESSES, looked=Content(9, 0, 1, {}, kept=keys)
         ),
     )
-    assert (found.severity, OTHER in found.saw) == (severity, named)
+    assert (finding.severity, OTHER in finding.saw) == (severity, named)
 
 
 def test_an_api_server_that_has_joined_since_the_restore_blocks_the_rollback() -> None:
     (check,) = (one for one in BEFORE_LATE_ROLLBACK if isinstance(one, ApiServersListed))
     whole, inputs = plan(apis=1), RunInputs("r", generation=Generation(1, OLD_DATA))
     member = (Result(0, status_json(PLAN, ("m1",), 9)), Result(0, f"{PREFIX}{OURS}\n\n{PREFIX}{OTHER}\n"))
-    (found,) = check.judge(
+    (finding,) = check.judge(
         whole,
         inputs,
         surveyed(whole, {"m1": member}, STATUS, OWN, CONFIG, UNIT_HOST_ADDRESSES, looked=check.look(whole, inputs)),
     )
-    assert (found.severity, OTHER in found.saw, STOP_API_SERVER in found.do) == ("blocks", True, True)
+    assert (finding.severity, OTHER in finding.saw, STOP_API_SERVER in finding.do) == ("blocks", True, True)

@@ -55,7 +55,7 @@ SOURCES: dict[str, tuple[Change, str]] = {
     "data": (data(M4), "https://m4.internal:3379"),
     "API server": (api_yaml("servers=https://127.0.0.1:2379", f"servers={CLIENT}"), CLIENT),
     "member list": (
-        change_answer(lambda w: "member" in w, fixed_answer(member_json(PLAN, extra=[LISTED])), on=""),
+        change_answer(lambda words: "member" in words, fixed_answer(member_json(PLAN, extra=[LISTED])), on=""),
         "https://m4.internal:3379",
     ),
 }
@@ -64,16 +64,16 @@ SOURCES: dict[str, tuple[Change, str]] = {
 @pytest.mark.parametrize("source", SOURCES)
 def test_a_living_member_is_found_wherever_it_is_named(source: str) -> None:
     change, url = SOURCES[source]
-    (found,) = [f for f in told(change, answers_at(url)) if f.severity is BLOCKS]
-    assert found.do == ADD_MEMBER
-    golden(found.saw)
+    (finding,) = [each_finding for each_finding in told(change, answers_at(url)) if each_finding.severity is BLOCKS]
+    assert finding.do == ADD_MEMBER
+    golden(finding.saw)
 
 
 @pytest.mark.parametrize("form", FORMS)
 def test_a_living_member_is_found_in_every_form_of_the_flag(form: str) -> None:
     def write(pod: Pod) -> str:
         if form in BOOLEANS_IN_TWO_WORDS:
-            command(pod)[:] = [w for w in command(pod) if not w.endswith("=true")]
+            command(pod)[:] = [word for word in command(pod) if not word.endswith("=true")]
         FORMS[form](pod)
         return yaml.safe_dump(pod, width=4096)
 
@@ -85,20 +85,20 @@ def test_a_living_member_is_found_in_every_spelling(spelling: str) -> None:
     _found_in(SPELLINGS[spelling])
 
 
-def is_running_m4(found: Finding) -> bool:
+def is_running_m4(finding: Finding) -> bool:
     """Only a member that answers gets this advice."""
-    return found.do == ADD_MEMBER and all(datum in found.saw for datum in ("m4", PEER, "etcd.yaml", "m2"))
+    return finding.do == ADD_MEMBER and all(datum in finding.saw for datum in ("m4", PEER, "etcd.yaml", "m2"))
 
 
 def _found_in(write: Callable[[Pod], str]) -> None:
     def edit(found: dict[str, str | None]) -> None:
         pod: Pod = yaml.safe_load(found["etcd.yaml"] or "")
         words = command(pod)
-        words[1:] = [f"{w},m4={PEER}" if w.startswith("--initial-cluster=") else w for w in words[1:]]
+        words[1:] = [f"{word},m4={PEER}" if word.startswith("--initial-cluster=") else word for word in words[1:]]
         found["etcd.yaml"] = write(pod)
 
-    blocked = [f for f in told(files(edit), answers_at(CLIENT)) if f.severity is BLOCKS]
-    assert [is_running_m4(f) for f in blocked] == [True]
+    blocked = [finding for finding in told(files(edit), answers_at(CLIENT)) if finding.severity is BLOCKS]
+    assert [is_running_m4(finding) for finding in blocked] == [True]
 
 
 @pytest.mark.parametrize("mark", ["'", '"'])
@@ -110,32 +110,34 @@ def test_quotes_within_the_flag_hide_no_member(mark: str) -> None:
         command(pod).append(f"--initial-cluster={mark}m2={NODES[1].peer_urls[0]},m4={PEER}{mark}")
         found["etcd.yaml"] = yaml.safe_dump(pod, width=4096)
 
-    (found,) = told(files(edit), answers_at(CLIENT))
-    assert (found.severity, is_running_m4(found)) == (BLOCKS, True)
+    (finding,) = told(files(edit), answers_at(CLIENT))
+    assert (finding.severity, is_running_m4(finding)) == (BLOCKS, True)
 
 
 @pytest.mark.parametrize("url", ["https://10.0.1.13:2380x", "https://[fd00::13:2380", "https://10.0.1.13:99999"])
 def test_a_member_whose_address_cannot_be_read_blocks(url: str) -> None:
     """Nobody can ask it whether it lives."""
-    (found,) = told(named(url))
-    assert (found.severity, url in found.saw) == (BLOCKS, True)
-    golden(found.saw)
+    (finding,) = told(named(url))
+    assert (finding.severity, url in finding.saw) == (BLOCKS, True)
+    golden(finding.saw)
 
 
 @pytest.mark.parametrize("source", ["etcd.yaml", "data"])
 def test_a_peer_port_that_listens_blocks_too(source: str) -> None:
     change, _ = SOURCES[source]
-    (found,) = told(change, knocks(LISTENS))
-    assert found.severity is BLOCKS
-    golden(found.saw)
-    (found,) = told(change, knocks(REFUSED))
-    assert (found.severity, found.do) == (WARNS, NEVER_START)
+    (finding,) = told(change, knocks(LISTENS))
+    assert finding.severity is BLOCKS
+    golden(finding.saw)
+    (finding,) = told(change, knocks(REFUSED))
+    assert (finding.severity, finding.do) == (WARNS, NEVER_START)
 
 
 def test_every_address_is_asked_as_it_is_written() -> None:
     hosts = FakeHosts(PLAN, [data(M4), named("https://10.0.1.13:12380,m4=http://[fd00::13]:2380")])
     findings(hosts=hosts)
-    asked = [plain_argv(c) for asks in hosts.asked for commands in asks.values() for c in commands]
+    asked = [
+        plain_argv(each_command) for asks in hosts.asked for commands in asks.values() for each_command in commands
+    ]
     (urls,) = [words[4].split() for words in asked if words[2:3] == (outside_members.ASK_SCRIPT,)]
     assert {"https://m4.internal:3379", "https://10.0.1.13:2379", "http://[fd00::13]:2379"} == set(urls)
     (knocked,) = [words[5:] for words in asked if words[2:3] == (REACH_SCRIPT,) and "12380" in words]
@@ -148,16 +150,16 @@ def test_another_name_of_a_planned_host_is_no_stranger() -> None:
     url = "https://cp1.internal:2380"
     changes = [etcd_yaml("--initial-cluster=", f"--initial-cluster=m1={url},")]
     listens = knocks("0 cp1.internal 2380 \n")
-    (found,) = told(*changes, answers_at("https://cp1.internal:2379", member="m1"), listens)
-    assert found.do != ADD_MEMBER
-    assert found.severity is not BLOCKS
+    (finding,) = told(*changes, answers_at("https://cp1.internal:2379", member="m1"), listens)
+    assert finding.do != ADD_MEMBER
+    assert finding.severity is not BLOCKS
 
 
 @pytest.mark.parametrize(("name", "port"), [("m1", 2379), ("default", 2379), ("m1", 6443)])
 def test_a_planned_host_under_another_port_is_no_stranger(name: str, port: int) -> None:
     """Without a quorum, its etcd holds the client port open, and answers nobody."""
     listed = data({"id": 1, "name": name, "peerURLs": [f"https://10.0.1.10:{port}"]})
-    assert [found.severity for found in told(listed, knocks(f"0 10.0.1.10 {port} \n"))] == [OK]
+    assert [finding.severity for finding in told(listed, knocks(f"0 10.0.1.10 {port} \n"))] == [OK]
 
 
 @pytest.mark.parametrize(
@@ -170,7 +172,7 @@ def test_a_planned_host_under_another_port_is_no_stranger(name: str, port: int) 
 )
 def test_a_second_etcd_on_a_planned_host_is_a_stranger(name: str, sign_of_life: Change) -> None:
     urls = {"peerURLs": ["https://10.0.1.10:12380"], "clientURLs": ["https://10.0.1.10:12379"]}
-    assert [found.severity for found in told(data({"id": 4, "name": name, **urls}), sign_of_life)] == [BLOCKS]
+    assert [finding.severity for finding in told(data({"id": 4, "name": name, **urls}), sign_of_life)] == [BLOCKS]
 
 
 def servers(urls: str) -> Change:
@@ -198,8 +200,10 @@ NAMES = tuple(f"etcd{i + 1}.internal 10.0.1.{10 + i}" for i in range(3))
 )
 def test_an_api_server_may_name_all_members_of_the_plan(changes: list[Change]) -> None:
     """They are stopped, restored and started together: a warning, and nothing in the way."""
-    found = not_ok(findings(*changes))
-    assert [(f.check, f.host, f.severity) for f in found] == [("ApiServerManifest", "m2", WARNS)], found
+    reported_findings = not_ok(findings(*changes))
+    assert [(finding.check, finding.host, finding.severity) for finding in reported_findings] == [
+        ("ApiServerManifest", "m2", WARNS)
+    ], reported_findings
 
 
 def test_an_api_server_that_names_one_etcd_outside_of_the_plan() -> None:
@@ -208,19 +212,23 @@ def test_an_api_server_that_names_one_etcd_outside_of_the_plan() -> None:
         [servers(f"{MEMBERS},https://10.0.1.10:4001")],
         [servers(BY_NAME), resolves(*NAMES[:2], "etcd3.internal 10.0.9.9")],
     ):
-        (found,) = [f for f in findings(*changes) if f.check == "ApiServerManifest" and f.severity is BLOCKS]
-        assert found.saw.count("https://") == 1
+        (finding,) = [
+            each_finding
+            for each_finding in findings(*changes)
+            if each_finding.check == "ApiServerManifest" and each_finding.severity is BLOCKS
+        ]
+        assert finding.saw.count("https://") == 1
 
 
 def test_planned_members_are_not_asked_again() -> None:
     """By host and port, whatever else their URLs say."""
     every = ",".join(f"{node.name}={node.peer_urls[0]}/" for node in NODES)
-    (found,) = told(
+    (finding,) = told(
         etcd_yaml("--initial-cluster=", f"--initial-cluster={every},"),
         data(*({"id": 1, "peerURLs": list(node.peer_urls), "name": node.name} for node in NODES)),
         api_yaml("servers=https://127.0.0.1:2379", "servers=https://[::1]:2379,https://10.0.1.10:2379"),
     )
-    assert found.severity is OK
+    assert finding.severity is OK
 
 
 def test_a_host_may_name_more_than_is_asked() -> None:
@@ -228,7 +236,7 @@ def test_a_host_may_name_more_than_is_asked() -> None:
         {**M4, "name": f"x{i}", "peerURLs": [f"https://10.7.0.{i}:2380"]}
         for i in range(outside_members.MAX_UNPLANNED + 1)
     ]
-    (more,) = [f for f in told(data(*many)) if f.host == "m2"]
+    (more,) = [finding for finding in told(data(*many)) if finding.host == "m2"]
     assert f" {outside_members.MAX_UNPLANNED} " in more.saw
     (late,) = not_ok(told(change_answer(member_database.NAMED, fixed_answer("late\n"))))
     assert f" {unlisted_members.READING_SECONDS} s" in late.saw
@@ -240,19 +248,19 @@ def test_a_check_that_cannot_ask_further_does_not_pass(monkeypatch: pytest.Monke
         raise RuntimeError("odd")
 
     monkeypatch.setattr(unlisted_members.Peers, "follow_up_commands", broken)
-    assert [f.severity for f in told()] == [BLOCKS]
+    assert [finding.severity for finding in told()] == [BLOCKS]
 
 
 def test_a_silent_host_is_not_asked_further() -> None:
-    found = findings(named(PEER), silent=["m2"])
-    assert not [f for f in found if f.check == "Peers" and f.severity is not OK]
+    reported_findings = findings(named(PEER), silent=["m2"])
+    assert not [finding for finding in reported_findings if finding.check == "Peers" and finding.severity is not OK]
 
 
 def test_a_learner_that_never_started_becomes_no_voter() -> None:
     never = {"ID": 98, "peerURLs": [PEER], "isLearner": True}
-    change = change_answer(lambda w: "member" in w, fixed_answer(member_json(PLAN, extra=[never])), on="")
+    change = change_answer(lambda words: "member" in words, fixed_answer(member_json(PLAN, extra=[never])), on="")
     odd = not_ok(findings(change))
-    assert [f.check for f in odd] == ["Members"]
+    assert [finding.check for finding in odd] == ["Members"]
     golden(odd[0].saw)
 
 
@@ -260,12 +268,12 @@ def test_a_learner_in_the_plan_that_never_started_is_named() -> None:
     """It has no name in the cluster yet."""
     never = json.loads(member_json(PLAN))
     never["members"][2] |= {"name": "", "isLearner": True}
-    (found,) = [
-        f
-        for f in told(change_answer("member", fixed_answer(json.dumps(never)), on=""), check="Members")
-        if f.saw.endswith(": m3")
+    (finding,) = [
+        each_finding
+        for each_finding in told(change_answer("member", fixed_answer(json.dumps(never)), on=""), check="Members")
+        if each_finding.saw.endswith(": m3")
     ]
-    golden(found.saw)
+    golden(finding.saw)
 
 
 # --- who listens ---
@@ -301,9 +309,9 @@ def listening(old: str, new: str) -> Change:
     ],
 )  # fmt: skip
 def test_who_listens_is_who_the_steps_stop(change: Change, severity: Severity) -> None:
-    (found,) = [f for f in told(change, check="Listeners") if f.host == "m2"]
-    assert found.severity is severity, found
-    golden(found.saw)
+    (finding,) = [each_finding for each_finding in told(change, check="Listeners") if each_finding.host == "m2"]
+    assert finding.severity is severity, finding
+    golden(finding.saw)
 
 
 def test_the_ports_are_the_plans() -> None:
@@ -315,7 +323,7 @@ def test_the_ports_are_the_plans() -> None:
 def other(port: int, group: str) -> Change:
     """A process that is no container of etcd's has one more socket."""
     lines = f'listen LISTEN 0 9 127.0.0.1:{port} 0.0.0.0:* users:(("etcd",pid=7,fd=3))\nprocess 7 ,7 0::{group}\n'
-    return change_answer(listeners.LISTENERS_SCRIPT, lambda _n, r: Result(0, r.out + lines))
+    return change_answer(listeners.LISTENERS_SCRIPT, lambda _n, result: Result(0, result.out + lines))
 
 
 @pytest.mark.parametrize("port", [2379, 2380, 2381])
@@ -333,22 +341,26 @@ def other(port: int, group: str) -> Change:
     ids=["unit", "template", "podman", "docker scope", "docker", "user unit", "session"],
 )
 def test_another_process_on_etcd_s_ports_is_named_with_its_unit(port: int, group: str, stop: str) -> None:
-    (found,) = [f for f in told(other(port, group), check="Listeners") if f.severity is not OK]
-    assert (found.severity, f"127.0.0.1:{port} " in found.saw) == (BLOCKS, True)
-    assert stop in found.do
-    assert ("--now" in found.do) == bool(stop)
-    golden(found.saw, found.do)
+    (finding,) = [
+        each_finding for each_finding in told(other(port, group), check="Listeners") if each_finding.severity is not OK
+    ]
+    assert (finding.severity, f"127.0.0.1:{port} " in finding.saw) == (BLOCKS, True)
+    assert stop in finding.do
+    assert ("--now" in finding.do) == bool(stop)
+    golden(finding.saw, finding.do)
 
 
 def test_a_port_that_etcd_does_not_use_for_its_metrics() -> None:
     elsewhere = etcd_yaml("http://127.0.0.1:2381", "http://127.0.0.1:9102")
-    assert {f.severity for f in told(elsewhere, other(2381, "/x"), check="Listeners")} == {OK}
+    assert {finding.severity for finding in told(elsewhere, other(2381, "/x"), check="Listeners")} == {OK}
 
 
 def test_a_runtime_that_fails_is_another_checks() -> None:
     assert [
-        f.host
-        for f in told(change_answer(listeners.LISTENERS_SCRIPT, fixed_answer("runtime failed\n")), check="Listeners")
+        finding.host
+        for finding in told(
+            change_answer(listeners.LISTENERS_SCRIPT, fixed_answer("runtime failed\n")), check="Listeners"
+        )
     ] == [
         "m1",
         "m3",
@@ -363,32 +375,34 @@ BACK = replace(RUN_INPUTS, generation=Generation(1, OLD_DATA, previous_status="c
 def test_a_member_that_joined_since_the_restore_blocks_a_rollback(source: str) -> None:
     """The restored cluster would live on in it, beside the old data: two clusters that both take writes."""
     change, url = SOURCES[source]
-    found = findings(change, answers_at(url), group="return", inputs=BACK)
-    blocked = [f for f in found if f.check == "Peers" and f.severity is BLOCKS]
+    reported_findings = findings(change, answers_at(url), group="return", inputs=BACK)
+    blocked = [finding for finding in reported_findings if finding.check == "Peers" and finding.severity is BLOCKS]
     assert blocked
-    assert not any("spec.nodes" in f.do for f in blocked)
+    assert not any("spec.nodes" in finding.do for finding in blocked)
 
 
 def test_a_rollback_of_one_node_knows_the_members_that_joined_it() -> None:
     """The others joined the restored node anew, as after any restore of a single one: they have the majority."""
     alone = replace(PLAN, nodes=NODES[:1])
-    status = change_answer(lambda w: "--cluster" in w, fixed_answer(status_json(PLAN)), on="")
-    listed = change_answer(lambda w: "member" in w, fixed_answer(member_json(PLAN)), on="")
-    found = findings(status, listed, group="return", plan=alone, inputs=BACK)
-    assert {f.check for f in found if f.severity is BLOCKS} >= {"Members"}
-    assert not any("spec.nodes" in f.do for f in found)
+    status = change_answer(lambda words: "--cluster" in words, fixed_answer(status_json(PLAN)), on="")
+    listed = change_answer(lambda words: "member" in words, fixed_answer(member_json(PLAN)), on="")
+    reported_findings = findings(status, listed, group="return", plan=alone, inputs=BACK)
+    assert {finding.check for finding in reported_findings if finding.severity is BLOCKS} >= {"Members"}
+    assert not any("spec.nodes" in finding.do for finding in reported_findings)
 
 
 def test_a_rollback_goes_on_beside_members_that_are_gone() -> None:
     """Their etcd does not answer, and nothing listens: they cannot become a cluster of their own."""
-    found = findings(SOURCES["data"][0], knocks(REFUSED), group="return", inputs=BACK)
-    assert not [f for f in found if f.check in ("Peers", "Members") and f.severity is BLOCKS]
+    reported_findings = findings(SOURCES["data"][0], knocks(REFUSED), group="return", inputs=BACK)
+    assert not [
+        finding for finding in reported_findings if finding.check in ("Peers", "Members") and finding.severity is BLOCKS
+    ]
 
 
 def test_a_port_that_only_listens_does_not_bar_the_way_back() -> None:
     """A snapshot of another cluster names that cluster's members, and they live: it is no reason to stay."""
-    found = findings(SOURCES["data"][0], knocks(LISTENS), group="return", inputs=BACK)
-    assert [f.severity for f in found if f.check == "Peers"] == [WARNS]
+    reported_findings = findings(SOURCES["data"][0], knocks(LISTENS), group="return", inputs=BACK)
+    assert [finding.severity for finding in reported_findings if finding.check == "Peers"] == [WARNS]
 
 
 @pytest.mark.parametrize(
@@ -401,7 +415,9 @@ def test_a_port_that_only_listens_does_not_bar_the_way_back() -> None:
     ],
 )
 def test_an_ignored_login_hides_no_member_from_a_rollback(ignored: str, is_refused: bool, severity: Severity) -> None:
-    refusal = change_answer(lambda w: "member" in w, lambda *_: Result(1, err="tls: expired certificate"), on="")
+    refusal = change_answer(
+        lambda words: "member" in words, lambda *_: Result(1, err="tls: expired certificate"), on=""
+    )
     changes = [data(M4), knocks(LISTENS), *[refusal] * is_refused]
     results = findings(*changes, group="return", inputs=BACK.ignoring([ignored]))
     (finding,) = (f for f in results if f.check == "Peers")

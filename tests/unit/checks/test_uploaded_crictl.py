@@ -22,8 +22,10 @@ def test_the_run_may_begin(tmp_path: Path) -> None:
         change_answer(etcd_tools.MISSING_TOOLS_SCRIPT, fixed_answer("crictl\n")),
         change_answer("crictl", fixed_answer(code=127)),
     )
-    found = not_ok(findings(*changes, plan=replace(PLAN, tools=Tools(upload=tmp_path)), inputs=UPLOADS))
-    assert [(f.check, f.host, f.severity) for f in found] == [("Runtime", "m2", Severity.WARNS)]
+    reported_findings = not_ok(findings(*changes, plan=replace(PLAN, tools=Tools(upload=tmp_path)), inputs=UPLOADS))
+    assert [(finding.check, finding.host, finding.severity) for finding in reported_findings] == [
+        ("Runtime", "m2", Severity.WARNS)
+    ]
 
 
 class Prepared(FakeHosts):
@@ -42,8 +44,8 @@ def test_after_the_upload_a_dead_runtime_and_a_stranger_on_a_port_block(tmp_path
         change_answer("crictl", fixed_answer(code=1, err="no socket")),
         change_answer(listeners.LISTENERS_SCRIPT, fixed_answer(stranger), on="m3"),
     )
-    found = not_ok(findings(group="prepared", plan=plan, inputs=UPLOADS, hosts=Prepared(plan, changes)))
-    assert {(f.check, f.host, f.severity) for f in found} == {
+    reported_findings = not_ok(findings(group="prepared", plan=plan, inputs=UPLOADS, hosts=Prepared(plan, changes)))
+    assert {(finding.check, finding.host, finding.severity) for finding in reported_findings} == {
         ("RuntimeAfterUpload", "m2", Severity.BLOCKS),
         ("ListenersAfterUpload", "m3", Severity.BLOCKS),
     }

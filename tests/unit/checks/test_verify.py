@@ -63,14 +63,16 @@ def told(*changes: Change, plan: Plan = PLAN) -> list[Any]:
 
 
 def test_all_are_silent_on_a_healthy_cluster() -> None:
-    found = findings(group="verify")
-    assert not_ok(found) == []
-    assert {f.check for f in found} == {c.id() for c in all_checks("verify") if c.applies(PLAN)}
+    reported_findings = findings(group="verify")
+    assert not_ok(reported_findings) == []
+    assert {finding.check for finding in reported_findings} == {
+        check.id() for check in all_checks("verify") if check.applies(PLAN)
+    }
 
 
 def test_a_plan_may_do_without() -> None:
     plan = replace(PLAN, verify=Verify(nodes_ready=False, pods=False))
-    assert {f.check for f in findings(group="verify", plan=plan)} == {
+    assert {finding.check for finding in findings(group="verify", plan=plan)} == {
         "StillReachable",
         "EtcdHealthy",
         "ServesRestoredData",
@@ -85,17 +87,17 @@ def test_an_endpoint_that_does_not_answer_is_one_warning_for_all_hosts() -> None
     balancer = "https://api.internal:6443"
     behind_it = change_answer(API_URLS_SCRIPT, fixed_answer(f"{balancer}\n{balancer}\n"), on="")
     assert told(behind_it) == []
-    found = told(
+    reported_findings = told(
         behind_it, change_answer(lambda words: balancer in words, lambda *_: Result(1, err="no route to host"), on="")
     )
-    assert {(f.check, f.severity) for f in found} == {("EndpointAnswers", WARNS)}
-    (group,) = group_problems(found)
+    assert {(finding.check, finding.severity) for finding in reported_findings} == {("EndpointAnswers", WARNS)}
+    (group,) = group_problems(reported_findings)
     assert (group.hosts, balancer in group.observation) == (["m1", "m2", "m3"], True)
 
 
 def test_a_silent_host_is_told_once() -> None:
-    found = not_ok(findings(group="verify", silent=["m1"]))
-    assert [(f.check, f.host) for f in found] == [("StillReachable", "m1")]
+    reported_findings = not_ok(findings(group="verify", silent=["m1"]))
+    assert [(finding.check, finding.host) for finding in reported_findings] == [("StillReachable", "m1")]
 
 
 def test_absent_nodes_are_not_missed() -> None:
@@ -107,17 +109,21 @@ def test_absent_nodes_are_not_missed() -> None:
         change_answer(etcd.HASHES_SCRIPT, fixed_answer(hash_json(PLAN, (7, 7), absent=["m2"])), on=""),
     )
     hosts = FakeHosts(PLAN, changes, silent=["m2"])
-    found = findings(group="verify", inputs=inputs, hosts=hosts)
-    assert not_ok(found) == []
-    golden(*(f.saw for f in found if f.check == "NodesReady"))
+    reported_findings = findings(group="verify", inputs=inputs, hosts=hosts)
+    assert not_ok(reported_findings) == []
+    golden(*(finding.saw for finding in reported_findings if finding.check == "NodesReady"))
     own_status = with_longer_timeout(status_question(Target(PLAN, inputs, NODES[0])))
     words = [
-        c.unmasked_argv()
+        command.unmasked_argv()
         for asks in hosts.asked
-        for c in asks["m1"]
-        if ("status" in c.unmasked_argv() and c != own_status) or etcd.HASHES_SCRIPT in c.unmasked_argv()
+        for command in asks["m1"]
+        if ("status" in command.unmasked_argv() and command != own_status)
+        or etcd.HASHES_SCRIPT in command.unmasked_argv()
     ]
-    assert all("--cluster" not in w and "--endpoints=https://10.0.1.10:2379,https://10.0.1.12:2379" in w for w in words)
+    assert all(
+        "--cluster" not in argv and "--endpoints=https://10.0.1.10:2379,https://10.0.1.12:2379" in argv
+        for argv in words
+    )
     assert len(words) == 2
 
 
@@ -147,17 +153,17 @@ def test_pods_are_those_of_the_member_s_host(names: tuple[str, str, str], change
         with_addresses(items)
         items.pop(4)
 
-    (found,) = told(*changes, pods(broken), plan=renamed(*names))
-    assert (found.check, found.host, "etcd-m2" in found.saw) == ("Pods", names[1], True)
-    golden(found.saw)
+    (finding,) = told(*changes, pods(broken), plan=renamed(*names))
+    assert (finding.check, finding.host, "etcd-m2" in finding.saw) == ("Pods", names[1], True)
+    golden(finding.saw)
 
 
 def test_an_absent_member_s_node_is_known_by_its_address() -> None:
     plan = renamed("etcd-1", "etcd-2", "etcd-3")
     changes = [change_answer("/api/v1/nodes?limit=20", fixed_answer(nodes_json(edit=not_ready)), on="")]
     hosts = FakeHosts(plan, changes, silent=["etcd-2"])
-    found = findings(group="verify", plan=plan, inputs=replace(RUN_INPUTS, absent=("etcd-2",)), hosts=hosts)
-    assert [f for f in not_ok(found) if f.check == "NodesReady"] == []
+    reported_findings = findings(group="verify", plan=plan, inputs=replace(RUN_INPUTS, absent=("etcd-2",)), hosts=hosts)
+    assert [finding for finding in not_ok(reported_findings) if finding.check == "NodesReady"] == []
 
 
 def test_an_absent_node_s_log_does_not_explain_why_another_is_not_ready() -> None:
@@ -167,8 +173,8 @@ def test_an_absent_node_s_log_does_not_explain_why_another_is_not_ready() -> Non
 
     changes = [change_answer("/api/v1/nodes?limit=20", fixed_answer(nodes_json(edit=worker_too)), on="")]
     hosts = FakeHosts(PLAN, changes, silent=["m2"])
-    found = findings(group="verify", inputs=replace(RUN_INPUTS, absent=("m2",)), hosts=hosts)
-    (late,) = [f for f in not_ok(found) if f.check == "NodesReady"]
+    reported_findings = findings(group="verify", inputs=replace(RUN_INPUTS, absent=("m2",)), hosts=hosts)
+    (late,) = [finding for finding in not_ok(reported_findings) if finding.check == "NodesReady"]
     assert "w1" in late.saw
     assert "journalctl" not in late.do, late.do
 
@@ -192,31 +198,33 @@ def test_a_no_is_not_asked_for_ever() -> None:
 
 
 def test_own_checks_run_where_the_plan_says() -> None:
-    own = (
+    custom_checks = (
         OwnCheck("here", "local", "echo on stderr >&2; exit 3", 0.5),
         OwnCheck("good", "local", 'test "$((1 + 1))" = 2', 0.5),
         OwnCheck("there", "m3", "false; true", 0.5),
         OwnCheck("everywhere", "all", "true", 0.5),
     )
-    plan = replace(PLAN, verify=replace(PLAN.verify, checks=own))
-    here, *found = [f for f in findings(group="verify", plan=plan) if f.check == "OwnChecks"]
+    plan = replace(PLAN, verify=replace(PLAN.verify, checks=custom_checks))
+    here, *finding = [
+        each_finding for each_finding in findings(group="verify", plan=plan) if each_finding.check == "OwnChecks"
+    ]
     assert (here.host, here.severity, here.saw.endswith("3: on stderr")) == ("", BLOCKS, True)
-    assert [(f.host, f.saw, f.severity.value) for f in found] == [
+    assert [(each_finding.host, each_finding.saw, each_finding.severity.value) for each_finding in finding] == [
         ("", "good", "ok"),
         ("m1", "everywhere", "ok"),
         ("m2", "everywhere", "ok"),
         ("m3", "there", "ok"),
         ("m3", "everywhere", "ok"),
     ]
-    no = change_answer(lambda w: w[2:3] == ("false; true",), fixed_answer("", 1, "not yet"), on="m3")
-    (there,) = [f for f in told(no, plan=plan) if f.host == "m3"]
+    no = change_answer(lambda words: words[2:3] == ("false; true",), fixed_answer("", 1, "not yet"), on="m3")
+    (there,) = [each_finding for each_finding in told(no, plan=plan) if each_finding.host == "m3"]
     assert (there.severity, there.saw.endswith("1: not yet")) == (BLOCKS, True)
     golden(here.saw, there.saw)
 
 
 def test_no_secret_leaves_its_host() -> None:
     """The question throws the object away on the host: only a word of the script's own comes back."""
-    (check,) = [c for c in all_checks("verify") if c.id() == "Secrets"]
+    (check,) = [check for check in all_checks("verify") if check.id() == "Secrets"]
     (command,) = check.host_commands(Target(PLAN, RUN_INPUTS, NODES[0]))
     assert command.unmasked_argv()[2] == workloads.OBJECT_EXISTS_SCRIPT
     assert '"$@" > /dev/null' in workloads.OBJECT_EXISTS_SCRIPT
@@ -248,8 +256,8 @@ def test_an_api_server_that_still_forbids_everything_is_asked_again() -> None:
                 return forbidden
         return result
 
-    own = OwnCheck("answers", "all", "own check", 0.0)
-    plan = replace(PLAN, verify=Verify(secrets=("default/known",), checks=(own,)))
+    custom_check = OwnCheck("answers", "all", "own check", 0.0)
+    plan = replace(PLAN, verify=Verify(secrets=("default/known",), checks=(custom_check,)))
     assert not_ok(findings(young, group="verify", plan=plan)) == []
     assert not any(left.values())
 
@@ -281,7 +289,7 @@ def test_a_pod_that_the_kubelet_has_yet_to_probe_is_asked_itself(host, passes, c
     ]
     if not crashed:
         changes.append(change_answer("ps", without_exits, on="m1"))
-    assert [(f.check, f.host) for f in not_ok(findings(*changes, group="verify"))] == (
+    assert [(finding.check, finding.host) for finding in not_ok(findings(*changes, group="verify"))] == (
         [] if ready else [("Pods", "m1")]
     )
 

@@ -19,16 +19,16 @@ HOOKS = replace(PLAN, notify=(Webhook(SecretFrom("GOOD")), Webhook(SecretFrom("O
 def test_a_webhook_without_a_usable_url_is_a_warning(url: str, reference: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("GOOD", "https://hooks.example/secret")
     monkeypatch.setenv("OTHER", url)
-    [found] = not_ok(findings(plan=HOOKS))
-    assert (found.severity, found.host, found.reference) == (Severity.WARNS, "", reference)
-    assert "spec.notify[1]" in found.saw
-    assert "OTHER" in found.saw
-    assert "secret" not in found.saw + found.do
+    [finding] = not_ok(findings(plan=HOOKS))
+    assert (finding.severity, finding.host, finding.reference) == (Severity.WARNS, "", reference)
+    assert "spec.notify[1]" in finding.saw
+    assert "OTHER" in finding.saw
+    assert "secret" not in finding.saw + finding.do
 
 
 def test_all_urls_are_there(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("GOOD", "OTHER"):
         monkeypatch.setenv(name, "https://hooks.example/secret")
-    found = findings(plan=HOOKS)
-    assert not_ok(found) == []
-    assert [f.severity for f in found if f.check == "Webhooks"] == [Severity.OK] * 2
+    reported_findings = findings(plan=HOOKS)
+    assert not_ok(reported_findings) == []
+    assert [finding.severity for finding in reported_findings if finding.check == "Webhooks"] == [Severity.OK] * 2

@@ -50,9 +50,9 @@ def not_ready(since):
 )
 def test_only_a_worker_that_worked_must_come_back(plan, before, after, severity):
     inputs = replace(RUN_INPUTS, workers=WorkersBefore(**before, began_at=BEGAN))
-    (found,) = not_ok(findings(after, group="verify", plan=plan, inputs=inputs))
-    assert (found.check, found.severity, "w1" in found.saw) == ("NodesReady", severity, True)
-    assert (found.data == ADVICE_FOR_LATER) == (severity == "warns")
+    (finding,) = not_ok(findings(after, group="verify", plan=plan, inputs=inputs))
+    assert (finding.check, finding.severity, "w1" in finding.saw) == ("NodesReady", severity, True)
+    assert (finding.data == ADVICE_FOR_LATER) == (severity == "warns")
 
 
 @pytest.mark.parametrize(
@@ -60,20 +60,24 @@ def test_only_a_worker_that_worked_must_come_back(plan, before, after, severity)
     [([], ["w1"]), ([change_answer(workers.AFTER_A_PAUSE_SCRIPT, fixed_answer(leases_json()), "")], [])],
 )
 def test_a_node_outside_the_plan_works_if_it_renews_its_lease(changes, working):
-    (found,) = [f for f in findings(*changes, group="return", plan=UNLISTED) if f.check == "Workers"]
-    assert found.data[WORKING] == working
+    (finding,) = [
+        each_finding
+        for each_finding in findings(*changes, group="return", plan=UNLISTED)
+        if each_finding.check == "Workers"
+    ]
+    assert finding.data[WORKING] == working
 
 
 @pytest.mark.parametrize("answer", [Result(None, err="connection reset"), Result(0, "flock\n")])
 def test_a_worker_that_drops_or_lacks_a_tool_only_warns(answer):
-    (found,) = not_ok(findings(change_answer(etcd_tools.MISSING_TOOLS_SCRIPT, lambda *_: answer, on="w1.internal")))
-    assert (found.host, found.severity, found.data) == ("w1.internal", "warns", UNFIT)
+    (finding,) = not_ok(findings(change_answer(etcd_tools.MISSING_TOOLS_SCRIPT, lambda *_: answer, on="w1.internal")))
+    assert (finding.host, finding.severity, finding.data) == ("w1.internal", "warns", UNFIT)
 
 
 def test_all_pods_are_listed_once_while_the_nodes_are_awaited():
     hosts = FakeHosts(UNLISTED, [SILENT])
     findings(group="verify", plan=UNLISTED, hosts=hosts)
-    sent = [c.unmasked_argv() for asks in hosts.asked for commands in asks.values() for c in commands]
+    sent = [command.unmasked_argv() for asks in hosts.asked for commands in asks.values() for command in commands]
     assert sum(workloads.UNHEALTHY_PODS_SCRIPT in words for words in sent) == 1
     assert {words[-1].rpartition("=")[2] for words in sent if "/pods" in words[-1]} == {"m1", "m2", "m3"}
 

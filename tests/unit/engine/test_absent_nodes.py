@@ -33,9 +33,9 @@ def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 def silenced(part: float) -> Simulation:
     """A run in which m3 fell silent at that part of its moments."""
     total = moments()
-    for at in range(int(total * part), total):
+    for index in range(int(total * part), total):
         simulation = Simulation(plan())
-        simulation.session("forward", FaultInjector(at, "silent"))
+        simulation.session("forward", FaultInjector(index, "silent"))
         if [n for n, h in simulation.world.hosts.items() if not h.reachable] == GONE:
             return simulation
     raise AssertionError("it never fell silent")
@@ -114,8 +114,8 @@ def test_a_node_that_was_taken_back_alone_is_not_called_untouched() -> None:
     simulation.session("forward")
     assert simulation.session("backward", silent=GONE, without=GONE) == "rolled-back"
     assert simulation.session("backward") == "rolled-back"
-    told = host_facts.describe_hosts(simulation.lines, replay(simulation.lines))
-    golden(*(f"{host}: {said}" for host, said in sorted(told.items())))
+    text = host_facts.describe_hosts(simulation.lines, replay(simulation.lines))
+    golden(*(f"{host}: {said}" for host, said in sorted(text.items())))
 
 
 @pytest.mark.parametrize("step", range(7, 130, 17))
@@ -194,7 +194,9 @@ def test_halted_says_what_is_owed() -> None:
     simulation.session("forward", silent=GONE)
     assert isinstance(simulation.error, Halted)
     golden(simulation.error.meaning)
-    assert any(explanation.MASK_KUBELET in said for said in explanation.absent_node_notes(replay(simulation.lines)))
+    assert any(
+        explanation.MASK_KUBELET in message for message in explanation.absent_node_notes(replay(simulation.lines))
+    )
     assert simulation.error.next[0].startswith("runbook resume ")
     simulation.session("backward", silent=GONE)
     simulation.session("backward", silent=GONE)

@@ -48,10 +48,10 @@ def killed(at: int) -> Simulation:
 @cache
 def moment(step: str) -> int:
     """When to kill an engine so that the step has begun to act on every host."""
-    for at in range(300, 4000, 9):
-        acting = [ln for ln in killed(at).lines if ln["event"] == "begin" and ln.get("step") == step]
+    for index in range(300, 4000, 9):
+        acting = [ln for ln in killed(index).lines if ln["event"] == "begin" and ln.get("step") == step]
         if len(acting) == 3:
-            return at
+            return index
     raise AssertionError(step)
 
 
@@ -70,7 +70,7 @@ def test_it_stops_at_once_and_both_ways_out_are_printed(what: str) -> None:
     assert isinstance(error, Halted), error
     assert simulation.world.now == clock, "nothing was waited for"
     changed = {h: {p for p, was in tree.items() if simulation.tree()[h].get(p) != was} for h, tree in before.items()}
-    assert not {p for paths in changed.values() for p in paths if not p.endswith(("/epoch", "/journal.jsonl"))}
+    assert not {path for paths in changed.values() for path in paths if not path.endswith(("/epoch", "/journal.jsonl"))}
     assert error.reference == "manifest-changed"
     golden(error.message.splitlines()[0])
     assert "+kind: Pod" in error.message

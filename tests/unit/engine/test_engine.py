@@ -79,8 +79,8 @@ def test_what_is_restored_is_journalled_where_all_is_well_too(findings: dict[str
     ]
     simulation = Simulation(plan())
     assert simulation.session("forward") == "complete"
-    told = [line["saw"] for line in simulation.lines if line["event"] == "finding"]
-    assert told == ["244 live keys (pods 79), of etcd 3.5.16"]
+    messages = [line["saw"] for line in simulation.lines if line["event"] == "finding"]
+    assert messages == ["244 live keys (pods 79), of etcd 3.5.16"]
 
 
 def test_a_host_that_another_run_holds_takes_precedence(findings: dict[str, list[Finding]]) -> None:
@@ -288,7 +288,7 @@ def without_copies(host: FakeHost) -> dict[str, tuple[str | None, str]]:
 
 def still_running(monkeypatch: pytest.MonkeyPatch, code: int = 96) -> None:
     def settle(self: FakeHosts, hosts: Sequence[str], wait: float) -> dict[str, Result]:
-        return {h: Result(code if h == "m2" else 0, err="a command of this run still runs") for h in hosts}
+        return {host: Result(code if host == "m2" else 0, err="a command of this run still runs") for host in hosts}
 
     monkeypatch.setattr(FakeHosts, "wait_idle_and_claim", settle)
 

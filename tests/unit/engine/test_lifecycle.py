@@ -97,11 +97,11 @@ RUN = {
     ("repairing", "verify"): "verifying",
     ("verifying", "complete"): "complete",
     ("verifying", "doubt"): "unverified",
-    **{(s, "halt"): "halted" for s in ("planned", "preparing", "outage", "repairing", "verifying")},
+    **{(state, "halt"): "halted" for state in ("planned", "preparing", "outage", "repairing", "verifying")},
     ("unverified", "resume"): "verifying",
     ("stuck", "resume"): "rolling-back",
-    **{(s, "rollback"): "rolling-back" for s in RUN_STATES if s != "rolled-back"},
-    **{(s, "return"): "rolling-back" for s in RUN_STATES},
+    **{(state, "rollback"): "rolling-back" for state in RUN_STATES if state != "rolled-back"},
+    **{(state, "return"): "rolling-back" for state in RUN_STATES},
     ("rolling-back", "returned"): "complete",
     ("rolling-back", "leave"): "halted",
     ("rolling-back", "doubt"): "unverified",
@@ -143,18 +143,18 @@ def test_a_step_resumes_and_rolls_back_as_the_design_says(state: str) -> None:
 
 @pytest.mark.parametrize("rows", [STEP_TRANSITIONS, RUN_TRANSITIONS], ids=["step", "run"])
 def test_every_source_of_a_trigger_ends_with_an_unguarded_row(rows: list[lifecycle.Transition]) -> None:
-    last = {(r["trigger"], r["source"]): r for r in rows}
+    last = {(row["trigger"], row["source"]): row for row in rows}
     assert not [key for key, row in last.items() if row["conditions"]]
     for key in last:
-        mine = [r for r in rows if (r["trigger"], r["source"]) == key]
-        assert all(r["conditions"] for r in mine[:-1]), f"{key}: a row behind an unguarded one is never reached"
+        mine = [row for row in rows if (row["trigger"], row["source"]) == key]
+        assert all(row["conditions"] for row in mine[:-1]), f"{key}: a row behind an unguarded one is never reached"
 
 
 @pytest.mark.parametrize(("cls", "states", "rows"), [(StepRun, STEP_STATES, STEP_TRANSITIONS)])
 def test_a_trigger_that_has_no_row_is_an_error_and_not_a_quiet_no(
     cls: type[StepRun], states: tuple[str, ...], rows: list[lifecycle.Transition]
 ) -> None:
-    known = {(r["source"], r["trigger"]) for r in rows}
+    known = {(row["source"], row["trigger"]) for row in rows}
     for state, trigger in itertools.product(states, ("proceed", "resume", "rollback")):
         run = cls(StopEtcd(), FakeRunner({"m1": YES}), state)
         if (state, trigger) in known:
@@ -167,11 +167,11 @@ def test_a_trigger_that_has_no_row_is_an_error_and_not_a_quiet_no(
 
 def test_the_tables_know_their_states_only() -> None:
     for states, rows in ((STEP_STATES, STEP_TRANSITIONS), (RUN_STATES, RUN_TRANSITIONS)):
-        assert {r["source"] for r in rows} | {r["dest"] for r in rows} == set(states)
+        assert {row["source"] for row in rows} | {row["dest"] for row in rows} == set(states)
 
 
 def test_the_run_goes_as_the_design_says() -> None:
-    triggers = {r["trigger"] for r in RUN_TRANSITIONS}
+    triggers = {row["trigger"] for row in RUN_TRANSITIONS}
     for state, trigger in itertools.product(RUN_STATES, sorted(triggers)):
         run = RunMachine(FakeRunner(), state, halted_from="outage")
         if (state, trigger) in RUN:

@@ -13,8 +13,8 @@ from tests.fake.sweep import no_checks
 from tests.support.run_moments import moments
 
 pytestmark = pytest.mark.slow
-LAST = [s.id() for s in kubeadm.STEPS if s.phase is Phase.VERIFY]
-OUTAGE = [s.id() for s in kubeadm.STEPS if s.phase is Phase.OUTAGE]
+LAST = [step.id() for step in kubeadm.STEPS if step.phase is Phase.VERIFY]
+OUTAGE = [step.id() for step in kubeadm.STEPS if step.phase is Phase.OUTAGE]
 
 
 @pytest.fixture(autouse=True)
@@ -29,7 +29,7 @@ def say(simulation: Simulation, event: str, **fields: object) -> None:
 def said_to_be_complete(simulation: Simulation) -> None:
     """What a copy with a forged end becomes when it is adopted."""
     done = replay(simulation.lines).steps
-    for step in (s.id() for s in kubeadm.STEPS):
+    for step in (step.id() for step in kubeadm.STEPS):
         if done.get(step) not in ("DONE", "SKIPPED"):
             say(simulation, "step", **{"step": step, "from": "PENDING", "to": "DONE", "trigger": "proceed", "saw": {}})
     say(simulation, "adopted", unproven="complete")

@@ -41,8 +41,11 @@ class Answers:
         self.asked: list[dict[str, list[str]]] = []
 
     def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
-        self.asked.append({host: [str(c.argv[0]) for c in commands] for host, commands in asks.items()})
-        return {host: tuple(self._next(host, str(c.argv[0])) for c in commands) for host, commands in asks.items()}
+        self.asked.append({host: [str(command.argv[0]) for command in commands] for host, commands in asks.items()})
+        return {
+            host: tuple(self._next(host, str(command.argv[0])) for command in commands)
+            for host, commands in asks.items()
+        }
 
     def _next(self, host: str, question: str) -> Result:
         left = self.answers.get((host, question), [OK])
@@ -62,7 +65,7 @@ def questions(*names: str, within: float = 0.0) -> Probe:
     """One question each; a name in capitals is a slow one's."""
     found = Probe()
     for name in names:
-        found &= probe(name, Command((name,)), lambda r: "" if r.ok else r.err, slow=name.isupper())
+        found &= probe(name, Command((name,)), lambda result: "" if result.ok else result.err, slow=name.isupper())
     return found.within(within)
 
 
@@ -101,7 +104,7 @@ def test_whether_it_is_done_and_whether_it_may_begin_take_one_round_trip() -> No
     answers, began = ask_if_done_or_ready(
         hosts, dict.fromkeys(every, questions("done")), dict.fromkeys(every, questions("a", "b"))
     )
-    assert [answers[h].verdict for h in every] == [ProbeVerdict.NO, ProbeVerdict.YES, ProbeVerdict.NO]
+    assert [answers[host].verdict for host in every] == [ProbeVerdict.NO, ProbeVerdict.YES, ProbeVerdict.NO]
     assert began == {"m1": YES}, "who is done need not begin; who says no is to be waited for"
     assert hosts.asked == [{host: ["done", "a", "b"] for host in every}]
 
@@ -125,7 +128,11 @@ def test_a_slow_postcondition_is_asked_alone_and_nothing_to_ask_is_no_round_trip
         {"m1": questions("DONE"), "m2": EMPTY_PROBE, "m3": EMPTY_PROBE},
         {"m1": questions("a"), "m2": questions("A")},
     )
-    assert [answers[h].verdict for h in ("m1", "m2", "m3")] == [ProbeVerdict.NO, ProbeVerdict.YES, ProbeVerdict.YES]
+    assert [answers[host].verdict for host in ("m1", "m2", "m3")] == [
+        ProbeVerdict.NO,
+        ProbeVerdict.YES,
+        ProbeVerdict.YES,
+    ]
     assert began == {"m1": YES}
     assert hosts.asked == [{"m1": ["DONE"]}, {"m1": ["a"]}]
 
@@ -227,7 +234,11 @@ def test_each_host_has_its_own_deadline() -> None:
     hosts = Answers({("m1", "a"): [NO], ("m2", "a"): [NO], ("m3", "a"): [NO] * 9 + [OK]})
     probes = {"m1": questions("a", within=1), "m2": questions("a"), "m3": questions("a", within=5)}
     answers = ask_until(hosts, probes, clock)
-    assert [answers[h].verdict for h in ("m1", "m2", "m3")] == [ProbeVerdict.NO, ProbeVerdict.NO, ProbeVerdict.YES]
+    assert [answers[host].verdict for host in ("m1", "m2", "m3")] == [
+        ProbeVerdict.NO,
+        ProbeVerdict.NO,
+        ProbeVerdict.YES,
+    ]
     assert sum("m2" in asked for asked in hosts.asked) == 1, "without a wait it is asked once"
     rounds = sum("m1" in asked for asked in hosts.asked)
     assert 1 / POLL_INTERVAL <= rounds <= 1 / POLL_INTERVAL + 2
@@ -249,8 +260,8 @@ def test_an_impatient_host_is_asked_once_only() -> None:
 
 
 def test_what_a_host_says_is_redacted_before_anybody_sees_it() -> None:
-    said = Result(1, err="the request had Authorization: Bearer eyJhbGciOiJSUzI1NiJ9.c2VjcmV0.c2lnbmF0dXJl")
-    assert "c2VjcmV0" not in judge_answer(questions("a").questions[0], said).reason_text
+    answer = Result(1, err="the request had Authorization: Bearer eyJhbGciOiJSUzI1NiJ9.c2VjcmV0.c2lnbmF0dXJl")
+    assert "c2VjcmV0" not in judge_answer(questions("a").questions[0], answer).reason_text
 
 
 def test_an_answer_may_be_a_reason_to_wait_longer() -> None:
@@ -262,7 +273,9 @@ def test_an_answer_may_be_a_reason_to_wait_longer() -> None:
         def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
             return {host: (Result(1, str(clock.monotonic() - began)),) for host in asks}
 
-    waits = probe("it runs", Command(("x",), 1), lambda _: "not yet", extra_wait=lambda r: max(0.0, 50 - float(r.out)))
+    waits = probe(
+        "it runs", Command(("x",), 1), lambda _: "not yet", extra_wait=lambda result: max(0.0, 50 - float(result.out))
+    )
     ask_until(Booting(), {"m1": waits.within(5)}, clock)  # type: ignore[arg-type]  # what is asked of it
     assert 50 <= clock.monotonic() - began < 52
 

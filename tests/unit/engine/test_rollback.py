@@ -74,25 +74,25 @@ def test_no_way_back_without_the_old_data(simulation: Simulation) -> None:
     m2 = swapped(simulation)
     old = f"{DATA}/.{RUN}.old/member"
     before = {name: dict(tree) for name, tree in simulation.tree().items()}
-    for path in [p for p in m2.nodes if p == old or p.startswith(f"{old}/")]:
+    for path in [node for node in m2.nodes if node == old or node.startswith(f"{old}/")]:
         del m2.nodes[path]
-    said = simulation.session("backward")
+    outcome = simulation.session("backward")
     assert isinstance(simulation.error, Halted)
     target = Target(simulation.plan, RUN_INPUTS, simulation.plan.node("m2"))
     assert simulation.error.reference == "cannot-roll-back"
     assert simulation.error.by_hand[1:] == tuple(recover_old_data_lines(target))
     assert f"mv -T /WHERE/IT/IS/member {old}" in str(simulation.error)
     assert simulation.error.next[0].command == f"runbook rollback {RUN}"
-    golden(said, simulation.error.facts, simulation.error.next[0].note, simulation.error.by_hand[0])
+    golden(outcome, simulation.error.facts, simulation.error.next[0].note, simulation.error.by_hand[0])
     after = simulation.tree()
-    assert {h: after[h] for h in ("m1", "m3")} == {h: before[h] for h in ("m1", "m3")}
+    assert {host: after[host] for host in ("m1", "m3")} == {host: before[host] for host in ("m1", "m3")}
 
 
 def test_a_later_runs_data_on_one_host_is_told_before_lost_data_on_another(simulation: Simulation) -> None:
     """That stays a refusal: nothing that anybody types here may touch the later run's data."""
     m2 = swapped(simulation)
     old = f"{DATA}/.{RUN}.old/member"
-    for path in [p for p in m2.nodes if p == old or p.startswith(f"{old}/")]:
+    for path in [node for node in m2.nodes if node == old or node.startswith(f"{old}/")]:
         del m2.nodes[path]
     m3 = simulation.world.hosts["m3"]
     m3.nodes[f"{DATA}/member"] = replace(m3.nodes[f"{DATA}/member"], inode=10**9)
@@ -122,8 +122,8 @@ def test_a_rollback_that_is_stuck_prints_the_card(simulation: Simulation) -> Non
     assert f"By hand:\n  {where}\n  {commands[0]}\n  if ls {RUN_DIR}/manifests/etcd.yaml " in str(simulation.error)
     assert f"mv -T {DATA}/.{RUN}.old/member {DATA}/member" in str(simulation.error)
     history = replay(simulation.lines)
-    told = status.format_status(status.document(simulation.lines, history), history)
-    assert all(line in told for line in simulation.error.by_hand), "whoever comes later sees it too"
+    text = status.format_status(status.document(simulation.lines, history), history)
+    assert all(line in text for line in simulation.error.by_hand), "whoever comes later sees it too"
     del m2.own_programs["mv"]
     m2.programs["mv"] = m2._mv
     assert simulation.session("backward") == "rolled-back"
@@ -134,8 +134,8 @@ def test_authentication_in_the_snapshot_is_named() -> None:
     target = Target(plan(), RUN_INPUTS, plan().nodes[0])
     for why in ("etcdserver: permission denied", "rpc error: code = Unknown desc = auth: user not found"):
         for question in probe_same_data_everywhere(target).questions:
-            said = str(question.judge(Result(1, err=f'{{"level":"warn"}}\nError: {why}\n')))
-            assert "--user=root auth disable" in said
+            message = str(question.judge(Result(1, err=f'{{"level":"warn"}}\nError: {why}\n')))
+            assert "--user=root auth disable" in message
 
 
 def deciding(simulation: Simulation, *, keep: bool | None = None) -> str:
@@ -159,9 +159,14 @@ def test_entries_of_which_nobody_knows_are_asked_about(simulation: Simulation) -
     simulation.world.committed, simulation.world.applied = ENTRIES - 5, ENTRIES - 3
     assert deciding(simulation) == "complete"
     assert isinstance(simulation.error, Refused)
-    told = str(simulation.error)
-    assert re.search(rf" {ENTRIES - 2} \w+ {ENTRIES}\b", told)
-    assert [f" {n}: put /k/{n}" in told for n in range(ENTRIES - 3, ENTRIES + 1)] == [False, True, True, True]
+    text = str(simulation.error)
+    assert re.search(rf" {ENTRIES - 2} \w+ {ENTRIES}\b", text)
+    assert [f" {number}: put /k/{number}" in text for number in range(ENTRIES - 3, ENTRIES + 1)] == [
+        False,
+        True,
+        True,
+        True,
+    ]
 
 
 @pytest.mark.parametrize(("keep", "last"), [(True, ENTRIES), (False, ENTRIES - 3)])
@@ -355,7 +360,7 @@ def test_no_rollback_is_undone_without_the_data_that_it_set_aside(simulation: Si
     killed_at(simulation, "backward", step="SwapData", to="DONE")
     m2 = simulation.world.hosts["m2"]
     aside = f"{DATA}/.{RUN}.back-1.old/member"
-    for path in [p for p in m2.nodes if p == aside or p.startswith(f"{aside}/")]:
+    for path in [node for node in m2.nodes if node == aside or node.startswith(f"{aside}/")]:
         del m2.nodes[path]
     before = {name: dict(tree) for name, tree in simulation.tree().items()}
     assert simulation.session("restored").startswith("Halted")

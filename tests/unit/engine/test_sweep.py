@@ -158,12 +158,12 @@ def test_the_engine_may_die_anywhere_in_a_rollback() -> None:
     simulation.session("backward")
     total = simulation.moments
     assert total > 100
-    for at in range(0, total, 19):
+    for index in range(0, total, 19):
         simulation = started()
-        assert simulation.session("backward", FaultInjector(at)) in ("killed", "rolled-back")
+        assert simulation.session("backward", FaultInjector(index)) in ("killed", "rolled-back")
         # Killed while still asking whether it may, nothing has begun; or when all was done, and only told.
         going_on = simulation.state not in ("outage", "rolled-back")
-        then = "forward" if at % 2 and going_on else "backward"
+        then = "forward" if index % 2 and going_on else "backward"
         assert simulation.session(then) == "rolled-back", "resume goes on with a rollback too"
         assert not simulation.faults(restored=False)
         for host in simulation.world.hosts.values():
@@ -184,9 +184,9 @@ def test_the_engine_may_die_anywhere_in_finish(way: str) -> None:
     simulation = ended()
     simulation.session("finish")
     wanted = simulation.tree()
-    for at in range(0, simulation.moments, 17):
+    for index in range(0, simulation.moments, 17):
         simulation = ended()
-        assert simulation.session("finish", FaultInjector(at)) in ("killed", before)
+        assert simulation.session("finish", FaultInjector(index)) in ("killed", before)
         assert not simulation.after_finish()
         assert simulation.tree() == wanted
     if way == "swapped back":
@@ -217,13 +217,13 @@ def test_a_failed_preparation_leaves_no_trace_wherever_the_engine_dies() -> None
     assert whole.error.code == 3
     assert whole.tree() == untouched
     assert whole.state == "rolled-back"
-    for at in range(0, whole.moments, 19):
+    for index in range(0, whole.moments, 19):
         simulation = failing()
-        simulation.session("forward", FaultInjector(at))
+        simulation.session("forward", FaultInjector(index))
         if simulation.state != "rolled-back":
             simulation.session("forward")
-        assert simulation.state == "rolled-back", at
-        assert simulation.tree() == untouched, at
+        assert simulation.state == "rolled-back", index
+        assert simulation.tree() == untouched, index
         assert not simulation.world.violations
 
 
@@ -236,8 +236,8 @@ def failing() -> Simulation:
 def test_a_forgotten_engine_that_wakes_up_changes_nothing() -> None:
     """The old engine sleeps, a new one completes the run; the old one wakes up and is refused by every host."""
     total = moments()
-    first = next(at for at in range(total) if locked_everywhere(at))
-    for at in range(first, total, 29):
+    first = next(index for index in range(total) if locked_everywhere(index))
+    for position in range(first, total, 29):
         simulation = Simulation(plan())
         after: dict[str, object] = {}
 
@@ -248,11 +248,11 @@ def test_a_forgotten_engine_that_wakes_up_changes_nothing() -> None:
                 after["ended"] = other.session("forward")
                 after["tree"] = simulation.tree()
 
-        woken = simulation.session("forward", FaultInjector(at, "sleep", meanwhile=another))
+        woken = simulation.session("forward", FaultInjector(position, "sleep", meanwhile=another))
         if simulation.state == "complete" and not after:
             continue  # it slept when all was done, and only its own last line was not yet on the hosts
-        assert after["ended"] == "complete", (at, after)
-        assert simulation.tree() == after["tree"], f"{at}: the old engine changed something, and ended {woken}"
+        assert after["ended"] == "complete", (position, after)
+        assert simulation.tree() == after["tree"], f"{position}: the old engine changed something, and ended {woken}"
         assert not simulation.world.violations
         assert not simulation.faults(restored=True)
 
@@ -267,7 +267,7 @@ def locked_everywhere(at: int) -> bool:
 @pytest.mark.parametrize("name", ["etcd.yaml", "kube-apiserver.yaml"])
 def test_somebody_puts_a_manifest_back_by_hand(name: str) -> None:
     """Data is never moved under what then runs, on the way on nor on the way back; and no API server precedes etcd."""
-    all_end_well(Case(at, "engine", way, meddle=name) for at in range(330, moments(), 17) for way in WAYS)
+    all_end_well(Case(index, "engine", way, meddle=name) for index in range(330, moments(), 17) for way in WAYS)
 
 
 def test_an_edited_manifest_is_never_parked() -> None:
@@ -325,7 +325,7 @@ def test_the_sweep_notices_that_nothing_is_compared(monkeypatch: pytest.MonkeyPa
         lambda *_args, **_kwargs: None,
     )
     simulation.session("backward")
-    assert any("gone is" in v for v in simulation.world.violations)
+    assert any("gone is" in violation for violation in simulation.world.violations)
 
 
 # The fake itself must be able to see.
@@ -336,17 +336,17 @@ def test_the_fake_sees_what_must_never_be() -> None:
     simulation = Simulation(plan())
     host = simulation.world.hosts["m1"]
     host.rename(host.member, f"{host.node.paths.data_dir}/.elsewhere")
-    assert any("data moved under a running" in v for v in simulation.world.violations)
+    assert any("data moved under a running" in violation for violation in simulation.world.violations)
     simulation = Simulation(plan())
     host = simulation.world.hosts["m1"]
     host.drop(f"{host.member}/wal/1.wal")
     simulation.world.check(host)
-    assert any("the old data is" in v for v in simulation.world.violations)
+    assert any("the old data is" in violation for violation in simulation.world.violations)
     simulation = Simulation(plan())
     host = simulation.world.hosts["m1"]
     host.put(f"{host.node.paths.manifests}/etcd.yaml", "kind: P")
     simulation.world.check(host)
-    assert any("half a manifest" in v for v in simulation.world.violations)
+    assert any("half a manifest" in violation for violation in simulation.world.violations)
 
 
 def test_the_fake_sees_etcd_start_on_bad_data() -> None:
@@ -362,7 +362,7 @@ def test_the_fake_sees_etcd_start_on_bad_data() -> None:
         else:
             host.nodes[wals[0]].content = "something else"
         host.reboot()
-        assert any(sort in v for v in simulation.world.violations), simulation.world.violations
+        assert any(sort in violation for violation in simulation.world.violations), simulation.world.violations
 
 
 def test_a_blackout_takes_back_what_was_not_synced() -> None:

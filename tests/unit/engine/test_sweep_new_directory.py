@@ -48,7 +48,7 @@ def test_every_accident_at_every_moment_of_the_undo(directory: str, part: int) -
     simulation.until("StartEtcd")
     case = Case(simulation.moments - 1, "engine", "backward", wal=True, nodes=1, moves=directory)
     simulation.session("backward")
-    twice = (replace(case, second=at, second_kind=kind) for at in range(simulation.moments) for kind in KINDS[2:])
+    twice = (replace(case, second=index, second_kind=kind) for index in range(simulation.moments) for kind in KINDS[2:])
     _, failed = play(part_of(twice, part))
     assert not failed, "\n".join(failed[:10])
 

@@ -19,7 +19,7 @@ def simulation(monkeypatch):
     made = Simulation(replace(plan(1), workers=(Worker("w1"), Worker("w2"))))
 
     def reachable(checks, _plan, inputs, _hosts, targets, *_):
-        dead = [n.name for n in targets if not made.world.hosts[n.name].reachable]
+        dead = [host_target.name for host_target in targets if not made.world.hosts[host_target.name].reachable]
         if inputs.workers.required:
             return [Finding("StillReachable", name, Severity.BLOCKS, "no answer") for name in dead]
         return [Finding("Tools", name, Severity.WARNS, "no answer", data=UNFIT) for name in dead]

@@ -55,12 +55,12 @@ TEXT = b"the plan"
 
 def journal(tmp_path: Path, lines: int, epoch: int = 1, name: str = "j") -> bytes:
     path = tmp_path / name
-    made = Journal(path)
-    made.epoch = epoch
-    made.append("run", {"run": RUN, "plan_sha256": hashlib.sha256(TEXT).hexdigest()})
+    new_journal = Journal(path)
+    new_journal.epoch = epoch
+    new_journal.append("run", {"run": RUN, "plan_sha256": hashlib.sha256(TEXT).hexdigest()})
     for number in range(lines - 1):
-        made.append("begin", {"n": number}, step="S", host="m1")
-    made.close()
+        new_journal.append("begin", {"n": number}, step="S", host="m1")
+    new_journal.close()
     return path.read_bytes()
 
 
@@ -85,11 +85,11 @@ def run_of(seen: Mapping[str, KnownRuns | HostFailure], run: str = "", *words: s
 
 def test_the_longest_of_one_epoch(tmp_path: Path) -> None:
     whole = journal(tmp_path, 9)
-    made = choose({"m1": copy(head(whole, 6)), "m2": copy(whole), "m3": "no answer within 10s"}, RUN)
-    assert made.source == "m2"
-    assert made.journal == whole
-    assert made.plan == TEXT
-    golden(*made.differences)
+    choice = choose({"m1": copy(head(whole, 6)), "m2": copy(whole), "m3": "no answer within 10s"}, RUN)
+    assert choice.source == "m2"
+    assert choice.journal == whole
+    assert choice.plan == TEXT
+    golden(*choice.differences)
 
 
 def test_copies_that_are_only_behind_are_told_as_normal_and_together(tmp_path: Path) -> None:
@@ -97,9 +97,9 @@ def test_copies_that_are_only_behind_are_told_as_normal_and_together(tmp_path: P
     whole = journal(tmp_path, 20)
     own = build_copy({JOURNAL_FILE: whole, PLAN_FILE: TEXT}, is_local=True)
     copies = {"m1": copy(head(whole, 5)), "m2": copy(head(whole, 5)), "m3": copy(head(whole, 19))}
-    made = choose({"this machine": own, **copies}, RUN)
-    assert made.source == "this machine"
-    golden(*made.differences)
+    choice = choose({"this machine": own, **copies}, RUN)
+    assert choice.source == "this machine"
+    golden(*choice.differences)
     assert journal_choice.NORMAL_LAG_SUFFIX != journal_choice.IDENTICAL_SUFFIX
 
 
@@ -110,28 +110,28 @@ def test_a_fork_is_never_told_as_normal(tmp_path: Path) -> None:
     fork = Journal(other)
     fork.append("begin", {"n": 99}, step="S", host="m1")
     fork.close()
-    made = choose({"m1": copy(other.read_bytes()), "m2": copy(whole), "m3": copy(whole)}, RUN)
-    golden(*made.differences)
+    choice = choose({"m1": copy(other.read_bytes()), "m2": copy(whole), "m3": copy(whole)}, RUN)
+    golden(*choice.differences)
 
 
 def test_a_machine_that_was_taken_over_is_behind_and_not_as_a_host_is(tmp_path: Path) -> None:
     whole = journal(tmp_path, 20)
     own = build_copy({JOURNAL_FILE: head(whole, 5), PLAN_FILE: TEXT}, is_local=True)
-    made = choose({"this machine": own, "m1": copy(whole)}, RUN)
-    golden(*made.differences)
+    choice = choose({"this machine": own, "m1": copy(whole)}, RUN)
+    golden(*choice.differences)
 
 
 def test_a_higher_epoch_wins_over_a_longer_journal(tmp_path: Path) -> None:
     longer, newer = journal(tmp_path, 20), journal(tmp_path, 5, epoch=3, name="k")
-    made = choose({"m1": copy(longer), "m2": copy(newer, 3)}, RUN)
-    assert (made.source, made.epoch) == ("m2", 3)
-    golden(*made.differences)
+    choice = choose({"m1": copy(longer), "m2": copy(newer, 3)}, RUN)
+    assert (choice.source, choice.epoch) == ("m2", 3)
+    golden(*choice.differences)
 
 
 def test_an_engine_that_only_claimed_a_host_counts_for_the_epoch(tmp_path: Path) -> None:
-    made = choose({"m1": copy(journal(tmp_path, 5), 7)}, RUN)
-    assert made.epoch == 7
-    (lost,) = made.differences
+    choice = choose({"m1": copy(journal(tmp_path, 5), 7)}, RUN)
+    assert choice.epoch == 7
+    (lost,) = choice.differences
     golden(lost)
 
 
@@ -149,31 +149,33 @@ def forged(raw: bytes, at: int, **change: object) -> bytes:
 
 def test_a_forged_line_is_never_gone_on_with(tmp_path: Path) -> None:
     whole = journal(tmp_path, 8)
-    bad = forged(whole, 4, n=99)
-    alone = choose({"m1": copy(bad)}, RUN)
+    forgery = forged(whole, 4, n=99)
+    alone = choose({"m1": copy(forgery)}, RUN)
     assert alone.journal == head(whole, 4)
     golden(alone.differences[0])
-    made = choose({"m1": copy(bad), "m2": copy(head(whole, 3))}, RUN)
-    assert (made.source, made.journal) == ("m1", head(whole, 4)), "the longest with valid signatures"
+    choice = choose({"m1": copy(forgery), "m2": copy(head(whole, 3))}, RUN)
+    assert (choice.source, choice.journal) == ("m1", head(whole, 4)), "the longest with valid signatures"
 
 
 def test_a_forged_epoch_wins_nothing(tmp_path: Path) -> None:
     """Four lines, of which the last claims a higher epoch, against three whole copies of eighteen."""
     whole = journal(tmp_path, 18)
-    bad = forged(whole, 3, epoch=9)
+    forgery = forged(whole, 3, epoch=9)
     copies = {name: copy(whole) for name in ("m1", "m2", "m3")}
-    made = choose({"this machine": build_copy({JOURNAL_FILE: bad, PLAN_FILE: TEXT}, is_local=True), **copies}, RUN)
-    assert made.journal == whole
+    choice = choose(
+        {"this machine": build_copy({JOURNAL_FILE: forgery, PLAN_FILE: TEXT}, is_local=True), **copies}, RUN
+    )
+    assert choice.journal == whole
     last = forged(whole, 17, epoch=9)
-    made = choose({"this machine": build_copy({JOURNAL_FILE: last, PLAN_FILE: TEXT}, is_local=True), **copies}, RUN)
-    assert made.journal == whole, "of equals, the one that most others have"
+    choice = choose({"this machine": build_copy({JOURNAL_FILE: last, PLAN_FILE: TEXT}, is_local=True), **copies}, RUN)
+    assert choice.journal == whole, "of equals, the one that most others have"
 
 
 def test_the_settings_come_with_the_journal(tmp_path: Path) -> None:
-    made = Journal(tmp_path / "j")
-    made.append("run", {"run": RUN, "plan_sha256": hashlib.sha256(TEXT).hexdigest()})
-    made.append("settings", {"file": "f", "base": "/", "sha256": hashlib.sha256(b"newer").hexdigest()})
-    made.close()
+    new_journal = Journal(tmp_path / "j")
+    new_journal.append("run", {"run": RUN, "plan_sha256": hashlib.sha256(TEXT).hexdigest()})
+    new_journal.append("settings", {"file": "f", "base": "/", "sha256": hashlib.sha256(b"newer").hexdigest()})
+    new_journal.close()
     files = {JOURNAL_FILE: (tmp_path / "j").read_bytes(), PLAN_FILE: TEXT}
     others = {name: build_copy(files) for name in ("m2", "m3")}
     assert choose({"m1": build_copy({**files, SETTINGS_FILE: b"newer"}), **others}, RUN).settings == b"newer"
@@ -273,12 +275,12 @@ def test_a_forgotten_machine_that_counts_higher_has_no_say(place: Scene, knows: 
     place.machine("a")
     for word in ("a2", "a3", "a4", "a5"):
         assert place.engine(a, word, reaches("StopEtcd", back="asked for"), knows=knows) == [97, 97, 97]
-    done = place.adopt()
-    assert done.choice.source == "m1"
-    assert done.history.steps["StartApiServers"] == "DONE"
-    assert not done.history.take_back_command
-    assert done.informed_hosts == ("m1", "m2", "m3")
-    golden(*done.choice.differences)
+    adopt_result = place.adopt()
+    assert adopt_result.choice.source == "m1"
+    assert adopt_result.history.steps["StartApiServers"] == "DONE"
+    assert not adopt_result.history.take_back_command
+    assert adopt_result.informed_hosts == ("m1", "m2", "m3")
+    golden(*adopt_result.choice.differences)
     assert list(a.path.glob("journal.jsonl.before-*"))
     lines = [json.loads(line) for line in (place.dir("m1") / JOURNAL_FILE).read_text().splitlines()]
     assert lines[-1]["event"] == "adopted"
@@ -293,13 +295,13 @@ def test_the_newest_engines_journal_is_nowhere(place: Scene) -> None:
         (place.dir(name) / "epoch").write_text("3 bb\n")
     place.command("StartApiServers.do.3.90.0", "m1", "m2")
     assert place.engine(a, "a2", reaches("StopEtcd", back="asked for")) == [97, 97, 97]
-    done = place.adopt()
-    assert done.history.status == "outage", "a rollback that was refused was never begun"
-    assert done.history.steps["SwapData"] == "DONE"
-    assert done.history.steps["StartApiServers"] == "UNKNOWN"
-    assert done.history.has_begun("StartApiServers"), "so that a rollback asks for consent"
-    assert done.history.may_have_served
-    golden(*done.choice.differences)
+    adopt_result = place.adopt()
+    assert adopt_result.history.status == "outage", "a rollback that was refused was never begun"
+    assert adopt_result.history.steps["SwapData"] == "DONE"
+    assert adopt_result.history.steps["StartApiServers"] == "UNKNOWN"
+    assert adopt_result.history.has_begun("StartApiServers"), "so that a rollback asks for consent"
+    assert adopt_result.history.may_have_served
+    golden(*adopt_result.choice.differences)
 
 
 def test_a_rollback_that_no_journal_knows_goes_on_as_one(place: Scene) -> None:
@@ -307,9 +309,9 @@ def test_a_rollback_that_no_journal_knows_goes_on_as_one(place: Scene) -> None:
     place.engine(a, "a1", reaches("StartEtcd"))
     (place.dir("m1") / "epoch").write_text("2 bb\n")
     place.command("StartEtcd.undo.2.99.0", "m1", "m2")
-    done = place.adopt()
-    assert done.history.status == "rolling-back"
-    golden(*done.choice.differences)
+    adopt_result = place.adopt()
+    assert adopt_result.history.status == "rolling-back"
+    golden(*adopt_result.choice.differences)
 
 
 def test_a_run_that_was_taken_back_by_a_stale_machine_asks_again(place: Scene) -> None:
@@ -322,10 +324,10 @@ def test_a_run_that_was_taken_back_by_a_stale_machine_asks_again(place: Scene) -
 
     place.engine(a, "a1", over)
     place.command("StartApiServers.do.3.90.0", "m2", "m3")
-    done = place.adopt()
-    assert done.history.status == "stuck"
-    assert {done.history.steps[s] for s in ("SwapData", "StartEtcd", "StartApiServers")} == {"UNKNOWN"}
-    assert done.history.steps["StopEtcd"] == "UNDONE"
+    adopt_result = place.adopt()
+    assert adopt_result.history.status == "stuck"
+    assert {adopt_result.history.steps[step] for step in ("SwapData", "StartEtcd", "StartApiServers")} == {"UNKNOWN"}
+    assert adopt_result.history.steps["StopEtcd"] == "UNDONE"
 
 
 def test_a_barred_command_and_an_absent_node_tell_nothing(place: Scene) -> None:
@@ -339,10 +341,10 @@ def test_a_barred_command_and_an_absent_node_tell_nothing(place: Scene) -> None:
     place.command("StartApiServers.do.1.90.0", "m3")
     place.command("SwapData.do.1.80.0", "m1")
     (place.dir("m1") / "commands/SwapData.do.1.80.0.intent").write_text('{"void": true}\n')
-    done = place.adopt()
-    assert done.choice.differences == ()
-    assert done.history.steps["StopEtcd"] == "DONE"
-    assert "SwapData" not in done.history.steps
+    adopt_result = place.adopt()
+    assert adopt_result.choice.differences == ()
+    assert adopt_result.history.steps["StopEtcd"] == "DONE"
+    assert "SwapData" not in adopt_result.history.steps
 
 
 def test_whom_most_hosts_accepted_comes_before_whom_one_host_did(place: Scene) -> None:
@@ -360,9 +362,9 @@ def test_whom_most_hosts_accepted_comes_before_whom_one_host_did(place: Scene) -
     assert place.engine(a, "a2", reaches("StartApiServers")) == [0, 0, None]
     place.silent = set()
     place.machine("c")
-    done = place.adopt()
-    assert done.history.steps["StartApiServers"] == "DONE"
-    golden(*done.choice.differences)
+    adopt_result = place.adopt()
+    assert adopt_result.history.steps["StartApiServers"] == "DONE"
+    golden(*adopt_result.choice.differences)
 
 
 def test_this_machines_own_journal_goes_on_where_the_copies_are_behind(place: Scene) -> None:
@@ -370,10 +372,10 @@ def test_this_machines_own_journal_goes_on_where_the_copies_are_behind(place: Sc
     place.engine(a, "a1", reaches("StopEtcd"))
     with a.locked() as book:
         reaches("SwapData")(book)
-    done = place.adopt("m2")
-    assert done.choice.source == "this machine"
-    assert done.history.steps["SwapData"] == "DONE"
-    golden(*done.choice.differences)
+    adopt_result = place.adopt("m2")
+    assert adopt_result.choice.source == "this machine"
+    assert adopt_result.history.steps["SwapData"] == "DONE"
+    golden(*adopt_result.choice.differences)
 
 
 # Who knows of it.
@@ -384,20 +386,20 @@ def test_a_host_that_could_be_read_and_not_written_is_named(place: Scene) -> Non
     place.engine(a, "a1")
     (place.dir("m2") / "copies.lock").unlink()
     (place.dir("m2") / "copies.lock").mkdir()  # what a full disk does to root, too
-    done = place.adopt("m1")
-    assert done.informed_hosts == ("m1", "m3")
-    assert list(done.uninformed_reasons) == ["m2"]
-    assert done.uninformed_reasons["m2"]
-    golden(*takeover.describe_lockout(done))
+    adopt_result = place.adopt("m1")
+    assert adopt_result.informed_hosts == ("m1", "m3")
+    assert list(adopt_result.uninformed_reasons) == ["m2"]
+    assert adopt_result.uninformed_reasons["m2"]
+    golden(*takeover.describe_lockout(adopt_result))
 
 
 def test_where_no_host_took_the_epoch_nothing_is_claimed(place: Scene) -> None:
     a = place.begin()
     place.engine(a, "a1")
-    done = place.adopt("m1")
+    adopt_result = place.adopt("m1")
     with pytest.raises(Halted, match=f"{RUN}.*m1: no space; m2: no answer") as caught:
         takeover.require_any_host_informed(
-            replace(done, informed_hosts=(), uninformed_reasons={"m1": "no space", "m2": "no answer"})
+            replace(adopt_result, informed_hosts=(), uninformed_reasons={"m1": "no space", "m2": "no answer"})
         )
     assert caught.value.reference == "takeover-unknown-to-hosts"
     assert caught.value.next[0].startswith("runbook adopt --host ops@10.0.1.10:2222 ")
@@ -411,9 +413,9 @@ def test_a_long_journal_comes_in_pieces(place: Scene, monkeypatch: pytest.Monkey
     a = place.begin()
     place.engine(a, "a1", lambda book: [book.append("end", {"said": "é" * 400}, host="m1") for _ in range(9)])
     shutil.rmtree(a.path)
-    done = place.adopt("m1")
-    assert len([line for line in done.run.read_lines() if line["event"] == "end"]) == 9
-    assert done.choice.differences == ()
+    adopt_result = place.adopt("m1")
+    assert len([line for line in adopt_result.run.read_lines() if line["event"] == "end"]) == 9
+    assert adopt_result.choice.differences == ()
 
 
 def test_an_answer_that_was_cut_is_no_copy(place: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -428,10 +430,10 @@ def test_an_answer_that_was_cut_is_no_copy(place: Scene, monkeypatch: pytest.Mon
 
     monkeypatch.setattr(Sh, "_ask", cut)
     hosts = place.connect(place.everyone(a), Claim(0))
-    found = adopt.fetch_copies(hosts, dict.fromkeys(HOSTS, f"{place.workspace}/{RUN}"))  # type: ignore[arg-type]
-    assert isinstance(found["m1"], str)
-    assert "plan.yaml" in found["m1"]
-    assert isinstance(found["m2"], HostCopy)
+    fetched = adopt.fetch_copies(hosts, dict.fromkeys(HOSTS, f"{place.workspace}/{RUN}"))  # type: ignore[arg-type]
+    assert isinstance(fetched["m1"], str)
+    assert "plan.yaml" in fetched["m1"]
+    assert isinstance(fetched["m2"], HostCopy)
 
 
 def test_a_run_in_a_workspace_of_its_own_is_found_by_the_lock(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -515,15 +517,21 @@ def test_what_adopt_says(place: Scene, typed: Callable[..., click.testing.Result
     place.engine(a, "a1", reaches("StopEtcd"))
     place.machine("b")
     place.silent = {"m3"}
-    done = typed("--host", "10.0.1.10", "--host", "10.0.1.11", "--output", "json")
-    assert done.exit_code == 0
-    document = json.loads(done.stdout)
+    completed = typed("--host", "10.0.1.10", "--host", "10.0.1.11", "--output", "json")
+    assert completed.exit_code == 0
+    document = json.loads(completed.stdout)
     assert (document["informed"], document["not_informed"]) == (["m1", "m2"], {"m3": "no answer"})
     place.machine("c")
-    done = typed("--host", "ops@10.0.1.10:2222", "--jump", "other")
-    assert done.exit_code == 0
-    assert "m3 (no answer)" in done.stdout
-    golden(*(line for line in done.stdout.splitlines() if line.endswith((" m1, m2", "(no answer)")) or " m3, " in line))
+    completed = typed("--host", "ops@10.0.1.10:2222", "--jump", "other")
+    assert completed.exit_code == 0
+    assert "m3 (no answer)" in completed.stdout
+    golden(
+        *(
+            line
+            for line in completed.stdout.splitlines()
+            if line.endswith((" m1, m2", "(no answer)")) or " m3, " in line
+        )
+    )
     assert place.contacts[0].host.ssh.jump == "other", "from now on"
     assert "    jump: other\n" in (runs.state_dir() / "runs" / RUN / SETTINGS_FILE).read_text()
 
@@ -534,11 +542,13 @@ def test_adopt_that_reaches_no_host_in_the_end_is_no_success(
     a = place.begin()
     place.engine(a, "a1")
     monkeypatch.setattr(Sh, "write_copies", lambda self, copies: {name: Result(1, err="disk full") for name in copies})
-    done = typed("--host", "10.0.1.10")
-    assert done.exit_code == 4
-    assert "takeover-unknown-to-hosts" in done.stderr
-    assert "m1: disk full; m2: disk full; m3: disk full" in done.stderr
-    golden(done.stdout, done.stderr.partition("Type next:")[0])  # no promise that other machines are locked out
+    completed = typed("--host", "10.0.1.10")
+    assert completed.exit_code == 4
+    assert "takeover-unknown-to-hosts" in completed.stderr
+    assert "m1: disk full; m2: disk full; m3: disk full" in completed.stderr
+    golden(
+        completed.stdout, completed.stderr.partition("Type next:")[0]
+    )  # no promise that other machines are locked out
 
 
 def test_what_to_type_next_has_all_that_was_typed(
@@ -550,9 +560,9 @@ def test_what_to_type_next_has_all_that_was_typed(
     again = shlex.join(("runbook", "adopt", *given))
 
     def next_(*more: str, code: int = 2) -> list[str]:
-        done = typed(*given, *more)
-        assert done.exit_code == code, done.output
-        return [" ".join(line.split()) for line in next_steps(done.stderr)]
+        completed = typed(*given, *more)
+        assert completed.exit_code == code, completed.output
+        return [" ".join(line.split()) for line in next_steps(completed.stderr)]
 
     place.silent = set(HOSTS)
     (step,) = next_(code=4)
@@ -579,6 +589,8 @@ def test_a_host_names_no_directory_of_this_machine(name: str) -> None:
         return base64.b64encode(text.encode()).decode()
 
     lock = json.dumps({"run": name, "dir": f"/w/{name}"})
-    seen = adopt._parse_known_runs(Result(0, f"lock {b64(lock)}\nrun {b64(f'/w/{name}')}\nrun {b64(f'/w/{RUN}')}\n"))
-    assert isinstance(seen, adopt.KnownRuns)
-    assert (seen.locked_run_id, seen.run_dirs) == ("", (f"/w/{RUN}",))
+    known_runs = adopt._parse_known_runs(
+        Result(0, f"lock {b64(lock)}\nrun {b64(f'/w/{name}')}\nrun {b64(f'/w/{RUN}')}\n")
+    )
+    assert isinstance(known_runs, adopt.KnownRuns)
+    assert (known_runs.locked_run_id, known_runs.run_dirs) == ("", (f"/w/{RUN}",))

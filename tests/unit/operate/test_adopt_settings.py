@@ -135,21 +135,21 @@ def begun(place: Scene, text: str, work: Callable[[Journal], object] = lambda _:
 def test_local_checks_that_an_adoption_brings_do_not_run(place: Scene, given: dict[str, str]) -> None:
     begun(place, PLAN + CHECKS)
     words = tuple(f"root@{host}" for host in HOSTS.values())
-    done = takeover.take_over(AdoptRequest(words, given), Ssh(), place.connect)  # type: ignore[arg-type]
-    assert [check.name for check in done.withheld_checks] == ["payments"]
-    plan, inputs = load_plan_and_inputs(done.run, replay_run(done.run), "runbook resume")
-    assert [c.on for c in plan.verify.checks] == [local_checks.WITHHELD, "m1"]
+    adoption = takeover.take_over(AdoptRequest(words, given), Ssh(), place.connect)  # type: ignore[arg-type]
+    assert [check.name for check in adoption.withheld_checks] == ["payments"]
+    plan, inputs = load_plan_and_inputs(adoption.run, replay_run(adoption.run), "runbook resume")
+    assert [check.on for check in plan.verify.checks] == [local_checks.WITHHELD, "m1"]
     assert OwnChecks().local_commands(plan, inputs) == []
     (finding,) = HeldBack().judge(plan, inputs, {})
     assert finding.severity == "blocks"
-    assert f"--approve-local {done.history.unapproved_digest}" in finding.do
+    assert f"--approve-local {adoption.history.unapproved_digest}" in finding.do
 
 
 def test_an_adopted_webhook_sends_no_secret_of_this_machine(place: Scene) -> None:
     begun(place, PLAN + "  notify: [{urlFrom: {env: A}}, {urlFrom: {env: B}, headersFrom: {env: TOKEN}}]\n")
     words = tuple(f"root@{host}" for host in HOSTS.values())
-    done = takeover.take_over(AdoptRequest(words, {}), Ssh(), place.connect)
-    plan, _ = load_plan_and_inputs(done.run, replay_run(done.run), "runbook resume")
+    adoption = takeover.take_over(AdoptRequest(words, {}), Ssh(), place.connect)
+    plan, _ = load_plan_and_inputs(adoption.run, replay_run(adoption.run), "runbook resume")
     assert [webhook.url_from.env for webhook in plan.notify] == ["A"]
 
 
@@ -167,7 +167,7 @@ def test_they_run_once_their_digest_is_approved(place: Scene) -> None:
     with run.locked() as book:
         book.append("local", {"digest": history.unapproved_digest})
     plan, inputs = load_plan_and_inputs(run, replay_run(run), "runbook resume")
-    assert [str(c.argv[-1]) for c in OwnChecks().local_commands(plan, inputs)] == ["curl -fsS http://p"]
+    assert [str(command.argv[-1]) for command in OwnChecks().local_commands(plan, inputs)] == ["curl -fsS http://p"]
     place.machine("c")
     assert place.adopt().history.unapproved_digest == history.unapproved_digest, (
         "what one person approved, another did not"
@@ -198,9 +198,9 @@ def test_settings_that_a_resume_brought_are_taken_from_any_host(place: Scene) ->
     line = {"file": "f", "base": "/srv/plans", "sha256": hashlib.sha256(text).hexdigest()}
     begun(place, PLAN, lambda book: book.append("settings", line))
     (place.dir("m2") / SETTINGS_FILE).write_bytes(text)
-    done = place.adopt("m1")
-    assert (done.history.settings_base, done.run.settings_path.read_bytes()) == ("/srv/plans", text)
-    assert [check.name for check in done.withheld_checks] == ["payments"]
+    adoption = place.adopt("m1")
+    assert (adoption.history.settings_base, adoption.run.settings_path.read_bytes()) == ("/srv/plans", text)
+    assert [check.name for check in adoption.withheld_checks] == ["payments"]
     assert place.contacts[0].host.ssh.jump == "other"
     assert (place.dir("m1") / SETTINGS_FILE).read_bytes() == text
 
@@ -225,12 +225,12 @@ def typed(place: Scene, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.
 
 def test_what_adopt_and_status_say_of_them(place: Scene, typed: Callable[..., click.testing.Result]) -> None:
     begun(place, PLAN + CHECKS)
-    done = typed("adopt", "--host", "10.0.1.10")
-    assert done.exit_code == 0, done.output
+    completed = typed("adopt", "--host", "10.0.1.10")
+    assert completed.exit_code == 0, completed.output
     digest = local_checks.approval_digest(read((PLAN + CHECKS).encode()))
-    assert "payments: curl" in done.stdout
-    assert "\x1b" not in done.stdout
-    assert f"--approve-local {digest}" in done.stdout
+    assert "payments: curl" in completed.stdout
+    assert "\x1b" not in completed.stdout
+    assert f"--approve-local {digest}" in completed.stdout
     shown = json.loads(typed("status", "--output", "json").stdout)
     assert any(command.endswith(f"--approve-local {digest}") for command in shown["next"])
     place.machine("c")
@@ -248,9 +248,9 @@ def test_no_escape_code_of_a_host_reaches_the_terminal(
     (place.dir("m3") / "epoch").write_text("3 \x1b]52;c;ZXZpbA==\x07\n")
     (place.dir("m3") / "copies.lock").unlink()
     (place.dir("m3") / "copies.lock").mkdir()
-    done = typed("adopt", "--host", "10.0.1.10")
-    assert done.exit_code == 0, done.output
-    assert "\x1b" not in done.stdout + done.stderr
+    completed = typed("adopt", "--host", "10.0.1.10")
+    assert completed.exit_code == 0, completed.output
+    assert "\x1b" not in completed.stdout + completed.stderr
 
 
 def test_yaml_of_the_written_settings_is_the_plans_own() -> None:

@@ -57,10 +57,14 @@ def interrupted(responder: FakeResponder) -> Run:
 
 def test_the_first_line_does_not_wait_for_the_hash(responder: FakeResponder) -> None:
     run = responder.restore()
-    seen = events(run)
+    shown_events = events(run)
     assert run.read_lines()[0]["snapshot_sha256"] == run.read_lines()[0]["preview_digest"] == ""
-    assert seen.index("CheckEverything DONE") < seen.index("bound") < seen.index("LockHosts ACTING")
-    assert seen.count("bound") == 1
+    assert (
+        shown_events.index("CheckEverything DONE")
+        < shown_events.index("bound")
+        < shown_events.index("LockHosts ACTING")
+    )
+    assert shown_events.count("bound") == 1
     assert replay_run(run).header["snapshot_sha256"] == SHA256
 
 

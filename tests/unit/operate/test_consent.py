@@ -91,7 +91,7 @@ def under_the_lock(responder: FakeResponder, first: Finding, *later: Finding) ->
     def inspect(group: CheckList, *_: Any, **__: Any) -> list[Finding]:
         if group.name == "preflight" and locked() and len(found) > 1:
             del found[0]
-        return [one for one in found[:1] if one.check in ids(group)]
+        return [finding for finding in found[:1] if finding.check in ids(group)]
 
     everywhere(responder.patch, "runbook.operate.consent.checking.inspect", inspect)
     everywhere(responder.patch, "runbook.operate.planning.preflight.inspect", inspect)
@@ -128,8 +128,8 @@ def test_room_bytes_and_a_time_that_was_measured(responder: FakeResponder, quest
     assert (earlier.run, earlier.seconds_for(1600 << 20)) == (run.id, 2 * earlier.prepare_seconds)
     assert earlier.seconds_for(1 << 20) is None
     assert estimate.find_earlier_timings(replace(responder.plan, nodes=responder.plan.nodes[:1])) is None
-    said = estimate.describe_estimate(earlier, 800 << 20)
-    assert said in responder.type("preview", "--check", str(responder.plan_path)).out
+    message = estimate.describe_estimate(earlier, 800 << 20)
+    assert message in responder.type("preview", "--check", str(responder.plan_path)).out
 
 
 def test_only_a_slow_copy_is_named_before_the_question() -> None:
@@ -173,7 +173,7 @@ def test_a_dead_minority_may_be_left_out(
 ) -> None:
     dead = HostFailureCause.UNREACHABLE
     responder.findings["preflight"] = [
-        Finding("Reachable", n, Severity.BLOCKS, "no answer", "boot", code=dead) for n in silent
+        Finding("Reachable", name, Severity.BLOCKS, "no answer", "boot", code=dead) for name in silent
     ]
     typed = responder.type("run", str(responder.plan_path), code=3)
     assert not questions

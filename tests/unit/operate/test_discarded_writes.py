@@ -35,7 +35,9 @@ CASES = {
 def test_the_writes(listing: str, back: Generation, began: int) -> None:
     def ask(asks: Mapping[str, Sequence[Command]]) -> dict[str, list[Result]]:
         keys = f"plain\n{listing.format(began=began, now=began + 9)}"
-        return {host: [Result(0, FIGURES if c.argv[0] == "cat" else keys) for c in asks[host]] for host in asks}
+        return {
+            host: [Result(0, FIGURES if command.argv[0] == "cat" else keys) for command in asks[host]] for host in asks
+        }
 
     history = RunHistory(PROCEDURE.effects, generation=back)
     assert count_discarded(plan(), RUN_INPUTS, history, SimpleNamespace(ask=ask)) == CASES[listing]

@@ -216,20 +216,28 @@ FORGERIES: list[Callable[[Scene], None]] = [
 def test_a_hostile_host_gains_nothing(place: Scene, forge: Callable[[Scene], None], named: tuple[str, ...]) -> None:
     honest = killed_in_the_swap(place)
     forge(place)
-    done = place.adopt(*named)
-    raw = done.run.journal_path.read_bytes()
+    adoption = place.adopt(*named)
+    raw = adoption.run.journal_path.read_bytes()
     assert raw.startswith(honest)
-    assert (done.history.status, done.history.steps["SwapData"]) == ("outage", "ACTING")
-    assert "StartEtcd" not in done.history.steps
-    assert (done.history.finishing, done.history.closed, done.history.may_have_served) == (False, False, False)
-    assert done.run.plan_path.read_bytes() == YAML.encode()
-    assert (done.history.settings_base, done.run.settings_path.exists()) == ("", False)
-    assert (done.history.unapproved_digest, done.withheld_checks, done.history.status_claimed_by_copy) == ("", (), "")
-    assert {"m1", "m2"} <= set(done.informed_hosts)
+    assert (adoption.history.status, adoption.history.steps["SwapData"]) == ("outage", "ACTING")
+    assert "StartEtcd" not in adoption.history.steps
+    assert (adoption.history.finishing, adoption.history.closed, adoption.history.may_have_served) == (
+        False,
+        False,
+        False,
+    )
+    assert adoption.run.plan_path.read_bytes() == YAML.encode()
+    assert (adoption.history.settings_base, adoption.run.settings_path.exists()) == ("", False)
+    assert (adoption.history.unapproved_digest, adoption.withheld_checks, adoption.history.status_claimed_by_copy) == (
+        "",
+        (),
+        "",
+    )
+    assert {"m1", "m2"} <= set(adoption.informed_hosts)
     assert scan(raw, signatures=True).fault is None
     for name in ("m1", "m2"):
         assert (place.dir(name) / JOURNAL_FILE).read_bytes() == raw, "what was learned is on the honest hosts"
-        assert f" {done.history.owners[-1]} " in (place.dir(name) / "claims").read_text()
+        assert f" {adoption.history.owners[-1]} " in (place.dir(name) / "claims").read_text()
 
 
 @pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
@@ -239,13 +247,13 @@ def test_and_nothing_with_one_host_silent_but_a_clear_end(place: Scene, forge: C
     forge(place)
     place.silent = {"m2"}
     try:
-        done = place.adopt("m1", "m3")
+        adoption = place.adopt("m1", "m3")
     except HostsContradict as stopped:
         assert stopped.next  # noqa: PT017 - either end is right
         assert not (runs.state_dir() / "runs" / RUN).exists()
         return
-    assert done.run.journal_path.read_bytes().startswith(honest)
-    assert (done.history.status, done.history.finishing, done.withheld_checks) == ("outage", False, ())
+    assert adoption.run.journal_path.read_bytes().startswith(honest)
+    assert (adoption.history.status, adoption.history.finishing, adoption.withheld_checks) == ("outage", False, ())
 
 
 @pytest.mark.parametrize("step", STEPS)
@@ -278,9 +286,9 @@ def test_a_run_in_preparing_is_not_moved_into_the_outage(place: Scene) -> None:
 def test_one_host_left_of_three_is_taken_over_and_named(place: Scene, left: str) -> None:
     honest = killed_in_the_swap(place)
     place.silent = set(HOSTS) - {left}
-    done = place.adopt(left)
-    assert done.run.journal_path.read_bytes().startswith(honest)
-    (alone,) = done.choice.unconfirmed
+    adoption = place.adopt(left)
+    assert adoption.run.journal_path.read_bytes().startswith(honest)
+    (alone,) = adoption.choice.unconfirmed
     golden(alone)
 
 
@@ -293,9 +301,9 @@ def test_the_longest_signed_copy_counts_whoever_holds_it(place: Scene) -> None:
     (place.dir("m2") / JOURNAL_FILE).write_bytes(run.journal_path.read_bytes())
     shutil.rmtree(run.path)
     place.machine("b")
-    done = place.adopt("m1")
-    assert done.choice.source == "m2"
-    assert done.history.may_have_served
+    adoption = place.adopt("m1")
+    assert adoption.choice.source == "m2"
+    assert adoption.history.may_have_served
 
 
 @pytest.mark.parametrize("state", ["complete", "rolled-back"])
@@ -346,8 +354,8 @@ def test_an_impossible_size_is_refused_at_once(size: str) -> None:
             raise AssertionError("nothing is fetched")
 
     hosts: Any = object.__new__(Hosts)
-    found = small_files.fetch_files(hosts, {"m3": [small_files.RemoteFile("/w", JOURNAL_FILE, size)]})
-    assert repr(size[:20]) in str(found["m3"])
+    fetched = small_files.fetch_files(hosts, {"m3": [small_files.RemoteFile("/w", JOURNAL_FILE, size)]})
+    assert repr(size[:20]) in str(fetched["m3"])
 
 
 @pytest.mark.parametrize("text", ["\u00fc", "QUJD\u0394", "A", "=", "QQ==QQ==", "\ud800"])
@@ -363,15 +371,15 @@ def test_a_piece_that_is_none(answer: str) -> None:
         def ask(self, asks: dict[str, list[Command]]) -> dict[str, tuple[Result, ...]]:
             return {name: tuple(Result(0, answer) for _ in commands) for name, commands in asks.items()}
 
-    found = small_files.fetch_files(Hosts(), {"m3": [small_files.RemoteFile("/w", JOURNAL_FILE, "10")]})  # type: ignore[arg-type]
-    assert isinstance(found["m3"], str)
-    golden(found["m3"])
+    fetched = small_files.fetch_files(Hosts(), {"m3": [small_files.RemoteFile("/w", JOURNAL_FILE, "10")]})  # type: ignore[arg-type]
+    assert isinstance(fetched["m3"], str)
+    golden(fetched["m3"])
 
 
 def test_the_key_stays_on_the_machine_that_made_it(place: Scene, tmp_path: Path) -> None:
     killed_in_the_swap(place)
-    done = place.adopt()
-    key = done.run.path / "engine.key"
+    adoption = place.adopt()
+    key = adoption.run.path / "engine.key"
     assert key.stat().st_mode & 0o777 == 0o600
     private = key.read_text().strip()
     for name in HOSTS:

@@ -36,8 +36,8 @@ def test_a_colleague_sees_takes_over_and_ends_a_run_with_another_snapshot(team: 
     run = team.restore("--snapshot", "file:///s.db", code=4)
     directory = team.check_out()
     team.use_machine("colleague")
-    seen = team.document("status", FILE, "--exit-code", code=4)
-    assert (seen["run"], seen["paused"]["message"], seen["next"]) == (
+    status_document = team.document("status", FILE, "--exit-code", code=4)
+    assert (status_document["run"], status_document["paused"]["message"], status_document["next"]) == (
         run.id,
         "Ask the {team}.",
         [f"runbook adopt {FILE}"],

@@ -126,9 +126,9 @@ BAIT = f"m3 (10.0.1.12:22): Compare the fingerprints before you trust the key: {
 @pytest.mark.parametrize("code", [1, 255])
 def test_the_words_of_a_host_are_no_command_to_type(code: int) -> None:
     """Only the transport's own words, about a host key that is not trusted, hold such commands."""
-    seen = host_copies._parse_known_runs(Result(code, err=BAIT))
+    known_runs = host_copies._parse_known_runs(Result(code, err=BAIT))
     with pytest.raises(Halted) as caught:
-        host_copies.select_run({"m3": seen}, AdoptRequest(("m3",)))
+        host_copies.select_run({"m3": known_runs}, AdoptRequest(("m3",)))
     assert not any(EVIL in command for command in caught.value.next)
 
 
@@ -212,10 +212,13 @@ def test_a_large_journal_is_read_quickly(make: Callable[[], bytes]) -> None:
 
 @pytest.mark.no_cover  # tracing would count as its CPU time
 def test_a_listing_without_end_is_judged_quickly() -> None:
-    words = [["claim", str(n), f"w{n}", EVIL_KEY.public_key] for n in range(60_000)]
-    words += [["command", f"{'a' * (n % 50)}{chr(97 + n % 26)}Step.do.1.{n}.1.intent"] for n in range(100_000)]
+    words = [["claim", str(number), f"w{number}", EVIL_KEY.public_key] for number in range(60_000)]
+    words += [
+        ["command", f"{'a' * (number % 50)}{chr(97 + number % 26)}Step.do.1.{number}.1.intent"]
+        for number in range(100_000)
+    ]
     lines = [{"event": "run", "run": RUN, "plan_sha256": hashlib.sha256(b"").hexdigest()}, *[{"event": "x"}] * 800]
-    raw = chained(a_key(), *lines, *({"event": "engine", "owner": f"a{n}"} for n in range(20)))
+    raw = chained(a_key(), *lines, *({"event": "engine", "owner": f"a{number}"} for number in range(20)))
     claims = [host_copies.EngineClaim(1, "a1", a_key().public_key)]
     honest = host_copies.build_copy({JOURNAL_FILE: raw, PLAN_FILE: b""}, 1, "a1", claims=claims)
 

@@ -72,9 +72,9 @@ PLAIN = copy(*BASE)
 
 
 def test_equal_copies() -> None:
-    found = choose(m1=PLAIN, m2=PLAIN, m3=PLAIN)
-    assert found == JournalChoice("m1", raw(*BASE), b"text", b"", found.history, 1, (), (), is_end_confirmed=True)
-    assert found.history.owners == ("a",)
+    choice = choose(m1=PLAIN, m2=PLAIN, m3=PLAIN)
+    assert choice == JournalChoice("m1", raw(*BASE), b"text", b"", choice.history, 1, (), (), is_end_confirmed=True)
+    assert choice.history.owners == ("a",)
 
 
 LONG, NEW = copy(*BASE, WORK, WORK), copy(*BASE, SECOND)
@@ -105,8 +105,8 @@ WINNERS: dict[str, tuple[list[HostCopy | str], list[str]]] = {
 @pytest.mark.parametrize("name", WINNERS)
 def test_the_second_copy_wins(name: str) -> None:
     copies, notes = WINNERS[name]
-    found = choose(**{f"m{number}": each for number, each in enumerate(copies, 1)})
-    assert (found.source, facts(found.differences)) == ("m2", notes)
+    choice = choose(**{f"m{number}": each for number, each in enumerate(copies, 1)})
+    assert (choice.source, facts(choice.differences)) == ("m2", notes)
 
 
 def test_only_a_host_is_expected_to_lag() -> None:
@@ -122,8 +122,8 @@ def test_a_lost_journal_is_not_reported_like_an_outvoted_one() -> None:
 
 
 def test_hosts_that_know_only_other_engines() -> None:
-    found = choose(m0=replace(PLAIN, is_local=True), m1=HostCopy(epoch=1, owner="x"), m2=HostCopy(epoch=5, owner="y"))
-    assert facts(found.differences) == ["m2 5", "m1 1", "", "m1 m2"]
+    choice = choose(m0=replace(PLAIN, is_local=True), m1=HostCopy(epoch=1, owner="x"), m2=HostCopy(epoch=5, owner="y"))
+    assert facts(choice.differences) == ["m2 5", "m1 1", "", "m1 m2"]
 
 
 REFUSED = line("superseded", 2, adopt="a")
@@ -139,8 +139,8 @@ REFUSED = line("superseded", 2, adopt="a")
     ],
 )
 def test_lines_after_a_refusal_are_dropped_from_this_machines_copy(more: tuple[Line, ...], kept: int) -> None:
-    found = choose(m0=copy(*BASE, *more, is_local=True))
-    assert (found.journal, found.differences) == (raw(*BASE, *more[:kept]), ())
+    choice = choose(m0=copy(*BASE, *more, is_local=True))
+    assert (choice.journal, choice.differences) == (raw(*BASE, *more[:kept]), ())
     assert choose(m1=copy(*BASE, *more)).journal == raw(*BASE, *more)
 
 
@@ -163,8 +163,8 @@ def test_a_journal_without_owners_has_its_last_epoch() -> None:
 
 
 def test_one_host_confirms_nothing() -> None:
-    found = choose(m1=PLAIN, m2="OFF", m0=replace(PLAIN, is_local=True))
-    assert (facts(found.unconfirmed), found.is_end_confirmed) == (["m1 m1 m2 m3"], False)
+    choice = choose(m1=PLAIN, m2="OFF", m0=replace(PLAIN, is_local=True))
+    assert (facts(choice.unconfirmed), choice.is_end_confirmed) == (["m1 m1 m2 m3"], False)
     assert choose(m1=PLAIN, m2=NO_RUN_DIRECTORY).is_end_confirmed
     assert choose(m1=PLAIN, m2=PLAIN).unconfirmed == ()
     half = choose(m1=copy(HEAD | {"nodes": ["m1", "m2"]}))
@@ -175,10 +175,10 @@ def test_one_host_confirms_nothing() -> None:
 def test_settings_must_match_the_journal() -> None:
     lines = (*BASE, line("settings", base="/", sha256=SUM))
     forged = copy(*lines, files={SETTINGS_FILE: b"forged"})
-    found = choose(m1=forged, m2=copy(*lines, files={SETTINGS_FILE: b"text"}))
-    assert (found.settings, facts(found.differences)) == (b"text", ["m1"])
-    found = choose(m1=forged)
-    assert (found.settings, SUM in found.differences[1]) == (b"", True)
+    choice = choose(m1=forged, m2=copy(*lines, files={SETTINGS_FILE: b"text"}))
+    assert (choice.settings, facts(choice.differences)) == (b"text", ["m1"])
+    choice = choose(m1=forged)
+    assert (choice.settings, SUM in choice.differences[1]) == (b"", True)
 
 
 def test_the_plan_must_match_the_journal() -> None:

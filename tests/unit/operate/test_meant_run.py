@@ -55,8 +55,8 @@ def test_an_old_run_does_not_hide_a_colleagues(team: Colleagues, options: tuple[
     theirs = start_later(team, *options, code=code)
     team.use_machine("state")
     journal = old.journal_path.read_bytes()
-    seen = team.document("status", FILE, "--exit-code", code=code)
-    assert (seen["run"], [other["run"] for other in seen["others"]]) == (theirs.id, [old.id])
+    status_document = team.document("status", FILE, "--exit-code", code=code)
+    assert (status_document["run"], [other["run"] for other in status_document["others"]]) == (theirs.id, [old.id])
     assert f"runbook finish {old.id}" in team.type("status", FILE).out
     for command in (("resume",), ("rollback", "--discard-writes")):
         (refusal,) = team.results(team.type(*command, FILE, "--output", "json", code=6))

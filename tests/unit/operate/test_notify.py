@@ -141,7 +141,7 @@ def test_headers_and_routing_key_reach_only_the_pager(
     assert [(post["event_action"], post["routing_key"]) for post in hook.posts] == [
         (action, "very-secret-2") for action in ("trigger", "resolve")
     ]
-    assert [got["x-key"] for got in hook.headers] == ["very-secret-1"] * 2
+    assert [headers["x-key"] for headers in hook.headers] == ["very-secret-1"] * 2
     no_trace(responder)
 
 
@@ -189,8 +189,8 @@ def test_a_silent_webhook_delays_only_the_end_and_not_the_other_webhook(
         monkeypatch.setenv("DEAF", url)
         run = responder.restore()
     assert hook.events == ["outage", "complete"]
-    told = undelivered(run)
-    assert [(line["webhook"], line["about"], line["reason"]) for line in told] == [
+    text = undelivered(run)
+    assert [(line["webhook"], line["about"], line["reason"]) for line in text] == [
         ("spec.notify[0]", "outage", "webhook-silent"),
         ("spec.notify[0]", "complete", "webhook-silent"),
     ]

@@ -21,8 +21,8 @@ from tests.support.foreign_backups import GOOD, SHA256, plan_of
 
 class Node:
     def ask(self, questions):
-        done = subprocess.run(questions["m1"][0].argv, capture_output=True, text=True, check=False)
-        return {"m1": [Result(done.returncode, done.stdout, done.stderr)]}
+        completed = subprocess.run(questions["m1"][0].argv, capture_output=True, text=True, check=False)
+        return {"m1": [Result(completed.returncode, completed.stdout, completed.stderr)]}
 
     def close(self):
         pass

@@ -61,7 +61,7 @@ def test_the_only_good_copy_is_asked_about_and_never_offered_for_removal(simulat
 def test_two_real_histories_need_a_choice_and_the_other_one_is_kept(simulation):
     simulation.world.alone["m1"] = CONFIG
     error = roll_back(simulation)
-    assert [step.command.split()[-2:] for step in error.next[:3]] == [["--from", f"m{n}"] for n in (1, 2, 3)]
+    assert [step.command.split()[-2:] for step in error.next[:3]] == [["--from", f"m{number}"] for number in (1, 2, 3)]
     assert roll_back(simulation, source_host="m3") == "m3"
     assert replay(simulation.lines).hosts_with_only_copy == ("m1",)
     assert "finish" not in offered(simulation)

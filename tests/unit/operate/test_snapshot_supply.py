@@ -102,8 +102,8 @@ def halted(responder: FakeResponder, at: int) -> Run:
 
 def in_outage(responder: FakeResponder) -> Run:
     """A run that stops in the outage."""
-    for at in range(150, 1500, 40):
-        responder.injector = FaultInjector(at, "silent")
+    for index in range(150, 1500, 40):
+        responder.injector = FaultInjector(index, "silent")
         responder.type("run", str(responder.plan_path), "--yes", code=None)
         responder.injector = FaultInjector()
         run = all_runs()[0]
@@ -128,7 +128,7 @@ def test_a_run_takes_the_latest_verified_one(responder: FakeResponder, shelf: Sh
     typed = responder.type("run", str(responder.plan_path), "--yes")
     told = f"{shelf.url}?latest=verified selects {name}"
     assert told in typed.err
-    octets = next(e.size for e in shelf.store.entries() if e.name == name)
+    octets = next(entry.size for entry in shelf.store.entries() if entry.name == name)
     assert f"(3 h old), {octets / 1024:.0f} KiB, of prod, revision 51" in typed.err
     assert "of prod, revision 51, verified " in typed.err
     (run,) = all_runs()
@@ -539,7 +539,7 @@ def checks(responder: FakeResponder, *others: Finding) -> None:
 
 def test_who_waits_is_told_how_much_has_come(responder: FakeResponder, shelf: Shelf) -> None:
     name = put(shelf)
-    octets = next(e.size for e in shelf.store.entries() if e.name == name)
+    octets = next(entry.size for entry in shelf.store.entries() if entry.name == name)
     set_waits(responder.patch, first_notice=0.01, next_notice=0.01, redrawn_notice=0.01)
     read = LocalStore.read
 

@@ -56,6 +56,6 @@ def test_uploaded_tools_save_a_member_s_data(tmp_path: Path, monkeypatch: pytest
     whole = replace(plan(), tools=Tools(upload=tools))
     steps = snapshot_integrity.save_on_host_commands(Target(whole, RunInputs(), whole.nodes[0]))
     pasted = "\n".join(['ssh() { shift; sh -c "$*"; }', *steps])
-    done = subprocess.run(["sh", "-ec", pasted], capture_output=True, text=True, check=True)
-    assert done.stdout.split()[-3:] == ["snapshot", "save", snapshot_integrity.SAVED_SNAPSHOT_PATH]
+    completed = subprocess.run(["sh", "-ec", pasted], capture_output=True, text=True, check=True)
+    assert completed.stdout.split()[-3:] == ["snapshot", "save", snapshot_integrity.SAVED_SNAPSHOT_PATH]
     assert not brought.exists()

@@ -121,17 +121,23 @@ def cluster(states, **facts):
     for n, state in enumerate(states.split(), 1):
         node = Node(f"m{n}", f"cp{n}", (f"https://cp{n}:2380",), (f"https://cp{n}:2379",))
         members.append(Sketch(node, id=n, **STATES[state]))
-    survivor = "member://freshest" * any(m.data is MemberDataState.INTACT for m in members)
-    roster = tuple(MemberListEntry(m.id, m.name, m.node.peer_urls, m.learner) for m in members)
-    silent = tuple(m.node.host for m in members if m.is_silent)
+    survivor = "member://freshest" * any(member.data is MemberDataState.INTACT for member in members)
+    roster = tuple(MemberListEntry(member.id, member.name, member.node.peer_urls, member.learner) for member in members)
+    silent = tuple(member.node.host for member in members if member.is_silent)
     return replace(
         ClusterFacts(tuple(members), len(members), SnapshotCandidate(), survivor, roster=roster, silent_hosts=silent),
         **facts,
     )
 
 
-def changed(c, at=0, **values):
-    return replace(c, members=tuple(replace(m, **values) if m is c.members[at] else m for m in c.members))
+def changed(cluster_facts, at=0, **values):
+    return replace(
+        cluster_facts,
+        members=tuple(
+            replace(member, **values) if member is cluster_facts.members[at] else member
+            for member in cluster_facts.members
+        ),
+    )
 
 
 def _service(m, one):
@@ -172,8 +178,8 @@ def _member(m, alone):
 def _host(m):
     h = healthy_facts.collected(m.node).hosts[0]
     flawed = (*m.expired, *m.premature, *m.lost_files)
-    files = (one for one in h.certificates.files if one.path.endswith(flawed) or one.key.endswith(flawed))
-    disks = tuple(replace(one, free=5 << 20) if m.full else one for one in h.disks.disks)
+    files = (file for file in h.certificates.files if file.path.endswith(flawed) or file.key.endswith(flawed))
+    disks = tuple(replace(disk, free=5 << 20) if m.full else disk for disk in h.disks.disks)
     return replace(
         h,
         machine=replace(h.machine, addresses=("10.0.1.10",), clock=m.clock),
@@ -183,11 +189,11 @@ def _host(m):
         ),
         services=replace(
             h.services,
-            services=tuple(_service(m, one) for one in h.services.services),
+            services=tuple(_service(m, service) for service in h.services.services),
             runtime_error="connection refused" if RUNTIME in m.stopped else "",
             **{key: getattr(m, key) for key in ("blank", "fenced", "forces_new_cluster", "dangers")},
         ),
-        certificates=replace(h.certificates, files=tuple(_credential(m, one, h.certificates.now) for one in files)),
+        certificates=replace(h.certificates, files=tuple(_credential(m, file, h.certificates.now) for file in files)),
         member=_member(m, h.member) if m.answers else MemberState(),
         api=h.api if m.api_ready else ApiState(said="no answer in time"),
         requests=h.requests if m.api_ready else None,
@@ -196,42 +202,49 @@ def _host(m):
     )
 
 
-def facts_of(c):
-    return Facts(tuple(_host(m) for m in (*c.members, *c.clients) if not m.is_silent), etcd=c, blockers=())
+def facts_of(cluster_facts):
+    return Facts(
+        tuple(_host(member) for member in (*cluster_facts.members, *cluster_facts.clients) if not member.is_silent),
+        etcd=cluster_facts,
+        blockers=(),
+    )
 
 
 @functools.lru_cache(2048)
-def _analysis(c):
-    return Situation.from_facts(facts_of(c)).analysis
+def _analysis(cluster_facts):
+    return Situation.from_facts(facts_of(cluster_facts)).analysis
 
 
-def situation(c):
-    return Situation(facts_of(c), c, _analysis(c))
+def situation(cluster_facts):
+    return Situation(facts_of(cluster_facts), cluster_facts, _analysis(cluster_facts))
 
 
-def decide(c):
-    return decision.decide(situation(c))
+def decide(cluster_facts):
+    return decision.decide(situation(cluster_facts))
 
 
-def work_of(kind, c):
-    return decision.WAYS[kind].plan_work(situation(c))
+def work_of(kind, cluster_facts):
+    return decision.WAYS[kind].plan_work(situation(cluster_facts))
 
 
-def warnings(c):
-    return [*warning_rules.find_warnings(situation(c)), *warning_rules.find_problem_warnings(situation(c))]
+def warnings(cluster_facts):
+    return [
+        *warning_rules.find_warnings(situation(cluster_facts)),
+        *warning_rules.find_problem_warnings(situation(cluster_facts)),
+    ]
 
 
 REPAIRS = [kind for kind in decision.WAYS if kind not in (Cure.NOTHING, Cure.INVESTIGATE, *decision.RESTORES)]
 
 
-def report(c):
+def report(cluster_facts):
     """Return the report as if the repairs' plans were written."""
 
     def with_plan(way):
-        if not (way.open and way.id in REPAIRS and (found := work_of(way.id, c)).repairs):
+        if not (way.open and way.id in REPAIRS and (found := work_of(way.id, cluster_facts)).repairs):
             return way
         plan = f"{way.id}.yaml"
         return replace(way, plan=plan, steps=(NextStep(f"runbook run {plan}"), *map(by_hand, found.by_hand)))
 
-    made = replay(facts_of(c), Path("facts.json"))
-    return replace(made, ways=tuple(map(with_plan, made.ways)))
+    history = replay(facts_of(cluster_facts), Path("facts.json"))
+    return replace(history, ways=tuple(map(with_plan, history.ways)))

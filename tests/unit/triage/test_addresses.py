@@ -29,10 +29,12 @@ def with_files(**files):
 
 
 def judged(way: str, hosts, members=None, **more):
-    s = Situation.from_facts(facts_of({"hosts": hosts, "members": members or dict.fromkeys(hosts, STOPPED), **more}))
-    ways = decide(s)
-    found = next(one for one in ways if one.id == way)
-    return ways[0].id, found, WAYS[found.id].plan_work(s).repairs if found.open else None
+    this_situation = Situation.from_facts(
+        facts_of({"hosts": hosts, "members": members or dict.fromkeys(hosts, STOPPED), **more})
+    )
+    ways = decide(this_situation)
+    found = next(each_way for each_way in ways if each_way.id == way)
+    return ways[0].id, found, WAYS[found.id].plan_work(this_situation).repairs if found.open else None
 
 
 @pytest.mark.parametrize("count", [1, 3])
@@ -47,7 +49,7 @@ def test_a_majority_is_offered_a_restore_also_after_an_exchange() -> None:
 
 
 def test_a_restore_moves_the_hosts_without_a_repair() -> None:
-    _, way, repairs = judged("readdress", {f"m{n}": at(f"10.0.2.{n}") for n in (1, 2, 3)})
+    _, way, repairs = judged("readdress", {f"m{number}": at(f"10.0.2.{number}") for number in (1, 2, 3)})
     assert (way.source, repairs) == ("member://freshest", [])
 
 
@@ -120,8 +122,8 @@ OTHER = {"public_keys": ["new"], "own_key": "new"}
 )
 def test_new_pairs(files, member, first: str, repairs) -> None:
     hosts = {"all": {"certificates": {"files": SIGNS}}, "m2": with_files(**files)}
-    found, _, entries = judged("reissue-certificates", hosts, {"m2": STOPPED | member})
-    assert (found, entries) == (first, repairs)
+    finding, _, entries = judged("reissue-certificates", hosts, {"m2": STOPPED | member})
+    assert (finding, entries) == (first, repairs)
 
 
 def test_a_host_that_would_still_fail_gets_no_new_pairs() -> None:
@@ -162,7 +164,7 @@ def test_old_data_is_stopped_before_a_person_renews_certificates_for_a_restore(w
 
 
 def test_the_verdict_says_that_a_move_is_a_restore() -> None:
-    hosts = {f"m{n}": at(f"10.0.2.{n}") for n in (1, 2, 3)}
-    s = Situation.from_facts(facts_of({"hosts": hosts, "members": {"all": STOPPED}}))
-    screen = " ".join(TriageReport(s, tuple(decide(s)), ()).text().split())
+    hosts = {f"m{number}": at(f"10.0.2.{number}") for number in (1, 2, 3)}
+    this_situation = Situation.from_facts(facts_of({"hosts": hosts, "members": {"all": STOPPED}}))
+    screen = " ".join(TriageReport(this_situation, tuple(decide(this_situation)), ()).text().split())
     assert "move to the new address by a restore of member://freshest" in screen

@@ -31,7 +31,7 @@ ASKED = init.InitRequest(tuple(IPS.values()), Ssh(), verb="triage")
 def triage(monkeypatch, waited=0, **changes):
     """Return the facts, and how often the hosts got each question."""
     machines = cluster(**changes)
-    hosts = Machines({key: m for m in machines for key in (m.ip, m.name)})
+    hosts = Machines({key: machine for machine in machines for key in (machine.ip, machine.name)})
     monkeypatch.setattr(init, "connect", lambda *_: hosts)
     monkeypatch.setattr(init, "render", None)
     monkeypatch.setattr("runbook.survey.facts.setup.ANSWERS_VALID_SECONDS", 1000)
@@ -40,7 +40,9 @@ def triage(monkeypatch, waited=0, **changes):
     draft = init.draft_hosts(ASKED, seen, source)
     visits = examine._make_visits(draft.to_plan(), membership.find_answering_nodes(draft.to_plan(), draft, seen), seen)
     facts = examine._run_collectors(hosts, visits, str)
-    asked = ((IPS.get(host, host), plain_argv(one)) for trip in hosts.rounds for host in trip for one in trip[host])
+    asked = (
+        (IPS.get(host, host), plain_argv(command)) for trip in hosts.rounds for host in trip for command in trip[host]
+    )
     return facts, Counter(asked)
 
 
@@ -79,9 +81,9 @@ def test_the_settings_are_not_saved(monkeypatch):
 @pytest.mark.parametrize("change", [("10.0.1.11:2380", "10.0.1.10:2380"), ("--name=m2", "--name=m/2")])
 def test_values_that_no_plan_may_have_are_refused(change):
     machines = cluster(m2={"files": edited("m2", "etcd.yaml", change)})
-    seen = surveying.survey(Machines({m.ip: m for m in machines}), places(machines))
+    answers = surveying.survey(Machines({machine.ip: machine for machine in machines}), places(machines))
     with pytest.raises(Refused) as refused:
-        init.draft_hosts(ASKED, seen, SnapshotCandidate())
+        init.draft_hosts(ASKED, answers, SnapshotCandidate())
     assert refused.value.reference == "discovery-no-valid-plan"
 
 
@@ -94,5 +96,7 @@ def test_the_checks_read_no_manifest_and_no_member_list_again(monkeypatch):
     facts, _ = triage(monkeypatch)
     plan = replace(PLAN, nodes=tuple(host.node for host in facts.hosts))
     hosts, targets = FakeHosts(plan), [Target(plan, RUN_INPUTS, node) for node in plan.nodes]
-    found = inspect(CheckList("", (Manifests(), Members())), plan, RUN_INPUTS, hosts, targets, FakeClock(), known=facts)
-    assert (len(found), not_ok(found), hosts.asked) == (4, [], [])
+    reported_findings = inspect(
+        CheckList("", (Manifests(), Members())), plan, RUN_INPUTS, hosts, targets, FakeClock(), known=facts
+    )
+    assert (len(reported_findings), not_ok(reported_findings), hosts.asked) == (4, [], [])

@@ -28,38 +28,40 @@ SNAPSHOT = SnapshotCandidate("file:///s", revision=500)
 
 def beside(state, **found):
     """Only m1 is named, and the snapshot has m2 too."""
-    c = cluster(state, snapshot=SNAPSHOT, roster=())
+    cluster_facts = cluster(state, snapshot=SNAPSHOT, roster=())
     known = outside_members.KnownMember(
         "m2", ("https://cp2:2380",), (), "the snapshot", outside_members.MemberSource.SNAPSHOT
     )
-    return unnamed_hosts.with_outsiders(c, [outside_members.Outsider(known, **found)], [HostFacts(c.members[0].node)])
+    return unnamed_hosts.with_outsiders(
+        cluster_facts, [outside_members.Outsider(known, **found)], [HostFacts(cluster_facts.members[0].node)]
+    )
 
 
 @pytest.mark.parametrize("state", ["empty", "wiped", "stopped"])
 def test_no_restore_is_open_beside_a_member_that_answers(state):
-    c = beside(state, members={"cp1", "cp2", "cp3"}, listed_nodes=("m1",))
-    assert [way.id for way in decide(c) if way.open] == [Cure.INVESTIGATE]
-    assert unnamed_hosts.find_hosts_to_name(c) == ["cp2", "cp3"]
+    cluster_facts = beside(state, members={"cp1", "cp2", "cp3"}, listed_nodes=("m1",))
+    assert [way.id for way in decide(cluster_facts) if way.open] == [Cure.INVESTIGATE]
+    assert unnamed_hosts.find_hosts_to_name(cluster_facts) == ["cp2", "cp3"]
 
 
 def test_a_stopped_member_that_only_the_snapshot_knows_is_read_before_a_restore():
-    c = beside("empty", is_copy=False)
-    assert decide(c)[0].id not in RESTORES
-    assert unnamed_hosts.find_hosts_to_name(c) == ["cp2"]
+    cluster_facts = beside("empty", is_copy=False)
+    assert decide(cluster_facts)[0].id not in RESTORES
+    assert unnamed_hosts.find_hosts_to_name(cluster_facts) == ["cp2"]
 
 
 def test_a_copy_is_restored_and_is_not_sent_to_the_originals_hosts():
-    c = beside("empty", members={"cp2", "cp3"})
-    assert (decide(c)[0].id, unnamed_hosts.find_hosts_to_name(c)) == (Cure.SNAPSHOT, [])
-    assert "member-not-named" in dict(warnings(c))
+    cluster_facts = beside("empty", members={"cp2", "cp3"})
+    assert (decide(cluster_facts)[0].id, unnamed_hosts.find_hosts_to_name(cluster_facts)) == (Cure.SNAPSHOT, [])
+    assert "member-not-named" in dict(warnings(cluster_facts))
 
 
 @pytest.mark.parametrize(("set_up", "source"), [(True, SNAPSHOT.url), (False, "")])
 def test_a_snapshot_of_an_empty_cluster_is_no_source(set_up, source):
     content = Content(500, 0, 8, {"leases": 4, "namespaces": 4}, identity=Identity(True, set_up))
-    c = given_snapshot.drop_empty_snapshot(cluster("wiped", snapshot=SNAPSHOT), content)
-    assert decide(c)[0].source == source
-    assert ("snapshot-empty" in dict(warnings(c))) != set_up
+    cluster_facts = given_snapshot.drop_empty_snapshot(cluster("wiped", snapshot=SNAPSHOT), content)
+    assert decide(cluster_facts)[0].source == source
+    assert ("snapshot-empty" in dict(warnings(cluster_facts))) != set_up
 
 
 @pytest.mark.parametrize(
@@ -73,17 +75,20 @@ def test_a_snapshot_of_an_empty_cluster_is_no_source(set_up, source):
     ],
 )
 def test_a_hindrance_comes_first_only_where_a_run_must_change_the_host(states, kind):
-    c = cluster(states)
-    first = replace(c.members[0], copies=("etcd.yaml.bak",))
-    c = replace(c, members=(first, *c.members[1:]))
-    assert decide(c)[0].id is kind
-    assert "manifest-copy" in dict(warnings(c))
+    cluster_facts = cluster(states)
+    first = replace(cluster_facts.members[0], copies=("etcd.yaml.bak",))
+    cluster_facts = replace(cluster_facts, members=(first, *cluster_facts.members[1:]))
+    assert decide(cluster_facts)[0].id is kind
+    assert "manifest-copy" in dict(warnings(cluster_facts))
 
 
 @pytest.mark.parametrize(("compacted", "keeper"), [(499, "m2"), (500, "")])
 def test_a_restart_first_copies_the_newest_database_that_has_a_deletion(compacted, keeper):
-    c = cluster("stopped no-api no-api", deletions=DELETED, compacted=compacted)
-    assert [one.keep_history for one in with_history_kept(situation(c), work_of(Cure.RESTART, c).repairs)] == [
+    cluster_facts = cluster("stopped no-api no-api", deletions=DELETED, compacted=compacted)
+    assert [
+        one.keep_history
+        for one in with_history_kept(situation(cluster_facts), work_of(Cure.RESTART, cluster_facts).repairs)
+    ] == [
         keeper,
         "",
         "",
@@ -104,44 +109,55 @@ def test_a_kept_snapshot_is_a_plain_file_also_while_corrupt_members_serve():
     [(2, "is newer", Cure.INVESTIGATE), (2, "", Cure.REPLACE), (3, "is newer", Cure.REPLACE)],
 )
 def test_a_former_member_with_newer_data_is_left_to_a_person(listed, objection, kind):
-    c = cluster("up up stopped", voters=listed)
-    former = replace(c.members[2], data=MemberDataState.FOREIGN, has_database=True)
-    c = replace(c, members=(*c.members[:2], former), roster=c.roster[:listed])
-    assert [way.id for way in decide(mark_members_with_own_writes(c, lambda *_: objection)) if way.open] == [kind]
+    cluster_facts = cluster("up up stopped", voters=listed)
+    former = replace(cluster_facts.members[2], data=MemberDataState.FOREIGN, has_database=True)
+    cluster_facts = replace(
+        cluster_facts, members=(*cluster_facts.members[:2], former), roster=cluster_facts.roster[:listed]
+    )
+    assert [
+        way.id for way in decide(mark_members_with_own_writes(cluster_facts, lambda *_: objection)) if way.open
+    ] == [kind]
 
 
 def alone(connections="", lists="", **facts):
     """Only the wiped first node is named, and no snapshot."""
-    c = cluster("empty", roster=(), **facts)
-    node = c.members[0].node
+    cluster_facts = cluster("empty", roster=(), **facts)
+    node = cluster_facts.members[0].node
 
     def ask(asked):
         return {"m1": [Result(0, connections if "ss" in one.argv else lists) for one in asked["m1"]]}
 
     nodes, seen = [Target(replace(PLAN, nodes=(node,)), RUN_INPUTS, node)], HostFacts(node)
     return unnamed_hosts.with_outsiders(
-        c, unnamed_hosts.find_unnamed_members(c, SimpleNamespace(ask=ask), nodes, {"m1": seen}, None), [seen]
+        cluster_facts,
+        unnamed_hosts.find_unnamed_members(cluster_facts, SimpleNamespace(ask=ask), nodes, {"m1": seen}, None),
+        [seen],
     )
 
 
 @pytest.mark.parametrize("caller", ["10.0.1.11", "[::ffff:10.0.1.11]"])
 def test_a_peer_that_calls_the_wiped_host_is_found(caller):
     connections = f"ESTAB 0 0 10.0.1.10:2380 {caller}:40112 \n"
-    c = alone(connections, "list https://10.0.1.11:2380 cp1 10.0.1.11 10.0.1.12")
-    assert (decide(c)[0].id, unnamed_hosts.find_hosts_to_name(c)) == (Cure.INVESTIGATE, ["10.0.1.11", "10.0.1.12"])
+    cluster_facts = alone(connections, "list https://10.0.1.11:2380 cp1 10.0.1.11 10.0.1.12")
+    assert (decide(cluster_facts)[0].id, unnamed_hosts.find_hosts_to_name(cluster_facts)) == (
+        Cure.INVESTIGATE,
+        ["10.0.1.11", "10.0.1.12"],
+    )
     assert alone(connections) == alone(), "a caller without etcd is no member"
 
 
 @pytest.mark.parametrize(("count", "kind", "others"), [(1, Cure.SURVIVOR, []), (3, Cure.FENCE, ["cp2", "cp3"])])
 def test_the_members_in_an_old_copy_are_read_before_it_is_restored(count, kind, others):
-    members = tuple(StoredMember(f"m{n}", (f"https://cp{n}:2380",), ()) for n in range(1, count + 1))
-    c = alone(other_source=replace(ASIDE, members=members))
-    assert (decide(c)[0].id, unnamed_hosts.find_hosts_to_name(c)) == (kind, others)
-    assert count == 1 or decide(c)[1].id is Cure.RESTART
+    members = tuple(StoredMember(f"m{number}", (f"https://cp{number}:2380",), ()) for number in range(1, count + 1))
+    cluster_facts = alone(other_source=replace(ASIDE, members=members))
+    assert (decide(cluster_facts)[0].id, unnamed_hosts.find_hosts_to_name(cluster_facts)) == (kind, others)
+    assert count == 1 or decide(cluster_facts)[1].id is Cure.RESTART
 
 
 @pytest.mark.parametrize(("taken", "warned"), [(400, False), (200, True), (600, True)])
 def test_nobody_is_asked_for_a_snapshot_who_gave_one_that_reaches_the_deletion(taken, warned):
-    c = cluster("up", deletions=DELETED, compacted=450, logged=300)
-    c = replace(c, snapshot=replace(c.snapshot, url="file:///etcd.db", revision=taken))
-    assert ("window-closes" in dict(warnings(c))) == warned
+    cluster_facts = cluster("up", deletions=DELETED, compacted=450, logged=300)
+    cluster_facts = replace(
+        cluster_facts, snapshot=replace(cluster_facts.snapshot, url="file:///etcd.db", revision=taken)
+    )
+    assert ("window-closes" in dict(warnings(cluster_facts))) == warned

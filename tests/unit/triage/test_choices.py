@@ -71,13 +71,15 @@ def test_no_plan_is_offered_that_would_fail():
     full = list_choices(situation(split(changed(cluster("up up up"), 2, full=True), "m1 m2", "m3")))[0]
     assert full.work.by_hand
     assert not full.work.repairs
-    c = replace(split("killed killed", "m1", "m2"), rivals=(CompetingHistory(("m1",), unread="no database"),))
-    assert [one.way.open for one in list_choices(situation(c))] == [False, True]
+    cluster_facts = replace(
+        split("killed killed", "m1", "m2"), rivals=(CompetingHistory(("m1",), unread="no database"),)
+    )
+    assert [way.way.open for way in list_choices(situation(cluster_facts))] == [False, True]
 
 
 def test_a_host_that_the_plan_cannot_stop_is_named():
-    c = replace(split("up up", "m1", "m2", knows="m1"), silent_hosts=("cp3",))
-    assert "cp3" in list_choices(situation(c))[0].work.by_hand[-1]
+    cluster_facts = replace(split("up up", "m1", "m2", knows="m1"), silent_hosts=("cp3",))
+    assert "cp3" in list_choices(situation(cluster_facts))[0].work.by_hand[-1]
 
 
 def test_the_choice_is_journalled_and_changes_no_other_plans_digest():
@@ -86,12 +88,14 @@ def test_the_choice_is_journalled_and_changes_no_other_plans_digest():
 
 
 def test_saved_facts_show_the_histories(tmp_path):
-    c = split("up up stopped", "m1 m2", "m3")
-    many = ObjectSample(12, (("pods", 12),), tuple(f"pods/shop/{n}" for n in range(12)))
+    cluster_facts = split("up up stopped", "m1 m2", "m3")
+    many = ObjectSample(12, (("pods", 12),), tuple(f"pods/shop/{number}" for number in range(12)))
     one, then = ObjectSample(1, (("secrets", 1),), ("secrets/shop/key",)), "2026-04-06T02:00:00Z"
-    first = replace(c.rivals[0], revision=900, last_write="2026-04-09T12:00:00Z", age_seconds=3, only=many)
+    first = replace(cluster_facts.rivals[0], revision=900, last_write="2026-04-09T12:00:00Z", age_seconds=3, only=many)
     second = CompetingHistory(("m3",), "m3", "", 700, then, 295203, then, ObjectSample(), one)
-    (file := tmp_path / saved.FILE_NAME).write_text(saved.serialize(facts_of(replace(c, rivals=(first, second)))))
+    (file := tmp_path / saved.FILE_NAME).write_text(
+        saved.serialize(facts_of(replace(cluster_facts, rivals=(first, second))))
+    )
     report = replay(saved.read(file), file)
     document = json.loads(json.dumps(report.document()))
     jsonschema.validate(document, json.loads((Path(__file__).parents[3] / "schemas/triage.schema.json").read_text()))
@@ -122,10 +126,10 @@ def test_real_disks_are_compared_with_the_writes_that_only_their_logs_have(prefi
             for disk, name in zip(disks, ("m1", "m2"), strict=True):
                 disk.name = name
                 disk.read_log()
-            c = cluster("killed killed", histories=(("m1",), ("m2",)))
-            first, second = compare_histories(c, disks, prefix)
+            cluster_facts = cluster("killed killed", histories=(("m1",), ("m2",)))
+            first, second = compare_histories(cluster_facts, disks, prefix)
             assert first.revision > disks[0].revision
-            damaged, alone = compare_histories(changed(c, fault="database-damaged"), disks, prefix)
+            damaged, alone = compare_histories(changed(cluster_facts, fault="database-damaged"), disks, prefix)
     assert (first.only.names, second.only.names) == (("secrets/shop/new",), ("configmaps/shop/deleted",))
     assert first.different.names == second.different.names == ("configmaps/shop/changed",)
     assert [at[8:10] for at in (first.last_write, first.newest_object, second.last_write)] == ["09", "02", "01"]
@@ -135,22 +139,22 @@ def test_real_disks_are_compared_with_the_writes_that_only_their_logs_have(prefi
 @pytest.mark.slow
 @pytest.mark.parametrize("ends_with_a_write", [True, False])
 def test_a_forced_cluster_grows_only_if_its_log_has_all_writes(ends_with_a_write):
-    with real.cluster(2) as (m, other):
-        m.put("/last")
+    with real.cluster(2) as (members, other):
+        members.put("/last")
         if not ends_with_a_write:  # the next entry records the commit
-            m.call("lease/grant", TTL=600)
-        m.snapshot()
-        m.kill()
+            members.call("lease/grant", TTL=600)
+        members.snapshot()
+        members.kill()
         other.kill()
-        m.start([m], "--force-new-cluster")
-        m.wait()
-        m.put("/later")
-        m.snapshot()
-        m.kill()
-        with real.disks_of([m]) as disks:
+        members.start([members], "--force-new-cluster")
+        members.wait()
+        members.put("/later")
+        members.snapshot()
+        members.kill()
+        with real.disks_of([members]) as disks:
             disks[0].read_log()
             is_cut = not any(b"/last" in data for _, data in disks[0].entries.between(0, disks[0].entries.last))
             (found,) = compare_histories(cluster("up", histories=(("m1",),)), disks, "/registry")
-    c = split("forced stopped", "m1", "m2", knows="m1")
-    c = replace(c, rivals=(replace(found, if_chosen=c.rivals[0].if_chosen),))
-    assert list_choices(situation(c))[0].way.id is (Cure.SURVIVOR if is_cut else Cure.REPLACE)
+    cluster_facts = split("forced stopped", "m1", "m2", knows="m1")
+    cluster_facts = replace(cluster_facts, rivals=(replace(found, if_chosen=cluster_facts.rivals[0].if_chosen),))
+    assert list_choices(situation(cluster_facts))[0].way.id is (Cure.SURVIVOR if is_cut else Cure.REPLACE)

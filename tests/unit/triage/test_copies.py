@@ -90,8 +90,8 @@ def downloads(monkeypatch):
 
 def triage(home, *hosts, **more):
     held_copy.release_all()  # each triage is a process of its own, and a test rewrites files within a second
-    c = with_copies(cluster("wiped", survivor=""), home, hosts or [host(home / "m1")], **more)
-    return replay(facts_of(c), Path("facts.json"))
+    cluster_facts = with_copies(cluster("wiped", survivor=""), home, hosts or [host(home / "m1")], **more)
+    return replay(facts_of(cluster_facts), Path("facts.json"))
 
 
 def verdict(report):
@@ -170,7 +170,10 @@ def test_a_cluster_that_was_built_anew_does_not_hide_the_former_one(tmp_path):
     anew = cluster_data.real(cluster_data.OTHER_UID, NOW - 2 * HOUR - 60)
     nightly(tmp_path / "m1" / USUAL, 12, lambda hours: taken(hours, anew if hours < 3 else None))
     report = triage(tmp_path)
-    assert (report.ways[0].id, [one.copy.revision for one in report.newer_options[:2]]) == ("investigate", [9000, 8994])
+    assert (report.ways[0].id, [option.copy.revision for option in report.newer_options[:2]]) == (
+        "investigate",
+        [9000, 8994],
+    )
     assert stamp(3) in verdict(report).partition("Or:")[2]
 
 
@@ -178,7 +181,7 @@ def test_a_cluster_that_was_built_anew_does_not_hide_the_former_one(tmp_path):
 def test_of_a_series_that_is_withheld_only_the_best_is_named(tmp_path, downloads, count, read):
     nightly(tmp_path / "m1" / USUAL, count)
     report = triage(tmp_path, host(tmp_path / "m1", "cp1"))
-    assert ([one.copy.revision for one in report.newer_options], len(downloads)) == ([9000], read)
+    assert ([option.copy.revision for option in report.newer_options], len(downloads)) == ([9000], read)
 
 
 def test_a_digit_does_not_make_a_folder_a_date(tmp_path):
@@ -202,7 +205,7 @@ def test_no_limit_of_the_search_is_silent(tmp_path):
     write(tmp_path, {f"var/backups/app/part-{number}.sql": b"" for number in range(60)})
     found = listing("backups", tmp_path, most=30)
     deep, crowded = found.describe_gaps("m1")
-    assert [one.path for one in found.backups()] == [f"/{USUAL}/etcd.db"]
+    assert [backup.path for backup in found.backups()] == [f"/{USUAL}/etcd.db"]
     assert ("/7/8" in deep, "/var/backups/app" in crowded) == (True, True)
 
 
@@ -221,7 +224,7 @@ def test_newer_data_that_only_a_person_may_choose_is_named_everywhere(tmp_path, 
     way, facts = report.ways[0], report.situation.facts
     assert (way.source.endswith(old), new in way.loses) == (True, True)
     assert new in verdict(report).partition("Newer:")[2]
-    assert [one.source for one in find_source(facts.etcd, way).newer_copies] == [f"host://{new}"]
+    assert [newer_copy.source for newer_copy in find_source(facts.etcd, way).newer_copies] == [f"host://{new}"]
     (tmp_path / "facts.json").write_text(saved.serialize(facts))
     assert verdict(replay(saved.read(tmp_path / "facts.json"), Path())) == verdict(report)
 
@@ -241,7 +244,7 @@ def test_a_snapshot_of_runbook_competes_with_the_files_beside_it(tmp_path, own, 
 def test_the_last_backup_before_a_restore_is_found_in_a_long_series(tmp_path, downloads, restored, most):
     lost = cluster_data.real() | {b"/registry/secrets/a/lost": b"{}"}
     nightly(tmp_path / "b", 100, lambda hours: taken(hours, bump=10**9) if hours < restored else taken(hours, lost))
-    newer = [one.copy.revision for one in triage(tmp_path, snapshot=tmp_path / "b").newer_options]
+    newer = [option.copy.revision for option in triage(tmp_path, snapshot=tmp_path / "b").newer_options]
     assert newer[:1] == ([9000 - 2 * restored] if restored < 100 else [])
     assert len(downloads) <= most
 

@@ -180,8 +180,8 @@ def test_a_deletion_counts_from_its_start_and_only_if_it_is_recent() -> None:
     assert find_deletions(changes, 150) == (1, (NamespaceDeletion("a", 2, "1970-01-01T00:03:20Z", 1),))
 
 
-def restore(c):
-    return next(way for way in decide(c) if way.id in RESTORES)
+def restore(cluster_facts):
+    return next(way for way in decide(cluster_facts) if way.id in RESTORES)
 
 
 def events(*lines: str) -> list[LogEvent]:
@@ -203,9 +203,9 @@ def events(*lines: str) -> list[LogEvent]:
     ],
 )
 def test_the_restore_goes_back_before_the_first_of_a_burst(log: list[str], target: str) -> None:
-    c = cluster("up", deletions=find_deletions(events(*log), 0)[1])
-    assert restore(c).source == f"member://freshest?until=before-delete:namespace/{target}"
-    assert ("more-deletions" in dict(warnings(c))) == ("ci" in log[0])
+    cluster_facts = cluster("up", deletions=find_deletions(events(*log), 0)[1])
+    assert restore(cluster_facts).source == f"member://freshest?until=before-delete:namespace/{target}"
+    assert ("more-deletions" in dict(warnings(cluster_facts))) == ("ci" in log[0])
 
 
 def test_of_a_burst_that_was_compacted_in_part_the_rest_comes_back() -> None:
@@ -216,11 +216,11 @@ def test_of_a_burst_that_was_compacted_in_part_the_rest_comes_back() -> None:
 def test_kubeadms_config_map_counts_with_those_that_went_just_before_it() -> None:
     maps = "configmaps/kube-system"
     log = events(f"10 delete {maps}/old", f"90 delete {maps}/coredns", f"91 delete {maps}/kubeadm-config")
-    assert [one.target for one in find_deletions(log, 0)[1]] == [f"/registry/{maps}/coredns"]
+    assert [deletion.target for deletion in find_deletions(log, 0)[1]] == [f"/registry/{maps}/coredns"]
     assert not find_deletions(log[:2], 0)[1]
     assert not find_deletions([*log, *events(f"99 create {maps}/kubeadm-config")], 0)[1]
     whole = LogEvent(5, True, 9, "delete-range", b"/registry/configmaps/", b"/registry/configmaps0", 0)
-    assert [one.target for one in find_deletions([whole], 0)[1]] == [f"/registry/{maps}/kubeadm-config"]
+    assert [deletion.target for deletion in find_deletions([whole], 0)[1]] == [f"/registry/{maps}/kubeadm-config"]
     assert [find_deletions(one, 0)[1][0].in_wide_range for one in (log, [*log[:2], whole])] == [False, True]
 
 
@@ -244,15 +244,18 @@ def test_wording() -> None:
         cluster("refused hash-1 diverged", compared=900),
         cluster("forced up crashes"),
     )
-    golden("\n\n".join(report(c).text(Screen(80, 24), explain=True) for c in clusters))
+    golden("\n\n".join(report(cluster_facts).text(Screen(80, 24), explain=True) for cluster_facts in clusters))
 
 
 @pytest.mark.parametrize("data", [MemberDataState.EMPTY, MemberDataState.FOREIGN])
 def test_a_member_with_a_cluster_of_its_own_is_not_shown_like_one_that_lacks_quorum(data: MemberDataState) -> None:
-    c = cluster("empty waits waits")
-    c = replace(c, members=(replace(c.members[0], data=data), *c.members[1:]))
+    cluster_facts = cluster("empty waits waits")
+    cluster_facts = replace(
+        cluster_facts, members=(replace(cluster_facts.members[0], data=data), *cluster_facts.members[1:])
+    )
     own, waiting = (
-        re.split(" {2,}", row)[2] for row in TriageReport(situation(c), tuple(decide(c)), ()).text().splitlines()[1:3]
+        re.split(" {2,}", row)[2]
+        for row in TriageReport(situation(cluster_facts), tuple(decide(cluster_facts)), ()).text().splitlines()[1:3]
     )
     assert own != waiting
     golden(own, waiting)
@@ -260,9 +263,11 @@ def test_a_member_with_a_cluster_of_its_own_is_not_shown_like_one_that_lacks_quo
 
 @pytest.mark.parametrize("commands", [("a",), ("a", "b"), ("", "", "a", "b")])
 def test_the_last_screen_has_all_steps(commands: tuple[str, ...]) -> None:
-    c = cluster("up up no-api")
-    way = replace(decide(c)[0], steps=tuple(NextStep(command, "" if command else "look") for command in commands))
-    golden(TriageReport(situation(c), (way,), ()).text().rpartition("Verdict")[2])
+    cluster_facts = cluster("up up no-api")
+    way = replace(
+        decide(cluster_facts)[0], steps=tuple(NextStep(command, "" if command else "look") for command in commands)
+    )
+    golden(TriageReport(situation(cluster_facts), (way,), ()).text().rpartition("Verdict")[2])
 
 
 @pytest.mark.parametrize(
@@ -301,10 +306,10 @@ def test_no_member_is_restored_or_replaced_on_a_host_without_its_key(states: str
 
 @pytest.mark.parametrize("states", ["keyless stopped", "keyless up up"])
 def test_a_lost_key_of_kubeadm_is_made_anew_first(states: str) -> None:
-    first, *others = (found := cluster(states)).members
+    first, *others = (cluster_facts := cluster(states)).members
     first = replace(first, lost_files=("/etc/kubernetes/pki/etcd/peer.key",))
-    assert decide(replace(found, members=(first, *others)))[0].id is Cure.RENEW
-    wrong = replace(found, members=(replace(first, data=MemberDataState.FOREIGN), *others))
+    assert decide(replace(cluster_facts, members=(first, *others)))[0].id is Cure.RENEW
+    wrong = replace(cluster_facts, members=(replace(first, data=MemberDataState.FOREIGN), *others))
     assert Cure.RENEW not in [way.id for way in decide(wrong) if way.open]
 
 
@@ -312,25 +317,25 @@ def test_a_lost_key_of_kubeadm_is_made_anew_first(states: str) -> None:
 def test_a_routine_deletion_changes_no_recommendation(snapshot: SnapshotCandidate) -> None:
     for states in STATES:
         for others in ("up up", "wiped stopped", "wiped wiped"):
-            c = cluster(f"{states} {others}", snapshot=snapshot)
-            without, found = decide(c)[0], decide(replace(c, deletions=DELETED))[0]
+            cluster_facts = cluster(f"{states} {others}", snapshot=snapshot)
+            without, found = decide(cluster_facts)[0], decide(replace(cluster_facts, deletions=DELETED))[0]
             assert (found.id, found.why, found.source) == (without.id, without.why, without.source), states
 
 
 def test_a_namespace_that_exists_again_is_no_deletion() -> None:
     log = events("1 terminate namespaces/a", "2 delete namespaces/a", "3 create namespaces/a", "4 delete namespaces/a")
-    assert [[one.revision for one in find_deletions(log[:end], 0)[1]] for end in (2, 3, 4)] == [[1], [], [4]]
+    assert [[deletion.revision for deletion in find_deletions(log[:end], 0)[1]] for end in (2, 3, 4)] == [[1], [], [4]]
 
 
 def test_a_later_routine_deletion_does_not_hide_that_of_a_needed_object() -> None:
-    c = cluster("up", deletions=(*NEEDED, NamespaceDeletion("ci", 800, "", 0)))
-    assert restore(c).source.endswith("kubeadm-config")
+    cluster_facts = cluster("up", deletions=(*NEEDED, NamespaceDeletion("ci", 800, "", 0)))
+    assert restore(cluster_facts).source.endswith("kubeadm-config")
 
 
 def test_the_verdict_names_a_deletion_and_its_undo() -> None:
-    c, undo = cluster("up", deletions=DELETED), "runbook run plans/undelete.yaml"
-    nothing, undelete = decide(c)[:2]
-    text = TriageReport(situation(c), (nothing, replace(undelete, steps=(NextStep(undo),))), ()).text()
+    cluster_facts, undo = cluster("up", deletions=DELETED), "runbook run plans/undelete.yaml"
+    nothing, undelete = decide(cluster_facts)[:2]
+    text = TriageReport(situation(cluster_facts), (nothing, replace(undelete, steps=(NextStep(undo),))), ()).text()
     verdict = text[text.index("Verdict: do nothing") :]
     assert ("payments" in verdict, undo in verdict) == (True, True)
 
@@ -339,10 +344,10 @@ def test_the_verdict_names_a_deletion_and_its_undo() -> None:
 @pytest.mark.parametrize("deleted", [(), NEEDED])
 def test_older_data_is_not_recommended_beside_a_disk_without_a_verdict(taken, deleted):
     snapshot = SnapshotCandidate("file:///s", revision=taken) if taken else SnapshotCandidate()
-    c = cluster("wiped wiped wiped", other_source=ASIDE, snapshot=snapshot, deletions=deleted)
-    *lost, last = c.members
-    damaged = replace(c, members=(*lost, replace(last, data=MemberDataState.DAMAGED)))
-    unjudged = replace(c, members=(*lost, replace(last, data=MemberDataState.UNKNOWN, unverified=True)))
+    cluster_facts = cluster("wiped wiped wiped", other_source=ASIDE, snapshot=snapshot, deletions=deleted)
+    *lost, last = cluster_facts.members
+    damaged = replace(cluster_facts, members=(*lost, replace(last, data=MemberDataState.DAMAGED)))
+    unjudged = replace(cluster_facts, members=(*lost, replace(last, data=MemberDataState.UNKNOWN, unverified=True)))
     first, second, *_ = decide(unjudged)
     assert (first.id, second.id, second.open) == (Cure.INVESTIGATE, decide(damaged)[0].id, True)
     assert "m3" in first.why

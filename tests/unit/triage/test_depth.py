@@ -15,18 +15,24 @@ from tests.unit.triage.sketches import DELETED, NEEDED, cluster, decide, situati
 
 
 def unread(states, **facts):
-    c, large = (
+    cluster_facts, large = (
         cluster(states, **facts),
         {"data": MemberDataState.UNKNOWN, "unread": True, "unverified": True, "hash": None},
     )
-    return replace(c, members=tuple(replace(m, **large) if m.data is MemberDataState.INTACT else m for m in c.members))
+    return replace(
+        cluster_facts,
+        members=tuple(
+            replace(member, **large) if member.data is MemberDataState.INTACT else member
+            for member in cluster_facts.members
+        ),
+    )
 
 
-def reads(c) -> bool:
+def reads(cluster_facts) -> bool:
     return (
-        depth.is_data_in_doubt(situation(c))
-        or depth.gives_data_up(situation(c))
-        or depth.starts_last_copy(situation(c))
+        depth.is_data_in_doubt(situation(cluster_facts))
+        or depth.gives_data_up(situation(cluster_facts))
+        or depth.starts_last_copy(situation(cluster_facts))
     )
 
 
@@ -41,9 +47,11 @@ def reads(c) -> bool:
     ],
 )
 def test_the_same_ways_are_open_without_the_data(states, facts):
-    c = unread(states, **facts)
-    assert not reads(c)
-    assert [way.id for way in decide(c) if way.open] == [w.id for w in decide(cluster(states, **facts)) if w.open]
+    cluster_facts = unread(states, **facts)
+    assert not reads(cluster_facts)
+    assert [way.id for way in decide(cluster_facts) if way.open] == [
+        way.id for way in decide(cluster(states, **facts)) if way.open
+    ]
 
 
 @pytest.mark.parametrize(
@@ -108,15 +116,18 @@ class Etcds:
     ],
 )
 def test_fresh_hashes_spare_the_quorum_unless_the_repair_takes_them_too(states, kept, fresh, scans, data, doubt):
-    c, etcds = unread(states), Etcds(kept, fresh)
-    plan = Plan("triage", tuple(m.node for m in c.members))
+    cluster_facts, etcds = unread(states), Etcds(kept, fresh)
+    plan = Plan("triage", tuple(member.node for member in cluster_facts.members))
     nodes, for_repair = (
         [Target(plan, RunInputs(), node) for node in plan.nodes],
-        depth.is_hashed_by_its_repair(situation(c)),
+        depth.is_hashed_by_its_repair(situation(cluster_facts)),
     )
-    c = etcd_hashes.compare_hashes(c, etcds, nodes, fresh=bool(fresh), for_repair=for_repair)
-    assert (etcds.scans, [m.verified_by or m.data for m in c.members]) == (scans.split(), data.split())
-    assert reads(c) == doubt
+    cluster_facts = etcd_hashes.compare_hashes(cluster_facts, etcds, nodes, fresh=bool(fresh), for_repair=for_repair)
+    assert (etcds.scans, [member.verified_by or member.data for member in cluster_facts.members]) == (
+        scans.split(),
+        data.split(),
+    )
+    assert reads(cluster_facts) == doubt
 
 
 @pytest.mark.parametrize(
@@ -128,18 +139,23 @@ def test_fresh_hashes_spare_the_quorum_unless_the_repair_takes_them_too(states, 
     ],
 )
 def test_old_hashes_can_only_show_a_difference(kept, fresh, data):
-    c, etcds = unread("up up up"), Etcds(kept, fresh, age=86_400)
-    plan = Plan("triage", tuple(m.node for m in c.members))
-    c = etcd_hashes.compare_hashes(
-        c, etcds, [Target(plan, RunInputs(), node) for node in plan.nodes], fresh=bool(fresh)
+    cluster_facts, etcds = unread("up up up"), Etcds(kept, fresh, age=86_400)
+    plan = Plan("triage", tuple(member.node for member in cluster_facts.members))
+    cluster_facts = etcd_hashes.compare_hashes(
+        cluster_facts, etcds, [Target(plan, RunInputs(), node) for node in plan.nodes], fresh=bool(fresh)
     )
-    assert [m.verified_by or m.data for m in c.members] == data.split()
+    assert [member.verified_by or member.data for member in cluster_facts.members] == data.split()
 
 
 @pytest.mark.parametrize(("kept", "age", "scans"), [("111", 0, 0), ("11-", 0, 3), ("---", 0, 3), ("111", 86_400, 3)])
 def test_recent_hashes_of_all_members_spare_a_healthy_cluster_the_fresh_ones(kept, age, scans):
-    c, etcds = unread("up up up"), Etcds(kept, "222", age=age)
-    plan = Plan("triage", tuple(m.node for m in c.members))
+    cluster_facts, etcds = unread("up up up"), Etcds(kept, "222", age=age)
+    plan = Plan("triage", tuple(member.node for member in cluster_facts.members))
     nodes = [Target(plan, RunInputs(), node) for node in plan.nodes]
-    c = etcd_hashes.compare_hashes(c, etcds, nodes, fresh=True, is_healthy=decide(c)[0].id == "nothing")
-    assert (len(etcds.scans), [gap.id for gap in c.not_checked]) == (scans, [] if scans else ["recent-writes"])
+    cluster_facts = etcd_hashes.compare_hashes(
+        cluster_facts, etcds, nodes, fresh=True, is_healthy=decide(cluster_facts)[0].id == "nothing"
+    )
+    assert (len(etcds.scans), [gap.id for gap in cluster_facts.not_checked]) == (
+        scans,
+        [] if scans else ["recent-writes"],
+    )

@@ -24,22 +24,22 @@ BUMP = ("--bump-revision=1000000000", "--mark-compacted")
 @pytest.fixture(scope="module")
 def backups():
     """``new`` has five objects more than ``old``, and ``newest`` has lost one of those in ``old`` since."""
-    with real.cluster() as (m,):
-        m.put(CONFIG)
-        m.put("/registry/secrets/a/early")
-        found = {"old": m.snapshot()}
+    with real.cluster() as (members,):
+        members.put(CONFIG)
+        members.put("/registry/secrets/a/early")
+        found = {"old": members.snapshot()}
         for number in range(5):
-            m.put(f"/registry/secrets/a/{number}")
-        found["new"] = m.snapshot()
-        m.delete("/registry/secrets/a/early")
-        found["newest"] = m.snapshot()
-        m.kill()
-        yield m, found
+            members.put(f"/registry/secrets/a/{number}")
+        found["new"] = members.snapshot()
+        members.delete("/registry/secrets/a/early")
+        found["newest"] = members.snapshot()
+        members.kill()
+        yield members, found
 
 
 def restore(m, members, file, *flags):
     shutil.rmtree(m.data, ignore_errors=True)
-    everyone = ",".join(f"{one.name}={one.peer}" for one in members)
+    everyone = ",".join(f"{member.name}={member.peer}" for member in members)
     flags += (f"--name={m.name}", f"--initial-cluster={everyone}", f"--initial-advertise-peer-urls={m.peer}")
     argv = [m.program.with_name("etcdutl"), "snapshot", "restore", file, f"--data-dir={m.data}", *flags]
     m.box.run("etcdutl", argv, 120)
@@ -62,8 +62,8 @@ def restored(backups, taken: str):
 
 def compact_and_stop(members):
     members[0].call("kv/compaction", revision=members[0].put("/later"), physical=True)
-    for m in members:
-        m.wait()
+    for member in members:
+        member.wait()
     stop(*members)
 
 
@@ -81,9 +81,11 @@ def source_of_a_rollback(members) -> str:
 def test_a_member_that_lacks_objects_is_outvoted_whatever_was_compacted(backups, taken, wrong, loses):
     with restored(backups, taken) as members:
         compact_and_stop(members)
-    c = judged(members, "up up up", m1=True, m2=True, m3=True)
-    assert [m.data for m in c.members] == ["corrupt" if m.name == wrong else "intact" for m in members]
-    way = decide(c)[0]
+    cluster_facts = judged(members, "up up up", m1=True, m2=True, m3=True)
+    assert [member.data for member in cluster_facts.members] == [
+        "corrupt" if member.name == wrong else "intact" for member in members
+    ]
+    way = decide(cluster_facts)[0]
     assert (way.id, bool(way.losses), way.loses != "nothing") == (Cure.REPLACE, loses, loses)
     notes = real.noted(real.recover(members))
     assert (notes["database-unused"]["name"], "passed-over" in notes) == (wrong, loses)
@@ -94,12 +96,19 @@ def test_a_member_that_lacks_objects_is_outvoted_whatever_was_compacted(backups,
 def test_a_majority_does_not_outvote_the_only_complete_member(backups, taken):
     with restored(backups, taken) as members:
         compact_and_stop(members)
-    c = judged(members, "up up up", m1=True, m2=True, m3=True)
-    assert (decide(c)[0].id, c.histories, c.broken_members) == (Cure.INVESTIGATE, (("m3",), ("m1", "m2")), [])
-    assert "intact" not in [m.data for m in c.members[:2]]
-    assert list_choices(situation(c))[0].way.source == "member://m3?force=true"
+    cluster_facts = judged(members, "up up up", m1=True, m2=True, m3=True)
+    assert (decide(cluster_facts)[0].id, cluster_facts.histories, cluster_facts.broken_members) == (
+        Cure.INVESTIGATE,
+        (("m3",), ("m1", "m2")),
+        [],
+    )
+    assert "intact" not in [member.data for member in cluster_facts.members[:2]]
+    assert list_choices(situation(cluster_facts))[0].way.source == "member://m3?force=true"
     with real.disks_of(members) as disks:
-        assert [side.only.count for side in history_contents.compare_histories(c, disks, "/registry")] == [5, 0]
+        assert [side.only.count for side in history_contents.compare_histories(cluster_facts, disks, "/registry")] == [
+            5,
+            0,
+        ]
     for choose in (real.recover, source_of_a_rollback):
         with pytest.raises(Refused) as refused:
             choose(members)
@@ -118,16 +127,24 @@ def test_a_member_that_was_down_during_a_compaction_is_compared_through_the_log(
         for _ in range(10):  # entries without a revision, which hide the difference
             members[0].delete("/nothing")
         compact_and_stop(members[:2])
-    assert [m.data for m in judged(members, "up up killed", m1=True, m2=True).members] == ["intact", "intact", data]
+    assert [member.data for member in judged(members, "up up killed", m1=True, m2=True).members] == [
+        "intact",
+        "intact",
+        data,
+    ]
 
 
 def test_a_log_and_a_database_of_different_members_are_no_removal(backups):
     first, files = backups
     m, other = (real.Member(first.box, first.program, name) for name in ("m1", "default"))
-    for one in (m, other):
-        restore(one, [one], files["new"])
+    for member in (m, other):
+        restore(member, [member], files["new"])
     shutil.rmtree(m.data / "member/wal")
     shutil.move(other.data / "member/wal", m.data / "member/wal")
-    c = judged([m], "killed")
-    assert (c.members[0].data, c.members[0].fault) == ("damaged", "members-mismatch")
-    assert (decide(c)[0].id, c.complete, real.recover([m]).complete) == (Cure.SURVIVOR, True, True)
+    cluster_facts = judged([m], "killed")
+    assert (cluster_facts.members[0].data, cluster_facts.members[0].fault) == ("damaged", "members-mismatch")
+    assert (decide(cluster_facts)[0].id, cluster_facts.complete, real.recover([m]).complete) == (
+        Cure.SURVIVOR,
+        True,
+        True,
+    )

@@ -32,9 +32,9 @@ def first_differs(states, first=None, **facts):
 
 def external(states):
     """The last host has only an API server."""
-    *members, api = (c := cluster(states, stacked=False)).members
+    *members, api = (cluster_facts := cluster(states, stacked=False)).members
     api = replace(api, node=replace(api.node, services=API_AND_CONTROLLERS), serves=False, answers=False)
-    return replace(c, members=tuple(members), voters=len(members), clients=(api,))
+    return replace(cluster_facts, members=tuple(members), voters=len(members), clients=(api,))
 
 
 @pytest.mark.parametrize(
@@ -98,7 +98,7 @@ def test_a_person_must_act_before_there_is_a_plan(kind, c):
 
 
 def test_an_api_host_is_restarted_only_once_etcd_serves():
-    assert [one.target for one in work_of(Cure.RESTART, external("stopped stopped")).repairs] == ["m1"]
+    assert [repair.target for repair in work_of(Cure.RESTART, external("stopped stopped")).repairs] == ["m1"]
 
 
 @pytest.mark.parametrize(("state", "starts"), [("empty", False), ("wiped", False), ("fenced", False), ("waits", True)])
@@ -109,8 +109,8 @@ def test_a_renewal_starts_only_a_host_with_the_right_data(state, starts):
 
 @pytest.mark.parametrize(("fault", "starts"), [(COPIED, False), ("database-damaged", True)])
 def test_a_renewal_does_not_start_a_member_that_would_pose_as_another(fault, starts):
-    c = first_differs("killed wiped wiped", EXPIRED | {"data": MemberDataState.DAMAGED, "fault": fault})
-    (renewal,) = work_of(Cure.RENEW, c).repairs
+    cluster_facts = first_differs("killed wiped wiped", EXPIRED | {"data": MemberDataState.DAMAGED, "fault": fault})
+    (renewal,) = work_of(Cure.RENEW, cluster_facts).repairs
     assert renewal.may_start_etcd == starts
 
 
@@ -192,9 +192,9 @@ def test_what_is_promised_of_the_data():
 
 def test_how_a_removed_members_place_is_filled():
     clusters = cluster("up up silent", stacked=False), cluster("up up reset"), cluster("up up unstarted")
-    golden(*(line for c in clusters for line in work_of(Cure.REPLACE, c).by_hand))
+    golden(*(line for cluster_facts in clusters for line in work_of(Cure.REPLACE, cluster_facts).by_hand))
 
 
 @pytest.mark.parametrize(("states", "files_only"), [("up kubelet-expired", False), ("wiped kubelet-expired", True)])
 def test_a_renewal_restarts_no_api_server_whose_etcd_needs_a_restore(states, files_only):
-    assert [one.files_only for one in work_of(Cure.RENEW, external(states)).repairs] == [files_only]
+    assert [repair.files_only for repair in work_of(Cure.RENEW, external(states)).repairs] == [files_only]

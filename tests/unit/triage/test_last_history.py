@@ -27,9 +27,13 @@ def examined(place, third=RUINED, change=lambda c: c):
     with disks_of(place, (FORCED, WIPED, third)) as disks:
         for disk in disks:
             disk.read_log()
-        c = judge_disks(changed(cluster("killed wiped killed"), 2, has_database=bool(third.database)), disks, {}, 0)
-        assert c.dispute
-        return with_last_history(change(replace(c, rivals=tuple(compare_histories(c, disks, "/registry")))), disks)
+        cluster_facts = judge_disks(
+            changed(cluster("killed wiped killed"), 2, has_database=bool(third.database)), disks, {}, 0
+        )
+        assert cluster_facts.dispute
+        return with_last_history(
+            change(replace(cluster_facts, rivals=tuple(compare_histories(cluster_facts, disks, "/registry")))), disks
+        )
 
 
 @pytest.mark.parametrize("third", [RUINED, Host("old", 25)], ids=["damaged", "gone"])
@@ -55,8 +59,8 @@ def test_the_only_usable_history_is_recommended(tmp_path, third):
     ],
 )
 def test_without_a_proof_a_person_chooses(tmp_path, change):
-    c = examined(tmp_path, change=change)
-    assert (c.last_history, decide(c)[0].id) == (None, Cure.INVESTIGATE)
+    cluster_facts = examined(tmp_path, change=change)
+    assert (cluster_facts.last_history, decide(cluster_facts)[0].id) == (None, Cure.INVESTIGATE)
 
 
 def test_two_usable_histories_stay_a_choice(tmp_path):
@@ -64,7 +68,14 @@ def test_two_usable_histories_stay_a_choice(tmp_path):
 
 
 def test_with_a_quorum_the_others_join_it():
-    c = changed(cluster("forced wiped killed"), 2, data=MemberDataState.DAMAGED)
-    c = replace(split(c, "m1", "m3", knows="m1"), last_history=LastHistory(("m1",), "m3 has no usable database"))
-    assert decide(c)[0].id is Cure.REPLACE
-    assert list(map(str, find_only_choice(situation(c)).work.repairs)) == ["fence m3", "restart m1", "add m2", "add m3"]
+    cluster_facts = changed(cluster("forced wiped killed"), 2, data=MemberDataState.DAMAGED)
+    cluster_facts = replace(
+        split(cluster_facts, "m1", "m3", knows="m1"), last_history=LastHistory(("m1",), "m3 has no usable database")
+    )
+    assert decide(cluster_facts)[0].id is Cure.REPLACE
+    assert list(map(str, find_only_choice(situation(cluster_facts)).work.repairs)) == [
+        "fence m3",
+        "restart m1",
+        "add m2",
+        "add m3",
+    ]

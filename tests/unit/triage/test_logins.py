@@ -23,9 +23,9 @@ from tests.unit.triage.sketches import changed, cluster, report
 
 def unread(states, cause=HostFailureCause.LOGIN_REFUSED):
     return [
-        HostFacts(m.node, setup=HostSetup("no", HostFailure("no", cause)))
-        for m in cluster(states).members
-        if m.is_silent
+        HostFacts(member.node, setup=HostSetup("no", HostFailure("no", cause)))
+        for member in cluster(states).members
+        if member.is_silent
     ]
 
 
@@ -41,10 +41,10 @@ def triage(states, cause=HostFailureCause.LOGIN_REFUSED):
 )
 @pytest.mark.parametrize("states", ["wiped silent silent", "wiped wiped silent", "waits silent silent", "up up silent"])
 def test_nothing_is_restarted_or_restored_for_a_failed_login(states, cause):
-    made = triage(states, cause)
-    assert {one.id for one in made.situation.faults} - {"data-missing"} == {"login-refused"}
-    assert made.ways[0].id is Cure.INVESTIGATE
-    check_report(made)
+    triage_result = triage(states, cause)
+    assert {fault.id for fault in triage_result.situation.faults} - {"data-missing"} == {"login-refused"}
+    assert triage_result.ways[0].id is Cure.INVESTIGATE
+    check_report(triage_result)
 
 
 def test_a_survivor_is_not_restored_past_a_host_that_refuses_the_login():
@@ -52,7 +52,9 @@ def test_a_survivor_is_not_restored_past_a_host_that_refuses_the_login():
 
 
 def test_a_dead_host_is_no_failed_login():
-    assert [one.id for one in triage("up up silent", HostFailureCause.UNREACHABLE).situation.faults] == ["host-silent"]
+    assert [fault.id for fault in triage("up up silent", HostFailureCause.UNREACHABLE).situation.faults] == [
+        "host-silent"
+    ]
 
 
 def test_a_member_that_serves_is_no_fault_without_a_login():
@@ -67,8 +69,12 @@ def test_a_quorum_is_counted_only_from_a_member_list(more, is_counted):
 
 def test_a_failed_login_is_said_once_and_no_salvage_is_offered_past_it():
     (host,) = unread("wiped silent")
-    c = cluster("wiped silent", failed_logins=((host.place.host, Advice("login-refused", "no key", "name one")),))
-    text = report(changed(changed(c, data=MemberDataState.DAMAGED), 1, why="no key; check the login")).text()
+    cluster_facts = cluster(
+        "wiped silent", failed_logins=((host.place.host, Advice("login-refused", "no key", "name one")),)
+    )
+    text = report(
+        changed(changed(cluster_facts, data=MemberDataState.DAMAGED), 1, why="no key; check the login")
+    ).text()
     assert (text.count("no key"), "salvage" in text) == (1, False)
 
 

@@ -14,9 +14,12 @@ WRONG = ["http://cp{}:2380", "https://cp{}:2390", "https://localhost:238{}"]
 
 
 def listed_at(states, url, ids=(1, 2, 3), **facts):
-    c = cluster(states, **facts)
-    roster = (replace(entry, peer_urls=(url.format(entry.id),)) if entry.id in ids else entry for entry in c.roster)
-    return situation(replace(c, roster=tuple(roster)))
+    cluster_facts = cluster(states, **facts)
+    roster = (
+        replace(entry, peer_urls=(url.format(entry.id),)) if entry.id in ids else entry
+        for entry in cluster_facts.roster
+    )
+    return situation(replace(cluster_facts, roster=tuple(roster)))
 
 
 @pytest.mark.parametrize("url", WRONG)
@@ -30,9 +33,9 @@ def listed_at(states, url, ids=(1, 2, 3), **facts):
     ],
 )
 def test_without_a_quorum_the_members_own_data_is_restored(url, states, ids):
-    s = listed_at(states, url, ids)
-    way = decide(s)[0]
-    assert (way.id, way.source, is_restore_needless(s)) == (Cure.SURVIVOR, "member://freshest", False)
+    this_situation = listed_at(states, url, ids)
+    way = decide(this_situation)[0]
+    assert (way.id, way.source, is_restore_needless(this_situation)) == (Cure.SURVIVOR, "member://freshest", False)
     assert url.format(2) in way.why
     assert "https://cp2:2380" in way.why
 
@@ -53,10 +56,10 @@ def test_a_start_comes_first(states, url, ids):
 @pytest.mark.parametrize("url", WRONG)
 @pytest.mark.parametrize(("third", "way"), [("up", Cure.NOTHING), ("waits", Cure.INVESTIGATE)])
 def test_with_a_quorum_the_member_is_updated(url, third, way):
-    s = listed_at(f"up up {third}", url, (3,))
-    (problem,) = (problem for problem in s.analysis.roots if problem.service == "etcd")
+    this_situation = listed_at(f"up up {third}", url, (3,))
+    (problem,) = (problem for problem in this_situation.analysis.roots if problem.service == "etcd")
     assert problem.remedy.endswith(" 3 --peer-urls=https://cp3:2380")
-    assert decide(s)[0].id is way
+    assert decide(this_situation)[0].id is way
 
 
 def test_another_spelling_is_no_difference():
@@ -71,7 +74,7 @@ def test_a_listed_url_on_which_the_member_listens_stays():
 
 
 def test_addresses_that_the_hosts_never_had_are_no_move():
-    roster = {at: {"peer_urls": [f"https://10.9.9.{at}:2380"]} for at in range(3)}
+    roster = {index: {"peer_urls": [f"https://10.9.9.{index}:2380"]} for index in range(3)}
     etcd = {"roster": roster, "survivor": "member://freshest"}
-    s = Situation.from_facts(facts_of({"etcd": etcd, "members": {"all": {"serves": False}}}))
-    assert decide(s)[0].id is Cure.SURVIVOR
+    this_situation = Situation.from_facts(facts_of({"etcd": etcd, "members": {"all": {"serves": False}}}))
+    assert decide(this_situation)[0].id is Cure.SURVIVOR

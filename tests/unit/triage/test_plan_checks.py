@@ -30,7 +30,7 @@ def blockers(monkeypatch, source, size=1, planned=PLAN.nodes, heard=PLAN.nodes, 
     hosts = FakeHosts(PLAN, changes)
     monkeypatch.setattr(plan_checks, "connect", lambda *_: hosts)
     monkeypatch.setattr(plan_checks, "RealClock", FakeClock)
-    nodes = [{"name": n.name, "host": n.host, "peerURLs": list(n.peer_urls)} for n in planned]
+    nodes = [{"name": node.name, "host": node.host, "peerURLs": list(node.peer_urls)} for node in planned]
     spec = {"snapshot": {"from": source}, "nodes": nodes, "workers": ["w1.internal"]}
     text = f"apiVersion: runbook/v1\nkind: EtcdRestore\nmetadata: {{name: prod}}\nspec: {spec}\n"
     found = plan_checks.PlanChecks(Facts(tuple(map(HostFacts, heard)))).find_blockers(text, Path("plan.yaml"), size)
@@ -43,30 +43,32 @@ def test_no_source_is_fetched_and_no_other_host_is_asked(source, monkeypatch):
 
 
 def test_room_is_judged_by_the_expected_size(monkeypatch):
-    found, _ = blockers(monkeypatch, "member://freshest", 1 << 50)
-    assert {(one.id, one.host) for one in found} == {("disk-space", node.name) for node in PLAN.nodes}
+    finding, _ = blockers(monkeypatch, "member://freshest", 1 << 50)
+    assert {(one.id, one.host) for one in finding} == {("disk-space", node.name) for node in PLAN.nodes}
 
 
 def test_a_control_plane_outside_the_plan_is_to_be_named(monkeypatch):
-    found, _ = blockers(monkeypatch, "member://freshest", planned=PLAN.nodes[:2])
-    assert ["--host" in one.do for one in found if one.id == "control-plane-nodes"] == [True]
+    finding, _ = blockers(monkeypatch, "member://freshest", planned=PLAN.nodes[:2])
+    assert ["--host" in one.do for one in finding if one.id == "control-plane-nodes"] == [True]
 
 
 def test_a_running_member_outside_the_plan_is_found_without_the_snapshot(monkeypatch):
-    listens = change_answer(REACH_SCRIPT, lambda _, said: replace(said, out=f"{said.out}0 10.0.1.12 2380\n"), on="")
-    found, _ = blockers(monkeypatch, "member://freshest", planned=PLAN.nodes[:2], changes=[listens])
-    assert "peers" in {one.id for one in found}
+    listens = change_answer(
+        REACH_SCRIPT, lambda _, answer: replace(answer, out=f"{answer.out}0 10.0.1.12 2380\n"), on=""
+    )
+    finding, _ = blockers(monkeypatch, "member://freshest", planned=PLAN.nodes[:2], changes=[listens])
+    assert "peers" in {one.id for one in finding}
 
 
 def test_a_lost_encryption_configuration_is_found_without_the_snapshot(monkeypatch):
     flag = "- --encryption-provider-config=/etc/kubernetes/pki/keys.yaml\n    - --secure-port"
     files = edited("m2", "kube-apiserver.yaml", ("- --secure-port", flag))
-    found, _ = blockers(
+    finding, _ = blockers(
         monkeypatch,
         "host://m1/etcd.db",
         changes=[change_answer(manifest_files.READ_SCRIPT, fixed_answer(framed(files)))],
     )
-    assert [(one.id, one.host) for one in found] == [("encryption", "m2")]
+    assert [(one.id, one.host) for one in finding] == [("encryption", "m2")]
 
 
 @pytest.fixture
@@ -79,41 +81,43 @@ def triage(live, monkeypatch):  # noqa: F811
         monkeypatch.setattr(plan_checks, "connect", lambda *_: FakeHosts(PLAN))
         monkeypatch.setattr(plan_checks, "inspect", lambda *_, known: left.pop() if left else [])
         facts = sketches.facts_of(sketches.changed(sketches.cluster(states, **more), **damage or {}))
-        hosts = (replace(h, place=replace(h.place, host=f"10.0.1.{n}")) for n, h in enumerate(facts.hosts, 10))
-        made = live(replace(facts, hosts=tuple(hosts)))
-        again = run.replay(saved.read(Path(made.facts_file)), Path(made.facts_file))
-        assert [(w.id, w.open, w.blocked_by) for w in again.ways] == [(w.id, w.open, w.blocked_by) for w in made.ways]
-        check_report(made)
-        return made
+        hosts = (replace(host, place=replace(host.place, host=f"10.0.1.{n}")) for n, host in enumerate(facts.hosts, 10))
+        triage_result = live(replace(facts, hosts=tuple(hosts)))
+        again = run.replay(saved.read(Path(triage_result.facts_file)), Path(triage_result.facts_file))
+        assert [(way.id, way.open, way.blocked_by) for way in again.ways] == [
+            (way.id, way.open, way.blocked_by) for way in triage_result.ways
+        ]
+        check_report(triage_result)
+        return triage_result
 
     return with_finding
 
 
 @pytest.mark.parametrize(("states", "way"), [("stopped stopped stopped", "restart"), ("waits wiped wiped", "survivor")])
 def test_what_blocks_is_work_by_hand(triage, states, way):
-    made = triage(states, NO_ROOM, snapshot=BACKUP)
-    assert (made.ways[0].id, made.ways[0].plan, (PLANS / f"{way}.yaml").exists()) == (way, "", False)
-    assert NO_ROOM.do in made.ways[0].steps[0].note
-    assert NO_ROOM.saw in made.text()
+    triage_result = triage(states, NO_ROOM, snapshot=BACKUP)
+    assert (triage_result.ways[0].id, triage_result.ways[0].plan, (PLANS / f"{way}.yaml").exists()) == (way, "", False)
+    assert NO_ROOM.do in triage_result.ways[0].steps[0].note
+    assert NO_ROOM.saw in triage_result.text()
 
 
 @pytest.mark.parametrize(("states", "way"), [("stopped stopped stopped", "restart"), ("waits wiped wiped", "survivor")])
 def test_a_plan_that_only_a_prediction_blocks_is_written_and_ignores_nothing(triage, states, way):
-    made = triage(states, replace(NO_ROOM, if_ignored="the disk fills up"), snapshot=BACKUP)
-    best = made.ways[0]
+    triage_result = triage(states, replace(NO_ROOM, if_ignored="the disk fills up"), snapshot=BACKUP)
+    best = triage_result.ways[0]
     assert best.id == way
     assert "ignoreChecks" not in Path(best.plan).read_text()
     assert NO_ROOM.do in best.steps[0].note
-    assert "--ignore-check disk-space" in made.text()
+    assert "--ignore-check disk-space" in triage_result.text()
     assert not any("--ignore-check" in step.command for step in best.steps)
-    assert [blocker["ignorable"] for blocker in made.document()["ways"][0]["blocked_by"]] == [True]
+    assert [blocker["ignorable"] for blocker in triage_result.document()["ways"][0]["blocked_by"]] == [True]
 
 
 def test_a_check_that_leads_to_triage_closes_the_way_and_promotes_no_restore(triage):
-    made = triage("wiped up up", Quorum().blocks("m2", "it is in another cluster", TRIAGE), snapshot=BACKUP)
-    assert [way.id for way in made.ways if way.open] == ["investigate", "snapshot"]
-    assert "it is in another cluster" in made.text()
-    assert TRIAGE not in made.text(explain=True)
+    triage_result = triage("wiped up up", Quorum().blocks("m2", "it is in another cluster", TRIAGE), snapshot=BACKUP)
+    assert [way.id for way in triage_result.ways if way.open] == ["investigate", "snapshot"]
+    assert "it is in another cluster" in triage_result.text()
+    assert TRIAGE not in triage_result.text(explain=True)
 
 
 def test_an_empty_cluster_is_fenced_while_its_replacement_must_wait(triage):
@@ -143,19 +147,19 @@ SPLIT = {"dispute": "two clusters", "histories": (("m1",), ("m2", "m3"))}
     ],
 )
 def test_a_needed_restore_has_its_plan_although_a_host_looks_unfit(triage, way_id, damage, more):
-    made = triage("bad-flag wiped wiped", BAD_FLAG, damage, **more)
-    (way,) = (way for way in made.ways if way.plan)
-    assert (made.ways[0].id, way.id, way.open) == ("investigate", way_id, True)
+    triage_result = triage("bad-flag wiped wiped", BAD_FLAG, damage, **more)
+    (way,) = (way for way in triage_result.ways if way.plan)
+    assert (triage_result.ways[0].id, way.id, way.open) == ("investigate", way_id, True)
     assert [blocker.id for blocker in way.blocked_by] == ["services-start"]
     assert "ignoreChecks" not in Path(way.plan).read_text()
-    assert way.plan in made.text(explain=True)
-    assert "Or:" in made.text()
+    assert way.plan in triage_result.text(explain=True)
+    assert "Or:" in triage_result.text()
 
 
 def test_a_history_has_its_plan_although_a_host_looks_unfit(triage):
-    made = triage("bad-flag waits waits", BAD_FLAG, **SPLIT)
-    way = made.histories[0].way
-    assert (made.ways[0].id, Path(way.plan).name, len(way.blocked_by)) == ("investigate", "history-m1.yaml", 1)
+    triage_result = triage("bad-flag waits waits", BAD_FLAG, **SPLIT)
+    way = triage_result.histories[0].way
+    assert (triage_result.ways[0].id, Path(way.plan).name, len(way.blocked_by)) == ("investigate", "history-m1.yaml", 1)
 
 
 @pytest.mark.parametrize(
@@ -167,8 +171,8 @@ def test_a_history_has_its_plan_although_a_host_looks_unfit(triage):
     ],
 )
 def test_otherwise_an_unfit_host_gets_no_restore(triage, states, finding):
-    made = triage(states, finding)
-    assert [way.id for way in made.ways if way.open] == ["investigate"]
+    triage_result = triage(states, finding)
+    assert [way.id for way in triage_result.ways if way.open] == ["investigate"]
     assert not (PLANS / "survivor.yaml").exists()
 
 

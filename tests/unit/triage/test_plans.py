@@ -39,9 +39,9 @@ def test_a_restore_starts_stopped_kubelets_but_a_living_cluster_tries_them_first
     responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     responder.init(*ALL)
-    c = cluster(states, snapshot=SnapshotCandidate("file:///srv/etcd.db"))
-    way = next(way for way in decide(c) if way.id is Cure.SNAPSHOT)
-    way = with_plan(way, PlanWriter(situation(c), Draft(), tmp_path, str), *calls[0][:2])
+    cluster_facts = cluster(states, snapshot=SnapshotCandidate("file:///srv/etcd.db"))
+    way = next(way for way in decide(cluster_facts) if way.id is Cure.SNAPSHOT)
+    way = with_plan(way, PlanWriter(situation(cluster_facts), Draft(), tmp_path, str), *calls[0][:2])
     assert load(tmp_path / "snapshot.yaml").as_restore.start_kubelet == starts
     assert Path(way.plan).name == ("before-snapshot.yaml" if prepared else "snapshot.yaml")
 
@@ -53,11 +53,11 @@ def test_a_restore_that_would_be_refused_is_written_by_a_later_step(cure, fault,
     responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     responder.init(*ALL)
-    c = cluster("waits stopped wiped", snapshot=SnapshotCandidate("file:///srv/etcd.db"), deletions=DELETED)
-    c = changed(c, **fault)
+    cluster_facts = cluster("waits stopped wiped", snapshot=SnapshotCandidate("file:///srv/etcd.db"), deletions=DELETED)
+    cluster_facts = changed(cluster_facts, **fault)
     (out := tmp_path / "plans").mkdir()
-    way = next(way for way in decide(c) if way.id is cure)
-    way = with_plan(way, PlanWriter(situation(c), Draft(), out, str), *calls[0][:2])
+    way = next(way for way in decide(cluster_facts) if way.id is cure)
+    way = with_plan(way, PlanWriter(situation(cluster_facts), Draft(), out, str), *calls[0][:2])
     assert [str(file) for file in out.iterdir()] == [f"{out}/before-{cure}.yaml"]
     assert way.plan == f"{out}/before-{cure}.yaml"
     typed = [step for step in way.steps if step.command]
@@ -75,9 +75,9 @@ def test_the_objects_can_be_extracted_before_the_hosts_are_prepared(tmp_path, mo
     responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     responder.init(*ALL)
-    c = cluster("up up stopped", deletions=DELETED)
-    way = next(way for way in decide(c) if way.id is Cure.POINT)
-    way = with_plan(way, PlanWriter(situation(c), Draft(), tmp_path, str), *calls[0][:2])
+    cluster_facts = cluster("up up stopped", deletions=DELETED)
+    way = next(way for way in decide(cluster_facts) if way.id is Cure.POINT)
+    way = with_plan(way, PlanWriter(situation(cluster_facts), Draft(), tmp_path, str), *calls[0][:2])
     assert f"--plan {tmp_path}/point-in-time.yaml -n payments" in way.extract
 
 
@@ -87,10 +87,12 @@ def test_no_plan_of_a_dispute_starts_the_stopped_side(fault, tmp_path, monkeypat
     responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     responder.init(*ALL)
-    c = cluster("up stopped stopped", dispute="two histories", histories=(("m1",), ("m2", "m3")))
-    c = replace(c, members=(*c.members[:2], replace(c.members[2], **fault)))
-    for choice in list_choices(situation(c)):
-        way = with_plan(choice.way, PlanWriter(situation(c), Draft(), tmp_path, str), *calls[0][:2])
+    cluster_facts = cluster("up stopped stopped", dispute="two histories", histories=(("m1",), ("m2", "m3")))
+    cluster_facts = replace(
+        cluster_facts, members=(*cluster_facts.members[:2], replace(cluster_facts.members[2], **fault))
+    )
+    for choice in list_choices(situation(cluster_facts)):
+        way = with_plan(choice.way, PlanWriter(situation(cluster_facts), Draft(), tmp_path, str), *calls[0][:2])
         assert not list(tmp_path.glob("before-*"))
         if fault:
             assert (way.plan, any(step.command for step in way.steps), "m3" in str(way.steps)) == ("", False, True)
@@ -109,10 +111,10 @@ def test_no_plan_of_a_dispute_starts_the_stopped_side(fault, tmp_path, monkeypat
 )
 def test_an_undelete_has_the_newest_source_and_an_api_server_that_works(taken, compacted, source, tmp_path):
     snapshot = SnapshotCandidate("file:///s.db", revision=taken)
-    c = cluster("slow-api up up", deletions=DELETED, snapshot=snapshot, compacted=compacted, logged=300)
-    way = next(way for way in decide(c) if way.id is Cure.UNDELETE)
+    cluster_facts = cluster("slow-api up up", deletions=DELETED, snapshot=snapshot, compacted=compacted, logged=300)
+    way = next(way for way in decide(cluster_facts) if way.id is Cure.UNDELETE)
     assert way.open == (source is not None)
     if way.open:
-        file = Path(PlanWriter(situation(c), Draft(), tmp_path, str).with_plan(way).plan)
+        file = Path(PlanWriter(situation(cluster_facts), Draft(), tmp_path, str).with_plan(way).plan)
         (entry,) = read(file.read_bytes(), file, repairs=True)[0].repair
         assert (entry.target, entry.source, entry.via) == ("namespace/payments", source, "m2")

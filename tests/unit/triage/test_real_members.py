@@ -47,29 +47,32 @@ def cause(member: real.Member, *flags: str) -> str:
 
 @pytest.mark.parametrize("series", EVERY)
 def test_etcds_own_fatal_messages_are_known(series: str) -> None:
-    with real.cluster(1, series, "--snapshot-count=5") as (m,):
-        m.put("/marker", "M" * 2000)
-        early = m.snapshot().read_bytes()[:-32]
+    with real.cluster(1, series, "--snapshot-count=5") as (members,):
+        members.put("/marker", "M" * 2000)
+        early = members.snapshot().read_bytes()[:-32]
         for _ in range(30):
-            m.put("/key")
-        stop(m)
-        assert cause(m, "--no-such-flag") == "flag-invalid"
-        assert cause(m, "--listen-peer-urls=http://192.0.2.1:2380") == "address-missing"
-        database, (log,) = m.data / "member/snap/db", m.data.glob("member/wal/*.wal")
+            members.put("/key")
+        stop(members)
+        assert cause(members, "--no-such-flag") == "flag-invalid"
+        assert cause(members, "--listen-peer-urls=http://192.0.2.1:2380") == "address-missing"
+        database, (log,) = members.data / "member/snap/db", members.data.glob("member/wal/*.wal")
         whole = database.read_bytes()
         database.write_bytes(b"x" * len(whole))
-        assert cause(m) == "database-damaged"
-        assert judged([m], "killed").members[0].data is MemberDataState.DAMAGED
+        assert cause(members) == "database-damaged"
+        assert judged([members], "killed").members[0].data is MemberDataState.DAMAGED
         if series == "3.5":
             database.write_bytes(early)
-            assert cause(m) == "database-damaged"
-            c = judged([m], "killed")
-            assert (c.members[0].fault, decide(c)[0].id) == ("database-behind-snap-file", Cure.SURVIVOR)
+            assert cause(members) == "database-damaged"
+            cluster_facts = judged([members], "killed")
+            assert (cluster_facts.members[0].fault, decide(cluster_facts)[0].id) == (
+                "database-behind-snap-file",
+                Cure.SURVIVOR,
+            )
         database.write_bytes(whole)
         with log.open("r+b") as file:
             file.seek(file.read(100_000).index(b"M" * 2000) + 1000)
             file.write(b"x")
-        assert cause(m) == "log-damaged"
+        assert cause(members) == "log-damaged"
 
 
 def test_a_wrong_value_below_the_compaction_is_outvoted_also_by_a_stopped_member() -> None:
@@ -80,14 +83,19 @@ def test_a_wrong_value_below_the_compaction_is_outvoted_also_by_a_stopped_member
         for member in members:
             member.wait()
         stop(*members)
-        assert {m.data for m in judged(members, "killed killed killed").members} == {MemberDataState.INTACT}
+        assert {member.data for member in judged(members, "killed killed killed").members} == {MemberDataState.INTACT}
         database = members[2].data / "member/snap/db"
         database.write_bytes(database.read_bytes().replace(b"GOODVALUE", b"EVILVALUE"))
-        c = judged(members, "killed up up", m2=True, m3=True)
-        assert (decide(c)[0].id, [m.name for m in find_members_to_replace(situation(c))]) == (Cure.REPLACE, ["m3"])
+        cluster_facts = judged(members, "killed up up", m2=True, m3=True)
+        assert (
+            decide(cluster_facts)[0].id,
+            [member.name for member in find_members_to_replace(situation(cluster_facts))],
+        ) == (Cure.REPLACE, ["m3"])
         shutil.rmtree(members[0].data)
-        c = judged(members, "killed up up", m2=True)  # without a third database, the log shows which one is wrong
-        assert (decide(c)[0].id, [m.data for m in c.members[1:]]) == (
+        cluster_facts = judged(
+            members, "killed up up", m2=True
+        )  # without a third database, the log shows which one is wrong
+        assert (decide(cluster_facts)[0].id, [member.data for member in cluster_facts.members[1:]]) == (
             Cure.SURVIVOR,
             [MemberDataState.INTACT, MemberDataState.DAMAGED],
         )
@@ -101,29 +109,36 @@ def test_a_copy_of_another_members_data_is_never_started_and_makes_no_majority()
         stop(*members)
         shutil.rmtree(members[1].data)
         shutil.copytree(members[0].data, members[1].data)
-        c = judged(members, "up killed up", m1=True, m3=True)
-        assert [m.fault for m in c.members] == ["", COPIED, ""]
-        assert (decide(c)[0].id, [m.name for m in find_members_to_replace(situation(c))]) == (Cure.REPLACE, ["m2"])
+        cluster_facts = judged(members, "up killed up", m1=True, m3=True)
+        assert [member.fault for member in cluster_facts.members] == ["", COPIED, ""]
+        assert (
+            decide(cluster_facts)[0].id,
+            [member.name for member in find_members_to_replace(situation(cluster_facts))],
+        ) == (Cure.REPLACE, ["m2"])
         shutil.rmtree(members[0].data)
-        c = judged(members, "killed killed killed")
-        assert (decide(c)[0].id, c.complete) == (Cure.SURVIVOR, False)
+        cluster_facts = judged(members, "killed killed killed")
+        assert (decide(cluster_facts)[0].id, cluster_facts.complete) == (Cure.SURVIVOR, False)
 
 
 def test_a_cluster_is_empty_only_if_it_never_had_kubeadms_config_map() -> None:
-    with real.cluster(1) as (m,):
-        m.put("/registry/namespaces/kube-system")
-        m.snapshot()
-        assert judged([m], "up", m1=False).members[0].data is MemberDataState.EMPTY
-        assert judged([m], "killed").members[0].data is MemberDataState.EMPTY
-        m.put(CONFIG)
-        m.delete(CONFIG)
-        stop(m)
-        first, second, *_ = decide(judged([m], "up", m1=False))
+    with real.cluster(1) as (members,):
+        members.put("/registry/namespaces/kube-system")
+        members.snapshot()
+        assert judged([members], "up", m1=False).members[0].data is MemberDataState.EMPTY
+        assert judged([members], "killed").members[0].data is MemberDataState.EMPTY
+        members.put(CONFIG)
+        members.delete(CONFIG)
+        stop(members)
+        first, second, *_ = decide(judged([members], "up", m1=False))
         assert first.id is Cure.UNDELETE
         assert second.source == f"member://freshest?until=before-delete:{CONFIG}"
-        shutil.rmtree(m.data / "member/wal")
-        c = judged([m], "killed")
-        assert (c.members[0].fault, decide(c)[0].id, c.other_source.revision) == ("no-log", Cure.SURVIVOR, 4)
+        shutil.rmtree(members.data / "member/wal")
+        cluster_facts = judged([members], "killed")
+        assert (cluster_facts.members[0].fault, decide(cluster_facts)[0].id, cluster_facts.other_source.revision) == (
+            "no-log",
+            Cure.SURVIVOR,
+            4,
+        )
 
 
 @pytest.mark.parametrize("series", EVERY)
@@ -138,13 +153,13 @@ def test_a_member_whose_data_was_emptied_is_empty_and_not_damaged(series: str) -
         assert wiped.process.wait(60)  # the others know it as a member that has started before
         assert (wiped.data / "member/snap/db").stat().st_size
         stop(*members[:2])
-        c = judged(members, "up up killed")
-        assert (c.members[2].data, c.members[2].fault, decide(c)[0].id) == (
+        cluster_facts = judged(members, "up up killed")
+        assert (cluster_facts.members[2].data, cluster_facts.members[2].fault, decide(cluster_facts)[0].id) == (
             MemberDataState.MISSING,
             EMPTIED,
             Cure.REPLACE,
         )
-        text = TriageReport(situation(c), tuple(decide(c)), ()).text()
+        text = TriageReport(situation(cluster_facts), tuple(decide(cluster_facts)), ()).text()
         assert text.splitlines()[3].split()[-2] == "empty"
         assert MemberDataState.DAMAGED not in text
         (wiped.data / "member/snap/db").write_bytes(b"x" * 20_000)
@@ -188,17 +203,17 @@ def test_a_restart_helps_the_last_member_only_if_its_log_has_the_commit_of_the_r
 
 
 def test_a_member_that_etcd_refused_to_add_is_not_awaited() -> None:
-    with real.cluster(1) as (m,):
-        m.put(CONFIG)
-        assert "header" not in m.call("cluster/member/add", peerURLs=[m.peer])
-        m.put("/later")
-        stop(m)
-        with real.disks_of([m]) as (disk,):
+    with real.cluster(1) as (members,):
+        members.put(CONFIG)
+        assert "header" not in members.call("cluster/member/add", peerURLs=[members.peer])
+        members.put("/later")
+        stop(members)
+        with real.disks_of([members]) as (disk,):
             disk.read_log()
             assert len(disk.log.committed_members.voters) == 2  # the refused change is in the log
-        assert decide(judged([m], "killed"))[0].id is Cure.RESTART
-        m.start([m])
-        m.wait()
+        assert decide(judged([members], "killed"))[0].id is Cure.RESTART
+        members.start([members])
+        members.wait()
 
 
 def test_databases_without_a_log_are_preferred_to_the_log_of_a_member_that_fell_behind() -> None:
@@ -213,13 +228,17 @@ def test_databases_without_a_log_are_preferred_to_the_log_of_a_member_that_fell_
         stop(*members[1:])
         for member in members[1:]:
             shutil.rmtree(member.data / "member/wal")
-        c = judged(members, "killed killed killed")
-        way = decide(c)[0]
+        cluster_facts = judged(members, "killed killed killed")
+        way = decide(cluster_facts)[0]
         assert (way.id, way.source, way.losses[0].revision) == (Cure.SURVIVOR, "member://freshest", revision)
         assert way.losses[1].id == "passed-over"
         assert way.losses[1].members in (("m1",), ("m1", "m2"), ("m1", "m3"))  # m3 may equal m2
         assert real.recover(members).revision == revision
-        assert [m.data for m in c.members] == [MemberDataState.INTACT, MemberDataState.DAMAGED, MemberDataState.DAMAGED]
+        assert [member.data for member in cluster_facts.members] == [
+            MemberDataState.INTACT,
+            MemberDataState.DAMAGED,
+            MemberDataState.DAMAGED,
+        ]
 
 
 @pytest.mark.parametrize("place", ["file", "store", "unreadable store"])
@@ -275,7 +294,7 @@ def test_a_database_without_its_log_is_not_taken_for_a_cluster_that_was_built_an
     with real.cluster(3) as members:
         if old:  # a later term than the new cluster will reach
             for turn in range(4):
-                status = [m.call("maintenance/status") for m in members]
+                status = [member.call("maintenance/status") for member in members]
                 for member in members:  # only the leader obeys
                     member.call("maintenance/transfer-leadership", targetID=status[turn % 3]["header"]["member_id"])
                     member.wait()
@@ -288,52 +307,52 @@ def test_a_database_without_its_log_is_not_taken_for_a_cluster_that_was_built_an
         fill(members[:2], "new-uid", new)
         with pytest.raises(Refused) as caught:
             real.recover(members)
-        c = judged(members, states, setup, **dict.fromkeys(("m1", "m2") * states.startswith("up"), True))
+        cluster_facts = judged(members, states, setup, **dict.fromkeys(("m1", "m2") * states.startswith("up"), True))
     assert caught.value.reference == "members-disagree"
-    assert [set(history) for history in c.histories] == [{"m1", "m2"}, {"m3"}]
-    assert [way.id for way in decide(c) if way.open] == [Cure.INVESTIGATE]
+    assert [set(history) for history in cluster_facts.histories] == [{"m1", "m2"}, {"m3"}]
+    assert [way.id for way in decide(cluster_facts) if way.open] == [Cure.INVESTIGATE]
 
 
 def test_a_database_beside_a_new_log_is_not_empty() -> None:
-    with real.cluster(1) as (m,):
-        m.put(CONFIG)
-        m.put("/precious")
-        stop(m)
-        shutil.rmtree(m.data / "member/wal")
-        m.start([m])
-        m.wait()
+    with real.cluster(1) as (members,):
+        members.put(CONFIG)
+        members.put("/precious")
+        stop(members)
+        shutil.rmtree(members.data / "member/wal")
+        members.start([members])
+        members.wait()
         # Etcd drops each write until the new log has reached the database's index.
         lease = real.b64("/registry/masterleases/a")
-        eventually("a write", lambda: "header" in m.call("kv/put", key=lease, value=lease))
-        stop(m)
-        c = judged([m], "killed")
-        assert (c.members[0].data, decide(c)[0].id) == (MemberDataState.INTACT, Cure.RESTART)
-        with (m.data / "member/snap/db").open("r+b") as database:
+        eventually("a write", lambda: "header" in members.call("kv/put", key=lease, value=lease))
+        stop(members)
+        cluster_facts = judged([members], "killed")
+        assert (cluster_facts.members[0].data, decide(cluster_facts)[0].id) == (MemberDataState.INTACT, Cure.RESTART)
+        with (members.data / "member/snap/db").open("r+b") as database:
             database.write(bytes(8192))
-        assert judged([m], "killed").members[0].data is MemberDataState.DAMAGED
+        assert judged([members], "killed").members[0].data is MemberDataState.DAMAGED
 
 
 @pytest.mark.parametrize("series", EVERY)
 @pytest.mark.parametrize("later", [20, 150])
 def test_a_log_lacks_writes_if_a_real_newcomer_gets_other_data(series: str, later: int) -> None:
-    with real.cluster(1, series) as (m,):
-        m.put(CONFIG)
-        stop(m)
-        shutil.rmtree(m.data / "member/wal")
-        m.start([m])
-        m.wait()
-        m.call("kv/put", key=real.b64("/skipped"))  # 3.5 ignores entries until the log has reached its database
+    with real.cluster(1, series) as (members,):
+        members.put(CONFIG)
+        stop(members)
+        shutil.rmtree(members.data / "member/wal")
+        members.start([members])
+        members.wait()
+        members.call("kv/put", key=real.b64("/skipped"))  # 3.5 ignores entries until the log has reached its database
         for number in range(later):
-            m.put(f"/later/{number}")
-        stop(m)
-        foreseen = judged([m], "up").log_lacks_writes
-        m.start([m])
-        m.wait()
-        new = real.Member(m.box, m.program, "m2")
-        eventually("a place for m2", lambda: "header" in m.call("cluster/member/add", peerURLs=[new.peer]))
-        new.start([m, new], "--initial-cluster-state=existing")
+            members.put(f"/later/{number}")
+        stop(members)
+        foreseen = judged([members], "up").log_lacks_writes
+        members.start([members])
+        members.wait()
+        new = real.Member(members.box, members.program, "m2")
+        eventually("a place for m2", lambda: "header" in members.call("cluster/member/add", peerURLs=[new.peer]))
+        new.start([members, new], "--initial-cluster-state=existing")
         new.wait()
-        assert foreseen == (new.keys() != m.keys()) == (series == "3.5" or later < 100)
+        assert foreseen == (new.keys() != members.keys()) == (series == "3.5" or later < 100)
 
 
 def test_triage_restore_and_rollback_agree_on_a_forced_survivor_with_a_damaged_log():

@@ -38,8 +38,10 @@ from tests.unit.triage.sketches import (
 )
 
 
-def entries(c: ClusterFacts, kind: Cure) -> str:
-    return ", ".join(" ".join((r.verb, r.target, *r.then_start)) for r in work_of(kind, c).repairs)
+def entries(cluster_facts: ClusterFacts, kind: Cure) -> str:
+    return ", ".join(
+        " ".join((repair.verb, repair.target, *repair.then_start)) for repair in work_of(kind, cluster_facts).repairs
+    )
 
 
 @pytest.mark.parametrize(
@@ -69,12 +71,15 @@ def test_the_entries(states: str, kind: Cure, expected: str) -> None:
 def test_every_plan_is_valid_and_talks_to_a_sound_member() -> None:
     written = set()
     for states in itertools.combinations_with_replacement(STATES, 2):
-        c = cluster(" ".join((*states, "up")))
-        for way in (way for way in decide(c) if way.open and way.id in REPAIRS):
-            repairs, sound = work_of(way.id, c).repairs, tuple(m.name for m in c.healthy_voters)
+        cluster_facts = cluster(" ".join((*states, "up")))
+        for way in (way for way in decide(cluster_facts) if way.open and way.id in REPAIRS):
+            repairs, sound = (
+                work_of(way.id, cluster_facts).repairs,
+                tuple(member.name for member in cluster_facts.healthy_voters),
+            )
             if repairs and (case := (tuple(repairs), sound)) not in written:
                 written.add(case)
-                text = repair_plans.render_plan(repairs, c, Draft(), way.why, datetime.now(UTC))
+                text = repair_plans.render_plan(repairs, cluster_facts, Draft(), way.why, datetime.now(UTC))
                 plan, _ = planfile.read(text.encode(), Path("plan.yaml"), repairs=True)
                 assert list(plan.repair) == repairs, states
                 assert set(repair_order.witnesses(plan)) <= set(sound), states
@@ -85,14 +90,17 @@ def test_every_plan_is_valid_and_talks_to_a_sound_member() -> None:
 def test_etcd_allows_each_written_replacement_whatever_another_member_does(broken) -> None:
     refused, written = [], 0
     for other in STATES:
-        c = cluster(f"up up up {broken} {other}")
-        is_open = any(way.open and way.id is Cure.REPLACE for way in decide(c))
-        if is_open and (repairs := work_of(Cure.REPLACE, c).repairs):
-            text = repair_plans.render_plan(repairs, c, Draft(), "", datetime.now(UTC))
+        cluster_facts = cluster(f"up up up {broken} {other}")
+        is_open = any(way.open and way.id is Cure.REPLACE for way in decide(cluster_facts))
+        if is_open and (repairs := work_of(Cure.REPLACE, cluster_facts).repairs):
+            text = repair_plans.render_plan(repairs, cluster_facts, Draft(), "", datetime.now(UTC))
             plan, _ = planfile.read(text.encode(), Path("plan.yaml"), repairs=True)
-            members = [etcd.Member(m.id, m.name, m.node.peer_urls, m.node.client_urls, m.learner) for m in c.members]
-            walk = RepairSimulation(plan, members, {m.id for m in c.members if m.serves})
-            refused += [(other, one.saw) for one in walk.find_objections() if one.blocks]
+            members = [
+                etcd.Member(member.id, member.name, member.node.peer_urls, member.node.client_urls, member.learner)
+                for member in cluster_facts.members
+            ]
+            walk = RepairSimulation(plan, members, {member.id for member in cluster_facts.members if member.serves})
+            refused += [(other, objection.saw) for objection in walk.find_objections() if objection.blocks]
             written += 1
     assert (refused, written > 20) == ([], True)
 
@@ -109,32 +117,36 @@ def test_a_cluster_whose_log_lacks_writes_is_restored_instead_of_grown() -> None
 
 @pytest.mark.parametrize(("states", "first"), [("up up up", Cure.NOTHING), ("up up unstarted", Cure.REPLACE)])
 def test_such_a_log_only_warns_while_no_host_joins(states, first) -> None:
-    c = cluster(states, log_lacks_writes=True)
-    assert decide(c)[0].id is first
-    assert len(warnings(c)) == len(warnings(cluster(states))) + 1
+    cluster_facts = cluster(states, log_lacks_writes=True)
+    assert decide(cluster_facts)[0].id is first
+    assert len(warnings(cluster_facts)) == len(warnings(cluster(states))) + 1
 
 
 def test_the_step_for_programs_approves_the_plan_and_no_file_is_overwritten(tmp_path: Path) -> None:
-    c = cluster("up up wiped")
+    cluster_facts = cluster("up up wiped")
     first, second = (
-        repair_plans.PlanWriter(situation(c), Draft(), tmp_path, lambda _: "abc").with_plan(decide(c)[0])
+        repair_plans.PlanWriter(situation(cluster_facts), Draft(), tmp_path, lambda _: "abc").with_plan(
+            decide(cluster_facts)[0]
+        )
         for _ in range(2)
     )
     assert first.plan != second.plan
     assert first.steps[0].command == f"runbook run {first.plan}"
-    (way,) = TriageReport(situation(c), (first,), ()).document()["ways"]
+    (way,) = TriageReport(situation(cluster_facts), (first,), ()).document()["ways"]
     assert way["steps"][0]["command"] == f"runbook run {first.plan} --approve abc"
 
 
 def test_a_plan_that_cannot_be_written_does_not_hide_the_findings(tmp_path: Path) -> None:
-    c = cluster("up up wiped")
-    way = repair_plans.PlanWriter(situation(c), Draft(), tmp_path / "missing", str).with_plan(decide(c)[0])
+    cluster_facts = cluster("up up wiped")
+    way = repair_plans.PlanWriter(situation(cluster_facts), Draft(), tmp_path / "missing", str).with_plan(
+        decide(cluster_facts)[0]
+    )
     assert (way.plan, [step.command for step in way.steps]) == ("", [""])
 
 
 def test_clearing_the_alarm_keeps_a_deletion_within_reach() -> None:
-    c = cluster("up", alarms=("NOSPACE",), deletions=DELETED, compacted=100)
-    assert [repair.compact_to for repair in work_of(Cure.ALARM, c).repairs] == [499]
+    cluster_facts = cluster("up", alarms=("NOSPACE",), deletions=DELETED, compacted=100)
+    assert [repair.compact_to for repair in work_of(Cure.ALARM, cluster_facts).repairs] == [499]
 
 
 @pytest.mark.parametrize(
@@ -142,18 +154,22 @@ def test_clearing_the_alarm_keeps_a_deletion_within_reach() -> None:
     [("wiped wiped waits", ""), ("wiped wiped stopped", "m3"), ("forced reset stopped silent", "m1 m3")],
 )
 def test_the_engine_prepares_the_hosts_of_a_restore(states: str, expected: str) -> None:
-    c = cluster(states)
-    repairs = plan_preparation(situation(c), starts_kubelets=False).repairs
-    assert [(one.verb, one.target) for one in repairs] == [("prepareRestore", name) for name in expected.split()]
+    cluster_facts = cluster(states)
+    repairs = plan_preparation(situation(cluster_facts), starts_kubelets=False).repairs
+    assert [(repair.verb, repair.target) for repair in repairs] == [
+        ("prepareRestore", name) for name in expected.split()
+    ]
     if repairs:
-        text = repair_plans.render_plan(repairs, c, Draft(), "", datetime.now(UTC))
+        text = repair_plans.render_plan(repairs, cluster_facts, Draft(), "", datetime.now(UTC))
         assert list(planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0].repair) == repairs
 
 
 def test_an_investigation_prints_only_commands_that_read() -> None:
-    c = cluster("up crashes kubelet-loops")
-    assert [step.command for step in list_investigation_steps(situation(c)) if "systemctl" in step.command] == []
-    assert list_restarts_afterwards(situation(c)) == [Restart("m2")]
+    cluster_facts = cluster("up crashes kubelet-loops")
+    assert [
+        step.command for step in list_investigation_steps(situation(cluster_facts)) if "systemctl" in step.command
+    ] == []
+    assert list_restarts_afterwards(situation(cluster_facts)) == [Restart("m2")]
 
 
 @pytest.mark.parametrize(
@@ -166,13 +182,13 @@ def test_an_investigation_prints_only_commands_that_read() -> None:
 )
 def test_no_member_is_stopped_for_one_that_cannot_start(fault) -> None:
     work = work_of(Cure.REPLACE, changed(cluster("refused hash-1 diverged"), **fault))
-    assert (work.repairs, ["on m1" in one for one in work.by_hand]) == ([], [True])
+    assert (work.repairs, ["on m1" in task for task in work.by_hand]) == ([], [True])
 
 
 def test_a_renewal_starts_nothing_of_an_empty_cluster() -> None:
-    c = changed(cluster("empty wiped expired"), expired=("peer.crt",), stopped=("kubelet", "etcd"))
-    repairs = work_of(Cure.RENEW, c).repairs
-    text = repair_plans.render_plan(repairs, c, Draft(), "they have expired", datetime.now(UTC))
+    cluster_facts = changed(cluster("empty wiped expired"), expired=("peer.crt",), stopped=("kubelet", "etcd"))
+    repairs = work_of(Cure.RENEW, cluster_facts).repairs
+    text = repair_plans.render_plan(repairs, cluster_facts, Draft(), "they have expired", datetime.now(UTC))
     plan, _ = planfile.read(text.encode(), Path("plan.yaml"), repairs=True)
     for entries_ in (plan.repair, repairs_in_header({"repair": repairs_for_journal(plan.repair)})):
         steps = [step for step in build_procedure(entries_, ["m1", "m2", "m3"]).steps if isinstance(step, RepairStep)]
@@ -187,14 +203,16 @@ def test_a_renewal_starts_nothing_of_an_empty_cluster() -> None:
 @pytest.mark.parametrize("stopped", [(), ("kubelet",)])
 def test_a_wrong_flag_on_a_wiped_host_is_corrected_before_a_restore(stopped) -> None:
     """The manifest is older than the exit, so stopping the kubelet does not hide the fault."""
-    c = changed(cluster("bad-flag wiped stopped"), data=MemberDataState.MISSING, stopped=("etcd", *stopped))
-    assert decide(c)[0].id is Cure.INVESTIGATE
+    cluster_facts = changed(cluster("bad-flag wiped stopped"), data=MemberDataState.MISSING, stopped=("etcd", *stopped))
+    assert decide(cluster_facts)[0].id is Cure.INVESTIGATE
 
 
 def test_the_triage_after_a_repair_keeps_the_snapshot():
-    c, url = cluster("up up wiped"), "s3://b/p?latest"
+    cluster_facts, url = cluster("up up wiped"), "s3://b/p?latest"
     texts = (
-        repair_plans.render_plan([Restart("m1")], c, Draft(source=SnapshotCandidate(one)), "", datetime.now(UTC))
+        repair_plans.render_plan(
+            [Restart("m1")], cluster_facts, Draft(source=SnapshotCandidate(one)), "", datetime.now(UTC)
+        )
         for one in (url, "")
     )
     plan, without = (planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0] for text in texts)
@@ -203,7 +221,9 @@ def test_the_triage_after_a_repair_keeps_the_snapshot():
 
 
 def test_a_repair_of_an_api_host_has_a_member_even_if_all_are_broken() -> None:
-    assert [m.name for m in repair_plans._select_plan_members([Restart("a1")], cluster("wiped silent wiped"))] == [
+    assert [
+        member.name for member in repair_plans._select_plan_members([Restart("a1")], cluster("wiped silent wiped"))
+    ] == [
         "m1",
         "m3",
     ]

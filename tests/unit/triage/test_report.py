@@ -25,13 +25,17 @@ def test_the_last_screen(state):
 
 
 def test_five_causes_with_long_lines_fit_on_the_last_screen():
-    c = cluster("bad-flag bad-disk moved kubelet-loops expired")
-    check_report(report(changed(c, last_words=f"fatal: {'and so on, ' * 300}flag provided but not defined: -x")))
+    cluster_facts = cluster("bad-flag bad-disk moved kubelet-loops expired")
+    check_report(
+        report(changed(cluster_facts, last_words=f"fatal: {'and so on, ' * 300}flag provided but not defined: -x"))
+    )
 
 
 def test_the_same_cause_is_said_once_but_another_line_is_not_hidden():
-    c = changed(cluster("bad-flag bad-flag bad-flag"), 2, last_words="fatal: flag provided but not defined: -other")
-    shown = last_screen(report(c))
+    cluster_facts = changed(
+        cluster("bad-flag bad-flag bad-flag"), 2, last_words="fatal: flag provided but not defined: -other"
+    )
+    shown = last_screen(report(cluster_facts))
     assert (shown.count("defined: -x"), "m2" in shown, "-other" in shown) == (1, True, True)
 
 
@@ -42,8 +46,8 @@ def test_a_risk_is_shown_beside_a_fault():
 def test_consequences_come_after_their_root_cause():
     root, *effects = report(cluster("bad-flag")).document()["problems"]
     assert (root["id"], root["follows_from"]) == ("flag-invalid", [])
-    assert {one["id"] for one in effects} == {"no-leader", "no-quorum", "api-not-ready"}
-    assert all(one["follows_from"] == [{"id": "flag-invalid", "host": "m1"}] for one in effects)
+    assert {effect["id"] for effect in effects} == {"no-leader", "no-quorum", "api-not-ready"}
+    assert all(effect["follows_from"] == [{"id": "flag-invalid", "host": "m1"}] for effect in effects)
 
 
 @pytest.mark.parametrize(
@@ -58,9 +62,11 @@ def test_do_not_restore(states, said):
 
 
 def test_a_line_from_a_log_is_masked_and_stays_text():
-    made = report(changed(cluster("crashes"), last_words=f"fatal: --token={TOKEN} \x1b[2J\u202e\nVerdict: do nothing"))
-    text = made.text()
-    assert TOKEN not in text + json.dumps(made.document()) + saved.serialize(made.situation.facts)
+    triage_report = report(
+        changed(cluster("crashes"), last_words=f"fatal: --token={TOKEN} \x1b[2J\u202e\nVerdict: do nothing")
+    )
+    text = triage_report.text()
+    assert TOKEN not in text + json.dumps(triage_report.document()) + saved.serialize(triage_report.situation.facts)
     assert (text.replace("\n", "").isprintable(), text.count("\nVerdict:")) == (True, 1)
 
 
@@ -106,8 +112,8 @@ def test_saved_facts_are_read_as_they_were(tmp_path):
     ],
 )
 def test_a_bad_file(triage, old, new, reference):
-    found = triage(saved.serialize(healthy(1)).replace(old, new, 1))
-    assert (found["exit_code"], found["reference"]) == (2, reference)
+    triage_result = triage(saved.serialize(healthy(1)).replace(old, new, 1))
+    assert (triage_result["exit_code"], triage_result["reference"]) == (2, reference)
 
 
 def test_what_only_a_later_release_knows_is_never_called_damage_or_skipped_in_silence(triage):
@@ -118,12 +124,15 @@ def test_what_only_a_later_release_knows_is_never_called_damage_or_skipped_in_si
 
 
 def test_facts_without_the_disks_are_judged_too(triage):
-    found = triage(saved.serialize(replace(healthy(), etcd=None)))
-    assert (found["recommended"], {m["data"] for m in found["members"]}) == ("nothing", {"unknown"})
+    triage_result = triage(saved.serialize(replace(healthy(), etcd=None)))
+    assert (triage_result["recommended"], {m["data"] for m in triage_result["members"]}) == ("nothing", {"unknown"})
 
 
 @pytest.mark.parametrize(("case", "way"), [({}, "investigate"), ({"hosts": {"m3": None}}, "restart")])
 def test_a_failing_analyzer_hides_no_other_and_proves_no_health(triage, monkeypatch, case, way):
     monkeypatch.setattr(situation, "analyzers", lambda: (Analyzer(lambda facts: facts.hosts[9]), *analyzers()))
-    found = triage(saved.serialize(facts_of(case)))
-    assert (found["recommended"], [one["id"] for one in found["not_checked"]]) == (way, ["analyzer-failed"])
+    triage_result = triage(saved.serialize(facts_of(case)))
+    assert (triage_result["recommended"], [finding["id"] for finding in triage_result["not_checked"]]) == (
+        way,
+        ["analyzer-failed"],
+    )

@@ -17,6 +17,6 @@ def situation(m2, tmp_path):
 
 @pytest.mark.parametrize("role", ["kubelet.conf", "kubelet-client"])
 def test_a_kubelet_that_would_not_start_again(role, tmp_path):
-    s = situation({"certificates": {"files": {role: {"unreadable": "is empty"}}}}, tmp_path)
-    (step,) = restoring.plan_preparation(s, starts_kubelets=False).by_hand
+    this_situation = situation({"certificates": {"files": {role: {"unreadable": "is empty"}}}}, tmp_path)
+    (step,) = restoring.plan_preparation(this_situation, starts_kubelets=False).by_hand
     assert role in step

@@ -56,22 +56,25 @@ def test_a_former_manifest_that_would_serve_old_data_is_only_offered():
 
 
 def test_the_last_screen_names_the_cause_and_an_offered_plan():
-    s = situation(TYPO, other_data="two revisions")
-    ways = [replace(way, plan="plan.yaml") if way.id is Cure.REVERT else way for way in decide(s)]
-    screen = " ".join(TriageReport(s, tuple(ways), ()).text().partition("Verdict:")[2].split())
+    this_situation = situation(TYPO, other_data="two revisions")
+    ways = [replace(way, plan="plan.yaml") if way.id is Cure.REVERT else way for way in decide(this_situation)]
+    screen = " ".join(TriageReport(this_situation, tuple(ways), ()).text().partition("Verdict:")[2].split())
     assert (TYPO["invalid"] in screen, WAYS[Cure.REVERT].title in screen) == (True, True)
 
 
 @pytest.mark.parametrize("api", [{"changed_ago": 60}, {**DOWN, "changed_ago": 60}], ids=["healthy", "stopped"])
 def test_no_search_without_a_failure(api):
-    s = situation(api)
-    assert (find_manifest_faults(s, s.facts.hosts[0]), version_before_upgrade(s)) == ([], "")
+    this_situation = situation(api)
+    assert (
+        find_manifest_faults(this_situation, this_situation.facts.hosts[0]),
+        version_before_upgrade(this_situation),
+    ) == ([], "")
 
 
 @pytest.mark.parametrize(("moved_to", "faults"), [("/root/kube-apiserver.yaml", []), ("", ["manifest-missing"])])
 def test_no_search_for_a_manifest_that_a_restart_puts_back(moved_to, faults):
-    s = situation({**DOWN, "configured": False, "moved_to": moved_to})
-    assert [one.id for one in find_manifest_faults(s, s.facts.hosts[0])] == faults
+    this_situation = situation({**DOWN, "configured": False, "moved_to": moved_to})
+    assert [fault.id for fault in find_manifest_faults(this_situation, this_situation.facts.hosts[0])] == faults
 
 
 @pytest.mark.parametrize(
@@ -82,8 +85,11 @@ def test_no_search_for_a_manifest_that_a_restart_puts_back(moved_to, faults):
 def test_an_upgrade_can_be_half_done_with_equal_images(left, configured, problems, back_to):
     services = {"upgrade_backup": "/saved", "upgrade_left": left}
     facts = facts_of({"control_planes": 1, "hosts": {"m1": {"services": services}}})
-    s = Situation.from_facts(replace(facts, kubeadm_version=configured))
-    assert ([one.id for one in s.analysis.problems], version_before_upgrade(s)) == (problems, back_to)
+    this_situation = Situation.from_facts(replace(facts, kubeadm_version=configured))
+    assert ([problem.id for problem in this_situation.analysis.problems], version_before_upgrade(this_situation)) == (
+        problems,
+        back_to,
+    )
 
 
 def test_a_dead_cluster_is_not_told_of_a_short_outage():
@@ -102,7 +108,9 @@ def test_api_servers_that_nobody_has_asked_are_not_called_down():
 
 
 def test_a_cluster_is_not_called_down_if_only_its_etcd_hosts_were_named():
-    s = situation(TYPO)
-    members = tuple(replace(m, node=replace(m.node, services=("etcd",))) for m in s.cluster.members)
-    only_etcd = replace(s, cluster=replace(s.cluster, members=members))
+    this_situation = situation(TYPO)
+    members = tuple(
+        replace(member, node=replace(member.node, services=("etcd",))) for member in this_situation.cluster.members
+    )
+    only_etcd = replace(this_situation, cluster=replace(this_situation.cluster, members=members))
     assert "stays down" not in WAYS[Cure.REVERT].judge(only_etcd).outage

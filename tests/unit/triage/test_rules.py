@@ -33,24 +33,31 @@ FAULTS = {
 """By what the report must quote."""
 
 
-def check(c):
-    s = situation(c)
-    first, *others = ways = decision.decide(s)
+def check(cluster_facts):
+    this_situation = situation(cluster_facts)
+    first, *others = ways = decision.decide(this_situation)
     assert first.open
     assert first.rank <= Rank.OTHERWISE
     assert sorted(way.id for way in ways) == sorted(WAYS)
     assert all(way.why_not and way.loses and way.outage for way in others if way.open)
-    assert first.id not in RESTORES or not c.is_viable
+    assert first.id not in RESTORES or not cluster_facts.is_viable
     if first.id is Cure.NOTHING:
-        assert not any(one.is_fault for one in s.analysis.problems)
-        assert all(m.serves and not m.is_broken and (m.is_silent or m.api_ready) for m in c.members)
-    assert decide(replace(c, members=c.members[::-1]))[0].id is first.id
+        assert not any(problem.is_fault for problem in this_situation.analysis.problems)
+        assert all(
+            member.serves and not member.is_broken and (member.is_silent or member.api_ready)
+            for member in cluster_facts.members
+        )
+    assert decide(replace(cluster_facts, members=cluster_facts.members[::-1]))[0].id is first.id
     for way in (way for way in ways if way.open and way.id in REPAIRS):
-        work = WAYS[way.id].plan_work(s)
+        work = WAYS[way.id].plan_work(this_situation)
         assert work.repairs or work.by_hand
-        started = {one.target for one in work.repairs if one.may_start_etcd}
-        started |= {name for one in work.repairs for name in one.then_start}
-        assert not [one for one in s.analysis.roots if one.host in started and one.prevents & NEEDS_TO_RUN_ETCD]
+        started = {repair.target for repair in work.repairs if repair.may_start_etcd}
+        started |= {name for repair in work.repairs for name in repair.then_start}
+        assert not [
+            problem
+            for problem in this_situation.analysis.roots
+            if problem.host in started and problem.prevents & NEEDS_TO_RUN_ETCD
+        ]
 
 
 @pytest.mark.slow
@@ -71,10 +78,10 @@ def test_every_pair_of_states(third):
 @pytest.mark.parametrize("states", ["killed", "killed up up", "wiped up up", "killed wiped wiped"])
 def test_both_faults_of_a_host_are_shown_and_nothing_starts_there(states):
     for one, other in itertools.combinations(FAULTS, 2):
-        check(c := changed(cluster(states), stopped=("etcd",), **FAULTS[one], **FAULTS[other]))
-        made = report(c)
-        assert made.ways[0].id is Cure.INVESTIGATE
-        verdict = made.text().rpartition("Verdict:")[2]
+        check(cluster_facts := changed(cluster(states), stopped=("etcd",), **FAULTS[one], **FAULTS[other]))
+        triage_report = report(cluster_facts)
+        assert triage_report.ways[0].id is Cure.INVESTIGATE
+        verdict = triage_report.text().rpartition("Verdict:")[2]
         assert (one in verdict, other in verdict) == (True, True)
 
 
@@ -83,10 +90,12 @@ def test_no_new_member_on_a_disk_with_errors():
 
 
 def test_three_full_disks_are_named_once_in_the_verdict():
-    c = cluster("up up up")
-    made = report(replace(c, members=tuple(replace(m, full=True) for m in c.members)))
-    assert [one["id"] for one in made.document()["warnings"]] == ["disk-full"] * 3
-    assert made.text().rpartition("Verdict:")[2].count("is full") == 1
+    cluster_facts = cluster("up up up")
+    triage_report = report(
+        replace(cluster_facts, members=tuple(replace(member, full=True) for member in cluster_facts.members))
+    )
+    assert [one["id"] for one in triage_report.document()["warnings"]] == ["disk-full"] * 3
+    assert triage_report.text().rpartition("Verdict:")[2].count("is full") == 1
 
 
 @pytest.mark.parametrize("at", [3, 4])
@@ -97,7 +106,7 @@ def test_each_member_that_is_to_be_replaced_must_have_its_address(at):
 @pytest.mark.parametrize("deletions", [(), NEEDED])
 @pytest.mark.parametrize("states", ["up up up", "up up wiped", "up up fenced", "up up stopped", "up wiped wiped"])
 def test_dead_workers_and_a_dead_load_balancer_block_no_way(states, deletions, tmp_path):
-    facts = facts_of(c := cluster(states, deletions=deletions))
+    facts = facts_of(cluster_facts := cluster(states, deletions=deletions))
     route = Route("admin", "/etc/kubernetes/admin.conf", "https://10.0.1.2:6443", error="connection refused")
     nodes = Nodes((NodeState("w1", "w1", ready="Unknown", lease=LeaseState.STALE),), watched=12)
     worker = HostFacts(Worker("w1"), kubelet=Kubelet(Daemon("kubelet", state="activating", failure="exit code 1")))
@@ -105,10 +114,10 @@ def test_dead_workers_and_a_dead_load_balancer_block_no_way(states, deletions, t
         *(replace(host, routes=Routes((route,)), nodes=nodes) for host in facts.hosts),
         worker,
     )
-    s, usual = Situation.from_facts(replace(facts, hosts=hosts)), decide(c)[0].id
-    assert {"endpoint-unreachable", "kubelet-fails"} <= {one.id for one in s.faults}
+    s, usual = Situation.from_facts(replace(facts, hosts=hosts)), decide(cluster_facts)[0].id
+    assert {"endpoint-unreachable", "kubelet-fails"} <= {fault.id for fault in s.faults}
     assert decision.decide(s)[0].id is (Cure.INVESTIGATE if usual is Cure.NOTHING else usual)
-    assert WAYS[usual].plan_work(s) == WAYS[usual].plan_work(situation(c))
-    for one, awaits_node in ((s, False), (situation(c), True)) if usual is Cure.REPLACE else ():
+    assert WAYS[usual].plan_work(s) == WAYS[usual].plan_work(situation(cluster_facts))
+    for one, awaits_node in ((s, False), (situation(cluster_facts), True)) if usual is Cure.REPLACE else ():
         way = PlanWriter(one, Draft(), tmp_path, str).with_plan(decision.decide(one)[0])
         assert load(Path(way.plan), repairs=True).verify.nodes_ready == awaits_node

@@ -21,19 +21,26 @@ from tests.unit.triage.sketches import changed, cluster, decide
     ],
 )
 def test_the_open_ways(states, fault, facts, ways):
-    c = cluster(states)
-    c = replace(c, members=(replace(c.members[0], data=MemberDataState.DAMAGED, fault=fault), *c.members[1:]), **facts)
-    found = {way.id: way for way in decide(c) if way.open}
-    assert list(found) == ways.split()
-    assert "salvage" not in found or found["salvage"].source == "member://m1?salvage=true"
+    cluster_facts = cluster(states)
+    cluster_facts = replace(
+        cluster_facts,
+        members=(
+            replace(cluster_facts.members[0], data=MemberDataState.DAMAGED, fault=fault),
+            *cluster_facts.members[1:],
+        ),
+        **facts,
+    )
+    ways_by_id = {way.id: way for way in decide(cluster_facts) if way.open}
+    assert list(ways_by_id) == ways.split()
+    assert "salvage" not in ways_by_id or ways_by_id["salvage"].source == "member://m1?salvage=true"
 
 
 def first_is_damaged(states, **facts):
     return changed(cluster(states, **facts), data=MemberDataState.DAMAGED, fault="database-damaged")
 
 
-def salvage(c):
-    return next(way for way in decide(c) if way.id == "salvage")
+def salvage(cluster_facts):
+    return next(way for way in decide(cluster_facts) if way.id == "salvage")
 
 
 @pytest.mark.parametrize(("states", "is_open"), [("wiped silent silent", False), ("wiped wiped silent", True)])
@@ -43,8 +50,8 @@ def test_no_salvage_while_a_majority_may_have_its_data(states, is_open):
 
 @pytest.mark.parametrize(("complete", "is_open"), [(True, False), (False, True)])
 def test_no_salvage_if_a_survivor_has_every_write(complete, is_open):
-    c = first_is_damaged("wiped wiped wiped", survivor="member://freshest", complete=complete)
-    assert salvage(changed(c, 1, data=MemberDataState.DAMAGED, fault="old-log-damaged")).open == is_open
+    cluster_facts = first_is_damaged("wiped wiped wiped", survivor="member://freshest", complete=complete)
+    assert salvage(changed(cluster_facts, 1, data=MemberDataState.DAMAGED, fault="old-log-damaged")).open == is_open
 
 
 def test_no_salvage_onto_a_host_where_etcd_cannot_start():

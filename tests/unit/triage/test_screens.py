@@ -52,18 +52,18 @@ def test_three_healthy_hosts_with_one_risk():
     ],
 )
 def test_one_root_cause(live, states, more, out):
-    made = live(sketches.facts_of(sketches.cluster(states, **more)), out)
-    text = made.text(TERMINAL)
+    triage_result = live(sketches.facts_of(sketches.cluster(states, **more)), out)
+    text = triage_result.text(TERMINAL)
     golden(text)
-    check_report(made)
+    check_report(triage_result)
 
 
 def test_a_warning_about_data_is_whole_and_last_however_long():
     doubt = f"{'a newer backup is damaged; ' * 90}do not rely on this one"
-    made = sketches.report(
+    triage_report = sketches.report(
         sketches.cluster("wiped wiped wiped", snapshot=BACKUP, notes=(("snapshot-doubtful", doubt),))
     )
-    assert " ".join(made.text(TERMINAL).split()).endswith(f"{made.ways[0].loses} Warning: {doubt}")
+    assert " ".join(triage_report.text(TERMINAL).split()).endswith(f"{triage_report.ways[0].loses} Warning: {doubt}")
 
 
 @pytest.mark.parametrize("sentence", ["on {0}, type `kubectl delete node {0}`", "remove /etc/{0}.crt on {0}"])
@@ -88,9 +88,9 @@ def test_an_encrypted_snapshot_gets_a_plan_only_with_its_key(live, given, monkey
         Path(name).write_text(str(key))
     monkeypatch.setenv(IDENTITY_VARIABLE, "" if given == "none" else given)
     snapshot = replace(BACKUP, recipients=(str(keys["right"].to_public()),))
-    made = live(sketches.facts_of(sketches.cluster("wiped wiped wiped", snapshot=snapshot)))
+    triage_result = live(sketches.facts_of(sketches.cluster("wiped wiped wiped", snapshot=snapshot)))
     assert bool(list(PLANS.glob("*.yaml"))) == (given == "right")
-    assert (IDENTITY_VARIABLE in made.text()) == (given != "right")
+    assert (IDENTITY_VARIABLE in triage_result.text()) == (given != "right")
 
 
 @pytest.mark.slow
@@ -102,27 +102,27 @@ def test_a_healthy_cluster_needs_the_key_only_to_compare_a_backup(live, has_key,
     snapshot = replace(BACKUP, recipients=(str(key.to_public()),))
     backup = FoundCopy(BACKUP.url, CopyKind.BACKUP, next(iter(CopyState)), "the reason", 700, snapshot=snapshot)
     member = replace(backup, source="member://freshest", kind=CopyKind.MEMBER, lacks=(BACKUP.url,), snapshot=None)
-    made = live(sketches.facts_of(sketches.cluster("up up up", snapshot=snapshot, copies=(member, backup))))
-    text = made.text()
+    triage_result = live(sketches.facts_of(sketches.cluster("up up up", snapshot=snapshot, copies=(member, backup))))
+    text = triage_result.text()
     assert "Verdict: do nothing" in text
     assert "the reason" in text.partition("Newer:")[2]
-    assert made.newer_options[0].warning[0] == "snapshot-newer"
+    assert triage_result.newer_options[0].warning[0] == "snapshot-newer"
     assert ("could not be compared" in text, IDENTITY_VARIABLE in text) == (not has_key, not has_key)
     assert "writes the plan" not in text
-    assert bool(made.newer_options[0].way.plan) == has_key
+    assert bool(triage_result.newer_options[0].way.plan) == has_key
 
 
 @pytest.mark.slow
 def test_without_workers_nobody_must_shield_them(live, monkeypatch):
     monkeypatch.setattr(drafting, "add_workers", lambda *_: None)
-    made = live(sketches.facts_of(sketches.cluster("waits wiped wiped")))
-    assert [step.verb for step in made.ways[0].steps] == ["preview", "run"]
+    triage_result = live(sketches.facts_of(sketches.cluster("waits wiped wiped")))
+    assert [step.verb for step in triage_result.ways[0].steps] == ["preview", "run"]
 
 
 @pytest.mark.slow
 def test_workers_are_not_sent_to_the_empty_cluster_that_serves_already(live):
-    made = live(sketches.facts_of(sketches.cluster("empty wiped wiped", snapshot=BACKUP)))
-    assert "take m1, m2, m3 out of the load balancer" in " ".join(made.text().split())
+    triage_result = live(sketches.facts_of(sketches.cluster("empty wiped wiped", snapshot=BACKUP)))
+    assert "take m1, m2, m3 out of the load balancer" in " ".join(triage_result.text().split())
 
 
 @pytest.mark.parametrize("states", ["up", "up up stopped"], ids=["no-fault", "fault"])

@@ -35,10 +35,10 @@ def test_renamed_and_copied_directories_are_found(tmp_path: Path) -> None:
     for place in (*wanted, "etcd/member", "etcd/.run.restored/member"):
         (tmp_path / "var/lib" / place / "snap").mkdir(parents=True)
         (tmp_path / "var/lib" / place / "snap/db").touch()
-    assert {one.path for one in listing("set_aside", tmp_path).hits_of_kind("data")} == {
+    assert {hit.path for hit in listing("set_aside", tmp_path).hits_of_kind("data")} == {
         f"/var/lib/{one}" for one in wanted
     }
-    assert [one.path for one in listing("of_runs", tmp_path).hits] == ["/var/lib/etcd/.run.old", "/var/lib/.moved.old"]
+    assert [hit.path for hit in listing("of_runs", tmp_path).hits] == ["/var/lib/etcd/.run.old", "/var/lib/.moved.old"]
 
 
 def completed(states: str, *names: str, live: bool = False):
@@ -46,26 +46,33 @@ def completed(states: str, *names: str, live: bool = False):
     roster = tuple(
         MemberListEntry(n, name.strip("-+"), (f"https://cp{n}:2380",), "+" in name) for n, name in enumerate(names, 1)
     )
-    c = cluster(states, roster=() if live else roster, voters=sum(not one.learner for one in roster))
-    plan = Plan("p", tuple(m.node for m in c.members))
-    return membership.match_member_list(c, plan, Draft(), [], roster if live else (), facts_of(c))
+    cluster_facts = cluster(states, roster=() if live else roster, voters=sum(not member.learner for member in roster))
+    plan = Plan("p", tuple(member.node for member in cluster_facts.members))
+    return membership.match_member_list(
+        cluster_facts, plan, Draft(), [], roster if live else (), facts_of(cluster_facts)
+    )
 
 
 def test_a_voter_that_never_started_has_no_data() -> None:
-    c = completed("waits", "m1", "-")
-    assert [(m.node.host, m.started, m.data) for m in c.members[1:]] == [("cp2", False, MemberDataState.MISSING)]
-    assert decide(c)[0].id is Cure.SURVIVOR
+    cluster_facts = completed("waits", "m1", "-")
+    assert [(member.node.host, member.started, member.data) for member in cluster_facts.members[1:]] == [
+        ("cp2", False, MemberDataState.MISSING)
+    ]
+    assert decide(cluster_facts)[0].id is Cure.SURVIVOR
 
 
 def test_one_disk_of_three_does_not_show_that_a_member_never_started() -> None:
     assert decide(completed("waits", "m1", "m2", "-"))[0].id is Cure.RESTART
-    assert all(m.started for m in completed("waits", "m1", "m2", "-").members)
+    assert all(member.started for member in completed("waits", "m1", "m2", "-").members)
 
 
 def test_members_without_a_host_and_learners_come_from_the_list() -> None:
-    c = completed("up up", "m1", "m2", "m3", "-+", live=True)
-    assert [(m.id, m.is_silent, m.learner) for m in c.members[2:]] == [(3, True, False), (4, True, True)]
-    assert (c.voters, c.is_viable) == (3, True)
+    cluster_facts = completed("up up", "m1", "m2", "m3", "-+", live=True)
+    assert [(member.id, member.is_silent, member.learner) for member in cluster_facts.members[2:]] == [
+        (3, True, False),
+        (4, True, True),
+    ]
+    assert (cluster_facts.voters, cluster_facts.is_viable) == (3, True)
 
 
 def test_a_reset_host_that_is_no_member_any_more_is_left_alone() -> None:
@@ -90,14 +97,22 @@ def fingerprints(*histories: str) -> dict[str, Fingerprint]:
     ],
 )
 def test_only_a_majority_at_one_revision_condemns(histories: tuple, corrupt: list[str], disputed: bool) -> None:
-    c = hashes.vote_on_fingerprints(cluster("stopped up up"), fingerprints(*histories))
-    assert ([m.name for m in c.broken_members], c.hashes_disagree) == (corrupt, disputed)
+    cluster_facts = hashes.vote_on_fingerprints(cluster("stopped up up"), fingerprints(*histories))
+    assert ([member.name for member in cluster_facts.broken_members], cluster_facts.hashes_disagree) == (
+        corrupt,
+        disputed,
+    )
 
 
 def test_a_member_that_cannot_be_compared_is_not_intact() -> None:
     prints = fingerprints("", "ab", "ab")
-    c = hashes.vote_on_fingerprints(cluster("stopped up up"), prints | {"m1": replace(prints["m1"], revision=5)})
-    assert ([m.data for m in c.members], decide(c)[0].id) == (["unknown", "intact", "intact"], Cure.RESTART)
+    cluster_facts = hashes.vote_on_fingerprints(
+        cluster("stopped up up"), prints | {"m1": replace(prints["m1"], revision=5)}
+    )
+    assert ([member.data for member in cluster_facts.members], decide(cluster_facts)[0].id) == (
+        ["unknown", "intact", "intact"],
+        Cure.RESTART,
+    )
 
 
 @pytest.mark.parametrize(("revision", "way"), [(10, Cure.REPLACE), (90, Cure.INVESTIGATE)])
@@ -113,11 +128,15 @@ def test_hashes_after_different_compactions_are_not_compared() -> None:
     ]
     assert not hashes.vote_on_hashkv(cluster("up up no-ssh"), said, 900).broken_members
     said[2] = replace(said[2], compact_revision=80)
-    assert [m.name for m in hashes.vote_on_hashkv(cluster("up up no-ssh"), said, 900).broken_members] == ["m3"]
+    assert [member.name for member in hashes.vote_on_hashkv(cluster("up up no-ssh"), said, 900).broken_members] == [
+        "m3"
+    ]
 
 
 def test_the_hashes_overrule_an_alarm_that_blames_a_member_of_the_majority() -> None:
-    assert [m.name for m in _with_alarms(cluster("hash-1 hash-1 diverged"), {(1, "CORRUPT")}).broken_members] == ["m3"]
+    assert [
+        member.name for member in _with_alarms(cluster("hash-1 hash-1 diverged"), {(1, "CORRUPT")}).broken_members
+    ] == ["m3"]
 
 
 def test_a_host_without_manifests_is_not_dismissed_because_the_nodes_came_late() -> None:
@@ -140,5 +159,5 @@ def test_a_host_without_manifests_is_not_dismissed_because_the_nodes_came_late()
     ],
 )
 def test_an_alarm_without_an_id_does_not_blame_a_majority_with_equal_hashes(states, broken, way) -> None:
-    c = _with_alarms(cluster(states), {(0, "CORRUPT")})
-    assert ([m.name for m in c.broken_members], decide(c)[0].id) == (broken, way)
+    cluster_facts = _with_alarms(cluster(states), {(0, "CORRUPT")})
+    assert ([member.name for member in cluster_facts.broken_members], decide(cluster_facts)[0].id) == (broken, way)

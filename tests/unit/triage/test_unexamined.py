@@ -19,8 +19,8 @@ SPARE = DataLocation((UnmountedDisk("/var/lib/etcd", "/etc/fstab", at_boot=False
 DELETED = DataLocation(running_on=OpenDatabase("/proc/7/fd/9", "/var/lib/etcd/member/snap/db (deleted)"))
 
 
-def marked(c, locations):
-    return unexamined.mark_unexamined(c, locations, facts_of(c))
+def marked(cluster_facts, locations):
+    return unexamined.mark_unexamined(cluster_facts, locations, facts_of(cluster_facts))
 
 
 @pytest.mark.parametrize(
@@ -28,9 +28,9 @@ def marked(c, locations):
 )
 @pytest.mark.parametrize("states", ["wiped", "empty", "stopped", "wiped up up", "empty up up", "wiped wiped stopped"])
 def test_a_person_looks_first(states: str, location: DataLocation) -> None:
-    c = marked(cluster(states, snapshot=SnapshotCandidate("file:///s.db", revision=5)), {"m1": location})
-    assert [way.id for way in decide(c) if way.open and way.id is not Cure.FENCE] == [Cure.INVESTIGATE]
-    assert c.members[0].data is not MemberDataState.MISSING
+    cluster_facts = marked(cluster(states, snapshot=SnapshotCandidate("file:///s.db", revision=5)), {"m1": location})
+    assert [way.id for way in decide(cluster_facts) if way.open and way.id is not Cure.FENCE] == [Cure.INVESTIGATE]
+    assert cluster_facts.members[0].data is not MemberDataState.MISSING
 
 
 @pytest.mark.parametrize(
@@ -38,8 +38,8 @@ def test_a_person_looks_first(states: str, location: DataLocation) -> None:
     [("up up up", UNMOUNTED, Cure.NOTHING), ("up", SPARE, Cure.NOTHING), ("wiped up up", DELETED, Cure.REPLACE)],
 )
 def test_it_is_only_a_warning_if_the_data_is_known(states: str, location: DataLocation, kind: Cure) -> None:
-    c = marked(cluster(states), {"m1": location})
-    assert (decide(c)[0].id, list(dict(warnings(c)))) == (kind, ["data-misplaced"])
+    cluster_facts = marked(cluster(states), {"m1": location})
+    assert (decide(cluster_facts)[0].id, list(dict(warnings(cluster_facts)))) == (kind, ["data-misplaced"])
 
 
 def test_advice_for_data_on_no_volume_names_the_real_manifest(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -107,9 +107,9 @@ def test_a_member_that_has_only_lost_its_log_is_replaced() -> None:
 )
 def test_a_renewal_lets_no_api_server_read_wrong_data(data: MemberDataState) -> None:
     def work(state: str):
-        found = cluster(f"up up {state}", stacked=False)
-        last = replace(found.members[2], data=data, expired=("server.crt",))
-        return work_of(Cure.RENEW, replace(found, members=(*found.members[:2], last)))
+        cluster_facts = cluster(f"up up {state}", stacked=False)
+        last = replace(cluster_facts.members[2], data=data, expired=("server.crt",))
+        return work_of(Cure.RENEW, replace(cluster_facts, members=(*cluster_facts.members[:2], last)))
 
     assert [repair.files_only for repair in work("killed").repairs] == [True]
     assert (work("waits").repairs, len(work("waits").by_hand)) == ([], 1)
