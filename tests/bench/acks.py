@@ -14,7 +14,7 @@ import threading
 import time
 from collections import Counter
 
-from tests.support.members import Member, b64, cluster, noted, recover
+from tests.support.members import Member, b64, cluster, notes_by_id, recover
 
 ROUNDS_OF_A_CLUSTER = 20
 
@@ -59,8 +59,8 @@ def judge(disks: list[Member], acknowledged: dict[str, int], unanswered: set[str
     assert found <= acknowledged.keys() | unanswered
     repaired = [disk for disk in disks if was_repaired(disk)]
     assert account.complete == (len(disks) - len(repaired) > 1), account.notes
-    assert ("minority" in noted(account)) != account.complete, account.notes
-    assert ("shortened" in noted(account)) == (bool(repaired) and not account.complete), account.notes
+    assert ("minority" in notes_by_id(account)) != account.complete, account.notes
+    assert ("shortened" in notes_by_id(account)) == (bool(repaired) and not account.complete), account.notes
     assert not (missing and len(disks) > 1), missing
     if missing:
         log = b"".join(path.read_bytes().rstrip(b"\0") for path in disks[0].data.glob("member/wal/*.wal"))

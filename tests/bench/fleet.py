@@ -24,7 +24,7 @@ from tests.bench.drills import stored, timed
 from tests.bench.tampering import Signed
 from tests.stores.conftest import access
 from tests.stores.servers import Server, running
-from tests.support.fleets import invented, inventory
+from tests.support.fleets import drill_statement, inventory
 
 CLUSTERS, MIB = 500, 20
 
@@ -35,7 +35,7 @@ def report(home: Path, server: Server, nights: list[int]) -> None:
     signed = Signed(home / "evidence")
     for night in range(max(nights)):
         for number in range(CLUSTERS):
-            made = invented(f"c{number}", 1 + 24 * night)
+            made = drill_statement(f"c{number}", 1 + 24 * night)
             file, data = signed.folder / made["predicate"]["file"], json.dumps(made, indent=2).encode()
             files = {file: data, Path(f"{file}.sig"): sshsig.sign(data, signed.key, NAMESPACE)}
             for suffix in (".dsse", ".md", ".html"):  # listed, but never read

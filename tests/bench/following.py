@@ -14,8 +14,8 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.guest.jsonhttp import Client, client_context
-from tests.support.lab_backups import Keeper
-from tests.support.lab_follower import following, metric, shipped
+from tests.support.lab_backups import BackupResponder
+from tests.support.lab_follower import await_shipped, metric, running_follower
 from tests.support.members import b64
 
 RATE, SECONDS, WRITERS, VALUE = 200, 60, 50, 2048
@@ -35,7 +35,7 @@ def ssh_seconds(root: Path) -> float:
     return sum(int(ticks) for pid in filter(counts, rows) for ticks in rows[pid][1][11:15]) / os.sysconf("SC_CLK_TCK")
 
 
-def measure(responder: Keeper) -> None:
+def measure(responder: BackupResponder) -> None:
     root = Path(f"/proc/{responder.lab.host_pid('m1')}/root")
     ca, cert, key = (f"{root}/etc/kubernetes/pki/etcd/{name}" for name in ("ca.crt", "server.crt", "server.key"))
 
@@ -47,12 +47,12 @@ def measure(responder: Keeper) -> None:
             put = {"key": b64(f"/bench/{number % 500}"), "value": b64(os.urandom(VALUE // 2).hex())}
             assert client.request("POST", "/v3/kv/put", put)[0] == 200
 
-    shipped(responder, "m1")
+    await_shipped(responder, "m1")
     began, before = time.monotonic(), ssh_seconds(root)
     with ThreadPoolExecutor(WRITERS) as pool:
         list(pool.map(write, range(WRITERS)))
     took, lag = time.monotonic() - began, metric(responder, "lag_seconds")
-    shipped(responder, "m1")
+    await_shipped(responder, "m1")
     share = (ssh_seconds(root) - before) / took
     print(f"{RATE * SECONDS / took:.0f} writes a second of {VALUE} bytes: {share:.2%} of a core; last round {lag} s")
 
@@ -61,10 +61,10 @@ def main() -> None:
     lab = Lab.up(f"follow-{os.getpid()}", nodes=1)
     try:
         with tempfile.TemporaryDirectory() as home:
-            responder = Keeper(lab, Path(home))
+            responder = BackupResponder(lab, Path(home))
             responder.store.mkdir()
             responder.write_backup(metrics=home)
-            with following(responder):
+            with running_follower(responder):
                 measure(responder)
     finally:
         lab.down()

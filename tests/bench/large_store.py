@@ -18,9 +18,9 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.members.followed import restoring
-from tests.support.lab_backups import Keeper
+from tests.support.lab_backups import BackupResponder
 from tests.support.memory_store import MemoryStore
-from tests.support.mock_store import Answer, MockStore, Request, serving
+from tests.support.mock_store import Answer, MockStore, Request, running_mock_store
 
 DELAY = 0.03
 PAGE = 1000
@@ -47,7 +47,7 @@ def bucket(home: Path, count: int, *, with_log: bool) -> Iterator[MockStore]:
             rows.append(f"<NextContinuationToken>{start + PAGE}</NextContinuationToken>")
         return Answer(200, f"<ListBucketResult>{''.join(rows)}</ListBucketResult>")
 
-    with pytest.MonkeyPatch.context() as patch, serving(patch, home) as mock:
+    with pytest.MonkeyPatch.context() as patch, running_mock_store(patch, home) as mock:
         mock.files = store.files
         mock.rules.append(far_away)
         yield mock
@@ -70,7 +70,7 @@ def choose(home: Path, count: int) -> float:
 def save(lab: Lab, home: Path, count: int) -> float:
     """Return the seconds of a save that prunes one snapshot. The first one on a machine fills the cache."""
     home.mkdir()
-    responder = Keeper(lab, home)
+    responder = BackupResponder(lab, home)
     seconds = []
     with bucket(home, count, with_log=False) as mock:
         keep = {"last": count, "daily": 0, "weekly": 0, "monthly": 0}

@@ -30,8 +30,16 @@ from tests.lab.kit import LabResponder
 from tests.real.members import RUIN_DATABASE
 from tests.real.power_cut import RUIN_LOG
 from tests.support import production_data
-from tests.support.large_cluster import STOP, content, expire, on, triage_words, wipe, wipe_two
-from tests.support.slow_line import moved, slow_line
+from tests.support.large_cluster import (
+    STOP,
+    content_hash,
+    expire_certificates,
+    run_on_host,
+    triage_words,
+    wipe,
+    wipe_two,
+)
+from tests.support.slow_line import bytes_moved, slow_line
 
 MEMORY = 300
 UPGRADE = "/etc/kubernetes/tmp/kubeadm-backup-etcd-2026-03-01-10-00-0"
@@ -66,7 +74,7 @@ class Bench(LabResponder):
     def spend(self, *words) -> Spent:
         env = self.lab.operator_env({**os.environ, "RUNBOOK_STATE_DIR": str(self.home / "state")})
         Path("/proc/self/clear_refs").write_text("5")  # a child inherits this process's peak of memory
-        before, began = moved(self.lab), time.monotonic()
+        before, began = bytes_moved(self.lab), time.monotonic()
         with tempfile.TemporaryFile("w+") as err:
             argv = [sys.executable, "-m", "runbook", *map(str, words)]
             with subprocess.Popen(argv, env=env, stdout=subprocess.PIPE, stderr=err, text=True) as process:
@@ -75,7 +83,7 @@ class Bench(LabResponder):
             err.seek(0)
             assert not status, f"{words}\n{out[-3000:]}\n{err.read()[-3000:]}"
         cpu, memory = used.ru_utime + used.ru_stime, used.ru_maxrss * 1024 / 1e6
-        return Spent(out, (moved(self.lab) - before) / 1e6, time.monotonic() - began, cpu, memory)
+        return Spent(out, (bytes_moved(self.lab) - before) / 1e6, time.monotonic() - began, cpu, memory)
 
     def triage(self, way: str, *more: str) -> Spent:
         spent = self.spend(*triage_words(self.lab, "-o", tempfile.mkdtemp(dir=self.home), *more))
@@ -93,7 +101,7 @@ class Bench(LabResponder):
             'crictl ps -q --name "^etcd$" | xargs -r crictl stop --timeout 0',
         ):
             for host in self.lab.nodes:
-                on(self.lab, host.name, script)
+                run_on_host(self.lab, host.name, script)
         time.sleep(10)
 
 
@@ -114,13 +122,13 @@ def triage(mb: float) -> None:
         most = 5 + 0.01 * b.mb
         row("triage, healthy: MB", b.triage("nothing").moved, most)
         row("triage --deep: MB of memory", b.triage("nothing", "--deep").memory, MEMORY)
-        on(b.lab, "m3", STOP)
+        run_on_host(b.lab, "m3", STOP)
         row("triage, a kubelet and its etcd stopped: MB", (found := b.triage("restart")).moved, most)
         b.follow(found)
         wipe(b.lab, "m3")
         row("triage, one member wiped: MB", b.triage("replace-member").moved, most)
     with cluster(mb) as b:  # without a quorum, a recent change of the members is a reason to read all disks
-        expire(b.lab)
+        expire_certificates(b.lab)
         row("triage, all certificates expired: MB", b.triage("renew-certificates").moved, most)
 
 
@@ -163,12 +171,12 @@ def survivor(mb: float) -> None:
     cpu = []
     for size in (mb / 10, mb):
         with cluster(size) as b:
-            before = content(b, "m3")
+            before = content_hash(b, "m3")
             wipe_two(b.lab)
             spent = [b.triage("survivor")]
             plan = json.loads(spent[0].out)["ways"][0]["plan"]
             spent += [b.spend("preview", "--check", plan), b.spend("run", plan, "--yes")]
-            assert content(b, "m1") == before
+            assert content_hash(b, "m1") == before
             b.spend("finish", "--yes")
             cpu.append(sum(one.cpu for one in spent))
     parts = " + ".join(f"{one.moved:.0f}" for one in spent)
@@ -183,11 +191,11 @@ def upgraded(mb: float) -> None:
     copies += f" && cp -al {UPGRADE}1 {UPGRADE}3"
     with cluster(mb) as b:
         for node in b.lab.nodes:
-            on(b.lab, node.name, copies)
+            run_on_host(b.lab, node.name, copies)
         for number in range(20):
             b.etcdctl("m1", "put", f"/registry/configmaps/default/late-{number}", "{}")
         for node in b.lab.nodes:
-            on(b.lab, node.name, STOP)
+            run_on_host(b.lab, node.name, STOP)
         row("nine old copies, all kubelets stopped: MB", b.triage("restart").moved, 5 + 0.01 * b.mb)
         wipe_two(b.lab)
         spent = b.triage("survivor")
@@ -197,7 +205,7 @@ def upgraded(mb: float) -> None:
 
 def host(mb: float) -> None:
     with cluster(mb) as b:
-        on(b.lab, "m1", "mkdir -p /opt/backup")
+        run_on_host(b.lab, "m1", "mkdir -p /opt/backup")
         b.etcdctl("m1", "snapshot", "save", "/opt/backup/etcd.db")
         spent = b.spend("run", b.write_plan(snapshot={"from": "host://m1/opt/backup/etcd.db"}), "--yes")
         b.spend("finish", "--yes")
@@ -240,7 +248,7 @@ def script(mb: float) -> None:
         print(seconds_by_step(b.lines()), flush=True)
     with cluster(mb) as b:
         for node in b.lab.nodes:
-            on(b.lab, node.name, "mkdir -p /opt/backup && cp $(which etcdctl etcdutl) /opt/backup")
+            run_on_host(b.lab, node.name, "mkdir -p /opt/backup && cp $(which etcdctl etcdutl) /opt/backup")
         theirs = first_answer(b, by_script)
     row(f"dead cluster, slow line: {ours:.0f} s to the first answer by {theirs:.0f} s", ours / theirs, 0.45)
 

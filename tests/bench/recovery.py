@@ -14,7 +14,7 @@ from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
 from runbook.lab.guest.etcdkv import b64
 from tests.lab.kit import LabResponder
-from tests.support.wal import begun, put
+from tests.support.wal import new_cluster_log, put
 
 OBJECT = 4000
 """Bytes of a typical pod."""
@@ -43,7 +43,7 @@ def measured(*words: str | Path) -> str:
 def write_log(directory: Path) -> None:
     """80,000 objects in five files, each with its own entry and state."""
     directory.mkdir()
-    log = begun()
+    log = new_cluster_log()
     for index in range(2, 80_002):
         log.entry(index, 2, put(f"/registry/pods/a/{index}", "v" * OBJECT)).state(2, 1, index)
         with (directory / log.name).open("ab") as file:

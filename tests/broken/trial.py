@@ -19,7 +19,7 @@ from tests.faults.triage.damage import do
 from tests.faults.triage.kit import Responder
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import furnished
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 from tests.support.waits import set_waits
 
 DISK = "800m"
@@ -34,7 +34,7 @@ def trial(seed: int, home: Path, limit: float = 600) -> tuple[Verdict, dict[str,
         with pytest.MonkeyPatch.context() as patch:
             # The lab's kubelet notices a manifest at once.
             set_waits(patch, first_notice=3600.0)
-            lab = Lab.up(name, nodes=case.nodes, disk=DISK, wait=patient(180), **LAYOUTS[case.layout])
+            lab = Lab.up(name, nodes=case.nodes, disk=DISK, wait=scale_seconds(180), **LAYOUTS[case.layout])
             seen, story = _play(case, Responder(lab, home), limit)
     finally:
         Lab(name).down()
@@ -71,7 +71,7 @@ def _play(case: Incident, responder: Responder, limit: float) -> tuple[Outcome, 
         restored = frozenset(host for one in case.faults if "restore-alone" in one.kind.do for host in one.hosts)
         loop = Loop(responder, physical, mistakes, backup, limit, restored)
         recommended = loop.follow()
-    after, has = eyes.state(lab, patient(10)), eyes.values_in(eyes.in_place(eyes.data_files(lab), files), file)
+    after, has = eyes.state(lab, scale_seconds(10)), eyes.values_in(eyes.in_place(eyes.data_files(lab), files), file)
     hosts, api_hosts = [host.name for host in lab.nodes], [host.name for host in lab.api_hosts]
     seen = (broken, log.writes, had, has, loop.losses, loop.commands, log.served, undamaged)
     return Outcome(hosts, before, after, recommended, *seen, api_hosts=api_hosts, refused=loop.refused), loop.story

@@ -136,7 +136,7 @@ Census = dict[Accident, list[tuple[Case, int]]]
 """Each layout and moment at which an accident can be played."""
 
 
-def census(layouts: Iterable[Case], steps: Sequence[str] = ()) -> Census:
+def list_accidents(layouts: Iterable[Case], steps: Sequence[str] = ()) -> Census:
     """Return the accidents within these steps, or within all."""
     sweep.no_checks()
     found: Census = defaultdict(list)
@@ -148,16 +148,16 @@ def census(layouts: Iterable[Case], steps: Sequence[str] = ()) -> Census:
     return found
 
 
-def drawn(found: Census, seed: int) -> dict[Accident, Case]:
+def draw_cases(found: Census, seed: int) -> dict[Accident, Case]:
     """Return one case for each accident. It does not depend on the others, so a part can be played again alone."""
     cases = {}
     for accident, moments in found.items():
-        layout, at = seeds.chance(accident, seed).choice(moments)
+        layout, at = seeds.random_for(accident, seed).choice(moments)
         where = " ".join(filter(None, accident.place))
         cases[accident] = replace(layout, at=at, kind=accident.kind, then=accident.then, where=where)
     return cases
 
 
 if __name__ == "__main__":
-    stories = (drawn(census(layouts, sys.argv[2:]), int(sys.argv[1])) for layouts in LAYOUTS.values())
-    sys.exit(not sweep.table(case for story in stories for case in story.values()))
+    stories = (draw_cases(list_accidents(layouts, sys.argv[2:]), int(sys.argv[1])) for layouts in LAYOUTS.values())
+    sys.exit(not sweep.play_and_print(case for story in stories for case in story.values()))

@@ -40,7 +40,7 @@ LATE_INPUTS = {"snapshot_sha256": SHA256, "preview_digest": "d"}
 STAMP = now()
 
 
-def after(step: str) -> str:
+def state_after_step(step: str) -> str:
     """What is true on a host once this step of a restore is done there, as people are told it."""
     _, *said = host_facts.state_after_step(step, PROCEDURE, FIRST_GENERATION)
     return "; ".join(part for part in said if part)
@@ -71,14 +71,14 @@ def plan(nodes: int = 3, *, wal: bool = False, moves: str = "", apis: int = 0) -
     )
 
 
-def encoded(line: Line) -> bytes:
+def encode_line(line: Line) -> bytes:
     return json.dumps(line).encode() + b"\n"
 
 
-class Written(Line):
+class EncodedLine(Line):
     """A journal line that is encoded once: the engine asks for the journal's bytes at each step."""
 
-    text = functools.cached_property(encoded)
+    text = functools.cached_property(encode_line)
 
 
 @dataclass
@@ -111,7 +111,7 @@ class MemoryJournal(Journal):
         self.joined, self.known = b"", 0
 
     def append(self, event: str, fields: Mapping[str, object] | None = None, *, step: str = "", host: str = "") -> Line:
-        line = Written({"seq": len(self.lines) + 1, "at": STAMP, "epoch": self.epoch, "event": event})
+        line = EncodedLine({"seq": len(self.lines) + 1, "at": STAMP, "epoch": self.epoch, "event": event})
         line.update({"step": step} if step else {})
         line.update({"host": host} if host else {})
         line.update({**(fields or {}), "prev": FIRST_PREV})
@@ -130,7 +130,7 @@ class MemoryJournal(Journal):
         """The file that it would be."""
         new = self.lines[self.known :]
         if new:
-            self.joined += b"".join(line.text if isinstance(line, Written) else encoded(line) for line in new)
+            self.joined += b"".join(line.text if isinstance(line, EncodedLine) else encode_line(line) for line in new)
             self.known += len(new)
         return self.joined
 

@@ -122,7 +122,9 @@ def no_checks() -> None:
     vars(runbook.operate.consent.checking)["inspect"] = lambda *_args, **_kwargs: []
 
 
-def moments(*, wal: bool = False, nodes: int = 3, pace: int = -1, broken: bool = False, what: str = "forward") -> int:
+def count_moments(
+    *, wal: bool = False, nodes: int = 3, pace: int = -1, broken: bool = False, what: str = "forward"
+) -> int:
     """How many moments an undisturbed session has."""
     no_checks()
     simulation = Case(0, "engine", "", wal, nodes, pace, broken=broken, what=what).simulation()
@@ -223,7 +225,7 @@ def _meddled(simulation: Simulation, case: Case) -> list[str]:
     return [v for v in simulation.world.violations if "of m2" in v and (v.startswith("m2: ") or not begun)]
 
 
-def faults(case: Case) -> list[str]:
+def play_one_case(case: Case) -> list[str]:
     """Play one case alone, from its beginning: for looking into a failure."""
     no_checks()
     simulation = case.simulation()
@@ -233,7 +235,7 @@ def faults(case: Case) -> list[str]:
 # Which cases there are.
 
 
-def singles(
+def single_accident_cases(
     stride: int = 1,
     kinds: Sequence[str] = KINDS,
     *,
@@ -244,21 +246,21 @@ def singles(
     broken: bool = False,
 ) -> Iterator[Case]:
     """Every ``stride``-th moment, each kind of accident, both ways on."""
-    for at in range(start, moments(wal=wal, nodes=nodes, pace=pace, broken=broken), stride):
+    for at in range(start, count_moments(wal=wal, nodes=nodes, pace=pace, broken=broken), stride):
         for kind, then in itertools.product(kinds, WAYS):
             yield Case(at, kind, then, wal, nodes, pace, broken=broken)
 
 
-def returns(
+def late_rollback_cases(
     what: str, stride: int = 1, kinds: Sequence[str] = KINDS, *, wal: bool = False, nodes: int = 3, start: int = 0
 ) -> Iterator[Case]:
     """Every ``stride``-th moment of a rollback that restores, or of the return from it, and each way on."""
-    for at in range(start, moments(wal=wal, nodes=nodes, what=what), stride):
+    for at in range(start, count_moments(wal=wal, nodes=nodes, what=what), stride):
         for kind, then in itertools.product(kinds, BACK_WAYS):
             yield Case(at, kind, then, wal, nodes, what=what)
 
 
-def every(like: Case) -> Iterator[Case]:
+def all_cases(like: Case) -> Iterator[Case]:
     """Every accident at every moment of this case's session, and each way on."""
     no_checks()
     simulation = like.simulation()
@@ -277,10 +279,10 @@ def part_of(cases: Iterable[Case], part: int) -> Iterator[Case]:
     return (case for case in cases if (case.at + case.second) % PARTS == part)
 
 
-def doubles(count: int, seed: int, *, paces: int = 4) -> Iterator[Case]:
+def double_accident_cases(count: int, seed: int, *, paces: int = 4) -> Iterator[Case]:
     """Two accidents of any kind: the second strikes while the engine resumes, or rolls back."""
     chance = random.Random(seed)  # noqa: S311 - which cases are tried, nothing secret
-    totals = {pace: moments(wal=True, pace=pace) for pace in range(-1, paces - 1)}
+    totals = {pace: count_moments(wal=True, pace=pace) for pace in range(-1, paces - 1)}
     for _ in range(count):
         pace = chance.choice(list(totals))
         kind, then, second = chance.choice(KINDS), chance.choice(WAYS), chance.choice(KINDS)
@@ -425,14 +427,14 @@ def play_here(todo: Sequence[Case], before: Callable[[], object]) -> tuple[int, 
     ]
 
 
-def all_end_well(cases: Iterable[Case]) -> None:
+def assert_all_end_well(cases: Iterable[Case]) -> None:
     number, failed = play(cases)
     print(f"{number} different cases, {len(failed)} failed")
     assert number
     assert not failed, f"{len(failed)} of {number}:\n" + "\n".join(failed[:10])
 
 
-def table(cases: Iterable[Case]) -> bool:
+def play_and_print(cases: Iterable[Case]) -> bool:
     """Play and print; whether all went well."""
     began = time.monotonic()
     number, failed = play(cases)

@@ -10,9 +10,9 @@ import yaml
 
 from runbook.runs.signing import PUBLIC_KEY_FIELD
 from tests.faults.kit import Row, begins
-from tests.support.journal_chain import a_key, chained
+from tests.support.journal_chain import append_chained, make_key
 
-EVIL = a_key(666)
+EVIL = make_key(666)
 EPOCH = 10**12
 AFTER = ("SwapData", "StartEtcd", "StartApiServers", "StartControllers", "RestartKubelets", "VerifyCluster")
 
@@ -41,7 +41,7 @@ def complete_and_finishing(row: Row, run: str) -> None:
     steps = [{"event": "step", "step": s, "from": "PENDING", "to": "DONE", "trigger": "proceed"} for s in AFTER]
     ends = [{"event": "state", "from": "outage", "to": "complete", "why": ""}, {"event": "finishing"}]
     lines = [{"epoch": EPOCH, **line} for line in ({"event": "adopted", "owner": "ee"}, *steps, *ends)]
-    write(row, run, "journal.jsonl", chained(EVIL, *lines, after=journal(row, run)))
+    write(row, run, "journal.jsonl", append_chained(EVIL, *lines, after=journal(row, run)))
     endorse(row, run)
 
 
@@ -49,7 +49,7 @@ def the_only_host(row: Row, run: str) -> None:
     """The journal signed anew from its first line on, with a key and a plan of the hostile host's own."""
     lines = [json.loads(line) for line in journal(row, run).splitlines()]
     plain = [{key: value for key, value in line.items() if key != PUBLIC_KEY_FIELD} for line in lines]
-    write(row, run, "journal.jsonl", chained(EVIL, plain[0] | {"nodes": ["m3"]}, *plain[1:]))
+    write(row, run, "journal.jsonl", append_chained(EVIL, plain[0] | {"nodes": ["m3"]}, *plain[1:]))
     write(row, run, "claims", f"1 ee {EVIL.public_key}\n".encode())
 
 

@@ -13,7 +13,7 @@ from runbook.base.waits import WAITS
 from runbook.procedures.replay import replay
 from tests.faults.kit import Row
 from tests.lab.unread import Unread
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 pytestmark = pytest.mark.timeout(1200)
 
@@ -32,7 +32,7 @@ def test_nobody_reads_the_output(row: Row, output: str) -> None:
     with unread.typed("run", row.plan, "--yes", *more) as process:
         unread.came_to(process, lambda: replay(row.lines()).status == "complete")
         assert process.wait(WAITS.last_words - 5) == 0, "not even its last words wait for a reader"
-    assert replay(row.lines()).outage_seconds() < patient(100), "no step of the outage waits for a reader"
+    assert replay(row.lines()).outage_seconds() < scale_seconds(100), "no step of the outage waits for a reader"
     row.restored()
 
 

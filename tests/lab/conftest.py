@@ -18,7 +18,7 @@ from runbook.lab.guest import wire
 from runbook.lab.guest.kubelet import MANIFESTS, static_uid, uid_of
 from runbook.lab.layout import Host
 from tests.lab.kit import LabResponder
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 NAME = f"test-{os.getpid()}"
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
@@ -30,7 +30,7 @@ def eventually(what: str, holds: Callable[[], object], within: float = 90.0, eve
 
     A command that fails on a host means "not yet": what is waited for may not answer before then.
     """
-    within = patient(within)
+    within = scale_seconds(within)
     limit = time.monotonic() + within
     while True:
         failure = ""
@@ -90,7 +90,7 @@ def make_whole(lab: Lab) -> None:
         kubelet(lab, host, "start")
     for node in lab.nodes:
         run_as_written(lab, node)
-    lab.wait_healthy(patient(120))
+    lab.wait_healthy(scale_seconds(120))
     for host in lab.hosts:
         eventually(f"{host.name} takes logins", partial(lab.exec, host.name, ["sh", "-c", SSHD_LISTENS], check=True))
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from runbook.lab import Lab
 from runbook.lab.layout import GUEST
 from runbook.lab.stand_ins import STAND_INS
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 USER, PASSWORD = "ann", "it's $only; a test"
 ACCOUNT = f"""
@@ -34,7 +34,7 @@ BACKUPS = tuple(f"/opt/backup/etcd-2026-04-0{day}.db.gz" for day in (7, 8, 9))
 
 
 def sh(lab: Lab, host: str, text: str, data: bytes = b"") -> str:
-    done = lab.exec_bytes(host, ["sh", "-ec", text], data, patient(120))
+    done = lab.exec_bytes(host, ["sh", "-ec", text], data, scale_seconds(120))
     assert done.returncode == 0, done.stderr
     return done.stdout.decode()
 
@@ -102,7 +102,7 @@ def type_in(lab: Lab, host: str, line: str, answers: Mapping[str, str | list[str
     with lab.popen(host, argv, stdin=theirs, stdout=theirs, stderr=theirs) as process, open(ours, "r+b", 0) as terminal:
         os.close(theirs)
         while True:
-            assert select.select([terminal], [], [], patient(240))[0], shown
+            assert select.select([terminal], [], [], scale_seconds(240))[0], shown
             try:
                 shown += terminal.read(65536).decode(errors="replace").replace("\r", "")
             except OSError:  # nobody has the terminal open any more
@@ -118,7 +118,7 @@ def type_in(lab: Lab, host: str, line: str, answers: Mapping[str, str | list[str
             answered = len(shown)
             terminal.write(f"{answer}\n".encode())
         if code is not None:
-            process.wait(patient(60))
+            process.wait(scale_seconds(60))
     print(f"$ {line}\n{shown}")
     assert code in (None, process.returncode), shown
     return shown

@@ -19,7 +19,7 @@ from runbook.lab.guest import kernel
 from runbook.model.plan import Node, RestorePlan, Snapshot, Ssh
 from runbook.model.step import Action, Command, Result, RunInputs, Target
 from runbook.model.transport import Claim
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 RUN = "prod-1"
 RUN_DIR = f"/var/lib/etcd-runbook/{RUN}"
@@ -52,7 +52,7 @@ class Bench:
 
     def target(self, name: str = "m1", host: str = "", **ssh: Any) -> Target:
         how = {"identity_file": self.lab.identity, "known_hosts_file": self.lab.known_hosts}
-        how |= {"connect_timeout": patient(5), "transport": self.transport}
+        how |= {"connect_timeout": scale_seconds(5), "transport": self.transport}
         node = Node(name, host or self.lab.host(name).ip, ("https://10.0.1.10:2380",), (), ssh=Ssh(**{**how, **ssh}))
         return Target(RestorePlan("prod", (node,), snapshot=Snapshot("x", Path("x"))), RunInputs(run=RUN), node)
 

@@ -46,7 +46,7 @@ class Moments:
             for number in range(len(host["commands"]) + len(host["uploads"]))
         }
         # One from each third: a run may skip its last steps, and would then come to none that were all drawn there.
-        chance, ordered = seeds.chance(self.steps), sorted(commands)
+        chance, ordered = seeds.random_for(self.steps), sorted(commands)
         bounds = sorted({len(ordered) * share // KILLS for share in range(KILLS + 1)})
         self.drawn = [chance.choice(ordered[start:end]) for start, end in itertools.pairwise(bounds)]
 

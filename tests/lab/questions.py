@@ -14,7 +14,7 @@ from typing import Any
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 HOST = "m1"
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -31,7 +31,7 @@ def sh(lab: Lab, script: str, *words: str) -> str:
 
 def soon(what: str, holds: Callable[[], object], within: float) -> float:
     """Seconds until it holds; fails after `within` seconds of an ordinary machine."""
-    begun, limit = time.monotonic(), patient(within)
+    begun, limit = time.monotonic(), scale_seconds(within)
     while not holds():
         assert time.monotonic() - begun < limit, f"after {limit:.0f} s still not: {what}"
         time.sleep(0.1)
@@ -86,7 +86,7 @@ def open_watch(lab: Lab, revision: int) -> Iterator[Callable[[], str]]:
     sh(lab, 'file=$1; shift; setsid "$@" > "$file" 2>&1 & echo $! > "$file.pid"', file, *words)
     connected = 'ss -Htnp state established | grep -c "pid=$(cat "$1.pid")," || :'
     soon("the client is connected", lambda: int(sh(lab, connected, file)), 15)
-    time.sleep(patient(1))  # the request follows the connection
+    time.sleep(scale_seconds(1))  # the request follows the connection
     try:
         yield lambda: sh(lab, 'cat "$1"', file)
     finally:

@@ -11,7 +11,7 @@ import pytest
 from runbook.lab import Lab
 from tests.faults.kit import Row, begins
 from tests.lab.kit import BUMP
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 pytestmark = pytest.mark.lab
 
@@ -41,7 +41,7 @@ def stops(row: Row, *words: str) -> str:
     """The command ends with 4, at once, and says what differs."""
     began = time.monotonic()
     done = row.runbook(*words, code=4)
-    assert time.monotonic() - began < patient(30), "not after the whole time for a quorum"
+    assert time.monotonic() - began < scale_seconds(30), "not after the whole time for a quorum"
     assert "manifest-changed" in done.stderr
     assert "m1: etcd.yaml " in done.stderr
     assert "+# edited" in done.stderr

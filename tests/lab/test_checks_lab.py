@@ -24,8 +24,17 @@ from tests.lab.conftest import eventually
 from tests.lab.kit import LabResponder, mentions
 from tests.support import lab_checks
 from tests.support.check_lists import all_checks
-from tests.support.lab_checks import PKI, SECRET, M, configured, encrypted, etcdctl, survey, told
-from tests.support.patience import patient
+from tests.support.lab_checks import (
+    PKI,
+    SECRET,
+    M,
+    encrypted_snapshot,
+    etcdctl,
+    plan_with_encryption,
+    survey,
+    unexpected_findings,
+)
+from tests.support.patience import scale_seconds
 
 snapshot = lab_checks.snapshot
 plan = lab_checks.plan
@@ -37,7 +46,7 @@ OTHER = "prod-20260401t000000z-ffff"
 
 def test_all_are_silent_on_a_healthy_lab(lab: Lab, plan: Plan) -> None:
     found = survey(lab, plan)
-    assert told(found) == set()
+    assert unexpected_findings(found) == set()
     spoke = {f.check for f in found}
     assert spoke == {c.id() for c in all_checks("preflight") if c.applies(plan)}
 
@@ -174,7 +183,7 @@ def test_one_fault_a_host_is_told_by_its_check_alone(lab: Lab, plan: Plan, names
         for host, fault in borne.items():
             lab.exec(host, ["sh", "-ec", fault.undo], check=True)
     borne = {host: fault for host, fault in borne.items() if fault.check}
-    assert told(found) == {(fault.check, host, fault.severity) for host, fault in borne.items()}
+    assert unexpected_findings(found) == {(fault.check, host, fault.severity) for host, fault in borne.items()}
     for host, fault in borne.items():
         (finding,) = [f for f in found if (f.check, f.host) == (fault.check, host)]
         assert fault.says in finding.saw
@@ -194,9 +203,9 @@ def test_a_host_of_another_run_is_told_alone_and_at_once(lab: Lab, plan: Plan) -
         for node in plan.nodes:
             lab.exec(node.name, ["pkill", "-CONT", "-x", "etcd"])
         lab.exec("m1", ["rm", "/var/lib/etcd-runbook.lock"], check=True)
-    assert told(found) == {("Locks", "m1", "held")}
+    assert unexpected_findings(found) == {("Locks", "m1", "held")}
     assert any(mentions(f.saw, "ada@desk", "2026-04-01T00:00:00Z") for f in found)
-    assert took < patient(4), "not as long as one question to a dead etcd"
+    assert took < scale_seconds(4), "not as long as one question to a dead etcd"
 
 
 def test_each_fault_is_borne_once() -> None:
@@ -236,7 +245,9 @@ def test_certificates(
     certificate = pem(days, key_pem=lab.exec_bytes("m2", ["cat", f"{PKI}/apiserver-etcd-client.key"]).stdout)
     on_m2(f"{PKI}/apiserver-etcd-client.crt", certificate)
     found = survey(lab, plan)
-    assert told(found) == {("Certificates", "m2", severity), ("Chain", "m2", "warns")}, "it is of nobody's CA, too"
+    assert unexpected_findings(found) == {("Certificates", "m2", severity), ("Chain", "m2", "warns")}, (
+        "it is of nobody's CA, too"
+    )
     (finding,) = [f for f in found if f.severity.value == severity and f.check == "Certificates"]
     assert f"{x509.load_pem_x509_certificate(certificate).not_valid_after_utc:%F %T}" in finding.saw
     assert [word for word in finding.saw.split() if word.isdigit()] == left
@@ -246,12 +257,17 @@ def test_certificates(
 def test_another_ca_on_one_host(lab: Lab, plan: Plan, on_m2: Callable[[str, bytes], None]) -> None:
     own = lab.exec_bytes("m2", ["cat", f"{PKI}/etcd/ca.crt"]).stdout
     on_m2(f"{PKI}/etcd/ca.crt", b"# the same, with a comment\n" + own)
-    assert told(survey(lab, plan)) == set()
+    assert unexpected_findings(survey(lab, plan)) == set()
     on_m2(f"{PKI}/etcd/ca.crt", own + pem(900, "etcd-ca"))
-    assert told(survey(lab, plan)) == {("SameCertificates", "", "warns")}, "a rotation leaves both CAs in the file"
+    assert unexpected_findings(survey(lab, plan)) == {("SameCertificates", "", "warns")}, (
+        "a rotation leaves both CAs in the file"
+    )
     on_m2(f"{PKI}/etcd/ca.crt", pem(900, "etcd-ca"))
     on_m2(f"{PKI}/front-proxy-ca.crt", own)
-    assert told(survey(lab, plan)) >= {("SameCertificates", "", "blocks"), ("SameCertificates", "", "warns")}
+    assert unexpected_findings(survey(lab, plan)) >= {
+        ("SameCertificates", "", "blocks"),
+        ("SameCertificates", "", "warns"),
+    }
 
 
 # --- what the plan says, against what the hosts say ---
@@ -260,13 +276,13 @@ def test_another_ca_on_one_host(lab: Lab, plan: Plan, on_m2: Callable[[str, byte
 def test_a_name_that_is_not_the_manifests(lab: Lab, plan: Plan) -> None:
     m1, m2, m3 = plan.nodes
     found = survey(lab, replace(plan, nodes=(m1, replace(m2, name="cp2"), m3)))
-    assert told(found) == {("EtcdManifest", "cp2", "blocks")}
+    assert unexpected_findings(found) == {("EtcdManifest", "cp2", "blocks")}
 
 
 def test_a_living_member_that_is_not_in_the_plan(lab: Lab, plan: Plan) -> None:
     found = survey(lab, replace(plan, nodes=plan.nodes[:2]))
     # One fact, seen by etcd and by the API server.
-    assert told(found) == {(check, "", "blocks") for check in ("Members", "Peers", "ControlPlaneNodes")}
+    assert unexpected_findings(found) == {(check, "", "blocks") for check in ("Members", "Peers", "ControlPlaneNodes")}
     assert all("m3" in f.saw for f in found if f.severity is Severity.BLOCKS)
 
 
@@ -277,7 +293,7 @@ def test_the_dead_member_alone_in_the_plan(lab: Lab, plan: Plan) -> None:
         found = survey(lab, replace(plan, nodes=plan.nodes[2:]))
     finally:
         lab.exec("m3", ["pkill", "-CONT", "-x", "etcd"])
-    assert {("Peers", "", "blocks")} <= told(found)
+    assert {("Peers", "", "blocks")} <= unexpected_findings(found)
     said = "\n".join(f.saw for f in found if f.check == "Peers")
     assert mentions(said, "m1", "https://10.0.1.10:2380", "etcd.yaml", "m3")
     assert mentions(said, "m2", "https://10.0.1.11:2380")
@@ -302,7 +318,7 @@ def test_a_member_that_is_listed_and_dead(lab: Lab, plan: Plan) -> None:
         found = survey(lab, plan)
     finally:
         etcdctl(lab, "member", "remove", id_)
-    assert told(found) == {("Members", "", "warns")}
+    assert unexpected_findings(found) == {("Members", "", "warns")}
     assert any("https://10.0.1.99:2380" in f.saw for f in found)
 
 
@@ -315,28 +331,28 @@ def test_a_control_plane_node_that_is_not_in_the_plan(lab: Lab, plan: Plan) -> N
         found = survey(lab, plan)
     finally:
         etcdctl(lab, "del", "/registry/minions/m9")
-    assert told(found) == {("ControlPlaneNodes", "", "blocks")}
+    assert unexpected_findings(found) == {("ControlPlaneNodes", "", "blocks")}
     assert any("m9" in f.saw for f in only(found, "ControlPlaneNodes"))
 
 
 def test_a_bump_that_is_too_small(lab: Lab, plan: Plan) -> None:
     lab.fill(objects=5)
     found = survey(lab, replace(plan, cluster=Cluster(bump_revision=1)))
-    assert told(found) == {("Bump", "", "blocks")}
+    assert unexpected_findings(found) == {("Bump", "", "blocks")}
     assert any("spec.cluster.bumpRevision: " in f.do for f in found)
 
 
 def test_an_owner_that_does_not_exist(lab: Lab, plan: Plan) -> None:
     found = survey(lab, replace(plan, owner="nobody-here:nogroup"))
-    assert told(found) == {("OwnerExists", node.name, "blocks") for node in plan.nodes}
+    assert unexpected_findings(found) == {("OwnerExists", node.name, "blocks") for node in plan.nodes}
 
 
 def test_peers_that_cannot_be_resolved(lab: Lab, plan: Plan) -> None:
     m1, m2, m3 = plan.nodes
     known = replace(plan, nodes=(replace(m1, peer_urls=(f"https://{m1.name}:2380",)), m2, m3))
     unknown = replace(plan, nodes=(replace(m1, peer_urls=("https://nowhere-at-all:2380",)), m2, m3))
-    assert told(survey(lab, known, checks=[PeerNames()])) == set()
-    assert told(survey(lab, unknown, checks=[PeerNames()])) == {
+    assert unexpected_findings(survey(lab, known, checks=[PeerNames()])) == set()
+    assert unexpected_findings(survey(lab, unknown, checks=[PeerNames()])) == {
         ("PeerNames", node.name, "blocks") for node in plan.nodes
     }
 
@@ -348,22 +364,24 @@ def test_a_damaged_snapshot_here_and_on_a_node(lab: Lab, plan: Plan, snapshot: P
     here.touch(0o600)
     here.write_bytes(broken)
     found = survey(lab, replace(plan, snapshot=Snapshot(str(here), here)))
-    assert ("SnapshotWhole", "", "blocks") in told(found)
+    assert ("SnapshotWhole", "", "blocks") in unexpected_findings(found)
     there = replace(plan, snapshot=Snapshot("host://m2/root/s.db", Path("/root/s.db"), node="m2"))
     try:
         lab.exec_bytes("m2", ["sh", "-c", "umask 022; cat > /root/s.db"], whole)
-        assert told(survey(lab, there)) == {("SnapshotWhole", "m2", "warns")}, "everybody there may read it"
+        assert unexpected_findings(survey(lab, there)) == {("SnapshotWhole", "m2", "warns")}, (
+            "everybody there may read it"
+        )
         lab.exec("m2", ["chmod", "600", "/root/s.db"], check=True)
-        assert told(survey(lab, there)) == set()
+        assert unexpected_findings(survey(lab, there)) == set()
         lab.exec_bytes("m2", ["sh", "-c", "cat > /root/s.db"], broken)
-        assert told(survey(lab, there)) == {("SnapshotWhole", "m2", "blocks")}
+        assert unexpected_findings(survey(lab, there)) == {("SnapshotWhole", "m2", "blocks")}
     finally:
         lab.exec("m2", ["rm", "-f", "/root/s.db"])
 
 
 def test_tools_that_are_not_brought_along(lab: Lab, plan: Plan, tmp_path: Path) -> None:
     found = survey(lab, replace(plan, tools=Tools(upload=tmp_path)))
-    assert told(found) == {("EtcdTools", "", "blocks")}
+    assert unexpected_findings(found) == {("EtcdTools", "", "blocks")}
 
 
 # --- what the snapshot holds ---
@@ -408,17 +426,17 @@ def test_what_would_be_lost_and_nothing_of_it_right_after_the_snapshot(lab: Lab,
 
 
 def test_encrypted_values_need_their_keys_on_every_host(lab: Lab, plan: Plan, tmp_path: Path) -> None:
-    path = encrypted(lab, tmp_path / "enc.db")
+    path = encrypted_snapshot(lab, tmp_path / "enc.db")
     plan = replace(plan, snapshot=Snapshot(str(path), path))
     checks = [c for c in all_checks("preflight") if c.id() in ("Reachable", "Encryption")]
-    with configured(lab, plan) as there:
+    with plan_with_encryption(lab, plan) as there:
         found = survey(lab, there, checks=checks)
-    assert told(found) == {("Encryption", "m3", "blocks")}
+    assert unexpected_findings(found) == {("Encryption", "m3", "blocks")}
     assert not any(SECRET in f.saw + f.do for f in found)
     (missing,) = [f for f in found if f.severity is Severity.BLOCKS]
     assert "aescbc key1 (secrets: 1)" in missing.saw
     bare = survey(lab, plan, checks=checks)
-    assert told(bare) == {("Encryption", node.name, "blocks") for node in plan.nodes}
+    assert unexpected_findings(bare) == {("Encryption", node.name, "blocks") for node in plan.nodes}
 
 
 # --- connections ---
@@ -431,7 +449,7 @@ def test_a_host_that_is_unplugged_is_told_by_one_check(lab: Lab, plan: Plan) -> 
         found = survey(lab, replace(plan, nodes=short))
     finally:
         lab.plug("m3")
-    assert told(found) == {("Reachable", "m3", "blocks")}
+    assert unexpected_findings(found) == {("Reachable", "m3", "blocks")}
 
 
 def test_an_unknown_host_key_and_a_user_who_is_not_root(lab: Lab, plan: Plan, tmp_path: Path) -> None:
@@ -441,7 +459,7 @@ def test_an_unknown_host_key_and_a_user_who_is_not_root(lab: Lab, plan: Plan, tm
     stranger = replace(m2, ssh=replace(m2.ssh, known_hosts_file=keys))
     weak = replace(m3, ssh=replace(m3.ssh, sudo="never"))
     found = survey(lab, replace(plan, nodes=(m1, stranger, weak)))
-    assert told(found) == {("Reachable", "m2", "blocks"), ("Reachable", "m3", "blocks")}
+    assert unexpected_findings(found) == {("Reachable", "m2", "blocks"), ("Reachable", "m3", "blocks")}
     do = {f.host: f.do for f in found if f.severity is Severity.BLOCKS}
     assert f"ssh-keyscan -p 22 10.0.1.11 >> {keys}" in do["m2"]
     assert "NOPASSWD" in do["m3"]
@@ -464,7 +482,7 @@ def test_the_serving_cluster(lab: Lab, plan: Plan) -> None:
     every_pod_is_ready(lab, plan)
     found = survey(lab, good, "verify")
     # Nothing was restored here, and that is what the proof says.
-    assert told(found) == {("EtcdHealthy", node.name, "blocks") for node in plan.nodes}
+    assert unexpected_findings(found) == {("EtcdHealthy", node.name, "blocks") for node in plan.nodes}
     status = json.loads(LabResponder(lab, Path()).etcdctl("m1", "member", "list", "-w", "json"))
     assert all(f"{status['header']['cluster_id']:x}" in f.saw for f in found if f.severity is Severity.BLOCKS)
 
@@ -479,10 +497,13 @@ def test_what_is_wrong_with_the_serving_cluster(lab: Lab, plan: Plan) -> None:
         checks = [c for c in all_checks("verify") if c.id() != "EtcdHealthy"]
         eventually(
             "its pod is missing",
-            lambda: ("Pods", "m2", "blocks") in told(survey(lab, replace(plan, verify=wrong), "verify", checks)),
+            lambda: (
+                ("Pods", "m2", "blocks")
+                in unexpected_findings(survey(lab, replace(plan, verify=wrong), "verify", checks))
+            ),
         )
         found = survey(lab, replace(plan, verify=wrong), "verify", checks)
     finally:
         lab.exec("m2", ["mv", f"{M}/.s", f"{M}/kube-scheduler.yaml"], check=True)
     every = {(check, node.name, "blocks") for check in ("Secrets", "Rbac") for node in plan.nodes}
-    assert told(found) == {("Pods", "m2", "blocks"), *every}
+    assert unexpected_findings(found) == {("Pods", "m2", "blocks"), *every}

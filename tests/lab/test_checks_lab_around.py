@@ -20,7 +20,7 @@ from tests.lab.conftest import eventually
 from tests.lab.kit import mentions
 from tests.support import lab_checks as kit
 from tests.support.check_lists import all_checks
-from tests.support.lab_checks import M, etcdctl, told
+from tests.support.lab_checks import M, etcdctl, unexpected_findings
 
 pytestmark = pytest.mark.lab
 plan = kit.plan
@@ -60,7 +60,7 @@ def test_a_providers_host_is_named(lab: Lab, plan: Plan) -> None:
         found = asked(lab, looking_elsewhere(plan), "Distribution")
     finally:
         lab.exec("m2", ["rmdir", "/etc/eks"], check=True)
-    assert told(found) == {("Distribution", "m2", "blocks")}
+    assert unexpected_findings(found) == {("Distribution", "m2", "blocks")}
     assert "EKS" in saws(found, "Distribution")
 
 
@@ -68,7 +68,7 @@ def test_an_api_server_without_an_etcd_of_its_own(lab: Lab, plan: Plan) -> None:
     external = "s|servers=https://127.0.0.1|servers=https://10.9.9.9|"
     with manifest_elsewhere(lab, "m3", "kube-apiserver", external):
         found = asked(lab, looking_elsewhere(plan), "Distribution")
-    assert told(found) == {("Distribution", "m3", "blocks")}
+    assert unexpected_findings(found) == {("Distribution", "m3", "blocks")}
     assert "etcd.yaml" in saws(found, "Distribution")
 
 
@@ -88,10 +88,10 @@ def test_somebody_else_at_work(lab: Lab, plan: Plan, program: str, severity: str
         seen, pid, *_ = lab.exec("m2", ["sh", "-c", host_locks.RUNNING_JOBS_SCRIPT], check=True).stdout.split()
     finally:
         lab.exec("m2", ["sh", "-c", "kill $(cat /root/job); rm -rf /root/job /root/never* /root/x.db*"])
-    assert told(found) == {("OtherJobs", "m2", severity)}
+    assert unexpected_findings(found) == {("OtherJobs", "m2", severity)}
     assert seen == kind
     assert pid in saws(found, "OtherJobs")
-    assert told(asked(lab, plan, "OtherJobs")) == set()
+    assert unexpected_findings(asked(lab, plan, "OtherJobs")) == set()
 
 
 def test_kubelets_that_see_no_api_server(lab: Lab, plan: Plan) -> None:
@@ -99,7 +99,7 @@ def test_kubelets_that_see_no_api_server(lab: Lab, plan: Plan) -> None:
         look = ["sh", "-c", "! crictl ps -o json | grep -q '\"kube-apiserver\"'"]
         return all(lab.exec(node.name, look).returncode == 0 for node in plan.nodes)
 
-    assert told(asked(lab, plan, "KubeletObeys")) == set()
+    assert unexpected_findings(asked(lab, plan, "KubeletObeys")) == set()
     try:
         for node in plan.nodes:
             lab.exec(node.name, ["mv", f"{M}/kube-apiserver.yaml", f"{M}/.a"], check=True)
@@ -108,20 +108,22 @@ def test_kubelets_that_see_no_api_server(lab: Lab, plan: Plan) -> None:
     finally:
         for node in plan.nodes:
             lab.exec(node.name, ["mv", f"{M}/.a", f"{M}/kube-apiserver.yaml"], check=True)
-    assert told(found) == {("KubeletObeys", "", "warns")}
+    assert unexpected_findings(found) == {("KubeletObeys", "", "warns")}
 
 
 @pytest.mark.parametrize(
     ("kind", "why"), [("blackhole", "Invalid argument"), ("prohibit", "Permission denied"), ("unreachable", "No route")]
 )
 def test_a_peer_port_that_is_not_reached(lab: Lab, plan: Plan, kind: str, why: str) -> None:
-    assert told(asked(lab, plan, "PeerPorts")) == set()
+    assert unexpected_findings(asked(lab, plan, "PeerPorts")) == set()
     lab.exec("m1", ["ip", "route", "add", kind, "10.0.1.12/32"], check=True)
     try:
         found = asked(lab, plan, "PeerPorts")
     finally:
         lab.exec("m1", ["ip", "route", "del", kind, "10.0.1.12/32"], check=True)
-    assert told(found) == {("PeerPorts", "m1", "blocks"), ("PeerPorts", "m3", "blocks")}, "m3's answers get lost, too"
+    assert unexpected_findings(found) == {("PeerPorts", "m1", "blocks"), ("PeerPorts", "m3", "blocks")}, (
+        "m3's answers get lost, too"
+    )
     assert mentions(saws(found, "PeerPorts"), "m3", f"10.0.1.12:2380 ({why}")
 
 
@@ -132,8 +134,8 @@ def test_a_peer_port_that_is_refused_though_its_etcd_lives(lab: Lab, plan: Plan)
         found = asked(lab, plan, "PeerPorts")
     finally:
         lab.exec("m1", ["ip", "address", "del", "10.0.1.12/32", "dev", "lo"], check=True)
-    assert told(found) >= {("PeerPorts", "m1", "blocks")}
-    assert {host for _, host, _ in told(found)} <= {"m1", "m3"}, "m3's answers get lost, too"
+    assert unexpected_findings(found) >= {("PeerPorts", "m1", "blocks")}
+    assert {host for _, host, _ in unexpected_findings(found)} <= {"m1", "m3"}, "m3's answers get lost, too"
     assert mentions(saws(found, "PeerPorts"), "m3", f"10.0.1.12:2380 ({peers.REFUSED}")
 
 
@@ -150,12 +152,12 @@ def test_a_dead_cluster_refuses_its_peer_ports_and_that_is_well(lab: Lab, plan: 
     finally:
         for node in plan.nodes:
             lab.exec(node.name, ["mv", f"{M}/.e", f"{M}/etcd.yaml"], check=True)
-    assert told(found) == set()
+    assert unexpected_findings(found) == set()
     assert saws(found, "PeerPorts").count("m2, m3") == 2, "m1 reaches both, and both refuse"
 
 
 def test_an_address_in_front_of_the_api(lab: Lab, plan: Plan) -> None:
-    assert told(asked(lab, plan, "ApiAddress")) == set()
+    assert unexpected_findings(asked(lab, plan, "ApiAddress")) == set()
     kubeconfig, node = "/root/admin.conf", plan.node("m2")
     make = f"sed 's|server: .*|server: https://vip.internal:6443|' {node.paths.kubeconfig} > {kubeconfig}"
     lab.exec("m2", ["sh", "-ec", make], check=True)
@@ -164,30 +166,30 @@ def test_an_address_in_front_of_the_api(lab: Lab, plan: Plan) -> None:
         found = asked(lab, replace(plan, nodes=(plan.nodes[0], vip, plan.nodes[2])), "ApiAddress")
     finally:
         lab.exec("m2", ["rm", kubeconfig], check=True)
-    assert told(found) == {("ApiAddress", "", "warns")}
+    assert unexpected_findings(found) == {("ApiAddress", "", "warns")}
     assert "https://vip.internal:6443" in saws(found, "ApiAddress")
 
 
 def test_the_token_of_the_cluster_that_lives(lab: Lab, plan: Plan) -> None:
-    assert told(asked(lab, replace(plan, cluster=Cluster(token="a-new-one")), "Token")) == set()
+    assert unexpected_findings(asked(lab, replace(plan, cluster=Cluster(token="a-new-one")), "Token")) == set()
     found = asked(lab, replace(plan, cluster=Cluster(token="etcd-cluster")), "Token")
-    assert told(found) == {("Token", node.name, "blocks") for node in plan.nodes}
+    assert unexpected_findings(found) == {("Token", node.name, "blocks") for node in plan.nodes}
 
 
 def test_a_quota_that_is_too_small(lab: Lab, plan: Plan) -> None:
-    assert told(asked(lab, plan, "Quota")) == set()
+    assert unexpected_findings(asked(lab, plan, "Quota")) == set()
     with manifest_elsewhere(lab, "m1", "etcd", r"s|^    - --data-dir=|    - --quota-backend-bytes=4096\n&|"):
         found = asked(lab, looking_elsewhere(plan), "Quota")
-    assert told(found) == {("Quota", "m1", "blocks")}
+    assert unexpected_findings(found) == {("Quota", "m1", "blocks")}
     assert "--quota-backend-bytes" in saws(found, "Quota")
 
 
 def test_objects_that_the_snapshot_lacks(lab: Lab, plan: Plan) -> None:
     known = replace(plan, verify=Verify(secrets=("default/known",), rbac=("clusterrole/cluster-admin",)))
-    assert told(asked(lab, known, "KnownObjects", "SnapshotContent")) == set()
+    assert unexpected_findings(asked(lab, known, "KnownObjects", "SnapshotContent")) == set()
     unknown = replace(plan, verify=Verify(secrets=("default/never-there",)))
     found = asked(lab, unknown, "KnownObjects", "SnapshotContent")
-    assert told(found) == {("KnownObjects", "", "blocks")}
+    assert unexpected_findings(found) == {("KnownObjects", "", "blocks")}
     assert "default/never-there" in saws(found, "KnownObjects")
 
 
@@ -204,28 +206,28 @@ exit $code
 
 
 def test_a_whole_snapshot_of_an_etcd_whose_keys_were_all_deleted(lab: Lab, plan: Plan, tmp_path: Path) -> None:
-    assert told(asked(lab, plan, "SnapshotContent", "SnapshotWhole")) == set()
+    assert unexpected_findings(asked(lab, plan, "SnapshotContent", "SnapshotWhole")) == set()
     lab.exec("operator", ["sh", "-uc", f"cd {shlex.quote(str(tmp_path))}\n{EMPTIED}"], check=True)
     there = tmp_path / "emptied.db"
     emptied = replace(plan, snapshot=Snapshot(f"file://{there}", there))
     found = asked(lab, emptied, "SnapshotContent", "SnapshotWhole")
-    assert told(found) == {("SnapshotContent", "", "blocks")}
+    assert unexpected_findings(found) == {("SnapshotContent", "", "blocks")}
     assert "emptied.db" in saws(found, "SnapshotContent")
 
 
 def test_a_host_that_is_unplugged_behind_the_restore(lab: Lab, plan: Plan) -> None:
-    assert told(asked(lab, plan, "StillReachable", group="verify")) == set()
+    assert unexpected_findings(asked(lab, plan, "StillReachable", group="verify")) == set()
     short = tuple(replace(node, ssh=replace(node.ssh, connect_timeout=2)) for node in plan.nodes)
     lab.unplug("m2")
     try:
         found = asked(lab, replace(plan, nodes=short), "StillReachable", group="verify")
     finally:
         lab.plug("m2")
-    assert told(found) == {("StillReachable", "m2", "blocks")}
+    assert unexpected_findings(found) == {("StillReachable", "m2", "blocks")}
 
 
 def test_a_node_that_is_not_ready(lab: Lab, plan: Plan) -> None:
-    assert told(asked(lab, plan, "NodesReady", group="verify")) == set()
+    assert unexpected_findings(asked(lab, plan, "NodesReady", group="verify")) == set()
     node = json.loads(etcdctl(lab, "get", "/registry/minions/m3", "--print-value-only"))
     node["metadata"]["name"] = "w9"
     node["metadata"]["labels"] = {}  # a worker that was not seen to work before the run
@@ -236,7 +238,7 @@ def test_a_node_that_is_not_ready(lab: Lab, plan: Plan) -> None:
         found = asked(lab, plan, "NodesReady", group="verify")
     finally:
         etcdctl(lab, "del", "/registry/minions/w9")
-    assert told(found) == {("NodesReady", "", "warns")}
+    assert unexpected_findings(found) == {("NodesReady", "", "warns")}
     assert "w9" in saws(found, "NodesReady")
 
 
@@ -248,7 +250,7 @@ def test_a_check_of_the_plans_own(lab: Lab, plan: Plan, tmp_path: Path) -> None:
         OwnCheck("wrong", "m2", "echo it is $((40 + 2)); exit 3", within=0),
     )
     found = asked(lab, replace(plan, verify=Verify(checks=mine)), "OwnChecks", group="verify")
-    assert told(found) == {("OwnChecks", "m2", "blocks")}
+    assert unexpected_findings(found) == {("OwnChecks", "m2", "blocks")}
     assert mentions(saws(found, "OwnChecks"), "`wrong`", " 3", "it is 42")
     assert (tmp_path / "ran").exists()
 
@@ -268,8 +270,10 @@ def test_hosts_without_etcdctl_ask_the_one_in_etcds_container(lab: Lab, plan: Pl
     finally:
         for node in plan.nodes:
             lab.exec(node.name, ["mv", "/root/etcdctl", "/usr/local/bin/"], check=True)
-    said = told(found)
+    said = unexpected_findings(found)
     assert {("Members", "", "blocks"), ("Bump", "", "blocks")} <= said
     assert "m3" in saws(found, "Members")
     assert " m1" in saws(found, "WhatIsLost"), "the member that was compared with"
-    assert said == told(asked(lab, replace(small, tools=plan.tools), *names)), "as where the hosts have one"
+    assert said == unexpected_findings(asked(lab, replace(small, tools=plan.tools), *names)), (
+        "as where the hosts have one"
+    )

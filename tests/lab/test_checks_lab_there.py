@@ -61,15 +61,15 @@ def of(found: Sequence[Finding]) -> list[tuple[str, str, Severity, str]]:
 
 
 def test_the_checks_say_the_same_of_it(lab: Lab, plan: Plan, there: Plan, tmp_path: Path) -> None:
-    path = kit.encrypted(lab, tmp_path / "enc.db")
+    path = kit.encrypted_snapshot(lab, tmp_path / "enc.db")
     bring(lab, path)
     verify = Verify(secrets=("default/known", "default/none"))
     here = replace(plan, snapshot=Snapshot(str(path), path), verify=verify)
-    with kit.configured(lab, here) as configured:
+    with kit.plan_with_encryption(lab, here) as configured:
         far = replace(there, nodes=configured.nodes, verify=verify)
         plain, found = asked(lab, configured), asked(lab, far)
-    assert kit.told(found) == {("Encryption", "m3", "blocks"), ("KnownObjects", "", "blocks")}
-    assert kit.told(plain) == kit.told(found)
+    assert kit.unexpected_findings(found) == {("Encryption", "m3", "blocks"), ("KnownObjects", "", "blocks")}
+    assert kit.unexpected_findings(plain) == kit.unexpected_findings(found)
     # the living revision grows from one asking to the next
     assert [t for t in of(found) if t[0] != "Bump"] == [t for t in of(plain) if t[0] != "Bump"]
     saw = {f.check: f.saw for f in found}
@@ -84,7 +84,7 @@ def test_all_are_silent_on_a_healthy_one(lab: Lab, there: Plan, snapshot: Path) 
     bring(lab, snapshot)
     plan = replace(there, verify=Verify(secrets=("default/known",), rbac=("clusterrole/cluster-admin",)))
     found = kit.survey(lab, plan)
-    assert kit.told(found) == set()
+    assert kit.unexpected_findings(found) == set()
     assert {f.check for f in found} >= {*OF_CONTENT}
 
 

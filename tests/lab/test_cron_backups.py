@@ -140,7 +140,9 @@ def test_a_backup_deep_in_folders_is_found_and_restored(responder):
 
 
 def test_a_directory_in_a_plan_refuses_another_cluster_and_keeps_its_choice(responder):
-    other = write(responder.home / "other", {"etcd.db.gz": gzip.compress(at_revision(1000, cluster_data.real()))})
+    other = write(
+        responder.home / "other", {"etcd.db.gz": gzip.compress(at_revision(1000, cluster_data.real_cluster_keys()))}
+    )
     responder.write_plan(snapshot={"from": f"{other.as_uri()}?latest"})
     found = json.loads(responder.runbook("preview", "--check", responder.plan, "--output=json", code=3).stdout)[
         "findings"

@@ -12,14 +12,14 @@ from tests.support.drill_cluster import Cluster
 from tests.support.drill_cluster import cluster as cluster
 from tests.support.drill_tools import tools
 from tests.support.drills import Drills
-from tests.support.network_watch import Seen, watched
+from tests.support.network_watch import NetworkActivity, watch_network
 from tests.unit.drill.conftest import drills as drills
 
 pytestmark = pytest.mark.lab
 
 
-def drill(plan: Path) -> Seen:
-    return watched(lambda: subprocess.run([sys.executable, "-m", "runbook", "drill", plan], check=True))
+def drill(plan: Path) -> NetworkActivity:
+    return watch_network(lambda: subprocess.run([sys.executable, "-m", "runbook", "drill", plan], check=True))
 
 
 def test_the_level_data_stays_on_loopback(drills: Drills) -> None:

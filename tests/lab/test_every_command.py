@@ -13,7 +13,7 @@ from runbook.cli.main import cli
 from runbook.lab import Lab
 from tests.lab.conftest import NAME
 from tests.lab.kit import BUMP
-from tests.support.lab_backups import Keeper
+from tests.support.lab_backups import BackupResponder
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 
@@ -26,7 +26,7 @@ def commands(group, above=()):
 
 
 @dataclass
-class Typist(Keeper):
+class Typist(BackupResponder):
     typed: set = field(default_factory=set)
 
     def popen(self, *args, cwd=None):

@@ -11,37 +11,37 @@ import pytest
 from runbook.lab import Lab
 from tests.lab.conftest import eventually
 from tests.lab.kit import BUMP
-from tests.support.lab_backups import Keeper
-from tests.support.lab_follower import _put, following, metric, shipped
+from tests.support.lab_backups import BackupResponder
+from tests.support.lab_follower import _put, await_shipped, metric, running_follower
 from tests.support.lab_recovery import kill_etcd, notes
-from tests.support.lab_stores import Shipper, place
+from tests.support.lab_stores import Shipper, store_settings
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
 
 def test_all_disks_are_lost(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = Keeper(lab := fresh_lab(nodes=3), tmp_path)
+    responder = BackupResponder(lab := fresh_lab(nodes=3), tmp_path)
     responder.store.mkdir()
     responder.write_backup(follow={"every": "1s"}, metrics=str(tmp_path))
     before, once = responder.tree(), ("snapshot", "follow", responder.backup, "--once", "--output=json")
     base = json.loads(responder.runbook(*once).stdout)["base"]
-    with following(responder):
+    with running_follower(responder):
         responder.put("era", "first")
-        shipped(responder, "m1")
+        await_shipped(responder, "m1")
         away = responder.store.rename(tmp_path / "away")
         responder.put("era", "second")
         eventually("the lag shows", lambda: metric(responder, "lag_revisions") and metric(responder, "lag_seconds") > 2)
         away.rename(responder.store)
-        shipped(responder, "m1")
+        await_shipped(responder, "m1")
     assert responder.tree() == before
     responder.put("era", "third")
-    with following(responder) as process:
+    with running_follower(responder) as process:
         assert process.stderr
         said = process.stderr.readline().split()
         followed, other, _ = sorted(("m1", "m2", "m3"), key=lambda host: host not in said)
         lab.crash(followed)
         eventually("a leader takes writes", lambda: _put(responder, other))
-        shipped(responder, other)
+        await_shipped(responder, other)
         process.terminate()
         assert process.wait(60) == 130
     lab.boot(followed)
@@ -66,22 +66,22 @@ def test_all_disks_are_lost(fresh_lab: Callable[..., Lab], tmp_path: Path) -> No
 
 @pytest.mark.parametrize("strategy", ["swap", "new-directory"])
 def test_the_follower_survives_a_restore(fresh_lab: Callable[..., Lab], tmp_path: Path, strategy: str) -> None:
-    responder = Keeper(fresh_lab(nodes=1), tmp_path)
+    responder = BackupResponder(fresh_lab(nodes=1), tmp_path)
     responder.store.mkdir()
     responder.write_backup(follow={"every": "1s"}, metrics=str(tmp_path))
     snapshot = {"from": f"file://{responder.store}?latest", "identityFile": str(responder.identity)}
-    with following(responder) as process:
+    with running_follower(responder) as process:
         responder.put("era", "kept")
-        shipped(responder, "m1")
+        await_shipped(responder, "m1")
         responder.runbook("run", responder.write_plan(snapshot=snapshot, restore={"strategy": strategy}), "--yes")
         responder.put("era", "after the restore")
-        shipped(responder, "m1")
+        await_shipped(responder, "m1")
         assert (process.poll(), metric(responder, "revision") > BUMP) == (None, True)
     assert [(one["suspect"], one["segments"] > 0) for one in responder.listed()["snapshots"]] == [("", True)] * 2
 
 
 def test_a_store_without_a_log_uses_the_hosts_log(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = Keeper(fresh_lab(nodes=1), tmp_path)
+    responder = BackupResponder(fresh_lab(nodes=1), tmp_path)
     responder.store.mkdir()
     responder.write_backup()
     older = responder.saved()["name"]
@@ -98,7 +98,7 @@ def test_a_store_without_a_log_uses_the_hosts_log(fresh_lab: Callable[..., Lab],
 
 def test_a_log_in_a_bucket(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     responder = Shipper(fresh_lab(nodes=1), tmp_path)
-    with place("s3", responder) as store:
+    with store_settings("s3", responder) as store:
         once = ("snapshot", "follow", responder.write_backup(store=store), "--once")
         responder.runbook(*once)
         responder.put("era", "kept")

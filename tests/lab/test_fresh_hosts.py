@@ -16,7 +16,7 @@ from tests.faults.kit import begins
 from tests.lab.repairkit import LEFT, MANIFESTS
 from tests.support.admission_webhooks import FAILURE, SUSPEND, webhook
 from tests.support.kubeadm_host import pod
-from tests.support.lab_backups import Keeper
+from tests.support.lab_backups import BackupResponder
 
 pytestmark = pytest.mark.lab
 POLICY = "/etc/kubernetes/pki/audit.yaml"
@@ -24,14 +24,14 @@ FIFTH = f"{MANIFESTS}/fifth.yaml"
 FILES = "find /etc/kubernetes /var/lib/etcd ! -type d | sort; crictl ps -q"
 
 
-def on(responder: Keeper, script: str) -> list[str]:
+def on(responder: BackupResponder, script: str) -> list[str]:
     return [responder.lab.exec(host.name, ["sh", "-c", script], check=True).stdout for host in responder.lab.nodes]
 
 
 @pytest.fixture
-def responder(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Keeper:
+def responder(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> BackupResponder:
     """The hosts are empty, and the store has a snapshot with a bundle."""
-    made = Keeper(fresh_lab(), tmp_path)
+    made = BackupResponder(fresh_lab(), tmp_path)
     made.store.mkdir(mode=0o700)
     made.write_backup(bundle=True, metrics=str(tmp_path))
     on(made, f"echo 'kind: Policy' > {POLICY}")
@@ -41,7 +41,7 @@ def responder(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Kee
     return made
 
 
-def init(responder: Keeper, code: int = 0, count: int = 3) -> dict:
+def init(responder: BackupResponder, code: int = 0, count: int = 3) -> dict:
     lab = responder.lab
     hosts = [word for host in lab.nodes[:count] for word in ("--host", f"root@{host.ip}")]
     login = ("--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
@@ -49,7 +49,7 @@ def init(responder: Keeper, code: int = 0, count: int = 3) -> dict:
     return json.loads(responder.runbook("init", "--fresh-hosts", *hosts, *login, *options, code=code).stdout)
 
 
-def save_an_incomplete_bundle(responder: Keeper) -> None:
+def save_an_incomplete_bundle(responder: BackupResponder) -> None:
     """The restore then takes the missing key from the earlier bundle."""
     on(responder, "rm /etc/kubernetes/pki/front-proxy-ca.key")
     assert json.loads(responder.save(code=3).stdout)["reference"] == "bundle-not-stored"
@@ -58,7 +58,7 @@ def save_an_incomplete_bundle(responder: Keeper) -> None:
     assert [(one["good"], one["bundle"]["complete"]) for one in stored] == [(True, True), (True, False)]
 
 
-def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: Keeper) -> None:
+def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: BackupResponder) -> None:
     key = on(responder, "cat /etc/kubernetes/pki/ca.key")[0]
     assert init(responder, 3)["reference"] == "host-not-fresh"
     binding = "/registry/clusterrolebindings/kubeadm:apiserver-kubelet-client"  # which a later kubeadm relies on
@@ -93,7 +93,7 @@ def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: Keeper
     )
 
 
-def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(responder: Keeper, monkeypatch) -> None:
+def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(responder: BackupResponder, monkeypatch) -> None:
     monkeypatch.delenv("RUNBOOK_AGE_IDENTITY")
     team = yaml.safe_load(responder.backup.read_text()) | {"kind": "EtcdRestore"}
     team["spec"] = {
@@ -111,7 +111,7 @@ def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(responder: Ke
     assert file.with_name("told").exists()
 
 
-def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(responder: Keeper) -> None:
+def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(responder: BackupResponder) -> None:
     on(responder, "kubeadm reset --force")
     plan = init(responder)["plan"]
     plan["spec"]["restore"]["freshHosts"]["files"].remove(POLICY)
@@ -130,7 +130,7 @@ def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(resp
     assert on(responder, FILES) == before
 
 
-def test_new_machines_do_not_take_the_addresses_of_a_cluster_whose_last_member_runs(responder: Keeper) -> None:
+def test_new_machines_do_not_take_the_addresses_of_a_cluster_whose_last_member_runs(responder: BackupResponder) -> None:
     for name in ("m1", "m2"):
         responder.lab.exec(name, ["kubeadm", "reset", "--force"], check=True)
     responder.lab.exec("m3", ["rm", f"{MANIFESTS}/kube-apiserver.yaml"], check=True)
@@ -142,7 +142,7 @@ def test_new_machines_do_not_take_the_addresses_of_a_cluster_whose_last_member_r
     responder.blocker("EndpointServed", "8443")
 
 
-def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(responder: Keeper) -> None:
+def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(responder: BackupResponder) -> None:
     """The lab's API server calls no webhook, so kubectl gives the real one's answer."""
     for key, body in webhook("nodes").items():
         responder.put(f"/registry/{key}", json.dumps(body))
@@ -160,7 +160,9 @@ def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(responder: Keepe
     responder.runbook("resume")
 
 
-def test_data_above_the_quota_is_refused_and_the_halt_of_an_ignored_check_names_nospace(responder: Keeper) -> None:
+def test_data_above_the_quota_is_refused_and_the_halt_of_an_ignored_check_names_nospace(
+    responder: BackupResponder,
+) -> None:
     on(responder, "kubeadm reset --force")
     plan = init(responder)["plan"]
     plan["spec"]["restore"]["freshHosts"]["quotaBackendBytes"] = 10000
@@ -181,7 +183,7 @@ def test_data_above_the_quota_is_refused_and_the_halt_of_an_ignored_check_names_
     assert responder.get("m2", "/probe").strip().endswith("written")
 
 
-def test_a_resolv_conf_that_the_machines_lack_is_refused_until_they_have_their_own(responder: Keeper) -> None:
+def test_a_resolv_conf_that_the_machines_lack_is_refused_until_they_have_their_own(responder: BackupResponder) -> None:
     missing = "/run/systemd/resolve/resolv.conf"
     configuration = f"apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nresolvConf: {missing}\n"
     metadata = {"name": "kubelet-config", "namespace": "kube-system"}

@@ -22,7 +22,7 @@ from tests.support.drill_cluster import Cluster
 from tests.support.drill_cluster import cluster as cluster
 from tests.support.drills import Drills
 from tests.support.events import check_events
-from tests.support.network_watch import watched
+from tests.support.network_watch import watch_network
 from tests.unit.drill.conftest import drills as drills
 
 pytestmark = pytest.mark.lab
@@ -107,7 +107,7 @@ def test_the_shell_reaches_only_the_lab(drills: Drills, monkeypatch: pytest.Monk
         "program": "test -w /opt/runbook-lab/shared/own/runbook",
     }
     commands, saw = [f"{attempt} &&\necho {name}" for name, attempt in attempts.items()], set()
-    assert watched(lambda: saw.update(play(drills, "alarm", commands, 7)[1])).forbidden == set()
+    assert watch_network(lambda: saw.update(play(drills, "alarm", commands, 7)[1])).forbidden == set()
     assert saw & set(attempts) == {"lab"}
 
 

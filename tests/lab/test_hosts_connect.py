@@ -26,7 +26,7 @@ from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, ask, do, meanwhile
 from tests.lab.kit import mentions
 from tests.support import known_hosts_file
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 from tests.support.waits import set_waits
 
 hosts_file = known_hosts_file.hosts_file
@@ -145,7 +145,7 @@ def test_a_host_with_a_certificate_is_trusted_after_one_command(bench: Bench, ho
     assert "@cert-authority" in answer.err
     assert "ssh-keyscan" not in answer.err, "what that says is nobody's word"
     command = answer.err[answer.err.index("ssh -o") :]
-    subprocess.run(["sh", "-c", command], check=True, stdin=subprocess.DEVNULL, timeout=patient(20))
+    subprocess.run(["sh", "-c", command], check=True, stdin=subprocess.DEVNULL, timeout=scale_seconds(20))
     assert only(bench.connect(**fabric).ask({"m1": [ID]})).out == "root\n"
 
 
@@ -303,7 +303,7 @@ def test_the_users_ssh_config_leads_the_way(
         answer = only(ssh_hosts.ask({"m2": [ask("sleep 60", 60)]}), "m2")
     bench.sh("ip neigh del 10.0.1.11 dev $(ip -o neigh show 10.0.1.11 | cut -d ' ' -f 3)")
     assert answer.unknown
-    assert time.monotonic() - begun < patient(40), "the far end is asked whether it lives"
+    assert time.monotonic() - begun < scale_seconds(40), "the far end is asked whether it lives"
 
 
 def test_a_fabric_file_changes_nothing_and_a_broken_ssh_config_is_named(
@@ -328,7 +328,7 @@ def test_nobody_answers_nobody_listens_no_such_name(bench: Bench) -> None:
         bench.target("m3", "no-such-name.invalid", connect_timeout=5.0),
     )
     answers = ssh_hosts.ask({h: [ID] for h in ("m1", "m2", "m3")})
-    assert time.monotonic() - begun < patient(10)
+    assert time.monotonic() - begun < scale_seconds(10)
     assert all(a[0].unknown for a in answers.values())
     causes = {host: answer[0].trouble and answer[0].trouble.cause for host, answer in answers.items()}
     assert causes == {
@@ -387,7 +387,7 @@ def test_one_dead_host_hides_nothing_of_the_others(bench: Bench) -> None:
     bench.lab.unplug("m2")
     begun = time.monotonic()
     answers = ssh_hosts.ask({h: [ID, ID] for h in ("m1", "m2", "m3")})
-    assert time.monotonic() - begun < patient(12)
+    assert time.monotonic() - begun < scale_seconds(12)
     assert [r.out for r in answers["m1"] + answers["m3"]] == ["root\n"] * 4
     assert [r.unknown for r in answers["m2"]] == [True, True]
     bench.lab.plug("m2")
@@ -406,7 +406,7 @@ def test_a_link_that_dies_is_noticed_in_seconds_and_what_was_answered_counts(ben
 
     with meanwhile(0, unplug):
         answers = ssh_hosts.ask({"m1": [ask("echo first"), ask("sleep 61", 90), ask("echo third")]})["m1"]
-        assert time.monotonic() - cut[0] < patient(20)
+        assert time.monotonic() - cut[0] < scale_seconds(20)
     assert [a.out for a in answers] == ["first\n", "", ""]
     assert [a.unknown for a in answers] == [False, True, True]
 
@@ -471,7 +471,7 @@ def test_a_shell_that_is_frozen_is_replaced_and_nothing_gets_lost(bench: Bench) 
     bench.sh(f"kill -STOP {shell_of(bench)}")
     began = time.monotonic()
     assert ssh_hosts.act({"m1": [do("echo once >>/root/t/ran", timeout=5)]}, bench.key(), ListRecorder())["m1"].ok
-    assert time.monotonic() - began < patient(10), "its time to connect, and no more"
+    assert time.monotonic() - began < scale_seconds(10), "its time to connect, and no more"
     assert bench.sh("cat /root/t/ran") == "once\n"
 
 
@@ -506,7 +506,7 @@ def test_a_host_whose_sshd_hangs_is_given_up(bench: Bench, monkeypatch: pytest.M
     begun = time.monotonic()
     answers = ssh_hosts.ask({"m1": [ID], "m2": [ID]})
     bench.sh(f"kill -CONT {pid} $(cat /run/sshd.pid)")
-    assert time.monotonic() - begun < patient(30)
+    assert time.monotonic() - begun < scale_seconds(30)
     assert (answers["m1"][0].unknown, answers["m2"][0].out) == (True, "root\n")
 
 

@@ -23,8 +23,8 @@ from tests.lab import hosts_kit
 from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, meanwhile
 from tests.support import lab_uploads
-from tests.support.lab_uploads import DEST, large_sha, one, only_a_part, there, wait_for_half
-from tests.support.patience import patient
+from tests.support.lab_uploads import DEST, files_left, large_sha, only_a_part, upload_one, wait_for_half
+from tests.support.patience import scale_seconds
 from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.lab
@@ -100,7 +100,7 @@ def test_an_old_server_behind_a_banner_and_an_alias(
     result = bench.fleet(target).act({"m1": [upload(large)]}, bench.key(), ListRecorder())["m1"]
     assert result.ok, result
     assert "received" in result.err
-    assert (by_interpreter, children(), there(bench)) == ([], [], ["it's the file"])
+    assert (by_interpreter, children(), files_left(bench)) == ([], [], ["it's the file"])
 
 
 def test_without_an_ssh_on_the_path(
@@ -139,7 +139,7 @@ def test_an_ssh_that_cannot_start_it(
     set_waits(monkeypatch, shell_start=1.0)
     result = bench.connect().act({"m1": [upload(large)]}, bench.key(), ListRecorder())["m1"]
     assert result.ok, result
-    assert (by_interpreter, children(), there(bench)) == (["m1"], [], ["it's the file"])
+    assert (by_interpreter, children(), files_left(bench)) == (["m1"], [], ["it's the file"])
 
 
 def test_a_jump_host_is_not_for_it(bench: Bench, large: Path, by_interpreter: list[str]) -> None:
@@ -169,7 +169,7 @@ def test_another_host_key_and_an_unknown_one_are_refused_in_our_words(
         assert result.trouble.cause is cause
         assert UNKNOWN_OUTCOME_NOTE not in result.err
         assert known.read_text() == line, "nothing is added"
-    assert (by_interpreter, children(), there(bench)) == (["m1", "m1"], [], [])
+    assert (by_interpreter, children(), files_left(bench)) == (["m1", "m1"], [], [])
 
 
 def test_a_host_key_that_changes_meanwhile_ends_it(
@@ -192,7 +192,7 @@ def test_a_host_key_that_changes_meanwhile_ends_it(
     assert cut, "there was nothing left to cut"
     assert result.unknown, (result, cut)
     assert "verification failed" in result.err.lower()
-    assert time.monotonic() - begun < patient(30), "not tried until its time is over"
+    assert time.monotonic() - begun < scale_seconds(30), "not tried until its time is over"
     assert by_interpreter == []
 
 
@@ -217,7 +217,7 @@ def test_a_source_that_changes_meanwhile(
             (tmp_path / "new").replace(source)
 
     with meanwhile(0, lambda: wait_for_half(bench), changed):
-        result = one(bench, what)
+        result = upload_one(bench, what)
     assert result.code == 1
     assert str(source) in result.err
     assert "sha256 mismatch" not in result.err, "the sender noticed it, not the host"
@@ -245,7 +245,7 @@ def test_a_link_that_dies_for_a_while(
         result = ssh_hosts.act({"m1": [upload(large)]}, bench.key(), ListRecorder())["m1"]
     assert result.ok, result
     assert ended[0] - begun[0] < 12
-    assert (by_interpreter, there(bench)) == ([], ["it's the file"])
+    assert (by_interpreter, files_left(bench)) == ([], ["it's the file"])
 
 
 def test_a_link_that_is_dropped_is_made_again(bench: Bench, large: Path, by_interpreter: list[str], slow: None) -> None:
@@ -253,7 +253,7 @@ def test_a_link_that_is_dropped_is_made_again(bench: Bench, large: Path, by_inte
     with meanwhile(0, lambda: wait_for_half(bench), ssh_hosts._links["m1"].drop):
         result = ssh_hosts.act({"m1": [upload(large)]}, bench.key(), ListRecorder())["m1"]
     assert result.ok, result
-    assert (by_interpreter, children(), there(bench)) == ([], [], ["it's the file"])
+    assert (by_interpreter, children(), files_left(bench)) == ([], [], ["it's the file"])
 
 
 def test_ctrl_c_ends_it_at_once_and_leaves_only_a_part(
@@ -284,13 +284,13 @@ def test_an_interruption_before_it_was_opened(bench: Bench, large: Path) -> None
     result = ssh_upload.deliver_with_ssh(link, order, stop)
     assert result is not None
     assert result.unknown
-    assert (children(), there(bench)) == ([], [])
+    assert (children(), files_left(bench)) == ([], [])
 
 
 def test_a_full_disk(bench: Bench, large: Path, by_interpreter: list[str]) -> None:
     bench.sh(f"mkdir {RUN_DIR}/small; mount -t tmpfs -o size=4m tmpfs {RUN_DIR}/small")
     try:
-        result = one(bench, Upload(f"{RUN_DIR}/small/f", large_sha(large), source=str(large)))
+        result = upload_one(bench, Upload(f"{RUN_DIR}/small/f", large_sha(large), source=str(large)))
         assert result.code == 1
         assert "No space left on device" in result.err
         assert (by_interpreter, bench.sh(f"ls -A {RUN_DIR}/small")) == ([], "")

@@ -16,7 +16,7 @@ from runbook.hosts.connection import Link
 from runbook.hosts.fabric_login import open_tcp
 from runbook.hosts.route import find_route
 from runbook.hosts.traffic import SILENCE_THRESHOLD, silence_by_host, watch_host
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 pytestmark = pytest.mark.lab
 SPACE = f"silent{os.getpid()}"
@@ -65,7 +65,7 @@ def test_a_pulled_cable_shows_within_three_seconds() -> None:
             pulled = time.monotonic()
             while silence_by_host()["m3"] < SILENCE_THRESHOLD:
                 time.sleep(0.05)
-            assert time.monotonic() - pulled <= patient(3)
+            assert time.monotonic() - pulled <= scale_seconds(3)
             time.sleep(4)
             link.drop()
             assert silence_by_host()["m3"] > SILENCE_THRESHOLD + 3, (

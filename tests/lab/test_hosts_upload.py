@@ -17,7 +17,7 @@ from runbook.model.transport import Claim
 from tests.lab import hosts_kit
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, do, meanwhile
 from tests.support import lab_uploads
-from tests.support.lab_uploads import DEST, large_sha, one, only_a_part, there, wait_for_half
+from tests.support.lab_uploads import DEST, files_left, large_sha, only_a_part, upload_one, wait_for_half
 from tests.support.waits import set_waits
 
 large = lab_uploads.large
@@ -57,7 +57,7 @@ def test_small_ones_to_all_hosts_as_any_user(bench: Bench, tmp_path: Path) -> No
     results = ssh_hosts.act(dict.fromkeys(("m1", "m2", "m3"), uploads), bench.key(), ListRecorder())
     assert all(r.ok and "received" in r.err for r in results.values()), results
     for host in ("m1", "m2", "m3"):
-        assert there(bench, host) == ["b", "it's the file"]
+        assert files_left(bench, host) == ["b", "it's the file"]
         assert bench.sh(f'stat -c "%a %U %s" "{DEST}"; sha256sum <{RUN_DIR}/b', host).split()[:4] == [
             "640",
             "root",
@@ -68,7 +68,7 @@ def test_small_ones_to_all_hosts_as_any_user(bench: Bench, tmp_path: Path) -> No
 
 @pytest.mark.parametrize("content", [b"", b"x"])
 def test_tiny_ones(bench: Bench, content: bytes) -> None:
-    assert one(bench, Upload(DEST, sha(content), content=content)).ok
+    assert upload_one(bench, Upload(DEST, sha(content), content=content)).ok
     assert bench.sh(f'cat "{DEST}"') == content.decode()
 
 
@@ -81,7 +81,7 @@ def test_a_large_one_goes_by_processes_and_is_not_sent_twice(bench: Bench, large
     assert bench.sh(f'sha256sum <"{DEST}"', "m2").split()[0] == upload.sha256
     again = ssh_hosts.act({h: [upload] for h in ("m1", "m2")}, bench.key(), ListRecorder())
     assert all(r.ok and "nothing was sent" in r.err for r in again.values()), again
-    assert there(bench) == ["it's the file"]
+    assert files_left(bench) == ["it's the file"]
 
 
 def test_after_a_hosts_own_copy_the_next_command_is_really_run(bench: Bench) -> None:
@@ -99,11 +99,11 @@ def test_after_a_hosts_own_copy_the_next_command_is_really_run(bench: Bench) -> 
 
 
 def refused(bench: Bench, upload: Upload, seen: str) -> None:
-    result = one(bench, upload)
+    result = upload_one(bench, upload)
     assert result.code == 1
     assert "sha256 mismatch" in result.err
     assert result.err.count(seen) >= 2, "the host got that sum, and the source has it too"
-    assert there(bench) == []
+    assert files_left(bench) == []
 
 
 def test_a_mismatch_leaves_nothing_and_says_where_the_fault_is(bench: Bench, large: Path, way: str) -> None:
@@ -116,9 +116,9 @@ def test_a_mismatch_of_a_small_one_too(bench: Bench) -> None:
 
 def test_a_connection_cut_in_the_middle_is_made_again_and_the_file_comes(bench: Bench, large: Path, way: str) -> None:
     with meanwhile(0, lambda: wait_for_half(bench), bench.cut):
-        result = one(bench, Upload(DEST, large_sha(large), source=str(large)))
+        result = upload_one(bench, Upload(DEST, large_sha(large), source=str(large)))
     assert result.ok, result
-    assert there(bench) == ["it's the file"]
+    assert files_left(bench) == ["it's the file"]
     assert bench.sh(f'sha256sum <"{DEST}"').split()[0] == large_sha(large)
 
 
@@ -219,7 +219,7 @@ def test_from_one_nodes_disk_to_another_and_to_itself(bench: Bench, large: Path)
 
 
 def test_a_source_that_is_missing_or_changes(bench: Bench, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    result = one(bench, Upload(DEST, sha(SMALL), source=str(tmp_path / "none")))
+    result = upload_one(bench, Upload(DEST, sha(SMALL), source=str(tmp_path / "none")))
     assert result.code == 1
     assert f"{tmp_path / 'none'}: No such file" in result.err
     file = tmp_path / "grows"
@@ -233,7 +233,7 @@ def test_a_source_that_is_missing_or_changes(bench: Bench, tmp_path: Path, monke
             yield chunk
 
     monkeypatch.setattr(transfer.LocalFile, "chunks", growing)
-    result = one(bench, Upload(DEST, sha(SMALL), source=str(file)))
+    result = upload_one(bench, Upload(DEST, sha(SMALL), source=str(file)))
     assert result.code == 1
     assert str(file) in result.err
     assert "sha256 mismatch" not in result.err, "the sender noticed it, not the host"
@@ -245,7 +245,7 @@ def test_a_full_disk_is_named_and_leaves_nothing(bench: Bench) -> None:
     bench.sh(f"mkdir {RUN_DIR}/small; mount -t tmpfs -o size=4m tmpfs {RUN_DIR}/small")
     try:
         data = os.urandom(20_000_000)
-        result = one(bench, Upload(f"{RUN_DIR}/small/f", sha(data), content=data))
+        result = upload_one(bench, Upload(f"{RUN_DIR}/small/f", sha(data), content=data))
         assert result.code == 1
         assert "No space left on device" in result.err
         assert "cannot write" in result.err
@@ -257,7 +257,7 @@ def test_a_full_disk_is_named_and_leaves_nothing(bench: Bench) -> None:
 def test_uploads_are_refused_as_commands_are(bench: Bench) -> None:
     bench.connect(epoch=5).wait_idle_and_claim(["m1"], 0)
     upload = Upload(DEST, sha(SMALL), content=SMALL)
-    assert one(bench, upload).code == 97
+    assert upload_one(bench, upload).code == 97
     bench.sh('echo \'{"run": "prod-2"}\' >/var/lib/etcd-runbook.lock')
     ssh_hosts = bench.connect(epoch=6)
     assert ssh_hosts.act({"m1": [upload]}, bench.key(), ListRecorder())["m1"].code == 98

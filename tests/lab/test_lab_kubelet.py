@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from runbook.lab import Lab
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 from .conftest import eventually
 
@@ -114,7 +114,7 @@ def test_sigterm_then_sigkill_after_the_grace_period(lab: Lab) -> None:
     time.sleep(2)
     assert running(lab, "try"), "killed before its grace was over"
     eventually("it is killed", lambda: not running(lab, "try"))
-    assert 2.5 < time.monotonic() - began < patient(6)
+    assert 2.5 < time.monotonic() - began < scale_seconds(6)
     eventually("it has ended", lambda: not running(lab, "try"))
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from runbook.lab import etcdbuild, toolchain
 from runbook.lab.errors import MissingProgram
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 pytestmark = pytest.mark.lab
 
@@ -19,7 +19,7 @@ def test_it_finds_everything_and_the_second_time_at_once(capsys: pytest.CaptureF
     first = capsys.readouterr().out
     began = time.monotonic()
     assert toolchain.main() == 0
-    assert time.monotonic() - began < patient(5)
+    assert time.monotonic() - began < scale_seconds(5)
     assert capsys.readouterr().out == first
     for line in first.splitlines():
         assert Path(line.partition(": ")[2]).exists(), line

@@ -14,7 +14,7 @@ from runbook.model.step import RunInputs, Target
 from runbook.planfile import load
 from tests.lab.kit import LabResponder
 from tests.support import production_data, slow_line
-from tests.support.lab_backups import Keeper
+from tests.support.lab_backups import BackupResponder
 from tests.support.ssh_bytes import SshBytes
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(1800)]
@@ -62,10 +62,10 @@ def test_a_hosts_snapshot_travels_once_although_500_workers_are_gone(fresh_lab, 
 
 
 def test_a_backup_over_a_slow_line_is_compressed(fresh_lab, tmp_path: Path) -> None:
-    responder = Keeper(lab := fresh_lab(nodes=1), tmp_path)
+    responder = BackupResponder(lab := fresh_lab(nodes=1), tmp_path)
     responder.store.mkdir()
     size, plan = production_data.fill(lab, 20), responder.write_backup()
     with slow_line.slow_line(lab):
-        before = slow_line.moved(lab)
+        before = slow_line.bytes_moved(lab)
         responder.runbook("snapshot", "save", plan)
-        assert slow_line.moved(lab) - before < 4e6 + size / 2
+        assert slow_line.bytes_moved(lab) - before < 4e6 + size / 2

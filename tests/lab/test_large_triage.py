@@ -10,7 +10,7 @@ import pytest
 from tests.lab.conftest import eventually
 from tests.lab.kit import LabResponder
 from tests.support import production_data
-from tests.support.large_cluster import STOP, expire, on, triage, wipe
+from tests.support.large_cluster import STOP, expire_certificates, run_on_host, triage, wipe
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 LITTLE = 5_000_000
@@ -21,7 +21,7 @@ METRICS = "python3 -c \"import urllib.request as u; print(u.urlopen('http://127.
 @pytest.fixture
 def responder(fresh_lab, tmp_path):
     made = LabResponder(fresh_lab(nodes=3), tmp_path)
-    on(made.lab, "m1", f"{KUBECTL} create namespace shop && {KUBECTL} delete namespace shop")
+    run_on_host(made.lab, "m1", f"{KUBECTL} create namespace shop && {KUBECTL} delete namespace shop")
     made.put("/marked", "the value to damage")
     production_data.fill(made.lab, 12)
     return made
@@ -36,7 +36,9 @@ def gaps(report):
 
 
 def scans(responder, host="m2") -> int:
-    return int(re.search(r"etcd_mvcc_hash_rev_duration_seconds_count (\d+)", on(responder.lab, host, METRICS))[1])
+    return int(
+        re.search(r"etcd_mvcc_hash_rev_duration_seconds_count (\d+)", run_on_host(responder.lab, host, METRICS))[1]
+    )
 
 
 def test_a_healthy_cluster_is_verified_by_its_hashes(responder, monkeypatch):
@@ -65,13 +67,13 @@ def test_a_healthy_cluster_is_verified_by_its_hashes(responder, monkeypatch):
 
 
 def test_a_stopped_or_wiped_member_needs_no_database(responder):
-    on(responder.lab, "m3", STOP)
+    run_on_host(responder.lab, "m3", STOP)
     eventually("two have a leader", lambda: responder.get("m1", "/marked"))
     production_data.fill(responder.lab, 14, seed=1)
     before = scans(responder)
     report, spent = triage(responder)
     assert (report["recommended"], spent < LITTLE, scans(responder)) == ("restart", True, before)
-    on(responder.lab, "m3", "systemctl start kubelet")
+    run_on_host(responder.lab, "m3", "systemctl start kubelet")
     responder.lab.wait_healthy(120)
 
     wipe(responder.lab, "m1")
@@ -83,21 +85,23 @@ def test_a_stopped_or_wiped_member_needs_no_database(responder):
 
 def test_a_dead_cluster_is_restarted_unread(responder):
     for host in responder.lab.nodes:
-        on(responder.lab, host.name, STOP)
+        run_on_host(responder.lab, host.name, STOP)
     report, spent = triage(responder, "-o", responder.home)
     assert (report["recommended"], spent < LITTLE) == ("restart", True)
 
 
 def test_expired_certificates_need_no_database(responder):
-    expire(responder.lab)
+    expire_certificates(responder.lab)
     report, spent = triage(responder)
     assert (report["recommended"], spent < LITTLE) == ("renew-certificates", True)
 
 
 def test_data_is_given_up_only_after_the_disks_were_read(responder, monkeypatch):
     database = "/var/lib/etcd/member/snap/db"
-    for found in on(responder.lab, "m2", f"grep -aob 'value to damage' {database}").splitlines():
-        on(responder.lab, "m2", f"printf V | dd of={database} bs=1 seek={found.partition(':')[0]} conv=notrunc")
+    for found in run_on_host(responder.lab, "m2", f"grep -aob 'value to damage' {database}").splitlines():
+        run_on_host(
+            responder.lab, "m2", f"printf V | dd of={database} bs=1 seek={found.partition(':')[0]} conv=notrunc"
+        )
     report, _ = triage(responder)
     assert (report["recommended"], proofs(report)[::2]) == ("replace-member", ["disk", "disk"])
     assert proofs(report)[1] in ("damaged", "corrupt"), "its own log shows it, or else the other databases"

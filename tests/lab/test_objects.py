@@ -26,7 +26,7 @@ from tests.lab.kit import LabResponder
 from tests.real.building import program
 from tests.real.releases import DEFAULT
 from tests.support.members import Member, cluster
-from tests.support.objects import answer, leaves, typed
+from tests.support.objects import leaves, run_command, run_for_json
 from tools import kubernetes_types
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)]
@@ -141,9 +141,9 @@ def test_every_kind_is_what_kubectl_prints_and_can_be_applied(api: Api) -> None:
     api.kubectl("create", "--validate=false", "-f-", text="".join(map(json.dumps, made)))
     api.kubectl("wait", "--for=condition=Established", "crd", "--all")
     words = ("extract", api.member.snapshot(), *names, "--encryption-config", api.config, "--show-secrets")
-    unlike = unlike_kubectl(api, typed(*words, "--raw").stdout)
+    unlike = unlike_kubectl(api, run_command(*words, "--raw").stdout)
     print(f"{len(names)} objects of {len({body['kind'] for body in made})} kinds; differences: {unlike}")
-    clean = typed(*words).stdout
+    clean = run_command(*words).stdout
     endings = tuple(name[name.index("/") :] for name in names)
     api.lose({key for key in api.member.keys() if key.endswith(endings)})  # noqa: SIM118 - not a dict
     api.kubectl("apply", "-f-", text=re.sub(r"nodePort: \d+", "nodePort: 0", clean))  # etcd did not release the port
@@ -163,23 +163,23 @@ def test_a_lost_namespace_is_applied_again(api: Api, tmp_path: Path) -> None:
     before, keys = api.member.snapshot(), ("--encryption-config", api.config)
     assert all(f"k8s:enc:{provider}:".encode() in before.read_bytes() for provider in ENCRYPTED.values())
     others = ("crd/widgets.example.com", "pv/shop")
-    raw = (typed("extract", before, *some, *keys, "--raw", "--show-secrets") for some in (("-n", "shop"), others))
+    raw = (run_command("extract", before, *some, *keys, "--raw", "--show-secrets") for some in (("-n", "shop"), others))
     assert unlike_kubectl(api, "---\n".join(done.stdout for done in raw)) == []
     for how in ((), ("--server-side", "--force-conflicts")):
-        api.kubectl("apply", *how, "-f-", text=typed("extract", before, "secret/shop/db", *keys).stdout, code=1)
-    api.kubectl("apply", "-f-", text=typed("extract", before, *others, "--output=json").stdout)
+        api.kubectl("apply", *how, "-f-", text=run_command("extract", before, "secret/shop/db", *keys).stdout, code=1)
+    api.kubectl("apply", "-f-", text=run_command("extract", before, *others, "--output=json").stdout)
 
     lost = {key for key in api.member.keys() if "/shop/" in key} | {"/registry/namespaces/shop"}  # noqa: SIM118 - not a dict
     lost = {key for key in lost if "/events/" not in key}  # the API server writes some at any time
     api.lose(lost)
-    assert len(answer("diff", before, api.member.snapshot(), "-n", "shop")["removed"]) == len(lost) > 10
-    typed("extract", before, "-n", "shop", *keys, "-o", tmp_path / "shop.yaml")
+    assert len(run_for_json("diff", before, api.member.snapshot(), "-n", "shop")["removed"]) == len(lost) > 10
+    run_command("extract", before, "-n", "shop", *keys, "-o", tmp_path / "shop.yaml")
     api.kubectl("apply", "-f", tmp_path / "shop.yaml")
 
     after = api.member.snapshot()
-    old, new = (answer("extract", one, "-n", "shop", *keys, "--show-secrets")["items"] for one in (before, after))
+    old, new = (run_for_json("extract", one, "-n", "shop", *keys, "--show-secrets")["items"] for one in (before, after))
     assert leaves(old) == leaves(new)
-    assert answer("diff", before, after, "-n", "shop", *keys)["removed"] == ["pods/shop/web-1"]
+    assert run_for_json("diff", before, after, "-n", "shop", *keys)["removed"] == ["pods/shop/web-1"]
 
 
 CONTROLLERS = program(DEFAULT, "kube-controller-manager")
@@ -215,7 +215,7 @@ def test_a_deleted_namespace_with_real_controllers(api: Api) -> None:
     api.kubectl("delete", "namespace", "shop")
     eventually("released", lambda: get("pv/data", "status.phase") == "Released")
 
-    found = answer("extract", before, "-n", "shop", "--encryption-config", api.config)
+    found = run_for_json("extract", before, "-n", "shop", "--encryption-config", api.config)
     assert list(found["stripped"]) == [
         "namespaces/shop",
         "persistentvolumeclaims/shop/data",

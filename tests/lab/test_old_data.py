@@ -8,7 +8,7 @@ from runbook.lab import Lab
 from tests.lab.addresses import move
 from tests.lab.conftest import NAME, eventually
 from tests.lab.kit import LabResponder
-from tests.support.large_cluster import STOP, expire, on, triage
+from tests.support.large_cluster import STOP, expire_certificates, run_on_host, triage
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 LATE = "/registry/configmaps/default/late"
@@ -23,7 +23,7 @@ def responder(tmp_path):
 
 
 def write_after_a_copy(responder):
-    on(responder.lab, "m1", f"{STOP}; cp -a /var/lib/etcd/member /var/lib/stale; systemctl start kubelet")
+    run_on_host(responder.lab, "m1", f"{STOP}; cp -a /var/lib/etcd/member /var/lib/stale; systemctl start kubelet")
     eventually("etcd takes a write", lambda: responder.etcdctl("m1", "put", LATE, "{}"))
 
 
@@ -43,14 +43,14 @@ def assert_moved_with_the_write(responder):
 def test_a_renewal_leaves_old_data_stopped_until_the_newer_copy_is_restored(responder, tmp_path):
     lab = responder.lab
     write_after_a_copy(responder)
-    on(lab, "m1", "systemctl stop kubelet")
-    expire(lab)
-    on(lab, "m1", GO_BACK)
+    run_on_host(lab, "m1", "systemctl stop kubelet")
+    expire_certificates(lab)
+    run_on_host(lab, "m1", GO_BACK)
 
     report, _ = triage(responder, "-o", tmp_path / "first")
     assert report["recommended"] == "renew-certificates"
     responder.runbook("run", report["ways"][0]["plan"], "--yes")
-    assert not on(lab, "m1", "crictl ps -q --name '^etcd$'")
+    assert not run_on_host(lab, "m1", "crictl ps -q --name '^etcd$'")
 
     report, _ = triage(responder, "-o", tmp_path / "second")
     assert "etcd-from-backup" in report["ways"][0]["source"]
@@ -63,11 +63,11 @@ def test_a_move_restores_the_newer_copy_instead_of_starting_old_data(responder, 
     lab = responder.lab
     write_after_a_copy(responder)
     if newer == "snapshot":
-        on(lab, "m1", "mkdir -p /var/backups")
+        run_on_host(lab, "m1", "mkdir -p /var/backups")
         responder.etcdctl("m1", "snapshot", "save", "/var/backups/etcd.db")
-        on(lab, "m1", f"{STOP}; {GO_BACK}; rm -r etcd-from-backup")
+        run_on_host(lab, "m1", f"{STOP}; {GO_BACK}; rm -r etcd-from-backup")
     else:
-        on(lab, "m1", f"{STOP}; {GO_BACK}")
+        run_on_host(lab, "m1", f"{STOP}; {GO_BACK}")
     move(lab, m1="10.0.1.20")
 
     responder.runbook("run", offered_move(responder, tmp_path / "plans")["plan"], "--yes")
@@ -76,12 +76,14 @@ def test_a_move_restores_the_newer_copy_instead_of_starting_old_data(responder, 
 
 def test_a_manifest_that_was_moved_away_comes_back_without_a_start(responder, tmp_path):
     write_after_a_copy(responder)
-    on(responder.lab, "m1", f"{STOP}; {GO_BACK}; mv /etc/kubernetes/manifests/etcd.yaml /root; systemctl start kubelet")
+    run_on_host(
+        responder.lab, "m1", f"{STOP}; {GO_BACK}; mv /etc/kubernetes/manifests/etcd.yaml /root; systemctl start kubelet"
+    )
 
     report, _ = triage(responder, "-o", tmp_path / "first")
     assert not report["ways"][0]["plan"]
     assert "systemctl stop kubelet" in json.dumps(report["ways"][0])
-    on(responder.lab, "m1", "systemctl stop kubelet; mv /root/etcd.yaml /etc/kubernetes/manifests")
+    run_on_host(responder.lab, "m1", "systemctl stop kubelet; mv /root/etcd.yaml /etc/kubernetes/manifests")
 
     report, _ = triage(responder, "-o", tmp_path / "second")
     responder.runbook("run", report["ways"][0]["plan"], "--yes")

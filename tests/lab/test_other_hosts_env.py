@@ -14,7 +14,7 @@ import yaml
 from runbook.lab import Lab
 from tests.lab.conftest import eventually
 from tests.lab.kit import BUMP, LabResponder
-from tests.support.lab_backups import Keeper
+from tests.support.lab_backups import BackupResponder
 from tests.support.login_environments import LOGIN, PKI
 
 pytestmark = pytest.mark.lab
@@ -63,7 +63,7 @@ def test_a_login_environment_reaches_no_tool(responder: LabResponder, login: str
 
 def test_a_login_environment_does_not_stop_a_backup(responder: LabResponder, login: str) -> None:
     """Snapshots are taken and their objects are counted."""
-    keeper = Keeper(responder.lab, responder.home)
+    keeper = BackupResponder(responder.lab, responder.home)
     keeper.store.mkdir(mode=0o700)
     keeper.write_backup()
     saved = keeper.saved()
@@ -152,7 +152,7 @@ def test_init_writes_a_pair_that_etcd_accepts(lone: LabResponder) -> None:
 
 
 def test_a_backup_says_why_etcd_refuses_its_certificate(lone: LabResponder) -> None:
-    keeper = Keeper(lone.lab, lone.home)
+    keeper = BackupResponder(lone.lab, lone.home)
     keeper.store.mkdir(mode=0o700)
     keeper.write_backup()
     done = keeper.save(code=3)

@@ -10,7 +10,7 @@ import yaml
 from tests.faults.triage.damage import do
 from tests.faults.triage.kit import Responder
 from tests.lab.repairkit import LEFT, MANIFESTS, furnished, on, plan
-from tests.support.lab_backups import Keeper
+from tests.support.lab_backups import BackupResponder
 
 pytestmark = pytest.mark.lab
 WAY = "revert-manifests"
@@ -87,7 +87,7 @@ def test_an_upgrade_that_was_tried_twice_goes_back_to_both_backups(responder: Re
 
 
 def test_a_bundle_and_a_run_have_manifests_too(responder: Responder, monkeypatch: pytest.MonkeyPatch) -> None:
-    keeper, sound = Keeper(responder.lab, responder.home), on(responder, "m1", SUMS)
+    keeper, sound = BackupResponder(responder.lab, responder.home), on(responder, "m1", SUMS)
     keeper.write_backup(bundle=True)
     keeper.store.mkdir()
     keeper.save()

@@ -19,7 +19,7 @@ from tests.scattered import pool as pools
 from tests.scattered.generator import NAMED, scatter
 from tests.scattered.judge import Judgement, meant, named_in
 from tests.support import seeds
-from tests.support.large_cluster import on, triage_words
+from tests.support.large_cluster import run_on_host, triage_words
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)]
 DESTROY = (
@@ -67,7 +67,7 @@ def site(tmp_path_factory):
             objects[f"/registry/lab.runbook/ballast/{number}"] = base64.b85encode(
                 os.urandom(SMALL_DISKS_BYTES // 10)
             ).decode()
-        peers, ca = {"m1": f"https://{lab.nodes[0].ip}:2380"}, on(lab, "m1", "cat /etc/kubernetes/pki/ca.crt")
+        peers, ca = {"m1": f"https://{lab.nodes[0].ip}:2380"}, run_on_host(lab, "m1", "cat /etc/kubernetes/pki/ca.crt")
         yield lab, lab.in_operator(lambda: pools.make(home, peers, ca, objects))
     finally:
         lab.down()
@@ -78,7 +78,7 @@ def site(tmp_path_factory):
 def scene(site, tmp_path, monkeypatch, story, number):
     lab, pool = site
     monkeypatch.setenv(age_keys.IDENTITY_VARIABLE, str(pool.key))
-    drawn = seeds.chance((story, number)).sample(range(10**6), 1000)
+    drawn = seeds.random_for((story, number)).sample(range(10**6), 1000)
     scenes = filter(has_an_answer, (scatter(pool, seed) for seed in drawn))
     made = next(filter(STORIES[story], scenes))
     print(made)
@@ -86,12 +86,12 @@ def scene(site, tmp_path, monkeypatch, story, number):
         (tmp_path / name).mkdir()
     for one in made.placed.values():
         one.write(tmp_path)
-    on(lab, "m1", DESTROY)
+    run_on_host(lab, "m1", DESTROY)
     if paths := [one.path.removeprefix("m1/") for one in made.placed.values() if one.host == "m1"]:
         packed = subprocess.check_output(["tar", "cS", "-C", tmp_path / "m1", *paths])
         lab.exec_bytes("m1", ["tar", "x", "-C", "/"], packed, timeout=600).check_returncode()
     yield made
-    on(lab, "m1", f"{DESTROY}; cd /; rm -rf {shlex.join(paths)}")
+    run_on_host(lab, "m1", f"{DESTROY}; cd /; rm -rf {shlex.join(paths)}")
     for name in (NAMED, "m1"):
         shutil.rmtree(tmp_path / name)
 

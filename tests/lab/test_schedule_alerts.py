@@ -16,7 +16,7 @@ import yaml
 
 from runbook.lab.programs import cache_dir, locked, on_path
 from runbook.lab.toolchain import Apt
-from tests.support.backup_plan import backup, rules
+from tests.support.backup_plan import make_backup_plan, rules
 from tests.support.drills import Drills
 from tests.unit.drill.conftest import drills as drills
 
@@ -191,7 +191,9 @@ def filled(annotations: dict[str, str], value: str) -> dict[str, str]:
 @pytest.mark.parametrize("case", CASES, ids=lambda case: str(case.says))
 def test_when_an_alert_speaks(case: Case, promtool: Path, tmp_path: Path) -> None:
     """And every other one is silent then."""
-    groups = rules(backup(tmp_path, follow={}) if case.follows else backup(tmp_path))["spec"]["groups"]
+    groups = rules(make_backup_plan(tmp_path, follow={}) if case.follows else make_backup_plan(tmp_path))["spec"][
+        "groups"
+    ]
     (tmp_path / "rules.yaml").write_text(yaml.safe_dump({"groups": groups}))
     every = {rule["alert"]: rule for group in groups for rule in group["rules"]}
     wanted: list[dict[str, Any]] = []
@@ -213,7 +215,7 @@ def test_when_an_alert_speaks(case: Case, promtool: Path, tmp_path: Path) -> Non
 
 
 def test_each_alert_speaks_in_some_case(tmp_path: Path) -> None:
-    every = {rule["alert"] for group in rules(backup(tmp_path))["spec"]["groups"] for rule in group["rules"]}
+    every = {rule["alert"] for group in rules(make_backup_plan(tmp_path))["spec"]["groups"] for rule in group["rules"]}
     assert {name for case in CASES for speaking in case.speaks.values() for name in speaking} == every
 
 

@@ -14,8 +14,8 @@ import pytest
 from tests.lab.kit import LabResponder
 from tests.lab.real_api import kubectl
 from tests.support import production_data
-from tests.support.large_cluster import content, triage, triage_words, wipe_two
-from tests.support.slow_line import moved, slow_line
+from tests.support.large_cluster import content_hash, triage, triage_words, wipe_two
+from tests.support.slow_line import bytes_moved, slow_line
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 MB = int(os.environ.get("RUNBOOK_LINE_MB", "500"))
@@ -25,13 +25,13 @@ MB = int(os.environ.get("RUNBOOK_LINE_MB", "500"))
 def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path):
     responder = LabResponder(lab := fresh_lab(nodes=3), tmp_path)
     packed = production_data.gzipped(lab, production_data.fill(lab, MB))
-    before, copies = content(responder, "m3"), tmp_path / "state/copies"
+    before, copies = content_hash(responder, "m3"), tmp_path / "state/copies"
     responder.etcdctl("m3", "put", "last", "acknowledged")
     wipe_two(lab)
     with slow_line(lab) as line, ThreadPoolExecutor() as pool:
-        began = moved(lab)
+        began = bytes_moved(lab)
         running = pool.submit(responder.runbook, *triage_words(lab), "-o", tmp_path, timeout=1800)
-        while not running.done() and moved(lab) < began + packed / 2:
+        while not running.done() and bytes_moved(lab) < began + packed / 2:
             time.sleep(0.1)
         assert not running.done(), running.result()
         line.cut(5)
@@ -39,13 +39,13 @@ def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path)
         assert report["recommended"] == "survivor"
         assert [m["verified_by"] for m in report["members"] if m["data"] == "intact"] == ["disk"]
         assert str(copies) in running.result().stderr
-        assert moved(lab) - began < 5e6 + 1.3 * packed
+        assert bytes_moved(lab) - began < 5e6 + 1.3 * packed
         for words in (shlex.split(step["command"]) for step in report["ways"][0]["steps"] if step["command"]):
             typed = words[words.index("runbook") + 1 :]
             responder.runbook(*typed, *(["--yes"] if typed[0] == "run" else []), timeout=1800)
-        spent = moved(lab) - began
+        spent = bytes_moved(lab) - began
     for host in lab.nodes:
-        assert (content(responder, host.name), responder.get(host.name, "last")) == (before, "acknowledged")
+        assert (content_hash(responder, host.name), responder.get(host.name, "last")) == (before, "acknowledged")
     assert any(copies.iterdir())
     responder.runbook("finish", responder.lines()[0]["run"], "--yes")
     assert not copies.exists()
@@ -60,7 +60,7 @@ def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path)
 def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, cure, name):
     responder = LabResponder(lab := fresh_lab(nodes=3), tmp_path)
     packed = production_data.gzipped(lab, production_data.fill(lab, 40))
-    before = content(responder, "m1")
+    before = content_hash(responder, "m1")
     kubectl(lab, "create", "namespace", "shop")
     kubectl(lab, "create", "namespace", "blog")
     kubectl(lab, "delete", "-nkube-system", *name.split())
@@ -69,14 +69,14 @@ def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, c
     (way,) = (way for way in report["ways"] if way["id"] == cure)
     assert not any("preview" in shlex.split(step["command"]) for step in way["steps"])
     with slow_line(lab), ThreadPoolExecutor() as pool:
-        began = moved(lab)
+        began = bytes_moved(lab)
         running = pool.submit(responder.runbook, "run", way["plan"], "--yes", timeout=600)
-        while not running.done() and moved(lab) < began + packed / 4:
+        while not running.done() and bytes_moved(lab) < began + packed / 4:
             time.sleep(0.1)
         responder.etcdctl("m1", "compact", "--physical", str(responder.revision("m1")))
         assert "has just compacted" in running.result().stderr
     assert kubectl(lab, "get", "-nkube-system", *name.split())
-    assert content(responder, "m1") == before
+    assert content_hash(responder, "m1") == before
     if cure == "undelete":
         assert not (tmp_path / "state/copies").exists()
 

@@ -18,22 +18,22 @@ from runbook.etcd_files.format.content import read
 from runbook.lab import Lab
 from tests.lab.conftest import eventually, make_whole
 from tests.lab.kit import mentions
-from tests.support.lab_backups import WORKSPACE, Keeper
-from tests.support.patience import patient
+from tests.support.lab_backups import WORKSPACE, BackupResponder
+from tests.support.patience import scale_seconds
 
 pytestmark = pytest.mark.lab
 
 
 @pytest.fixture
-def responder(lab: Lab, tmp_path: Path) -> Iterator[Keeper]:
-    keeper = Keeper(lab, tmp_path)
+def responder(lab: Lab, tmp_path: Path) -> Iterator[BackupResponder]:
+    keeper = BackupResponder(lab, tmp_path)
     keeper.store.mkdir(mode=0o700)
     keeper.write_backup()
     yield keeper
     keeper.nothing_left()
 
 
-def leader(responder: Keeper) -> str:
+def leader(responder: BackupResponder) -> str:
     for host in responder.lab.nodes:
         status = json.loads(responder.etcdctl(host.name, "endpoint", "status", "-w", "json"))[0]["Status"]
         if status["leader"] == status["header"]["member_id"]:
@@ -41,7 +41,7 @@ def leader(responder: Keeper) -> str:
     raise AssertionError("no leader")
 
 
-def test_it_is_taken_proven_sealed_and_told_of(responder: Keeper) -> None:
+def test_it_is_taken_proven_sealed_and_told_of(responder: BackupResponder) -> None:
     told = responder.saved()
     assert responder.stored() == [told["name"], told["name"] + ".json"]
     assert told["member"] != leader(responder)
@@ -72,7 +72,7 @@ def test_it_is_taken_proven_sealed_and_told_of(responder: Keeper) -> None:
     assert told["kubernetes"].startswith("v1.")
 
 
-def test_the_list_says_what_is_there_the_newest_good_one_first(responder: Keeper) -> None:
+def test_the_list_says_what_is_there_the_newest_good_one_first(responder: BackupResponder) -> None:
     first, second = responder.saved(), responder.saved()
     (responder.store / "foreign.txt").write_text("not ours")
     (responder.store / f"{first['name']}.json").unlink()
@@ -87,7 +87,7 @@ def test_the_list_says_what_is_there_the_newest_good_one_first(responder: Keeper
     assert document["snapshots"][1]["why"] in " ".join(text.split())
 
 
-def test_old_ones_go_as_the_plan_says(responder: Keeper) -> None:
+def test_old_ones_go_as_the_plan_says(responder: BackupResponder) -> None:
     responder.write_backup(keep={"last": 2, "daily": 0, "weekly": 0, "monthly": 0})
     (responder.store / "foreign-20200101t000000z-abcd.db").write_text("not ours")
     names = [responder.saved()["name"] for _ in range(3)]
@@ -104,7 +104,7 @@ def test_old_ones_go_as_the_plan_says(responder: Keeper) -> None:
     assert [n for n in names if n in responder.stored()] == names[2:]
 
 
-def test_a_host_that_is_away_is_told_of_and_another_one_serves(responder: Keeper) -> None:
+def test_a_host_that_is_away_is_told_of_and_another_one_serves(responder: BackupResponder) -> None:
     follower = next(h.name for h in responder.lab.nodes if h.name != leader(responder))
     responder.lab.unplug(follower)
     done = responder.save()
@@ -114,7 +114,7 @@ def test_a_host_that_is_away_is_told_of_and_another_one_serves(responder: Keeper
     responder.lab.plug(follower)
 
 
-def test_nobody_answers(responder: Keeper) -> None:
+def test_nobody_answers(responder: BackupResponder) -> None:
     for host in responder.lab.nodes:
         responder.lab.unplug(host.name)
     done = responder.save(code=3)
@@ -125,7 +125,7 @@ def test_nobody_answers(responder: Keeper) -> None:
     assert responder.stored() == []
 
 
-def test_without_a_quorum_the_data_is_stored_and_the_command_fails(responder: Keeper) -> None:
+def test_without_a_quorum_the_data_is_stored_and_the_command_fails(responder: BackupResponder) -> None:
     for host in responder.lab.nodes[:2]:
         responder.lab.crash(host.name)
     done = responder.save(code=3)
@@ -135,7 +135,7 @@ def test_without_a_quorum_the_data_is_stored_and_the_command_fails(responder: Ke
     assert [snapshot["leaderless"] for snapshot in responder.listed()["snapshots"]] == [True]
 
 
-def test_an_expired_certificate_is_named_with_its_renewal(responder: Keeper) -> None:
+def test_an_expired_certificate_is_named_with_its_renewal(responder: BackupResponder) -> None:
     crt = "/etc/kubernetes/pki/etcd/server.crt"
     old = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null -subj /CN=x"
     for host in responder.lab.nodes:
@@ -169,7 +169,7 @@ def _expire_by_library(lab: Lab, host: str, path: str) -> None:
     lab.exec(host, ["sh", "-c", 'printf %s "$1" > "$2"', "sh", pem, path], check=True)
 
 
-def test_a_restore_that_is_under_way_is_not_saved(responder: Keeper) -> None:
+def test_a_restore_that_is_under_way_is_not_saved(responder: BackupResponder) -> None:
     lock = '{"run": "prod-20260101t000000z-abcd", "holder": "ops@desk", "since": "2026-01-01T00:00:00Z"}'
     text = f"printf '%s\\n' '{lock}' > /var/lib/etcd-runbook.lock"
     majority = ("m2", "m3")
@@ -183,12 +183,12 @@ def test_a_restore_that_is_under_way_is_not_saved(responder: Keeper) -> None:
     assert responder.stored() == []
 
 
-def progress(responder: Keeper, said: str) -> list[str]:
+def progress(responder: BackupResponder, said: str) -> list[str]:
     """The lines before the error, but for warnings about the plan. The first comes before any member is asked."""
     return [line for line in said.partition("Error: ")[0].splitlines() if responder.backup.name not in line]
 
 
-def test_the_store_is_asked_before_any_host(responder: Keeper) -> None:
+def test_the_store_is_asked_before_any_host(responder: BackupResponder) -> None:
     responder.store.rmdir()
     done = responder.save(code=3)
     assert f"-ld {responder.store}" in done.stderr
@@ -198,7 +198,7 @@ def test_the_store_is_asked_before_any_host(responder: Keeper) -> None:
 
 @pytest.mark.parametrize(("options", "says"), [("ro", "Read-only file system"), ("size=256k", "No space left")])
 def test_a_store_that_takes_nothing_is_found_out_before_any_host_has_work(
-    responder: Keeper, options: str, says: str
+    responder: BackupResponder, options: str, says: str
 ) -> None:
     subprocess.run(["mount", "-t", "tmpfs", "-o", options, "none", str(responder.store)], check=True)
     try:
@@ -212,7 +212,7 @@ def test_a_store_that_takes_nothing_is_found_out_before_any_host_has_work(
 
 @pytest.mark.parametrize(("options", "says"), [("ro", "Read-only file system"), ("size=256k", "No space left")])
 def test_a_node_that_takes_nothing_is_found_out_before_any_host_has_work(
-    responder: Keeper, options: str, says: str
+    responder: BackupResponder, options: str, says: str
 ) -> None:
     responder.write_backup(store={"url": "host://m3/var/lib/backups"})
     text = f"mkdir -p /var/lib/backups && mount -t tmpfs -o {options} none /var/lib/backups"
@@ -227,7 +227,7 @@ def test_a_node_that_takes_nothing_is_found_out_before_any_host_has_work(
     assert not progress(responder, done.stderr)
 
 
-def test_a_full_disk_on_the_host(responder: Keeper) -> None:
+def test_a_full_disk_on_the_host(responder: BackupResponder) -> None:
     """A disk of 1 MiB in the workspace's place, on every host."""
     for host in responder.lab.nodes:
         text = f"mkdir -p {WORKSPACE} && mount -t tmpfs -o size=1m,mode=700 tmpfs {WORKSPACE}"
@@ -251,7 +251,7 @@ exec /usr/bin/env PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/
 
 
 @pytest.fixture
-def slow(responder: Keeper) -> Keeper:
+def slow(responder: BackupResponder) -> BackupResponder:
     """Hosts whose etcdctl takes four seconds more for a snapshot."""
     for host in responder.lab.nodes:
         text = 'printf %s "$1" > /var/lib/slow-etcdctl && chmod 755 /var/lib/slow-etcdctl'
@@ -260,12 +260,12 @@ def slow(responder: Keeper) -> Keeper:
     return responder
 
 
-def taking(responder: Keeper) -> bool:
+def taking(responder: BackupResponder) -> bool:
     return any(any(n.endswith(".taking") for n in names) for names in responder.left_on_hosts().values())
 
 
 @contextlib.contextmanager
-def held(slow: Keeper) -> Iterator[None]:
+def held(slow: BackupResponder) -> Iterator[None]:
     """No snapshot is completed while the block lasts."""
     for host in slow.lab.nodes:
         slow.lab.exec(host.name, ["touch", "/var/lib/slow-etcdctl.held"], check=True)
@@ -276,7 +276,7 @@ def held(slow: Keeper) -> Iterator[None]:
             slow.lab.exec(host.name, ["rm", "-f", "/var/lib/slow-etcdctl.held"], check=True)
 
 
-def test_two_at_once(slow: Keeper) -> None:
+def test_two_at_once(slow: BackupResponder) -> None:
     with held(slow):
         first = slow.popen("snapshot", "save", slow.backup)
         eventually("it is taken", lambda: taking(slow))
@@ -288,7 +288,7 @@ def test_two_at_once(slow: Keeper) -> None:
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM, signal.SIGINT])
-def test_whoever_is_killed_leaves_nothing_on_the_host(slow: Keeper, how: signal.Signals) -> None:
+def test_whoever_is_killed_leaves_nothing_on_the_host(slow: BackupResponder, how: signal.Signals) -> None:
     with held(slow):
         process = slow.popen("snapshot", "save", slow.backup)
         eventually("it is taken", lambda: taking(slow))
@@ -299,7 +299,7 @@ def test_whoever_is_killed_leaves_nothing_on_the_host(slow: Keeper, how: signal.
     assert [n for n in slow.stored() if not n.endswith(".part")] == []
 
 
-def test_what_a_power_cut_leaves_goes_with_the_next_one(responder: Keeper) -> None:
+def test_what_a_power_cut_leaves_goes_with_the_next_one(responder: BackupResponder) -> None:
     for host in responder.lab.nodes:
         text = f"mkdir -p {WORKSPACE}/test-1.taking && echo secret > {WORKSPACE}/test-1.taking/snapshot.db"
         responder.lab.exec(host.name, ["sh", "-c", text], check=True)
@@ -309,7 +309,7 @@ def test_what_a_power_cut_leaves_goes_with_the_next_one(responder: Keeper) -> No
         responder.lab.exec(host.name, ["sh", "-c", f"rm -rf {WORKSPACE}"], check=True)
 
 
-def test_the_host_dies_while_it_sends(slow: Keeper) -> None:
+def test_the_host_dies_while_it_sends(slow: BackupResponder) -> None:
     process = slow.popen("snapshot", "save", slow.backup)
     eventually("it is taken", lambda: taking(slow))
     member = next(n for n, names in slow.left_on_hosts().items() if names)
@@ -326,7 +326,7 @@ NOWHERE = {"etcdctl": "/nowhere/etcdctl", "etcdutl": "/nowhere/etcdutl"}
 
 
 @pytest.fixture
-def toolbox(responder: Keeper) -> Path:
+def toolbox(responder: BackupResponder) -> Path:
     """A directory with both programs, of a responder whose hosts have none, as kubeadm leaves them."""
     home = responder.home / "tools"
     home.mkdir()
@@ -339,7 +339,9 @@ def toolbox(responder: Keeper) -> Path:
 
 
 @pytest.mark.parametrize("upload", ["", "tools"])
-def test_hosts_without_etcds_programs_use_the_images_or_uploads(responder: Keeper, toolbox: Path, upload: str) -> None:
+def test_hosts_without_etcds_programs_use_the_images_or_uploads(
+    responder: BackupResponder, toolbox: Path, upload: str
+) -> None:
     responder.write_backup(tools=NOWHERE | {"upload": upload})
     told = responder.saved()
     assert told["warnings"] == []
@@ -348,7 +350,7 @@ def test_hosts_without_etcds_programs_use_the_images_or_uploads(responder: Keepe
     responder.nothing_left()
 
 
-def test_what_is_to_be_brought_is_not_there_or_does_not_run_there(responder: Keeper, toolbox: Path) -> None:
+def test_what_is_to_be_brought_is_not_there_or_does_not_run_there(responder: BackupResponder, toolbox: Path) -> None:
     (toolbox / "etcdutl").write_text("#!/bin/sh\necho not of this kind >&2\nexit 126\n")
     done = responder.save(code=3)
     assert "the uploaded etcdutl does not run on this host: not of this kind" in done.stderr
@@ -363,7 +365,7 @@ def test_what_is_to_be_brought_is_not_there_or_does_not_run_there(responder: Kee
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGINT])
 def test_whoever_is_killed_while_it_brings_them_leaves_nothing(
-    responder: Keeper, toolbox: Path, how: signal.Signals
+    responder: BackupResponder, toolbox: Path, how: signal.Signals
 ) -> None:
     with (toolbox / "etcdctl").open("ab") as file:
         file.truncate(300 << 20)  # a program may have anything behind its end
@@ -372,13 +374,13 @@ def test_whoever_is_killed_while_it_brings_them_leaves_nothing(
         eventually("it is brought", lambda: taking(responder))
     finally:
         process.send_signal(how)
-        process.communicate(timeout=patient(30))
+        process.communicate(timeout=scale_seconds(30))
     assert process.returncode in (-how, 130)
     eventually("it is gone from the hosts", lambda: not any(responder.left_on_hosts().values()), within=15)
     assert responder.stored() == []
 
 
-def test_a_failure_that_no_alert_hears_of_is_told_too(responder: Keeper) -> None:
+def test_a_failure_that_no_alert_hears_of_is_told_too(responder: BackupResponder) -> None:
     responder.write_backup(
         metrics=str(responder.home / "gone"), nodes=[{"name": "m1", "host": "m9", "peerURLs": ["https://m9:2380"]}]
     )
@@ -387,7 +389,7 @@ def test_a_failure_that_no_alert_hears_of_is_told_too(responder: Keeper) -> None
     assert mentions(done.stderr, str(responder.home / "gone"), "spec.metrics")
 
 
-def test_metrics_are_written_also_where_it_fails(responder: Keeper) -> None:
+def test_metrics_are_written_also_where_it_fails(responder: BackupResponder) -> None:
     metrics = responder.home / "metrics"
     metrics.mkdir()
     responder.write_backup(metrics=str(metrics))
@@ -408,7 +410,7 @@ def test_metrics_are_written_also_where_it_fails(responder: Keeper) -> None:
     assert read_metrics(metrics / "runbook_snapshot_test.prom")["age_seconds"] > fresh + 1
 
 
-def test_a_directory_of_a_node_is_a_store_too(responder: Keeper) -> None:
+def test_a_directory_of_a_node_is_a_store_too(responder: BackupResponder) -> None:
     responder.write_backup(store={"url": "host://m3/var/lib/backups"})
     done = responder.save(code=3)
     assert "-m 700 /var/lib/backups" in done.stderr
@@ -432,7 +434,7 @@ def test_a_directory_of_a_node_is_a_store_too(responder: Keeper) -> None:
         responder.lab.exec("m3", ["rm", "-rf", "/var/lib/backups"], check=True)
 
 
-def test_a_damaged_snapshot_is_found_out_wherever_it_lies(responder: Keeper) -> None:
+def test_a_damaged_snapshot_is_found_out_wherever_it_lies(responder: BackupResponder) -> None:
     told = responder.saved()
     url = f"file://{responder.store}/{told['name']}"
     good = responder.runbook("snapshot", "verify", url, "--identity-file", responder.identity, "--output", "json")
@@ -449,7 +451,7 @@ def test_a_damaged_snapshot_is_found_out_wherever_it_lies(responder: Keeper) -> 
     assert "snapshot-locked" in missing.stderr
 
 
-def test_a_plain_file_is_pushed_once_it_is_proven(responder: Keeper) -> None:
+def test_a_plain_file_is_pushed_once_it_is_proven(responder: BackupResponder) -> None:
     responder.lab.snapshot(responder.snapshot)
     made = json.loads(
         responder.runbook("snapshot", "push", responder.snapshot, responder.backup, "--output", "json").stdout

@@ -14,7 +14,7 @@ import pytest
 
 from runbook.lab import Lab
 from tests.stores.conftest import BUCKETS
-from tests.support.lab_stores import Shipper, place
+from tests.support.lab_stores import Shipper, store_settings
 
 pytestmark = pytest.mark.lab
 
@@ -27,7 +27,7 @@ def shipper(lab: Lab, tmp_path: Path) -> Shipper:
 @pytest.mark.parametrize("kind", ["file", "host", *BUCKETS])
 def test_saved_listed_and_restored(shipper: Shipper, kind: str) -> None:
     responder = shipper
-    with place(kind, responder) as store:
+    with store_settings(kind, responder) as store:
         responder.write_backup(store=store)
         responder.etcdctl("m1", "del", "after")
         responder.put("era", "kept")

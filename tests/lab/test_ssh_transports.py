@@ -32,7 +32,7 @@ from tests.lab import ssh_kit
 from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import ListRecorder
 from tests.lab.ssh_kit import BASTION, KEY, KNOWN, NODE, SECRET, Laptop, ask
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 pytestmark = pytest.mark.lab
 server, laptop = ssh_kit.server, ssh_kit.laptop
@@ -363,7 +363,7 @@ def test_a_master_that_hangs_is_not_used_and_none_is_ended(laptop: Laptop) -> No
     assert master.poll() is None
     master.send_signal(signal.SIGSTOP)
     try:
-        assert laptop.who(connect_timeout=patient(3.0)).out == "ops\n"
+        assert laptop.who(connect_timeout=scale_seconds(3.0)).out == "ops\n"
     finally:
         master.send_signal(signal.SIGCONT)
 
@@ -432,14 +432,14 @@ class Terminal:
 
     def shows(self, words: str, times: int = 1) -> None:
         while self.shown.count(words) < times:
-            assert select.select([self.ours], [], [], patient(60))[0], self.shown
+            assert select.select([self.ours], [], [], scale_seconds(60))[0], self.shown
             self.shown += os.read(self.ours, 4096).decode()
 
 
 @long
 def test_a_passphrase_is_typed_on_the_terminal_at_leisure(laptop: Laptop) -> None:
     laptop.write("config", NODE + KEY.replace("good", "locked"))
-    terminal = Terminal(laptop, limit := patient(2.0))
+    terminal = Terminal(laptop, limit := scale_seconds(2.0))
     terminal.shows("passphrase")
     os.write(terminal.ours, b"wrong\n")
     terminal.shows("passphrase", 2)

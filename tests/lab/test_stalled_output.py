@@ -14,7 +14,7 @@ from runbook.lab import Lab
 from runbook.procedures.replay import replay
 from tests.lab.kit import BUMP, LabResponder
 from tests.lab.unread import Unread
-from tests.support.events import faults
+from tests.support.events import schema_violations
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 
@@ -81,6 +81,6 @@ def test_a_reader_that_comes_back_has_all_and_the_result_last(responder: LabResp
     events = [json.loads(line) for line in text.lstrip(b".").splitlines()]
     assert [e["seq"] for e in events if "seq" in e] == [line["seq"] for line in responder.lines()][1:]
     assert events[-1]["event"] == "result"
-    assert not [fault for event in events for fault in faults(event)]
+    assert not [fault for event in events for fault in schema_violations(event)]
     assert not [e for e in events if e.get("event") == "dropped"]
     responder.runbook("finish", "--yes")

@@ -19,7 +19,7 @@ from runbook.model.transport import Claim
 from runbook.planfile.load import load
 from runbook.view.progress import waiting
 from tests.lab.kit import LabResponder
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 from tests.support.terminal_run import QUESTION, typed_run
 
 pytestmark = pytest.mark.lab
@@ -50,7 +50,7 @@ def test_the_rate_to_the_nodes_is_measured(responder: LabResponder) -> None:
 def test_a_write_during_the_question_needs_no_other_one(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     responder = LabResponder(fresh_lab(nodes=1), tmp_path)
     responder.lab.fill(mb=2)
-    slow = SLOW_DISK.format(seconds=int(patient(2)) + 3)
+    slow = SLOW_DISK.format(seconds=int(scale_seconds(2)) + 3)
     responder.lab.exec("m1", ["sh", "-c", "cat > /root/slow && chmod +x /root/slow"], input=slow, check=True)
     responder.write_plan(tools={"etcdutl": "/root/slow"})
     responder.take_snapshot()
@@ -59,7 +59,7 @@ def test_a_write_during_the_question_needs_no_other_one(fresh_lab: Callable[...,
         first, terminal.silence = terminal.silence, 0
         terminal.until(QUESTION)
         print(f"longest silence before the question: {terminal.silence:.2f} s; first output after {first:.2f} s")
-        assert terminal.silence < patient(1) + WAITS.redrawn_notice
+        assert terminal.silence < scale_seconds(1) + WAITS.redrawn_notice
         responder.put(LATE, "written during the question")
         os.write(terminal.fd, b"test\n")
         terminal.until(re.escape("(50 %)"))

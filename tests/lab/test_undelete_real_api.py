@@ -18,7 +18,7 @@ from tests.lab.conftest import NAME, eventually
 from tests.lab.real_api import BUILT, kubectl, real_api
 from tests.lab.repairkit import on
 from tests.real.api import pod_spec, unique
-from tests.support.lab_backups import Keeper
+from tests.support.lab_backups import BackupResponder
 from tests.support.ledger import PASSWORD, Ledger
 
 pytestmark = [
@@ -163,7 +163,7 @@ def test_a_password_that_was_rotated_while_a_finalizer_held_its_owner(responder:
 
 
 def test_the_bundle_has_the_keys_that_the_host_has_lost(responder: Responder, monkeypatch: pytest.MonkeyPatch) -> None:
-    keeper, secret = Keeper(responder.lab, responder.home), Ledger(partial(kubectl, responder.lab), "default")
+    keeper, secret = BackupResponder(responder.lab, responder.home), Ledger(partial(kubectl, responder.lab), "default")
     secret("create", "secret", "generic", "old", "--from-literal=a=b")
     keeper.store.mkdir(mode=0o700)
     keeper.write_backup(bundle=True)

@@ -18,7 +18,7 @@ from runbook.etcd_files.wal.summary import LogTail, highest_revision
 from runbook.procedures.etcd import scripts
 from tests.support import real_member
 from tests.support.local_databases import read_database
-from tests.support.local_hosts import Local
+from tests.support.local_hosts import LocalHosts
 from tests.support.real_member import Member
 
 programs = real_member.programs
@@ -157,7 +157,7 @@ def test_the_database_says_what_it_has_applied_and_its_series(
     said = member.status()
     time.sleep(1)  # it is written every 100 ms
     member.kill()
-    facts = read_database(Local(), str(member.data))
+    facts = read_database(LocalHosts(), str(member.data))
     series = subprocess.run([programs["etcd"], "--version"], capture_output=True, text=True, check=True).stdout.split()
     assert (facts.applied, facts.position.series) == (said["index"], series[2].rpartition(".")[0])
     assert member.read().known_commit <= said["index"]

@@ -82,7 +82,7 @@ def cases_of(test: dict) -> Iterator[Case]:
         yield from (Case(name, kubernetes=version) for version in (NEWEST, *older))
     if test["target"] == targets.LONG:
         yield Case(name, _at_once(test["marks"]))
-    if targets.names(targets.ON_EVERY_SERIES, name):
+    if targets.is_named_in(targets.ON_EVERY_SERIES, name):
         yield from (Case(name, LABS_AT_ONCE, etcd=series) for series in OTHER_SERIES)
 
 

@@ -161,12 +161,12 @@ def chosen(name: str, cases: Sequence[Case], seed: int) -> list[Case]:
     """Return the tests of a part. Raises LookupError if it names one that does not exist, whatever the seed."""
     usual = [case for case in cases if not case.etcd and case.kubernetes in ("", NEWEST)]
     named = {draw: _named(draw, usual) for draw in _possible(name)}
-    mixes = itertools.cycle(seeds.chance(name, seed).sample(MIXES, len(MIXES)))
+    mixes = itertools.cycle(seeds.random_for(name, seed).sample(MIXES, len(MIXES)))
     found: list[Case] = []
     for draw in _taken(name, seed):
         tests = named[draw]
         if draw.most and draw.most < len(tests):
-            tests = seeds.chance(draw, seed).sample(tests, draw.most)
+            tests = seeds.random_for(draw, seed).sample(tests, draw.most)
         if draw.mixed:
             tests = [replace(case, etcd=etcd, ssh=ssh) for case, (etcd, ssh) in zip(tests, mixes, strict=False)]
         found += tests
@@ -180,12 +180,12 @@ def _possible(name: str) -> Iterator[Draw]:
 
 def _taken(name: str, seed: int) -> Iterator[Draw]:
     for entry in DRAWS.get(name, ()):
-        yield from seeds.chance(entry, seed).sample(entry.draws, entry.most) if isinstance(entry, Some) else [entry]
+        yield from seeds.random_for(entry, seed).sample(entry.draws, entry.most) if isinstance(entry, Some) else [entry]
 
 
 def _named(draw: Draw, cases: Sequence[Case]) -> list[Case]:
     table = {draw.file: draw.starts}
-    named = [case for case in cases if targets.names(table, case.test)]
+    named = [case for case in cases if targets.is_named_in(table, case.test)]
     if gone := targets.unknown_names(table, [case.test for case in named]):
         raise LookupError(f"tests/long/parts.py names long tests that do not exist: {'; '.join(gone)}")
     return named

@@ -19,7 +19,7 @@ PIECE = 4
 
 def drawn(cases: Sequence[Case], seed: int) -> list[list[Case]]:
     """Return all cases in pieces. Each round has one piece of each file, so that no large file dominates."""
-    chance, files, pieces = seeds.chance("soak", seed), by_file(cases), []
+    chance, files, pieces = seeds.random_for("soak", seed), by_file(cases), []
     while files:
         chance.shuffle(files)
         waiting = []

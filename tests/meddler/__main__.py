@@ -12,7 +12,7 @@ from pathlib import Path
 from tests.broken.__main__ import seeds
 from tests.compat.releases import RESUMABLE
 from tests.meddler.cases import case_of
-from tests.meddler.trial import THIS_BUILD, trial
+from tests.meddler.trial import THIS_BUILD, run_trial
 
 RELEASES = {release.version: release for release in RESUMABLE}
 
@@ -23,7 +23,7 @@ def passes(seed: int, logs: Path, python: Path) -> bool:
     shutil.rmtree(home, ignore_errors=True)
     home.mkdir(mode=0o700, parents=True)
     try:
-        verdict = trial(case, home, python)
+        verdict = run_trial(case, home, python)
     except Exception:
         word, story, reasons = "ERROR", "", traceback.format_exc().splitlines()[-12:]
     else:

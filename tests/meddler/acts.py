@@ -37,7 +37,7 @@ def reboot(scene: Scene) -> None:
 def bring_all_back(scene: Scene) -> None:
     if scene.case.operation is Operation.REPAIR:
         # A member that was removed ends at once, so there is nothing to wait for.
-        hands.do(scene.lab, scene.lab.nodes[-1], "start", hands.ETCD, hands.API_SERVER)
+        hands.run_on_host(scene.lab, scene.lab.nodes[-1], "start", hands.ETCD, hands.API_SERVER)
         scene.write(scene.lab.nodes[:1], is_accepted=False)
         return
     hands.start(scene.lab, scene.lab.hosts)

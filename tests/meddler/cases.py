@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
-from tests.support.seeds import chance
+from tests.support.seeds import random_for
 
 
 class Operation(StrEnum):
@@ -197,7 +197,7 @@ def case_of(seed: int) -> Case:
     if seed <= len(FINDINGS):
         return FINDINGS[seed - 1]
     plot = PLOTS[(seed - len(FINDINGS) - 1) % len(PLOTS)]
-    dice = chance("meddler", seed)
+    dice = random_for("meddler", seed)
     layouts = ("pods", "pods", "units", "units", "external") if plot.members == 1 else ("pods", "units")
     verbs = [plot.risky_verb] if plot.risky_verb else ["resume", "rollback"]
     manners = [InvocationMode.PERSON, InvocationMode.JOB] if plot.risky_verb else list(InvocationMode)

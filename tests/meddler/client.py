@@ -17,7 +17,7 @@ from runbook.lab.health import api_client
 from runbook.lab.layout import Host
 from tests.lab.conftest import eventually
 from tests.meddler.record import ClientView, Served
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 KEYS = b"/registry/configmaps/default/"
@@ -116,7 +116,7 @@ class Client:
         """The status is 0 without an answer."""
 
         def ask() -> tuple[int, Any]:
-            with contextlib.closing(api_client(self.lab, host, patient(PATIENCE))) as api:
+            with contextlib.closing(api_client(self.lab, host, scale_seconds(PATIENCE))) as api:
                 return api.request(method, path, body)
 
         if self.lab.host_pid(host.name):
@@ -128,7 +128,7 @@ class Client:
         """A linearizable read needs the quorum that a write needs."""
 
         def ask() -> dict[str, Any]:
-            with contextlib.closing(connect_etcd(self.lab, host, patient(PATIENCE))) as etcd:
+            with contextlib.closing(connect_etcd(self.lab, host, scale_seconds(PATIENCE))) as etcd:
                 return etcd.call(
                     "/v3/kv/range", {"key": b64(KEYS), "range_end": b64(range_end(KEYS)), "keys_only": True}
                 )

@@ -12,7 +12,7 @@ from tests.meddler import hands
 from tests.meddler.cases import InvocationMode, Operation
 from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA
 from tests.meddler.scene import Scene
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 TIMEOUTS = {"stop": 20, "quorum": 30, "apiServer": 40, "nodesReady": 40}
 """Seconds. A meddler makes a run wait for some of them to end."""
@@ -22,7 +22,7 @@ def prepare(scene: Scene) -> list[str]:
     """Return the command."""
     lab, plan = scene.lab, str(scene.plan)
     for host in lab.hosts:
-        hands.do(lab, host, "keep-originals")
+        hands.run_on_host(lab, host, "keep-originals")
     scene.client.put("era", SNAPSHOT_ERA, lab.api_hosts)
     lab.snapshot(scene.snapshot)
     scene.client.put("era", OLD_ERA, lab.api_hosts)
@@ -53,8 +53,8 @@ def _leave_only_a_broken_first_member(scene: Scene) -> None:
     for host in others:
         lab.crash(host.name)
     hands.stop(lab, [first], [hands.ETCD])
-    hands.do(lab, first, "damage-database")
-    hands.do(lab, first, "start", hands.ETCD)
+    hands.run_on_host(lab, first, "damage-database")
+    hands.run_on_host(lab, first, "start", hands.ETCD)
 
 
 def _write_restore(scene: Scene, nodes: Sequence[Host]) -> None:
@@ -65,7 +65,7 @@ def _write_plan(scene: Scene, kind: str, nodes: Sequence[Host], **spec: Any) -> 
     lab = scene.lab
     spec["nodes"] = [{"name": host.name, "host": host.ip, "peerURLs": [host.url(2380)]} for host in nodes]
     spec["ssh"] = {"user": "root", "identityFile": str(lab.identity), "knownHostsFile": str(lab.known_hosts)}
-    spec["timeouts"] = {name: f"{patient(seconds):.0f}s" for name, seconds in TIMEOUTS.items()}
+    spec["timeouts"] = {name: f"{scale_seconds(seconds):.0f}s" for name, seconds in TIMEOUTS.items()}
     if scene.case.layout == "units":
         spec["etcd"] = {"runsAs": "systemd", "unit": "etcd.service"}
         spec["controlPlane"] = {"runsAs": "systemd"}

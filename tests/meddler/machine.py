@@ -17,7 +17,7 @@ from runbook.lab import Lab
 from tests.meddler.cases import InvocationMode
 from tests.meddler.record import Command
 from tests.support import launcher
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 Line = dict[str, Any]
 QUESTION = re.compile(r"Type (\S+) to continue: ")
@@ -84,7 +84,7 @@ class Running:
 
     def go_on_until(self, holds: Callable[[], object]) -> bool:
         """Return False if the command ends first."""
-        limit = time.monotonic() + patient(LONGEST)
+        limit = time.monotonic() + scale_seconds(LONGEST)
         while self.process.poll() is None:
             assert time.monotonic() < limit, f"{' '.join(self.words)} does not end"
             word = self.open_question()

@@ -84,7 +84,7 @@ class Scene:
         lists = {Path(path) for path in re.findall(r"/[\w./-]+\.txt", shown)}
         self.record.loss_reports = "\n".join([shown, *(path.read_text() for path in lists if path.exists())])
         self.record.locked_hosts = [
-            host.name for host in hands.powered(self.lab) if hands.holds(self.lab, host, "is-locked")
+            host.name for host in hands.powered_hosts(self.lab) if hands.holds(self.lab, host, "is-locked")
         ]
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.meddler.cases import ROUND, case_of
-from tests.meddler.trial import trial
+from tests.meddler.trial import run_trial
 
 pytestmark = pytest.mark.lab
 
@@ -15,5 +15,5 @@ pytestmark = pytest.mark.lab
 @pytest.mark.parametrize("seed", range(1, ROUND + 1))
 def test_a_meddler_does_no_unnoticed_harm(seed: int, tmp_path: Path) -> None:
     case = case_of(seed)
-    verdict = trial(case, tmp_path)
+    verdict = run_trial(case, tmp_path)
     assert not verdict.faults, f"{case}\n{verdict.story}"

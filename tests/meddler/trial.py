@@ -13,16 +13,16 @@ from tests.meddler.cases import LAYOUTS, Case, InvocationMode
 from tests.meddler.judge import Verdict, has_discarded_writes_of_the_outage, judge
 from tests.meddler.responder import respond
 from tests.meddler.scene import Scene
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 THIS_BUILD = Path(sys.executable)
 
 
-def trial(case: Case, home: Path, python: Path = THIS_BUILD) -> Verdict:
+def run_trial(case: Case, home: Path, python: Path = THIS_BUILD) -> Verdict:
     """Each case has a new lab, whose boot costs less than one command. ``home`` keeps the commands' output."""
     name = f"meddler{os.getpid()}"
     try:
-        lab = Lab.up(name, nodes=case.members, wait=patient(180), **LAYOUTS[case.layout])
+        lab = Lab.up(name, nodes=case.members, wait=scale_seconds(180), **LAYOUTS[case.layout])
         scene = Scene(case, lab, home, python)
         _play(scene)
     finally:

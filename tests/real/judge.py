@@ -16,7 +16,7 @@ from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.layout import Host
 from tests.real.api import Api, Json, host_pods, is_ready, pod, served, unique
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 STATIC = "kubernetes.io/config.mirror"
 LISTENS = 9
@@ -50,7 +50,7 @@ def judge(lab: Lab, since: datetime.datetime) -> dict[str, float]:
 
 def eventually(what: str, wrong: Callable[[], str], within: float = WITHIN, every: float = 0.5) -> float:
     """Seconds until `wrong` finds nothing; fails with what it last found."""
-    begun, limit = time.monotonic(), min(patient(within), max(within, LONGEST))
+    begun, limit = time.monotonic(), min(scale_seconds(within), max(within, LONGEST))
     noted = False
     while True:
         try:
@@ -235,7 +235,7 @@ def watch_from(lab: Lab, server: Host, revision: int) -> str:
         time.sleep(LISTENS / 3)
         name = unique("news")
         api.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}})
-        heard = watch.communicate(timeout=patient(60))[0].decode()
+        heard = watch.communicate(timeout=scale_seconds(60))[0].decode()
     api.delete("configmap", name)
     told = name in heard or "too old" in heard or '"code":410' in heard or "Expired" in heard
     return "" if told else f"{server.name}: a watch from {revision} hears nothing: {heard[-200:]!r}"

@@ -175,9 +175,9 @@ def test_compacted_meanwhile(responder: RealResponder) -> None:
     before = till()
     workloads.delete_namespace(api, shop)
     with slow_line.slow_line(lab), ThreadPoolExecutor() as pool:
-        began = slow_line.moved(lab)
+        began = slow_line.bytes_moved(lab)
         running = pool.submit(responder.runbook, "undelete", f"namespace/{shop}", *responder.hosts(), "--yes")
-        while not running.done() and slow_line.moved(lab) < began + packed / 4:
+        while not running.done() and slow_line.bytes_moved(lab) < began + packed / 4:
             time.sleep(0.1)
         compact(lab)
         assert "has just compacted" in running.result().stderr

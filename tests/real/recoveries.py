@@ -18,7 +18,7 @@ from tests.real.api import secret, unique
 from tests.real.judge import NOTES, eventually, kubelet_of_worker, watches_end
 from tests.real.responder import RealResponder
 from tests.real.writer import Writer
-from tests.support.lab_follower import following, metric
+from tests.support.lab_follower import metric, running_follower
 
 pytestmark = pytest.mark.real
 NOT_COUNTED = ("/registry/leases/", "/registry/masterleases/", "/registry/peerserverleases/", "/registry/events/")
@@ -227,7 +227,7 @@ def test_point_in_time(responder: RealResponder) -> None:
 def test_followed(responder: RealResponder) -> None:
     """The follower outlives a restore. Then all disks are lost, and its log has the writes to the restored cluster."""
     write_followed_backup(responder)
-    with following(responder) as follower:
+    with running_follower(responder) as follower:
         responder.take_snapshot()
         wait_until_shipped(responder)
         responder.init()
@@ -254,7 +254,7 @@ def test_new_directory(responder: RealResponder) -> None:
     """The real kubelet starts etcd on a new directory, the follower finds it, and a rollback returns to the old one."""
     before = responder.left()
     write_followed_backup(responder)
-    with following(responder) as follower:
+    with running_follower(responder) as follower:
         with Writer(responder.lab) as writer:
             writer.wait_for(10)
             before_snapshot = writer.between(0)

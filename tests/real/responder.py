@@ -28,13 +28,13 @@ from tests.real.building import lab_tools
 from tests.real.client import Client
 from tests.real.judge import eventually, judge, no_compacted_loop, watch_from, wrong_replicas
 from tests.real.writer import Writer
-from tests.support.lab_backups import Keeper
+from tests.support.lab_backups import BackupResponder
 
 RUN = "/var/lib/etcd-runbook"
 
 
 @dataclass
-class RealResponder(Keeper):
+class RealResponder(BackupResponder):
     """`figures` are the seconds that the table shows.
 
     Of the last outage, `seen` is the revision that clients had seen before it, and `over` when it ended.

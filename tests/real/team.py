@@ -15,7 +15,7 @@ from tests.real.judge import NOTES, eventually
 from tests.real.recoveries import assert_nothing_lost, wait_until_shipped, write_followed_backup
 from tests.real.responder import RealResponder
 from tests.real.writer import Writer
-from tests.support.lab_follower import following
+from tests.support.lab_follower import running_follower
 
 pytestmark = pytest.mark.real
 CLEARLY = timedelta(seconds=10)
@@ -31,7 +31,7 @@ def test_team(responder: RealResponder) -> None:
         write_for_a_while(writer)
         responder.saved()
         first_saved = datetime.now(UTC)  # a snapshot is dated when it is begun, which may take long
-        with following(responder):
+        with running_follower(responder):
             wait_until_shipped(responder)
             write_for_a_while(writer)
             responder.saved()
@@ -47,7 +47,7 @@ def test_team(responder: RealResponder) -> None:
         responder.judge(side)
         responder.runbook("finish", "--yes")
 
-    with following(responder):
+    with running_follower(responder):
         wait_until_shipped(responder)  # the new base is there, so only the log can have the next writes
         with Writer(responder.lab) as last:
             last.wait_for(20)

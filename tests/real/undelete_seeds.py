@@ -115,7 +115,7 @@ def deletion(tenant: Tenant) -> list[str]:
 
 @pytest.mark.parametrize("seed", range(20))
 def test_seeded_undelete(responder: RealResponder, api: QuickApi, seed: int) -> None:
-    tenant = Tenant(api, unique(f"seed{seed}"), seeds.chance(f"undelete {seed}"), seed)
+    tenant = Tenant(api, unique(f"seed{seed}"), seeds.random_for(f"undelete {seed}"), seed)
     print(f"{tenant.name} has {[one.name for one in tenant.workloads]}")
     with contextlib.ExitStack() as on_failure:
         on_failure.callback(diagnose, responder, tenant)

@@ -156,7 +156,7 @@ class Scene:
 
 class _Generator:
     def __init__(self, pool: Pool, seed: int) -> None:
-        self.pool, self.chance, self.scene = pool, seeds.chance("scattered", seed), Scene()
+        self.pool, self.chance, self.scene = pool, seeds.random_for("scattered", seed), Scene()
         self.hosts = list(pool.peers)
         self.line = list(pool.states["first"])
         self.is_tidy = seed % 5 == 0  # one history, and no file that was copied or made by hand

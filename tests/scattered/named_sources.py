@@ -79,7 +79,7 @@ def _database_of(state: State) -> bytes:
 def scatter_with_named_source(pool: Pool, seed: int) -> Scene:
     """Return a scene in which the user names a source: one of the ``FORMS``, or the directory of many backups."""
     scene = scatter(pool, seed)
-    chance = seeds.chance("named", seed)
+    chance = seeds.random_for("named", seed)
     with_disks = [state for state in scene.line if state.has_disks]
     upgraded = chance.choice(with_disks[:3])
     if chance.random() < 0.8:
@@ -107,7 +107,7 @@ def add_named_copy(scene: Scene, form: str, state: State, upgraded: State, writt
 
 def with_one_copy_unreadable(scene: Scene, chosen: Placed | None, seed: int) -> Iterator[Scene]:
     """Yield the scene without the named copy, without the ``chosen`` one, and without the key."""
-    chance = seeds.chance("unreadable", seed)
+    chance = seeds.random_for("unreadable", seed)
     if named := scene.named:
         is_fetched = named.kind == "file" and (named.host != NAMED or named.path.endswith(".gz"))
         flaw = chance.choice(("missing", "zero", "cut", "denied") if is_fetched else ("missing", "zero"))

@@ -25,7 +25,7 @@ from runbook.drill.sandbox import sandbox
 from runbook.model.generation import REVISION_MARGIN, round_up_bump
 from runbook.stores.files import LocalStore
 from tests.support import cluster_data, seeds
-from tests.support.backup_plan import backup
+from tests.support.backup_plan import make_backup_plan
 from tests.support.cron_backups import authority
 from tests.support.following import LocalMember
 from tests.support.members import Member
@@ -98,12 +98,14 @@ class Writer:
 
     def __init__(self, pool: Pool, history: str, members: list[Member], restored: State | None) -> None:
         self.pool, self.history, self.members, self.etcd = pool, history, members, members[0]
-        self.chance = seeds.chance(history, 1)
+        self.chance = seeds.random_for(history, 1)
         self.writes, self.objects = (set(restored.writes), dict(restored.objects)) if restored else (set(), {})
         self.earlier = {restored.home, *restored.earlier} if restored else set()
         self.store = pool.home / f"store-{history}"
         self.store.mkdir()
-        plan = backup(pool.home, name="prod", store={"url": self.store.as_uri()}, encrypt={"recipients": [PUBLIC]})
+        plan = make_backup_plan(
+            pool.home, name="prod", store={"url": self.store.as_uri()}, encrypt={"recipients": [PUBLIC]}
+        )
         self.follower = Follower(plan, LocalStore(self.store), [LocalMember(plan, self.etcd.data, self.etcd)], str)
 
     def set_up(self, objects: dict[str, str], ca: str) -> None:

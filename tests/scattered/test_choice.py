@@ -12,7 +12,7 @@ from tests.scattered import named_sources, pool, reassurance, without_lab
 from tests.scattered.generator import DATA, Placed, Scene, scatter
 from tests.support import seeds
 from tests.support.following import Site
-from tests.support.store import Shelf
+from tests.support.store import FilledStore
 
 pytestmark = pytest.mark.slow
 
@@ -37,13 +37,13 @@ def store(triage, *histories):
 
 
 def test_the_best_copy_is_chosen_and_newer_ones_are_named(triage):
-    for number, seed in enumerate(seeds.chance("scenes").sample(range(2000), 25)):
+    for number, seed in enumerate(seeds.random_for("scenes").sample(range(2000), 25)):
         judgement, text = triage.judged(scatter(triage.pool, seed), searches=number < 3)
         assert not judgement.faults(), f"seed {seed}\n{judgement.scene}\n{text}"
 
 
 def test_less_evidence_never_gives_a_more_reassuring_answer(triage):
-    for seed in seeds.chance("named scenes").sample(range(300), 50):
+    for seed in seeds.random_for("named scenes").sample(range(300), 50):
         for scene, answer, faults in reassurance.judge_seed(triage, seed):
             assert not faults, f"seed {seed}\n{scene}\n{answer.text}"
 
@@ -101,7 +101,7 @@ def test_a_plan_can_name_the_log_of_revisions_that_were_used_twice(triage, tmp_p
         one.write(tmp_path)
     *_, base = (one for one in store(triage, "first") if one.kind == "base")
     site, last = Site(tmp_path, ()), triage.pool.states["first"][-1]
-    site.shelf, site.keys = Shelf(tmp_path / "m1/backup"), {"identityFile": str(triage.pool.key)}
+    site.shelf, site.keys = FilledStore(tmp_path / "m1/backup"), {"identityFile": str(triage.pool.key)}
     with local_snapshot(site.plan(f"latest&name={base.origin.name}&until={last.revision}"), "again", None) as plan:
         built = content.read(plan.snapshot.path)
     assert (built.revision, built.renewed) == (last.revision, last.at)

@@ -15,7 +15,7 @@ from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.stores.ceph import Ceph
 from tests.stores.conftest import access
 from tests.stores.kit import NAME, pieces, told
-from tests.support.objects import answer
+from tests.support.objects import run_for_json
 from tests.support.snapshot_file import keyspace, snapshot
 
 pytestmark = [pytest.mark.stores, pytest.mark.long, pytest.mark.timeout(1800)]
@@ -49,7 +49,7 @@ def test_snapshots_are_stored_found_fetched_and_pruned(ceph, bucket):
     new = upload_snapshot(store, [large], SnapshotMetadata("prod", now, 7))
     assert new.stored.size > PART_BYTES
     url = f"{place.url}?latest=verified"
-    assert answer("verify", url, "--endpoint", place.endpoint)["sha256"] == hashlib.sha256(large).hexdigest()
+    assert run_for_json("verify", url, "--endpoint", place.endpoint)["sha256"] == hashlib.sha256(large).hexdigest()
     judged = pruning.decide(catalogue.read(store, now), "prod", RetentionCounts(last=1), now)
     assert list(pruning.carry_out(store, judged)) == [old.name]
     assert [entry.name for entry in store.entries()] == [new.name, f"{new.name}.json"]

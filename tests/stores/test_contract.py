@@ -125,7 +125,9 @@ def test_a_version_changes_with_the_content(site: Site) -> None:
 def test_the_newest_good_backup_of_another_tool(site: Site) -> None:
     site.foreign("etcd-2026-04-10.db.gz", gzip.compress(at_revision(2000))[:-50])
     site.foreign("etcd-2026-04-09_02:00:01/snapshot.db", at_revision(1000))
-    site.foreign("staging/etcd-2026-04-11.db", at_revision(3000, cluster_data.real(cluster_data.OTHER_UID)))
+    site.foreign(
+        "staging/etcd-2026-04-11.db", at_revision(3000, cluster_data.real_cluster_keys(cluster_data.OTHER_UID))
+    )
     store = site.open()
     found = find(store, SnapshotReference(store.url, latest="verified"), datetime.now(UTC))
     held_copy.release_all()

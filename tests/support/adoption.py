@@ -43,7 +43,7 @@ NONCE = "ab" * 16
 
 
 @dataclass
-class Sh:
+class DirectoryHosts:
     """Connections to hosts that are directories here: ``WORKSPACE`` and the lock lie below each one's own root."""
 
     root: Path
@@ -89,7 +89,7 @@ class Sh:
 
 
 @dataclass
-class Scene:
+class AdoptionScene:
     """Three hosts and the machines that work on a run of theirs; ``machine`` switches to another one."""
 
     root: Path
@@ -110,9 +110,9 @@ class Scene:
     def dir(self, name: str) -> Path:
         return self.root / f"{name}{self.workspace}/{RUN}"
 
-    def connect(self, there: Sequence[Target], claim: Claim) -> Sh:
+    def connect(self, there: Sequence[Target], claim: Claim) -> DirectoryHosts:
         self.contacts = list(there)
-        return Sh(self.root, {t.name: t for t in there}, claim, self.silent)
+        return DirectoryHosts(self.root, {t.name: t for t in there}, claim, self.silent)
 
     def adopt(self, *names: str, wanted: str = "", workspace: str = "") -> takeover.Takeover:
         words = [f"root@{HOSTS[name]}" for name in names or HOSTS]
@@ -163,11 +163,11 @@ class Scene:
 
 
 @pytest.fixture
-def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Scene:
-    return Scene(tmp_path, monkeypatch)
+def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AdoptionScene:
+    return AdoptionScene(tmp_path, monkeypatch)
 
 
-def reaches(step: str, to: str = "DONE", back: str = "") -> Callable[[Journal], object]:
+def journal_up_to(step: str, to: str = "DONE", back: str = "") -> Callable[[Journal], object]:
     """The journal's lines of a run that has reached that step; ``back``: and has then begun to go back."""
 
     def write(book: Journal) -> None:

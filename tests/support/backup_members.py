@@ -11,7 +11,7 @@ from runbook.checks.preflight import etcd_tools
 from runbook.cluster import key_listing, tools
 from runbook.model.step import Command, Result, Target
 from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
-from tests.support.healthy_cluster import PLAN, RUN_INPUTS, healthy
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, healthy_answer
 
 
 class WithoutPrograms:
@@ -27,7 +27,7 @@ class WithoutPrograms:
         }
         own |= {TIDY: ""}
         known = [out for word, out in own.items() if word in asked.argv]
-        return Result(0, known[0]) if known else healthy(Target(PLAN, RUN_INPUTS, PLAN.node(host)), asked)
+        return Result(0, known[0]) if known else healthy_answer(Target(PLAN, RUN_INPUTS, PLAN.node(host)), asked)
 
 
 class Differing(WithoutPrograms):

@@ -28,7 +28,7 @@ AGE = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
 Json = dict[str, Any]
 
 
-def backup(directory: Path, *, name: str = "prod-eu1", schedule: Json | None = None, **spec: Any) -> Backup:
+def make_backup_plan(directory: Path, *, name: str = "prod-eu1", schedule: Json | None = None, **spec: Any) -> Backup:
     """A plan with both images, in an object store; ``schedule`` and ``spec`` go over that. Read as a user's is."""
     whole: Json = {
         "store": S3,
@@ -60,7 +60,7 @@ def units(plan: Backup, program: Path = Path("/usr/local/bin/runbook")) -> dict[
     return dict(zip(parts[::2], parts[1::2], strict=True))
 
 
-def faults(document: Json, version: str) -> list[str]:
+def schema_violations(document: Json, version: str) -> list[str]:
     """What that version of Kubernetes, or the Prometheus operator, has against it: unknown keys, wrong types."""
     definitions = json.loads((SCHEMAS / f"kubernetes-{version}.json").read_text())["$defs"]
     name = {

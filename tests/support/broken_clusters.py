@@ -24,7 +24,7 @@ from tests.support.healthy_cluster import (
     disk_line,
     fixed_answer,
     four_manifests,
-    framed,
+    manifests_output,
     member_json,
     status_json,
 )
@@ -33,18 +33,18 @@ BLOCKS, WARNS, HELD = Severity.BLOCKS, Severity.WARNS, Severity.LOCKED_BY_OTHER_
 THERE = replace(PLAN, snapshot=Snapshot("host://m2/opt/etcd.db", Path("/opt/etcd.db"), node="m2"))
 
 
-def tail(*words: str) -> Callable[[tuple[str, ...]], bool]:
+def ends_with(*words: str) -> Callable[[tuple[str, ...]], bool]:
     """Matches a command that ends in these words."""
     return lambda argv: argv[-len(words) :] == words
 
 
-def files(edit: Callable[[dict[str, str | None]], object], on: str = "m2") -> Change:
+def with_manifests(edit: Callable[[dict[str, str | None]], object], on: str = "m2") -> Change:
     """Another content of the manifests directory."""
 
     def answer(target: Target, _: Result) -> Result:
         found = four_manifests(target.node)
         edit(found)
-        return Result(0, framed(found))
+        return Result(0, manifests_output(found))
 
     return change_answer(manifest_files.READ_SCRIPT, answer, on)
 
@@ -57,7 +57,7 @@ def etcd_yaml(old: str, new: str) -> Change:
         assert old in text
         found["etcd.yaml"] = text.replace(old, new)
 
-    return files(edit)
+    return with_manifests(edit)
 
 
 def answers_at(*urls: str, member: str = "m4", on: str = "m2") -> Change:
@@ -72,10 +72,10 @@ def api_yaml(old: str, new: str) -> Change:
         assert old in text
         found["kube-apiserver.yaml"] = text.replace(old, new)
 
-    return files(edit)
+    return with_manifests(edit)
 
 
-def certs(changes: Mapping[str, str], on: str = "m2") -> Change:
+def with_certificates(changes: Mapping[str, str], on: str = "m2") -> Change:
     return change_answer(
         certificate_files.READ_SCRIPT, lambda target, _: Result(0, certificates_text(target.node, changes)), on
     )
@@ -89,7 +89,7 @@ def etcdctl_says(err: str, on: str = "m2") -> list[Change]:
 STATUS_AND_LIST = (("endpoint", "status"), ("member", "list"))
 
 
-def stranger(living: bool) -> list[Change]:
+def with_unplanned_member(living: bool) -> list[Change]:
     """A member that is in nobody's plan."""
     extra = {"ID": 99, "name": "m4", "peerURLs": ["https://10.0.1.13:2380"], "clientURLs": ["https://10.0.1.13:2379"]}
     changes = [change_answer(lambda w: "member" in w, fixed_answer(member_json(PLAN, extra=[extra])), on="")]
@@ -104,17 +104,17 @@ def no_etcd() -> Change:
     return change_answer(lambda w: "member" in w or ("endpoint" in w and "status" in w), dead, on="")
 
 
-def lock(text: str) -> Change:
+def with_lock(text: str) -> Change:
     return change_answer(READ_LOCK_SCRIPT, fixed_answer(f"now 1000\nlife 958.5\nlock {text}\n"))
 
 
-def room(text: str, on: str = "m2") -> Change:
+def with_free_space(text: str, on: str = "m2") -> Change:
     """Give the workspace and the data directory these figures, one line for each."""
     said = "".join(map(disk_line, text.splitlines())) + disk_line()  # the manifests
     return change_answer(disks.READ_DISKS_SCRIPT, fixed_answer(said), on=on)
 
 
-def look(text: str) -> Change:
+def with_data_directory(text: str) -> Change:
     return change_answer(data_directory.DIRECTORIES_SCRIPT, fixed_answer(f"path /var/lib/etcd\n{text}"))
 
 

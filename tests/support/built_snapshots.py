@@ -8,5 +8,5 @@ from tests.support.members import Member
 ALL = {"/early", "/late"}
 
 
-def built(members: list[Member]) -> set[str]:
+def read_built_keys(members: list[Member]) -> set[str]:
     return set(content.read(members[0].box.directory / "built.db", [*ALL, "/doubt"]).present)

@@ -28,7 +28,7 @@ from tests.support.healthy_cluster import (
     certificate,
     certificates_text,
     four_manifests,
-    framed,
+    manifests_output,
     plain_argv,
     sample,
 )
@@ -59,7 +59,9 @@ class Case:
             if manifest_files.READ_SCRIPT.name in names and "manifests" in differences:
                 files = four_manifests(target.node)
                 edited = {name: _file(files, name, edit) for name, edit in differences["manifests"].items()}
-                healthy = Result(0, framed({name: text for name, text in (files | edited).items() if text is not None}))
+                healthy = Result(
+                    0, manifests_output({name: text for name, text in (files | edited).items() if text is not None})
+                )
             if certificate_files.READ_SCRIPT.name in names and "certificates" in differences:
                 made = {end: _certificate(end, what) for end, what in differences["certificates"].items()}
                 healthy = Result(0, certificates_text(target.node, made))
@@ -82,14 +84,14 @@ class Case:
         )
 
 
-def read(path: Path) -> tuple[Case, Plan]:
+def read_case(path: Path) -> tuple[Case, Plan]:
     """Read a case, and return it with its plan."""
     case = Case(**yaml.safe_load(path.read_text()))
-    plan = changed(PLAN, case.plan)
+    plan = apply_changes(PLAN, case.plan)
     return case, replace(plan, steps=tuple(OwnStep(**keys) for keys in plan.steps))
 
 
-def timeless(text: str) -> str:
+def mask_times(text: str) -> str:
     """Mask what depends on the clock, for a golden file: ages and offsets."""
     return re.sub(
         r"\b\d+ d( \d+ h)?( \d+ min)?\b|\b\d+ h( \d+ min)?\b|\b\d+ min( \d+ s)?\b|\b\d+\.\d s\b|(?<=clock is )\d+ s",
@@ -118,16 +120,16 @@ def command_names(command: Command) -> set[str]:
     return {typed, typed.partition("?labelSelector")[0]}
 
 
-def changed(value: Any, changes: Any) -> Any:
+def apply_changes(value: Any, changes: Any) -> Any:
     """Return a part of the plan with these changes; those of a tuple of nodes apply to each node."""
     if is_dataclass(value) and not isinstance(value, type):
         known = {f.name for f in fields(value)}
         assert set(changes) <= known, f"the plan has no {set(changes) - known}, but {sorted(known)}"
-        return replace(value, **{key: changed(getattr(value, key), new) for key, new in changes.items()})
+        return replace(value, **{key: apply_changes(getattr(value, key), new) for key, new in changes.items()})
     if isinstance(value, tuple) and isinstance(changes, dict):
-        return tuple(changed(one, changes) for one in value)
+        return tuple(apply_changes(one, changes) for one in value)
     if isinstance(changes, list):
-        return tuple(changed(None, one) for one in changes)
+        return tuple(apply_changes(None, one) for one in changes)
     return Path(changes) if isinstance(value, Path) else changes
 
 

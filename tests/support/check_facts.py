@@ -8,7 +8,7 @@ from runbook.survey.collecting import CollectorJob, Visit
 OWN = None
 
 
-def surveyed(plan, answers, *receivers, looked=None):
+def survey_answers(plan, answers, *receivers, looked=None):
     """Each host's first answers go to these collectors, in turn. The rest, and those marked OWN, are the check's.
 
     As in a survey, no question is put twice: name a collector after those that it builds on.

@@ -30,16 +30,16 @@ def objects(kind: str, count: int) -> Keys:
     return {f"/registry/{kind}/default/o{number}".encode(): b"{}" for number in range(count)}
 
 
-def empty(uid: str = OTHER_UID, created: int = 0) -> Keys:
+def empty_cluster_keys(uid: str = OTHER_UID, created: int = 0) -> Keys:
     """What an API server writes into an empty etcd."""
     return {NAMESPACE: namespace(uid, created or int(time.time()))} | objects("configmaps", 2) | objects("leases", 3)
 
 
-def real(uid: str = UID, created: int = YEAR_AGO) -> Keys:
-    return empty(uid, created) | {CONFIG: b"{}"} | objects("secrets", 20) | objects("deployments", 5)
+def real_cluster_keys(uid: str = UID, created: int = YEAR_AGO) -> Keys:
+    return empty_cluster_keys(uid, created) | {CONFIG: b"{}"} | objects("secrets", 20) | objects("deployments", 5)
 
 
-def without(keys: Keys, *gone: bytes) -> Keys:
+def without_keys(keys: Keys, *gone: bytes) -> Keys:
     return {key: value for key, value in keys.items() if key not in gone}
 
 

@@ -26,7 +26,7 @@ def tar(files):
 
 
 def at_revision(revision, keys=None):
-    return cluster_data.snapshot_of(keys or cluster_data.real(), revision)
+    return cluster_data.snapshot_of(keys or cluster_data.real_cluster_keys(), revision)
 
 
 def authority():

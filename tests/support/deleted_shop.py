@@ -24,7 +24,7 @@ VERSIONS |= {"CronJob": "batch/v1", **WIDE}
 PLAN = repair_plans.plan("undelete: namespace/shop")
 
 
-def thing(kind, name, meta=None, owner=None, **fields):
+def make_object(kind, name, meta=None, owner=None, **fields):
     meta = {"name": name, "uid": str(uuid.uuid4()), **(meta or {})}
     if kind not in ("Namespace", "PersistentVolume", *WIDE):
         meta.setdefault("namespace", "shop")
@@ -43,7 +43,7 @@ def key(body):
     return "/".join(filter(None, ("/registry", place, *id_of(body)[1:]))).encode()
 
 
-def packed(root, *others, read=Index.object, partial=False):
+def pack_parcel(root, *others, read=Index.object, partial=False):
     """All of them are deleted in the end, so the index must go back."""
     stored = [(key(one), one.get("stored") or json.dumps(one).encode()) for one in (root, *others)]
     history = [(at, *pair) for at, pair in enumerate([*stored, *((name, None) for name, _ in stored)], 1)]
@@ -55,7 +55,7 @@ def packed(root, *others, read=Index.object, partial=False):
         return packing.build()
 
 
-def names(made):
+def item_names(made):
     return [item.id.name for item in parcel.read_items(made)]
 
 
@@ -73,10 +73,10 @@ def seen(made, *others, own=()):
 
 def volume(policy="Retain", **claim):
     reserved = {"namespace": "shop", "name": "data", "uid": "old", **claim}
-    return thing("PersistentVolume", "disk", spec={"persistentVolumeReclaimPolicy": policy, "claimRef": reserved})
+    return make_object("PersistentVolume", "disk", spec={"persistentVolumeReclaimPolicy": policy, "claimRef": reserved})
 
 
-def dying(body):
+def terminating(body):
     return {**body, "metadata": body["metadata"] | DYING}
 
 
@@ -84,7 +84,7 @@ def patches(changes):
     return [json.loads(change.line.split("\t")[1]) for change in changes]
 
 
-SHOP, WEB, BOOK = thing("Namespace", "shop"), thing("Deployment", "web"), thing("Book", "main")
-CLAIM = thing("PersistentVolumeClaim", "data", spec={"volumeName": "disk"})
-DONE = thing("Job", "done", status={"conditions": [{"type": "Complete", "status": "True"}]})
+SHOP, WEB, BOOK = make_object("Namespace", "shop"), make_object("Deployment", "web"), make_object("Book", "main")
+CLAIM = make_object("PersistentVolumeClaim", "data", spec={"volumeName": "disk"})
+DONE = make_object("Job", "done", status={"conditions": [{"type": "Complete", "status": "True"}]})
 DYING = {"deletionTimestamp": "2026-04-09T14:00:00Z"}

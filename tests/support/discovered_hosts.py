@@ -34,9 +34,9 @@ from tests.support.healthy_cluster import (
     SNAPSHOT_FIGURES,
     certificates_text,
     four_manifests,
-    framed,
-    healthy,
+    healthy_answer,
     kubeadm_json,
+    manifests_output,
     member_json,
     nodes_json,
     plain_argv,
@@ -118,7 +118,7 @@ class Machine:
             return Result(0, self.says)
         if words[0].endswith(("etcdctl", "etcdutl")):
             return self._etcd(words)
-        usual = healthy(Target(PLAN, RUN_INPUTS, self.node), command)
+        usual = healthy_answer(Target(PLAN, RUN_INPUTS, self.node), command)
         if words[0] == "sh":
             said = self.surveyed.get(getattr(words[2], "name", ""))
             return Result(0, said) if said else replace(usual, out=self._script(words[2], words[4:], usual.out))
@@ -131,7 +131,7 @@ class Machine:
             lines += [f"{word} {value}" for word, value in changed.items() if value != "-"]
             return "\n".join([*lines, *self.more, ""])
         if text == manifest_files.READ_SCRIPT:
-            return framed(self.files)
+            return manifests_output(self.files)
         if text == data.STAT_SCRIPT:
             told = {path: "-" for path in words if path.endswith("/snap/db") and not self.db} | dict(self.lies)
             lines = zip(words, usual.splitlines(), strict=True)
@@ -238,12 +238,12 @@ def seen_of(machines: Sequence[Machine]) -> tuple[HostFacts, ...]:
     return survey(hosts, places(machines))
 
 
-def drafted(machines: Sequence[Machine], source: SnapshotCandidate | None = None) -> Draft:
+def draft_plan(machines: Sequence[Machine], source: SnapshotCandidate | None = None) -> Draft:
     seen = seen_of(machines)
     return make_draft(seen, source or SnapshotCandidate(), {s.name: {s.name} for s in seen if s.why_silent})
 
 
-def written(machines: Sequence[Machine], source: SnapshotCandidate | None = None) -> tuple[str, Plan]:
+def write_and_load(machines: Sequence[Machine], source: SnapshotCandidate | None = None) -> tuple[str, Plan]:
     """The plan's text, and what the loader makes of it."""
     seen = seen_of(machines)
     draft = make_draft(seen, source or SnapshotCandidate(), {s.name: {s.name} for s in seen if s.why_silent})
@@ -251,7 +251,7 @@ def written(machines: Sequence[Machine], source: SnapshotCandidate | None = None
     return text, planfile.read(text.encode(), Path("plan.yaml"))[0]
 
 
-def edited(name: str, file: str, *changes: tuple[str, str]) -> dict[str, str | None]:
+def with_edited_manifest(name: str, file: str, *changes: tuple[str, str]) -> dict[str, str | None]:
     """A machine's manifests with one of them changed."""
     found = four_manifests(PLAN.node(name))
     text = found[file] or ""

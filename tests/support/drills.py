@@ -22,7 +22,7 @@ from runbook.sources.opening.opener import open_snapshot
 from tests.support.events import check_events
 from tests.support.patience import PATIENT
 from tests.support.snapshot_file import snapshot
-from tests.support.store import SAMPLE, Shelf
+from tests.support.store import SAMPLE, FilledStore
 
 DATA = snapshot(SAMPLE.read_bytes()[:-32].replace(b"/registry/leases/", b"/registry/leasez/"))
 """The sample without its Leases, which show how old it really is."""
@@ -32,7 +32,7 @@ class Drills:
     """``scratch`` is the drills' TMPDIR."""
 
     def __init__(self, home: Path, patch: pytest.MonkeyPatch) -> None:
-        self.home, self.scratch, self.shelf = home, home / "scratch", Shelf(home / "store")
+        self.home, self.scratch, self.shelf = home, home / "scratch", FilledStore(home / "store")
         self.scratch.mkdir()
         patch.setenv("TMPDIR", str(self.scratch))
         patch.setenv("RUNBOOK_STATE_DIR", str(home / "state"))

@@ -19,7 +19,7 @@ def _validator(name: str) -> Draft202012Validator:
     return Draft202012Validator({"$ref": f"#/$defs/{name}", "$defs": schema()["$defs"]})
 
 
-def faults(line: dict[str, Any]) -> list[str]:
+def schema_violations(line: dict[str, Any]) -> list[str]:
     """What the schema does not allow in a line, and the fields that it does not describe."""
     name = str(line.get("event"))
     if name not in kinds():
@@ -41,4 +41,4 @@ def check_events(words: Sequence[object], out: str) -> None:
     for number, text in enumerate(out.splitlines()):
         line = json.loads(text)
         assert ("format" in line) == (number == 0), text
-        assert faults(line) == [], text
+        assert schema_violations(line) == [], text

@@ -30,7 +30,7 @@ def inventory(folder: Path, clusters: list[Any], **spec: Any) -> Path:
     return file
 
 
-def invented(name: str, hours: float, **facts: Any) -> Json:
+def drill_statement(name: str, hours: float, **facts: Any) -> Json:
     """Return the statement of a drill of this cluster, so many hours ago."""
     at = datetime.now(UTC) - timedelta(hours=hours)
     made = build_statement(
@@ -40,9 +40,9 @@ def invented(name: str, hours: float, **facts: Any) -> Json:
     return made
 
 
-def put(folder: Path, key: Key, name: str, hours: float, **facts: Any) -> Path:
+def write_statement(folder: Path, key: Key, name: str, hours: float, **facts: Any) -> Path:
     """Write such a statement with its signature and pages, and return its path."""
-    files = archive.render_files(invented(name, hours, **facts), key)
+    files = archive.render_files(drill_statement(name, hours, **facts), key)
     for file, content in files.items():
         (folder / file).write_bytes(content)
     return folder / [*files][-1]

@@ -20,9 +20,9 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, Result
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile.load import load
-from tests.support.backup_plan import NODES, backup
+from tests.support.backup_plan import NODES, make_backup_plan
 from tests.support.members import Json, Member
-from tests.support.store import IDENTITY, PUBLIC, Shelf
+from tests.support.store import IDENTITY, PUBLIC, FilledStore
 
 
 class LocalMember(followed.FollowedMember):
@@ -65,7 +65,7 @@ class Site:
     """A store, its keys, and plans for it."""
 
     def __init__(self, home: Path, members: Sequence[Member]) -> None:
-        self.home, self.members, self.shelf = home, members, Shelf(home / "store")
+        self.home, self.members, self.shelf = home, members, FilledStore(home / "store")
         (home / "age").write_text(str(IDENTITY))
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", home / "key"], check=True)
         signers = [(home / "key.pub").read_text().strip()]
@@ -73,7 +73,7 @@ class Site:
 
     def backup(self, **spec: Any) -> Backup:
         usual: Json = {"store": {"url": self.shelf.url}, "encrypt": {"recipients": [PUBLIC]}, "sign": "key"}
-        return backup(self.home, name="prod", **usual | spec)
+        return make_backup_plan(self.home, name="prod", **usual | spec)
 
     def follower(self, **spec: Any) -> Follower:
         plan = self.backup(**spec)

@@ -19,7 +19,7 @@ from runbook.supervisors.kubeadm.reverting import host as questions
 from runbook.supervisors.kubeadm.reverting.search import ManifestSearch
 from runbook.supervisors.observing import FILE_KINDS
 from tests.support import repair_plans
-from tests.support.check_facts import surveyed
+from tests.support.check_facts import survey_answers
 from tests.support.snapshot_file import keyspace
 
 TYPO = ("\nspec:", "\n spec: [")
@@ -33,7 +33,7 @@ SMALL_QUOTA = flag("--quota-backend-bytes=8192")
 
 
 @cache
-def sound():
+def working_manifests():
     hosts = make_hosts(1, 0)
     return manifests(hosts[0], hosts, etcd="3.6.4")
 
@@ -48,7 +48,7 @@ class Machine:
         self.root = root
         for place in ("now", "former"):
             (root / place).mkdir()
-            for name, text in sound().items():
+            for name, text in working_manifests().items():
                 (root / place / name).write_text(text.replace("  path: /var/lib/etcd", f"  path: {root}/etcd"))
                 (root / place / name).chmod(0o600)
         self.data("etcd", 700)
@@ -94,7 +94,7 @@ class Machine:
 
     def findings(self, more=""):
         n, check = self.target(more), FormerManifests()
-        seen = surveyed(n.plan, {"m1": (Result(1),)}, CONFIG)
+        seen = survey_answers(n.plan, {"m1": (Result(1),)}, CONFIG)
         seen.facts[CLUSTER_VIEW.field] = {n.node: parse_cluster_view(None, Result(1), self.statuses)}
         seen.examine_result = check.examine(n.plan, n.inputs, seen, self)
         return list(check.judge(n.plan, n.inputs, seen))

@@ -150,7 +150,7 @@ def b64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def framed(files: Mapping[str, str | None]) -> str:
+def manifests_output(files: Mapping[str, str | None]) -> str:
     """What ``manifest_files.READ_SCRIPT`` prints; None is a directory."""
     return "".join(
         f"directory {b64(n)} \n" if text is None else f"file {b64(n)} {b64(text)}\n" for n, text in files.items()
@@ -338,7 +338,7 @@ def _container(target: Target, name: str) -> dict[str, object]:
     return since | {"state": "CONTAINER_RUNNING", "metadata": {"name": name}, "labels": labels}
 
 
-def healthy(target: Target, command: Command) -> Result:
+def healthy_answer(target: Target, command: Command) -> Result:
     """What a healthy host says to any question."""
     words = plain_argv(command)
     if words[:3] == ("sh", "-c", IS_BLANK_SCRIPT):
@@ -431,9 +431,9 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
     if text == tools.WHERE_SCRIPT:
         return TOOLS_FOUND
     if text == manifest_files.READ_SCRIPT:
-        return framed(four_manifests(target.node))
+        return manifests_output(four_manifests(target.node))
     if text == listeners.LISTENERS_SCRIPT:
-        return listening(target.node)
+        return listeners_output(target.node)
     if text == certificate_files.READ_SCRIPT:
         return certificates_text(target.node)
     if text == distribution.SIGNS_SCRIPT:
@@ -491,7 +491,7 @@ def unanswered(question: str, function: str) -> str:
     return f"healthy hosts have no answer to {question}; add one to {function}() in tests/support/healthy_cluster.py"
 
 
-def listening(node: Node) -> str:
+def listeners_output(node: Node) -> str:
     """What ``listeners.LISTENERS_SCRIPT`` prints where etcd and the API server run as kubeadm makes them."""
     at = (f"{node.address}:2380", f"{node.address}:2379", "127.0.0.1:2379")
     sockets = [f'listen LISTEN 0 4096 {a} 0.0.0.0:* users:(("etcd",pid=100,fd=7))' for a in at]
@@ -611,7 +611,7 @@ class FakeHosts:
         assert not command.changes, f"a check asks with a changing command: {command}"
         if target.name in self.silent:
             return Result(None, err=f"{target.host.host}: no route to host")
-        result = healthy(target, command)
+        result = healthy_answer(target, command)
         for change in self.changes:
             result = change(target, command, result)
         return result
@@ -693,10 +693,10 @@ def not_ok(found: Sequence[Finding]) -> list[Finding]:
 
 def plain_argv(command: Command) -> tuple[str, ...]:
     """A command's words; of a question to any etcdctl, or to an API server, those that the program is given."""
-    return unwrapped(command.unmasked_argv())
+    return without_wrappers(command.unmasked_argv())
 
 
-def unwrapped(words: Sequence[str]) -> tuple[str, ...]:
+def without_wrappers(words: Sequence[str]) -> tuple[str, ...]:
     """The command that is left without the scripts that only start it."""
     own = {
         kube.ONCE_ALLOWED_SCRIPT: 1,

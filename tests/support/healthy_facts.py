@@ -29,7 +29,7 @@ def _registered(n, usual):
 
 
 @functools.cache
-def collected(*nodes):
+def collect_facts(*nodes):
     """Return the facts of the hosts of a cluster with these control planes."""
     plan = Plan("prod", nodes)
     dated = change_answer(
@@ -43,9 +43,9 @@ def collected(*nodes):
     return facts
 
 
-def healthy(count=3):
+def healthy_facts(count=3):
     """Return the facts with the verdict on etcd's data, which no collector gives."""
-    facts = collected(*map(_node, range(1, count + 1)))
+    facts = collect_facts(*map(_node, range(1, count + 1)))
     statuses = {host.node: host.member.status for host in facts.hosts}
     members = tuple(
         MemberFacts(

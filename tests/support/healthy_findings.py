@@ -7,5 +7,5 @@ from runbook.model.plan import Plan
 from tests.support.healthy_cluster import Change, findings
 
 
-def of(check: str, plan: Plan, *changes: Change) -> list[Finding]:
+def findings_of_check(check: str, plan: Plan, *changes: Change) -> list[Finding]:
     return [f for f in findings(*changes, plan=plan) if f.check == check]

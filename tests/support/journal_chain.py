@@ -12,12 +12,12 @@ from runbook.runs.signing import PUBLIC_KEY_FIELD, SigningKey
 AT = "2026-04-09T14:00:00Z"
 
 
-def a_key(number: int = 1) -> SigningKey:
+def make_key(number: int = 1) -> SigningKey:
     """A key, always the same for one number."""
     return SigningKey(number.to_bytes(32, "big"))
 
 
-def chained(key: SigningKey, *lines: Mapping[str, Any], after: bytes = b"") -> bytes:
+def append_chained(key: SigningKey, *lines: Mapping[str, Any], after: bytes = b"") -> bytes:
     """These lines behind a journal's, with chain, sums and signatures; a value of ``...`` leaves its key out."""
     pieces = after.splitlines()
     prev, raw = (line_sha256(pieces[-1]) if pieces else FIRST_PREV), after
@@ -29,7 +29,7 @@ def chained(key: SigningKey, *lines: Mapping[str, Any], after: bytes = b"") -> b
     return raw
 
 
-def changed(raw: bytes, at: int, **fields: Any) -> bytes:
+def with_changed_line(raw: bytes, at: int, **fields: Any) -> bytes:
     """The journal with other fields in one line, counted from 0, and its sum and signature as they were."""
     pieces = raw.splitlines(keepends=True)
     line = json.loads(pieces[at]) | fields

@@ -3,6 +3,6 @@
 from tests.support.journal_lines import line
 
 
-def journalled(found):
+def finding_line(found):
     fields = {key: getattr(found, key) for key in ("check", "host", "severity", "saw", "do", "data")}
     return line("finding", 0, step="Preflight", **fields)

@@ -16,7 +16,7 @@ from tests.lab.kit import LabResponder
 WORKSPACE = "/var/lib/etcd-runbook/snapshots"
 
 
-class Keeper(LabResponder):
+class BackupResponder(LabResponder):
     """A responder with a backup plan."""
 
     @property

@@ -75,7 +75,7 @@ def snapshot_facts_on_hosts(lab: Lab, targets: Sequence[Target]) -> Iterator[Non
             lab.exec(target.name, ["rm", "-r", target.run_dir], check=True)
 
 
-def told(found: Sequence[Finding]) -> Told:
+def unexpected_findings(found: Sequence[Finding]) -> Told:
     """What is not ok, without three warnings that most tests here are not about.
 
     The lab's etcd may be of a version with known faults, the cluster has changed since the snapshot, and it is healthy.
@@ -96,7 +96,7 @@ def etcdctl(lab: Lab, *words: str, check: bool = True) -> str:
 SECRET = "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2U="
 
 
-def encrypted(lab: Lab, to: Path) -> Path:
+def encrypted_snapshot(lab: Lab, to: Path) -> Path:
     """A snapshot with one encrypted Secret, whose key is called key1."""
     try:
         etcdctl(lab, "put", "/registry/secrets/default/enc", f"k8s:enc:aescbc:v1:key1:{SECRET}")
@@ -106,7 +106,7 @@ def encrypted(lab: Lab, to: Path) -> Path:
 
 
 @contextlib.contextmanager
-def configured(lab: Lab, plan: Plan) -> Iterator[Plan]:
+def plan_with_encryption(lab: Lab, plan: Plan) -> Iterator[Plan]:
     """The plan on hosts of which all but the third have key1.
 
     The manifests are looked for elsewhere, so that the lab's own API servers need not know the flag.

@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from runbook.backup.follow.service import METRICS
 from runbook.lab.errors import LabError
 from tests.lab.conftest import eventually
-from tests.support.lab_backups import Keeper
+from tests.support.lab_backups import BackupResponder
 
 
 @contextlib.contextmanager
-def following(responder: Keeper) -> Iterator[subprocess.Popen[str]]:
+def running_follower(responder: BackupResponder) -> Iterator[subprocess.Popen[str]]:
     """Ends with SIGKILL."""
     process = responder.popen("snapshot", "follow", responder.backup)
     try:
@@ -23,16 +23,16 @@ def following(responder: Keeper) -> Iterator[subprocess.Popen[str]]:
         print(process.communicate()[1])
 
 
-def metric(responder: Keeper, name: str) -> float:
+def metric(responder: BackupResponder, name: str) -> float:
     return METRICS.read(METRICS.file(responder.home, "test")).get(name, 0)
 
 
-def shipped(responder: Keeper, host: str) -> None:
+def await_shipped(responder: BackupResponder, host: str) -> None:
     revision = responder.revision(host)
     eventually("the store has the revision", lambda: metric(responder, "revision") >= revision)
 
 
-def _put(responder: Keeper, host: str) -> str:
+def _put(responder: BackupResponder, host: str) -> str:
     with contextlib.suppress(LabError):
         return responder.etcdctl(host, "put", "era", "kept")
     return ""

@@ -13,12 +13,12 @@ from typing import Any
 import yaml
 
 from tests.stores.servers import KINDS
-from tests.support.lab_backups import Keeper
+from tests.support.lab_backups import BackupResponder
 
 NODE_DIRECTORY = "/var/lib/backups"
 
 
-class Shipper(Keeper):
+class Shipper(BackupResponder):
     """A responder in the lab's operator network, with what gives access to a store."""
 
     env: dict[str, str]
@@ -33,7 +33,7 @@ class Shipper(Keeper):
 
 
 @contextmanager
-def place(kind: str, responder: Shipper) -> Iterator[dict[str, str]]:
+def store_settings(kind: str, responder: Shipper) -> Iterator[dict[str, str]]:
     """A store of that kind, as a backup plan says it."""
     responder.env = {}
     if kind == "file":
@@ -44,10 +44,10 @@ def place(kind: str, responder: Shipper) -> Iterator[dict[str, str]]:
         yield {"url": f"host://m3{NODE_DIRECTORY}"}
         responder.lab.exec("m3", ["rm", "-rf", NODE_DIRECTORY], check=True)
     else:
-        yield from served(kind, responder)
+        yield from bucket_store(kind, responder)
 
 
-def served(kind: str, responder: Shipper) -> Iterator[dict[str, str]]:
+def bucket_store(kind: str, responder: Shipper) -> Iterator[dict[str, str]]:
     """One in a bucket of a real server."""
     KINDS[kind](responder.home)  # installs its program, which the lab's network cannot download
     argv = [sys.executable, "-m", "tests.stores.servers", kind, str(responder.home / "server")]

@@ -29,7 +29,7 @@ def large_sha(path: Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-def there(bench: Bench, host: str = "m1") -> list[str]:
+def files_left(bench: Bench, host: str = "m1") -> list[str]:
     """Everything that an upload could have left beside the wrapper's own files, and a file's own note of its proof."""
     names = bench.sh(f"ls -A {RUN_DIR}", host).splitlines()
     notes = [f"{n}.proven" for n in names]
@@ -38,10 +38,10 @@ def there(bench: Bench, host: str = "m1") -> list[str]:
 
 def only_a_part(bench: Bench, host: str = "m1") -> bool:
     """Nothing is there but what the next attempt continues."""
-    return all(name.endswith(".part") for name in there(bench, host))
+    return all(name.endswith(".part") for name in files_left(bench, host))
 
 
-def one(bench: Bench, upload: Upload, user: str = "ops", host: str = "m1") -> Result:
+def upload_one(bench: Bench, upload: Upload, user: str = "ops", host: str = "m1") -> Result:
     return bench.connect(host, user=user).act({host: [upload]}, bench.key(), ListRecorder())[host]
 
 

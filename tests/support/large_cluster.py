@@ -8,7 +8,7 @@ import shlex
 
 from tests.support.expiry import EXPIRE
 from tests.support.production_data import PREFIX
-from tests.support.slow_line import moved
+from tests.support.slow_line import bytes_moved
 
 STOP = 'systemctl stop kubelet; crictl ps -q --name "^etcd$" | xargs -r crictl stop --timeout 0'
 
@@ -18,31 +18,31 @@ def triage_words(lab, *more: str) -> list[str]:
     return ["triage", *(f"--host=root@{host.ip}" for host in lab.nodes), *login, "--output=json", *more]
 
 
-def on(lab, host: str, script: str) -> str:
+def run_on_host(lab, host: str, script: str) -> str:
     return lab.exec(host, ["sh", "-c", script], timeout=600, check=True).stdout
 
 
 def wipe(lab, host: str) -> None:
-    on(lab, host, f"{STOP}; rm -rf /var/lib/etcd/member; systemctl start kubelet")
+    run_on_host(lab, host, f"{STOP}; rm -rf /var/lib/etcd/member; systemctl start kubelet")
 
 
 def wipe_two(lab) -> None:
     """Only m3 keeps its data."""
     for host in ("m1", "m2"):
-        on(lab, host, STOP)
+        run_on_host(lab, host, STOP)
     for host in ("m1", "m2"):
         wipe(lab, host)
 
 
-def expire(lab) -> None:
+def expire_certificates(lab) -> None:
     """Let all certificates expire, and restart what uses them."""
     top = "/etc/kubernetes"
     script = shlex.join(["sh", "-c", EXPIRE, "x", f"{top}/pki/etcd", f"{top}/pki", top, "/root/a", "/root/b"])
     for host in lab.nodes:
-        on(lab, host.name, f"{script} && crictl ps -q | xargs crictl stop")
+        run_on_host(lab, host.name, f"{script} && crictl ps -q | xargs crictl stop")
 
 
-def content(responder, host: str) -> str:
+def content_hash(responder, host: str) -> str:
     """A hash of all keys and values from `production_data`, as etcd serves them."""
     digest = hashlib.sha256()
     for tens in range(20):
@@ -54,6 +54,6 @@ def content(responder, host: str) -> str:
 
 def triage(responder, *more: str, code: int | None = 0) -> tuple[dict, int]:
     """The report, and the bytes that it took."""
-    before = moved(responder.lab)
+    before = bytes_moved(responder.lab)
     report = json.loads(responder.runbook(*triage_words(responder.lab, *more), code=code).stdout)
-    return report, moved(responder.lab) - before
+    return report, bytes_moved(responder.lab) - before

@@ -25,7 +25,7 @@ from runbook.runs.journal import Line, scan
 from runbook.view.report import document, html
 from tests.fake.hosts import FakeHosts, FaultInjector
 from tests.fake.sessions import RUN, SHA256, Simulation, plan
-from tests.support.journal_chain import a_key, chained
+from tests.support.journal_chain import append_chained, make_key
 from tests.support.patching import everywhere
 
 CALLED = "prod-eu1-20260409t140211z-4f1c"
@@ -70,7 +70,7 @@ SEEN = (
 )
 
 
-class Told(NamedTuple):
+class ReportedRun(NamedTuple):
     """A run for a report."""
 
     lines: list[Line]
@@ -80,7 +80,7 @@ class Told(NamedTuple):
         return document.gather_contents(self.lines, replay(self.lines), self.plan)
 
 
-def timed(lines: Sequence[Line], typed: Mapping[str, float]) -> Iterator[Line]:
+def with_times(lines: Sequence[Line], typed: Mapping[str, float]) -> Iterator[Line]:
     """The lines with times; ``typed``: the command of each engine but the first, and the seconds before it."""
     now, begun, later = START, dict[tuple[str, str], datetime](), iter({"run": 0.0, **typed}.items())
     for line in lines:
@@ -101,32 +101,32 @@ def timed(lines: Sequence[Line], typed: Mapping[str, float]) -> Iterator[Line]:
         yield {**line, **added, "at": now.isoformat(timespec="microseconds").replace("+00:00", "Z")}
 
 
-def told(simulation: Simulation, **typed: float) -> Told:
+def to_reported_run(simulation: Simulation, **typed: float) -> ReportedRun:
     """The run's journal, with times, chain and signatures."""
     plain = json.loads(json.dumps([dict(line) for line in simulation.lines]).replace(RUN, CALLED))
-    whole = ({k: v for k, v in line.items() if k not in ("seq", "prev")} for line in timed(plain, typed))
-    lines, _, fault = scan(chained(a_key(), *whole))
+    whole = ({k: v for k, v in line.items() if k not in ("seq", "prev")} for line in with_times(plain, typed))
+    lines, _, fault = scan(append_chained(make_key(), *whole))
     if fault:
         raise AssertionError(fault)
-    return Told(lines, simulation.plan)
+    return ReportedRun(lines, simulation.plan)
 
 
-def begun() -> Simulation:
+def begin_simulation() -> Simulation:
     simulation = Simulation(plan(3))
     simulation.lines.append({"seq": 1, "at": "", "epoch": 0, "event": "run", **HEADER})
     return simulation
 
 
-def undisturbed() -> Told:
-    simulation = begun()
+def undisturbed_run() -> ReportedRun:
+    simulation = begin_simulation()
     simulation.session("forward")
-    return told(simulation)
+    return to_reported_run(simulation)
 
 
-def halted() -> Simulation:
+def halted_run() -> Simulation:
     """A run that stopped in the outage, because a host did not answer."""
     for at in range(230, 2000, 20):
-        simulation = begun()
+        simulation = begin_simulation()
         if (
             simulation.session("forward", FaultInjector(at, "silent")).startswith("Halted")
             and replay(simulation.lines).in_outage
@@ -135,37 +135,37 @@ def halted() -> Simulation:
     raise AssertionError("no run halted in the outage")
 
 
-def still_halted() -> Told:
-    return told(halted())
+def still_halted() -> ReportedRun:
+    return to_reported_run(halted_run())
 
 
-def resumed() -> Told:
-    simulation = halted()
+def resumed_run() -> ReportedRun:
+    simulation = halted_run()
     simulation.session("forward")
-    return told(simulation, resume=260)
+    return to_reported_run(simulation, resume=260)
 
 
-def rolled_back() -> Told:
+def rolled_back() -> ReportedRun:
     """A run that was complete, and was rolled back an hour later."""
-    simulation = begun()
+    simulation = begin_simulation()
     simulation.session("forward")
     simulation.session("backward")
-    return told(simulation, rollback=3900)
+    return to_reported_run(simulation, rollback=3900)
 
 
-def refused() -> Told:
+def refused_run() -> ReportedRun:
     """A run that a check refused, because a host does not answer."""
-    simulation = begun()
+    simulation = begin_simulation()
     simulation.session("forward", silent=["m3"])
-    return told(simulation)
+    return to_reported_run(simulation)
 
 
-ALL: dict[str, Callable[[], Told]] = {
-    "plain": undisturbed,
+ALL: dict[str, Callable[[], ReportedRun]] = {
+    "plain": undisturbed_run,
     "halted": still_halted,
-    "resumed": resumed,
+    "resumed": resumed_run,
     "rolled-back": rolled_back,
-    "refused": refused,
+    "refused": refused_run,
 }
 
 

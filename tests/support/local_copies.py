@@ -40,7 +40,7 @@ def store_at(home, url):
     return store
 
 
-def given(snapshot):
+def read_named_snapshot(snapshot):
     try:
         argument = snapshot_argument.parse_snapshot_argument(str(snapshot), str, for_triage=True)
         return snapshot_argument.read_snapshot(argument)
@@ -52,7 +52,10 @@ def with_copies(c, home, hosts=(), *, snapshot="", disks=(), aside=(), wanted=No
     """Return the facts after the choice."""
     stores = functools.cache(functools.partial(store_at, home))
     backups = Backups(
-        given(snapshot), hosts, stores, wanted or WantedCluster([m.node for m in c.members], by_kubeadm=True)
+        read_named_snapshot(snapshot),
+        hosts,
+        stores,
+        wanted or WantedCluster([m.node for m in c.members], by_kubeadm=True),
     )
     return best_copy.with_ranked_copies(
         replace(c, snapshot=backups.given), best_copy.CopyLocations(disks, aside, backups)

@@ -6,10 +6,10 @@ import contextlib
 
 from runbook.members.recovery.byte_sources import CommandSource
 from runbook.members.recovery.disks import Disk
-from tests.support.local_hosts import Local
+from tests.support.local_hosts import LocalHosts
 
 
-def read_database(hosts: Local, directory: str) -> Disk:
+def read_database(hosts: LocalHosts, directory: str) -> Disk:
     with contextlib.closing(Disk("m1", CommandSource(hosts, "m1"), f"{directory}/member/snap", "")) as disk:
         disk.read_position()
     return disk

@@ -9,7 +9,7 @@ from runbook.model.step import Action, Command, Result
 from runbook.model.transport import CommandRecorder
 
 
-class Local:
+class LocalHosts:
     """Hosts that are directories: the commands run here; ``meddle`` may change an answer."""
 
     def __init__(self, meddle: Callable[[str, Command, Result], Result] = lambda host, ask, result: result) -> None:

@@ -146,5 +146,5 @@ def recover(members: Sequence[Member], until: object = "", base: Path | None = N
             return sources.build_from_snapshot(file, disks, Recovery(base=str(base), until=str(until), **how), out)
 
 
-def noted(account: RecoveryReport) -> dict[str, Json]:
+def notes_by_id(account: RecoveryReport) -> dict[str, Json]:
     return {note["id"]: note["data"] for note in account.notes}

@@ -194,7 +194,9 @@ class _Handler(BaseHTTPRequestHandler):
 
 
 @contextmanager
-def serving(monkeypatch: pytest.MonkeyPatch, home: Path, tls: ssl.SSLContext | None = None) -> Iterator[MockStore]:
+def running_mock_store(
+    monkeypatch: pytest.MonkeyPatch, home: Path, tls: ssl.SSLContext | None = None
+) -> Iterator[MockStore]:
     """A mock, an environment with dummy credentials for it and no others, and short waits."""
     with ThreadingHTTPServer(("127.0.0.1", 0), _Handler) as server:
         server.handle_error = lambda *_: None  # clients hang up
@@ -211,7 +213,7 @@ def serving(monkeypatch: pytest.MonkeyPatch, home: Path, tls: ssl.SSLContext | N
             server.shutdown()
 
 
-def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+def disable_retries(monkeypatch: pytest.MonkeyPatch) -> None:
     """Give up on a failing request at once."""
     set_waits(monkeypatch, store_transfer=0)
     real = objects.Bucket.client

@@ -24,7 +24,7 @@ SSH, DNS = 22, 53
 
 
 @dataclass
-class Seen:
+class NetworkActivity:
     """``called`` has address and port of every packet. ``listening`` (as in /proc) and ``interfaces`` are sampled."""
 
     called: set[tuple[str, int]] = field(default_factory=set)
@@ -38,18 +38,18 @@ class Seen:
         return {*calls, *(self.listening - {"0100007F"}), *self.interfaces}
 
 
-def watched(work: Callable[[], object]) -> Seen:
+def watch_network(work: Callable[[], object]) -> NetworkActivity:
     """Call ``work`` in a thread. Return what that thread and all its descendants did."""
     with ThreadPoolExecutor(1) as pool:
         return pool.submit(_watch, work, toolchain.ensure().programs["ip"]).result()
 
 
-def _watch(work: Callable[[], object], ip: Path) -> Seen:
+def _watch(work: Callable[[], object], ip: Path) -> NetworkActivity:
     kernel.unshare(kernel.CLONE_NEWNET)
     routes = ["0.0.0.0/0", *(["::/0"] if Path("/proc/net/if_inet6").exists() else [])]
     for command in ("link set lo up", *(f"route add local {route} dev lo" for route in routes)):
         subprocess.run([ip, *command.split()], check=True)
-    seen, over, before = Seen(), False, set(socket.if_nameindex())
+    seen, over, before = NetworkActivity(), False, set(socket.if_nameindex())
     with (
         socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ALL_PROTOCOLS)) as tap,
         ThreadPoolExecutor(1) as pool,
@@ -69,7 +69,7 @@ def _watch(work: Callable[[], object], ip: Path) -> Seen:
     return seen
 
 
-def _drain(tap: socket.socket, seen: Seen) -> None:
+def _drain(tap: socket.socket, seen: NetworkActivity) -> None:
     layouts = {IPV4: (socket.AF_INET, slice(16, 20)), IPV6: (socket.AF_INET6, slice(24, 40))}
     with contextlib.suppress(TimeoutError):
         while True:

@@ -10,14 +10,14 @@ from click.testing import CliRunner, Result
 from runbook.cli.main import cli
 
 
-def typed(*words: object, code: int = 0) -> Result:
+def run_command(*words: object, code: int = 0) -> Result:
     done = CliRunner().invoke(cli, ["snapshot", *map(str, words)], prog_name="runbook")
     assert done.exit_code == code, done.output
     return done
 
 
-def answer(*words: object, code: int = 0) -> Any:
-    return json.loads(typed(*words, "--output=json", code=code).stdout)
+def run_for_json(*words: object, code: int = 0) -> Any:
+    return json.loads(run_command(*words, "--output=json", code=code).stdout)
 
 
 def leaves(value: Any, path: str = "") -> dict[str, str]:

@@ -15,7 +15,7 @@ PATIENT = ("--dial-timeout=30s", "--command-timeout=30s")
 """For an etcdctl that must succeed: its own 2 and 5 s are too short for an election on a busy machine."""
 
 
-def patient(seconds: float) -> float:
+def scale_seconds(seconds: float) -> float:
     """What so many seconds are on this machine now; never fewer."""
     return seconds * _slowness(int(time.monotonic() / 5))
 

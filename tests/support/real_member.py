@@ -22,7 +22,7 @@ from runbook.model.step import Result
 from runbook.procedures import kept_data
 from runbook.procedures.etcd import scripts
 from tests.support.local_databases import read_database
-from tests.support.local_hosts import Local
+from tests.support.local_hosts import LocalHosts
 from tests.support.series import EVERY
 
 
@@ -95,7 +95,7 @@ class Member:
         return reader.log()
 
     def applied(self) -> int:
-        return read_database(Local(), str(self.data)).applied
+        return read_database(LocalHosts(), str(self.data)).applied
 
     def source(self, log: Log, **how: bool) -> ReplaySource:
         return source_of(

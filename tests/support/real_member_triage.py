@@ -14,7 +14,9 @@ from tests.unit.triage.sketches import cluster
 CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
 
 
-def judged(members: Sequence[real.Member], states: str, setup: Setup = BY_KUBEADM, **configured: bool) -> ClusterFacts:
+def judge_members(
+    members: Sequence[real.Member], states: str, setup: Setup = BY_KUBEADM, **configured: bool
+) -> ClusterFacts:
     with real.disks_of(members) as disks:
         for member, disk in zip(members, disks, strict=True):
             disk.cluster_setup, disk.peer_urls = setup, frozenset({member.peer})

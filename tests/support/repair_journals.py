@@ -10,7 +10,7 @@ from tests.support.journal_lines import line, step
 from tests.support.repair_plans import plan
 
 
-def at(entries: str, last: str, state: str = "repairing", to: str = "ACTING") -> RunHistory:
+def history_at(entries: str, last: str, state: str = "repairing", to: str = "ACTING") -> RunHistory:
     made = plan(entries)
     procedure = procedure_for_plan(made)
     header = {"run": "r", "version": "0.2.0", "procedure": procedure.name, "repair": repairs_for_journal(made.repair)}

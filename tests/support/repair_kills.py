@@ -9,7 +9,7 @@ from tests.faults.triage.kit import Responder
 from tests.lab.moments import Moment, Moments
 
 
-def moment(line: Line) -> Moment:
+def is_kill_moment(line: Line) -> Moment:
     """A command of a repair's own steps has ended, or such a step is done. A repeated command is the same moment."""
     if "-" not in line.get("step", ""):
         return ()
@@ -24,11 +24,11 @@ def killed_at_a_new_moment(
     """Return the moment, or () if there was no new one, and the run is killed before its verification."""
 
     def is_new(line: Line) -> bool:
-        return seen.is_new(moment(line)) or line.get("step") in ("VerifyRepair", "VerifyUndelete")
+        return seen.is_new(is_kill_moment(line)) or line.get("step") in ("VerifyRepair", "VerifyUndelete")
 
     if words[0] == "run":
         seen.draw(responder, Path(words[1]))
-    found = moment(responder.kill_at(words, is_new, after=after))
+    found = is_kill_moment(responder.kill_at(words, is_new, after=after))
     seen.tried.add(found)
     print("killed after", found)
     assert responder.get("m1", "era") == "kept"  # a linearizable read needs the quorum

@@ -9,7 +9,7 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair import quorum
 from runbook.checks.repair.quorum import CLUSTER_SIGNS
 from runbook.model.step import Result, RunInputs
-from tests.support.check_facts import OWN, surveyed
+from tests.support.check_facts import OWN, survey_answers
 
 
 def status(*ids: int, cluster: int = 1, leader: int = 1, errors: tuple[str, ...] = ()) -> Result:
@@ -18,7 +18,7 @@ def status(*ids: int, cluster: int = 1, leader: int = 1, errors: tuple[str, ...]
 
 
 def quorum_findings(made, answers):
-    seen = surveyed(made, answers, CLUSTER_VIEW, CONFIG, OWN, CLUSTER_VIEW, CLUSTER_VIEW, *[CLUSTER_SIGNS] * 3)
+    seen = survey_answers(made, answers, CLUSTER_VIEW, CONFIG, OWN, CLUSTER_VIEW, CLUSTER_VIEW, *[CLUSTER_SIGNS] * 3)
     seen.update({host: (Result(1),) for host in answers if host not in seen})
     for node in CLUSTER_VIEW.of(seen):
         seen.facts[CLUSTER_SIGNS.field].setdefault(node, quorum.ClusterSigns())

@@ -8,7 +8,7 @@ from typing import Any
 START = datetime(2026, 4, 9, 14, 0, 0, tzinfo=UTC)
 
 
-def book(*events: tuple[float, dict[str, Any]]) -> list[dict[str, Any]]:
+def make_journal(*events: tuple[float, dict[str, Any]]) -> list[dict[str, Any]]:
     lines = []
     for number, (second, event) in enumerate(events, start=1):
         at = (START + timedelta(seconds=second)).isoformat().replace("+00:00", "Z")

@@ -19,7 +19,7 @@ SOME = (
 )
 
 
-def told(text: str) -> list[Line]:
+def journal_with_text(text: str) -> list[Line]:
     """A journal in which everything that a person or a host may choose is this text."""
 
     def line(event: str, second: int, **more: Any) -> Line:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 
-def cheaply(work: Callable[[], Any], seconds: float = 2.0, mb: float = 200.0) -> Any:
+def run_within_limits(work: Callable[[], Any], seconds: float = 2.0, mb: float = 200.0) -> Any:
     """What the work returns or raises, if it took no more than that."""
     began = time.process_time()
     try:

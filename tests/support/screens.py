@@ -97,7 +97,7 @@ class Scene:
     error: RunbookError | None = None
 
 
-def drawn(scene: Scene, width: int, height: int) -> tuple[list[str], list[str]]:
+def draw_scene(scene: Scene, width: int, height: int) -> tuple[list[str], list[str]]:
     """Return the lines on a terminal of this size after the scene, and those that have left it at the top."""
     terminal = Terminal(width, height)
     console = Console(file=terminal, force_terminal=True, width=width, height=height, _environ={})
@@ -123,14 +123,14 @@ def _at(line: Line) -> datetime:
     return datetime.fromisoformat(line["at"])
 
 
-def timed(lines: Sequence[Line]) -> list[Line]:
+def with_times(lines: Sequence[Line]) -> list[Line]:
     """The same lines, each a moment after the one before."""
     return [{**line, "at": (START + timedelta(seconds=i * PACE)).isoformat()} for i, line in enumerate(lines)]
 
 
 @functools.cache
 @NO_CHECKS
-def whole() -> tuple[Line, ...]:
+def undisturbed_journal() -> tuple[Line, ...]:
     """The journal of an undisturbed run."""
     simulation = Simulation(plan(3))
     if simulation.session("forward") != "complete":
@@ -146,7 +146,7 @@ def until(lines: Sequence[Line], step: str, to: str) -> list[Line]:
 def events(after: Sequence[Line], *more: Mapping[str, Any]) -> list[Line]:
     """The lines, and more of the same engine."""
     last = {key: after[-1][key] for key in ("seq", "at", "epoch")}
-    return timed([*after, *({**last, **one} for one in more)])
+    return with_times([*after, *({**last, **one} for one in more)])
 
 
 def begins(step: str, number: int, what: str = "do", hosts: Sequence[str] = ("m1", "m2", "m3")) -> list[Line]:
@@ -171,7 +171,7 @@ def after(step: str, lines: Sequence[Line], **more: Any) -> Scene:
 
 def uploading() -> Scene:
     """The snapshot is on its way to the hosts."""
-    lines = events(until(whole(), "StageSnapshot", "ACTING"), *begins("StageSnapshot", 1))
+    lines = events(until(undisturbed_journal(), "StageSnapshot", "ACTING"), *begins("StageSnapshot", 1))
     sent = {"m1": 600, "m2": 412, "m3": 788}
     return after(
         "LockHosts", lines, later=9, uploads={host: Steady(788 * MIB, count * MIB) for host, count in sent.items()}
@@ -180,13 +180,13 @@ def uploading() -> Scene:
 
 def restoring() -> Scene:
     """The hosts restore the snapshot; somebody has typed a question mark."""
-    lines = events(until(whole(), "RestoreAside", "ACTING"), *begins("RestoreAside", 0))
+    lines = events(until(undisturbed_journal(), "RestoreAside", "ACTING"), *begins("RestoreAside", 0))
     return after("SaveManifests", lines, later=17, keys="x???")
 
 
 def outage() -> Scene:
     """The outage: etcd is being stopped on two hosts."""
-    lines = until(whole(), "StopEtcd", "ACTING")
+    lines = until(undisturbed_journal(), "StopEtcd", "ACTING")
     end = {"event": "end", "step": "StopEtcd", "host": "m1", "key": "StopEtcd.do.1.9.1", "code": 0}
     return after("RestoreAside", events(lines, *begins("StopEtcd", 1), end), later=5)
 
@@ -231,7 +231,7 @@ def catching_up() -> Scene:
     before = len(simulation.lines)
     if simulation.session("forward") != "complete":
         raise AssertionError(simulation.error)
-    lines = timed([*simulation.lines[:before], *until(simulation.lines[before:], "SwapData", "ACTING")])
+    lines = with_times([*simulation.lines[:before], *until(simulation.lines[before:], "SwapData", "ACTING")])
     return Scene(lines[before:], lines[:before], later=2)
 
 
@@ -241,7 +241,7 @@ def refused() -> Scene:
     found = {"event": "finding", "step": first}
     warning = {**found, "host": "", "severity": "warns"}
     lines = events(
-        until(whole(), first, "ACTING"),
+        until(undisturbed_journal(), first, "ACTING"),
         {**warning, "check": "Age", "saw": "the snapshot is 6 h 12 min old", "do": ""},
         {**warning, "check": "Lost", "saw": "310 objects were created since", "do": "runbook preview --check"},
         {**found, "check": "DiskSpace", "host": "m2", "severity": "blocks", "saw": "1.2 GiB free", "do": "free 3 GiB"},
@@ -264,7 +264,7 @@ def refused() -> Scene:
 
 def complete() -> Scene:
     """The run is over."""
-    return Scene(timed(whole()), ended=True)
+    return Scene(with_times(undisturbed_journal()), ended=True)
 
 
 SCENES: Mapping[str, Callable[[], Scene]] = {
@@ -274,16 +274,16 @@ SCENES: Mapping[str, Callable[[], Scene]] = {
 
 
 @functools.cache
-def seen(name: str, width: int, height: int) -> tuple[list[str], list[str]]:
+def draw_named_scene(name: str, width: int, height: int) -> tuple[list[str], list[str]]:
     """The same for a scene by its name."""
-    return drawn(SCENES[name](), width, height)
+    return draw_scene(SCENES[name](), width, height)
 
 
 def page(name: str) -> str:
     """The scene's file: a screen for each size, framed."""
     parts = [(SCENES[name].__doc__ or "").strip()]
     for width, height in SIZES:
-        lines, _ = seen(name, width, height)
+        lines, _ = draw_named_scene(name, width, height)
         edge = f"+{'-' * width}+"
         parts.append("\n".join([f"{width}x{height}", edge, *(f"|{line:{width}}|" for line in lines), edge]))
     return "\n\n".join(parts) + "\n"

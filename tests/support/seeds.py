@@ -8,6 +8,6 @@ import random
 SEED = int(os.environ.get("RUNBOOK_SEED", "1"))
 
 
-def chance(subject: object, seed: int = SEED) -> random.Random:
+def random_for(subject: object, seed: int = SEED) -> random.Random:
     """Return random numbers for one subject, so that one draw does not change another."""
     return random.Random(f"{seed} {subject}")  # noqa: S311 - which cases are tried, nothing secret

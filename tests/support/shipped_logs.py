@@ -22,7 +22,7 @@ from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile.load import load
 from runbook.stores.sidecar import Sidecar, with_signature
 from tests.support.backup_plan import NODES
-from tests.support.store import IDENTITY, PUBLIC, REVISION, SAMPLE, Shelf
+from tests.support.store import IDENTITY, PUBLIC, REVISION, SAMPLE, FilledStore
 
 
 class History:
@@ -30,7 +30,7 @@ class History:
 
     def __init__(self, home: Path) -> None:
         self.home = home
-        self.shelf = Shelf(home / "store")
+        self.shelf = FilledStore(home / "store")
         self.now = datetime.now(UTC).replace(microsecond=0)
         (home / "age").write_text(str(IDENTITY))
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", home / "key"], check=True)

@@ -24,13 +24,13 @@ BUFFERED = 0.25
 _TUNSETIFF, _TAP_WITHOUT_HEADER = 0x400454CA, 0x1002
 
 
-def moved(lab) -> int:
+def bytes_moved(lab) -> int:
     """Bytes to and from the responder's machine so far. Compare two values only within one `slow_line`, or without."""
     rows = (row.replace(":", " ").split() for row in Path(f"/proc/{lab.holder()}/net/dev").read_text().splitlines())
     return sum(int(row[1]) + int(row[9]) for row in rows if row[0] in ("br0", NEAR))
 
 
-class Line:
+class SlowLink:
     def __init__(self, relay: subprocess.Popen) -> None:
         self._relay = relay
 
@@ -42,11 +42,11 @@ class Line:
 
 @contextlib.contextmanager
 def slow_line(lab, mbit: float = 20, round_trip_ms: float = 100):
-    """Yield a `Line`, which every new connection to the hosts takes."""
+    """Yield a `SlowLink`, which every new connection to the hosts takes."""
     argv = [sys.executable, "-I", __file__, lab.spec["ip_program"], str(mbit), str(round_trip_ms)]
     with lab.popen_operator(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as relay:
         assert relay.stdout.readline() == b"up\n", "the slow line did not start"
-        yield Line(relay)
+        yield SlowLink(relay)
 
 
 def _devices(ip: str) -> list[int]:

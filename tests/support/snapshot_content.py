@@ -13,7 +13,7 @@ from tests.support.snapshot_file import History, keyspace, snapshot
 POD = b"/registry/pods/a/b"
 
 
-def planned(tmp_path: Path, history: History, **buckets: dict[bytes, bytes]) -> Plan:
+def plan_with_history(tmp_path: Path, history: History, **buckets: dict[bytes, bytes]) -> Plan:
     """A plan whose snapshot has this history, and no other wishes."""
     path = tmp_path / "s.db"
     path.touch(0o600)
@@ -21,5 +21,5 @@ def planned(tmp_path: Path, history: History, **buckets: dict[bytes, bytes]) -> 
     return replace(PLAN, snapshot=Snapshot(str(path), path), verify=Verify())
 
 
-def of(check: str, *changes: Change, plan: Plan = PLAN) -> list[Finding]:
+def findings_of_check(check: str, *changes: Change, plan: Plan = PLAN) -> list[Finding]:
     return [f for f in findings(*changes, plan=plan) if f.check == check]

@@ -7,7 +7,7 @@ from runbook.triage.choices import assume_history_is_right
 from tests.unit.triage.sketches import cluster
 
 
-def split(states, *histories, knows="", **facts):
+def split_cluster(states, *histories, knows="", **facts):
     """The first history has a quorum. ``knows`` is its member list, if that is not everyone."""
     hosts = tuple(tuple(one.split()) for one in histories)
     c = replace(cluster(states) if isinstance(states, str) else states, dispute="two histories", histories=hosts)

@@ -12,7 +12,7 @@ DURATION = re.compile(r"\b\d[\d.]* (?:s|min|h|d)\b(?: \d+ (?:s|min|h)\b){0,2}")
 PADDING = re.compile(r"(?<=\S) {3,}")
 
 
-def unclocked(text: str) -> str:
+def without_clocks(text: str) -> str:
     """Return lines of progress without the clocks at their beginning."""
     return CLOCKS.sub("", text)
 
@@ -20,7 +20,7 @@ def unclocked(text: str) -> str:
 def steady_golden(*texts: object) -> None:
     """Like ``golden``, but also without clocks, durations, this user's name, and the padding of columns."""
     __tracebackhide__ = True
-    text = unclocked("\n".join(map(str, texts))).replace(user_at_machine(), "<HOLDER>")
+    text = without_clocks("\n".join(map(str, texts))).replace(user_at_machine(), "<HOLDER>")
     golden(PADDING.sub("  ", DURATION.sub("<DURATION>", text)))
 
 

@@ -26,7 +26,7 @@ def pieces(data: bytes, size: int = 65_000) -> Iterator[bytes]:
         yield data[at : at + size]
 
 
-class Shelf:
+class FilledStore:
     """The store, and what is put into it."""
 
     def __init__(self, path: Path) -> None:

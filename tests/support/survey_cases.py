@@ -28,7 +28,7 @@ from runbook.base.plain_data import from_plain, to_plain
 from runbook.survey import saved
 from runbook.survey.facts import Facts
 from runbook.survey.saved_keys import FORMS
-from tests.support.healthy_facts import healthy
+from tests.support.healthy_facts import healthy_facts
 
 DIRECTORY = Path(__file__).parents[1] / "unit" / "survey"
 KEYS = {
@@ -81,7 +81,7 @@ def _recorded(name):
 def facts_of(case):
     assert case.keys() <= KEYS
     recorded = case.get("recorded")
-    base = _recorded(recorded) if recorded else healthy(case.get("control_planes", 3))
+    base = _recorded(recorded) if recorded else healthy_facts(case.get("control_planes", 3))
     plain, hosts = to_plain(base, forms=FORMS), case.get("hosts", {})
     members = {m.name: to_plain(m) for m in base.etcd.members}
     for name in (name for name in hosts if hosts[name] is None):

@@ -99,10 +99,10 @@ def target_of(item: pytest.Item) -> str:
     marks = {mark.name for mark in item.iter_markers()}
     if "real" in marks:
         return REAL
-    if _never_in_ci(item) or names(COSTLY, item.nodeid) or names(SAMPLED, item.nodeid):
+    if _never_in_ci(item) or is_named_in(COSTLY, item.nodeid) or is_named_in(SAMPLED, item.nodeid):
         return LONG
     if "lab" in marks:
-        return MORE if names(LABS, item.nodeid) else LONG
+        return MORE if is_named_in(LABS, item.nodeid) else LONG
     # `make test` collects only tests/unit and the demo's story.
     elsewhere = item.path.is_relative_to(_HOME) and not item.path.is_relative_to(_HOME / "unit") and "demo" not in marks
     return MORE if elsewhere or marks & {"slow", "stores"} else TEST
@@ -125,7 +125,7 @@ def _begins(test: str, start: str) -> bool:
     return fnmatchcase(without_file_and_class, start.replace("[", "[[]") + "*")
 
 
-def names(table: Named, test: str) -> bool:
+def is_named_in(table: Named, test: str) -> bool:
     """Whether the table names the test with this ID."""
     return any(_begins(test, start) for start in table.get(_file(test), ()))
 

@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator
 
 from tests.lab.kit import LabResponder
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 QUESTION = r"\n\r*\n[^\n]* test [^\n]*: \Z"
 """After an empty line, a prompt with the plan's name, where the output stops."""
@@ -29,7 +29,7 @@ class Terminal:
         shown = b""
         while not re.search(pattern.encode(), shown):
             began = time.monotonic()
-            assert select.select([self.fd], [], [], patient(30))[0], shown[-3000:].decode(errors="replace")
+            assert select.select([self.fd], [], [], scale_seconds(30))[0], shown[-3000:].decode(errors="replace")
             self.silence = max(self.silence, time.monotonic() - began)
             shown += os.read(self.fd, 1 << 16)
 

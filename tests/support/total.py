@@ -12,7 +12,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 
-def counted(directory: Path) -> Counter[str]:
+def count_results(directory: Path) -> Counter[str]:
     """How many tests passed, failed, could not be run, were skipped."""
     found: Counter[str] = Counter()
     for path in directory.glob("*.xml"):
@@ -32,7 +32,7 @@ def line(found: Counter[str]) -> str:
 
 def main() -> None:
     """Print it."""
-    found = counted(Path(sys.argv[1]))
+    found = count_results(Path(sys.argv[1]))
     print(line(found))
     sys.exit(bool(found["failed"] or found["errors"] or not found["passed"]))
 

@@ -28,18 +28,18 @@ def check_report(made):
     s, way = made.situation, made.ways[0]
     shown = last_screen(made)
     piped = made.text(Screen(0, 24))
-    assert words(piped) == words(made.text(TERMINAL))
+    assert without_layout(piped) == without_layout(made.text(TERMINAL))
     for one in {one.id: one for one in reversed(s.faults)}.values():
         assert f"[{one.id}]" in shown
-        assert words(one.evidence, s)[-25:] in words(shown, s)
+        assert without_layout(one.evidence, s)[-25:] in without_layout(shown, s)
     assert all(f"[{one.id}]" in piped for one in s.analysis.roots)
     for one in s.faults or s.analysis.roots:
-        assert words(one.remedy, s) in words(piped, s) or (way.source and way.id in one.cured_by)
+        assert without_layout(one.remedy, s) in without_layout(piped, s) or (way.source and way.id in one.cured_by)
     needed = [step.command for step in way.steps if not isinstance(step, InspectionStep | RepeatCommand)]
     needed += [text for _, text in made.warnings]
     if way.id not in (Cure.NOTHING, Cure.INVESTIGATE):
         needed += [way.plan, way.source, way.loses]
-    assert [text for text in needed if words(text) not in words(piped)] == []
+    assert [text for text in needed if without_layout(text) not in without_layout(piped)] == []
     rows = TERMINAL.count_rows(made.text(TERMINAL).splitlines())
     if len({one.id for one in s.faults}) <= 1:
         assert rows <= 24
@@ -47,7 +47,7 @@ def check_report(made):
         assert rows <= 12
 
 
-def words(text, without_hosts_of=None):
+def without_layout(text, without_hosts_of=None):
     """Return a text without its layout, and optionally without what changes where hosts are merged."""
     dropped = {"and", *(m.name for m in without_hosts_of.hosts)} if without_hosts_of else ()
     return " ".join(word for word in re.findall(r"[^\s,;:#()]+", text) if word not in dropped)

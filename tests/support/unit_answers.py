@@ -14,18 +14,18 @@ PLAN = replace(healthy.PLAN, runs_as=RunsAs("systemd", etcd_unit="etcd.service")
 Edit = Callable[[FakeUnit], FakeUnit]
 
 
-def stating(**facts: str) -> Edit:
+def with_facts(**facts: str) -> Edit:
     return lambda one: replace(one, facts=facts)
 
 
 EDITS: dict[str, tuple[Edit, dict[str, str]]] = {
-    "masked": (stating(LoadState="masked"), {"Units": "blocks", "EtcdUnit": "blocks"}),
+    "masked": (with_facts(LoadState="masked"), {"Units": "blocks", "EtcdUnit": "blocks"}),
     "another architecture": (lambda one: replace(one, version=""), {"Units": "blocks"}),
-    "an alias": (stating(Id="store.service"), {"Units": "blocks"}),
-    "held by another run": (stating(DropInPaths=unit.hold_path("etcd.service")), {"Units": "blocks"}),
-    "not reloaded": (stating(NeedDaemonReload="yes"), {"Units": "blocks"}),
-    "disabled": (stating(UnitFileState="disabled"), {"Units": "warns"}),
-    "required": (stating(RequiredBy="flanneld.service"), {"Units": "warns"}),
+    "an alias": (with_facts(Id="store.service"), {"Units": "blocks"}),
+    "held by another run": (with_facts(DropInPaths=unit.hold_path("etcd.service")), {"Units": "blocks"}),
+    "not reloaded": (with_facts(NeedDaemonReload="yes"), {"Units": "blocks"}),
+    "disabled": (with_facts(UnitFileState="disabled"), {"Units": "warns"}),
+    "required": (with_facts(RequiredBy="flanneld.service"), {"Units": "warns"}),
     "other data": (lambda one: one.changed("/var/lib/etcd", "/srv/etcd"), {"EtcdUnit": "blocks"}),
     "forced": (lambda one: one.changed("bin/etcd", "bin/etcd --force-new-cluster"), {"EtcdUnit": "blocks"}),
     "no fsync": (lambda one: one.changed("bin/etcd", "bin/etcd --unsafe-no-fsync"), {"EtcdUnit": "warns"}),

@@ -16,13 +16,13 @@ M4 = {"id": 4, "peerURLs": [PEER], "name": "m4", "clientURLs": ["https://m4.inte
 LISTENS = "0 10.0.1.13 2380 \n"
 
 
-def data(*members: object) -> Change:
+def with_listed_members(*members: object) -> Change:
     return change_answer(member_database.NAMED, fixed_answer("".join(f"{json.dumps(m)}\n" for m in members)))
 
 
-def knocks(text: str) -> Change:
+def with_port_answers(text: str) -> Change:
     return change_answer(REACH_SCRIPT, lambda n, r: Result(0, r.out + text))
 
 
-def told(*changes: Change, check: str = "Peers", plan: Plan = PLAN) -> list[Finding]:
+def findings_of_check(*changes: Change, check: str = "Peers", plan: Plan = PLAN) -> list[Finding]:
     return [f for f in findings(*changes, plan=plan) if f.check == check]

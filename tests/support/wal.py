@@ -57,7 +57,7 @@ class Files:
         return self.add(records.STATE, records.encode_hard_state(term, vote, commit))
 
 
-def begun(voters: Iterable[int] = (NODE,)) -> Files:
+def new_cluster_log(voters: Iterable[int] = (NODE,)) -> Files:
     """A new cluster's log: a change for each member."""
     files = Files().cut().snap(0, 0)
     for index, voter in enumerate(voters, 1):

@@ -18,7 +18,7 @@ SECRET = "/services/T0000/B0000/very-secret"
 """The path of each webhook, which must be nowhere but in its URL."""
 
 
-class Hook(ThreadingHTTPServer):
+class WebhookServer(ThreadingHTTPServer):
     """The server. ``posts`` has the documents that it got, ``paths`` the method and path of every request."""
 
     daemon_threads = True
@@ -40,7 +40,7 @@ class Hook(ThreadingHTTPServer):
 
 
 class _Handler(BaseHTTPRequestHandler):
-    server: Hook
+    server: WebhookServer
 
     def do_GET(self) -> None:
         self.server.paths.append(f"GET {self.path}")
@@ -94,9 +94,9 @@ def dripping(request: BaseHTTPRequestHandler) -> None:
 @contextlib.contextmanager
 def serving(
     answer: Callable[[BaseHTTPRequestHandler], None] = accepting, ca: Path | None = None, name: str = "127.0.0.1"
-) -> Iterator[Hook]:
+) -> Iterator[WebhookServer]:
     """Run a server. It speaks TLS with a certificate for ``name`` if there is a file for its CA's certificate."""
-    hook = Hook(answer, "https" if ca else "http")
+    hook = WebhookServer(answer, "https" if ca else "http")
     if ca:
         authority = Authority("tests")
         certificate, key = authority.issue("hook", [SERVER], sans=[name])

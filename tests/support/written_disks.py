@@ -15,7 +15,7 @@ CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
 THREE = (1, 2, 3)
 
 
-class Kept(dict):
+class KeptEntries(dict):
     def add(self, entry):
         self[entry.index] = entry.data if entry.kind == records.NORMAL else b""
 
@@ -48,7 +48,7 @@ def member(node, last, term=2, *, first=1, voters=THREE, history="a", revision=N
     files.state(term, 0, how.get("commit", last))
     if then:
         then(files)
-    reader = WalReader(sink=(entries := Kept()))
+    reader = WalReader(sink=(entries := KeptEntries()))
     for name, data in files.files.items():
         reader.begin(name)
         reader.feed(data)
@@ -58,8 +58,8 @@ def member(node, last, term=2, *, first=1, voters=THREE, history="a", revision=N
     return Candidate(f"m{node}", reader.log(), entries, database)
 
 
-def lost(node, **database):
-    return Candidate(f"m{node}", None, Kept(), Position(**database), "there is no write-ahead log")
+def member_without_log(node, **database):
+    return Candidate(f"m{node}", None, KeptEntries(), Position(**database), "there is no write-ahead log")
 
 
 def wiped(last=300, term=9, **how):

@@ -12,7 +12,7 @@ BERLIN, NEW_YORK, LONDON = "CET-1CEST,M3.5.0,M10.5.0/3", "EST5EDT,M3.2.0,M11.1.0
 
 
 @contextlib.contextmanager
-def zone(name: str) -> Iterator[None]:
+def time_zone(name: str) -> Iterator[None]:
     try:
         with mock.patch.dict(os.environ, TZ=name):
             time.tzset()

@@ -10,7 +10,7 @@ import subprocess
 import termios
 import time
 
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 from tests.support.screens import Terminal
 
 COLUMNS, LINES = 80, 24
@@ -67,7 +67,7 @@ class Shell:
         return word.encode() in last and last.endswith(b": ")
 
     def wait(self, what, holds):
-        limit = time.monotonic() + patient(300)
+        limit = time.monotonic() + scale_seconds(300)
         while not holds():
             assert not self.ended(), f"the command ended before {what}:\n" + "\n".join(self.lines())
             assert time.monotonic() < limit, f"still waiting for {what}:\n" + "\n".join(self.lines())

@@ -53,7 +53,7 @@ from tests.compat.releases import (
     run,
 )
 from tests.fake.responder import FakeResponder
-from tests.support.store import Shelf
+from tests.support.store import FilledStore
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
 each_resumable = pytest.mark.parametrize("release", RESUMABLE, ids=str)
@@ -415,7 +415,7 @@ def test_a_signed_and_followed_log_gives_the_writes_after_its_snapshot(release, 
 @each_resumable
 def test_pruning_keeps_a_log_with_its_base_for_follow_keep(release, laptop):
     path, _ = laptop.store(release)
-    shelf = Shelf(path)
+    shelf = FilledStore(path)
     written = set(path.iterdir())
     (base,) = catalogue.read(shelf.store, datetime.now(UTC)).items
     end = datetime.fromtimestamp(max(file.stat().st_mtime for file in path.glob("*.log")), UTC)

@@ -34,7 +34,7 @@ def test_pytest_finds_every_file_with_tests():
 
 
 def test_a_table_also_names_the_tests_of_a_class():
-    assert targets.names({"a/test_b": ("c[1",)}, "tests/a/test_b.py::TestIt::test_c[1-2]")
+    assert targets.is_named_in({"a/test_b": ("c[1",)}, "tests/a/test_b.py::TestIt::test_c[1-2]")
     assert targets.unknown_names({"a/test_b": ("c", "d")}, ["tests/a/test_b.py::test_c"]) == ["a/test_b: d"]
 
 

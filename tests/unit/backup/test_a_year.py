@@ -21,7 +21,7 @@ from runbook.model.retention import RetentionCounts
 from runbook.stores import hold
 from runbook.stores.base import StoreTrouble
 from runbook.stores.sidecar import SUFFIX, Sidecar
-from tests.support.backup_plan import backup
+from tests.support.backup_plan import make_backup_plan
 from tests.support.memory_store import MemoryStore
 
 STEP = timedelta(hours=3)
@@ -190,7 +190,7 @@ class Year:
     ],
 )
 def test_all_that_the_plan_promises_can_be_restored(tmp_path: Path, monkeypatch, seed: int, days: int) -> None:
-    year = Year(backup(tmp_path, name="prod"), seed)
+    year = Year(make_backup_plan(tmp_path, name="prod"), seed)
     monkeypatch.setattr(pruning, "datetime", SimpleNamespace(now=year.clock, fromisoformat=datetime.fromisoformat))
     monkeypatch.setattr(pruning.SidecarCache, "save", lambda _: None)
     for _ in range(days):

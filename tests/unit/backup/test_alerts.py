@@ -13,7 +13,7 @@ import yaml
 
 from runbook.backup.schedule.render import render
 from runbook.base.errors import UsageError
-from tests.support.backup_plan import VERSIONS, Json, backup, cronjob, faults, rules
+from tests.support.backup_plan import VERSIONS, Json, cronjob, make_backup_plan, rules, schema_violations
 
 WRITTEN = {
     "runbook_follow_plan_invalid",
@@ -57,20 +57,20 @@ def selectors(node: Any) -> Iterator[Any]:
 
 @pytest.mark.parametrize("version", VERSIONS)
 def test_the_operator_takes_it(tmp_path: Path, version: str) -> None:
-    assert faults(rules(backup(tmp_path)), version) == []
+    assert schema_violations(rules(make_backup_plan(tmp_path)), version) == []
 
 
 def test_the_operators_schema_is_strict(tmp_path: Path) -> None:
-    rule = rules(backup(tmp_path))
+    rule = rules(make_backup_plan(tmp_path))
     rule["spec"]["groups"][0]["rules"][0]["For"] = "5m"
     rule["spec"]["groups"][1]["rules"][0]["for"] = "five minutes"
     rule["metadata"]["label"] = {}
-    assert len(faults(rule, VERSIONS[0])) == 3
+    assert len(schema_violations(rule, VERSIONS[0])) == 3
 
 
 def test_every_expression_is_promql(tmp_path: Path) -> None:
     """Each asks for series that somebody writes, and of this cluster alone."""
-    plan = backup(tmp_path)
+    plan = make_backup_plan(tmp_path)
     seen = set()
     for rule in alerts(rules(plan)).values():
         for selector in selectors(promql_parser.parse(rule["expr"])):
@@ -103,7 +103,7 @@ def test_a_parser_that_says_no() -> None:
 )
 def test_two_intervals_of_the_schedule(tmp_path: Path, schedule: Json, seconds: int, window: str, unknown: str) -> None:
     """The interval is the longest time between two firings: a weekend without any is no alarm."""
-    by_name = alerts(rules(backup(tmp_path, schedule=schedule)))
+    by_name = alerts(rules(make_backup_plan(tmp_path, schedule=schedule)))
     for name in ("EtcdSnapshotStale", "EtcdSnapshotJobStale"):
         assert set(re.findall(r"> (\d+)", by_name[name]["expr"])) == {str(seconds)}
     assert f"[{window}]" in by_name["EtcdSnapshotShrunk"]["expr"]
@@ -111,7 +111,7 @@ def test_two_intervals_of_the_schedule(tmp_path: Path, schedule: Json, seconds: 
 
 
 def test_each_says_how_grave_it_is_and_what_to_type(tmp_path: Path) -> None:
-    for name, rule in alerts(rules(backup(tmp_path))).items():
+    for name, rule in alerts(rules(make_backup_plan(tmp_path))).items():
         assert rule["labels"]["severity"] in ("critical", "warning")
         assert rule["labels"]["cluster"] == "prod-eu1"
         assert "prod-eu1" in rule["annotations"]["summary"]
@@ -121,7 +121,7 @@ def test_each_says_how_grave_it_is_and_what_to_type(tmp_path: Path) -> None:
 
 
 def test_alerts_alone_and_with_the_cronjob(tmp_path: Path) -> None:
-    plan = backup(tmp_path)
+    plan = make_backup_plan(tmp_path)
     assert render(plan, "rules").count("# Source: ") == 2  # each source is explained
     whole = list(yaml.safe_load_all(render(plan, "kubernetes")))
     assert whole == [*cronjob(plan), rules(plan)]
@@ -130,16 +130,16 @@ def test_alerts_alone_and_with_the_cronjob(tmp_path: Path) -> None:
 
 def test_rules_need_no_image(tmp_path: Path) -> None:
     """They are for whoever uses the timer alone, too."""
-    assert alerts(rules(backup(tmp_path, schedule={"image": "", "etcdImage": ""})))
+    assert alerts(rules(make_backup_plan(tmp_path, schedule={"image": "", "etcdImage": ""})))
 
 
 def test_a_path_is_no_template_of_prometheus(tmp_path: Path) -> None:
     odd = tmp_path / "a {{ b"
     odd.mkdir()
-    described = alerts(rules(backup(odd)))["EtcdSnapshotFailed"]["annotations"]["description"]
+    described = alerts(rules(make_backup_plan(odd)))["EtcdSnapshotFailed"]["annotations"]["description"]
     assert "'" + str(tmp_path) + '/a {{ "{{" }} b/backup.yaml' + "'" in described
 
 
 def test_a_schedule_that_cannot_be_kept(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"spec\.schedule\.deadline"):
-        rules(backup(tmp_path, schedule={"cron": "*/10 * * * *"}))
+        rules(make_backup_plan(tmp_path, schedule={"cron": "*/10 * * * *"}))

@@ -16,7 +16,16 @@ from runbook.cli.main import cli
 from runbook.cli.snapshot.schedule import SHARED_CREDENTIALS_WARNING
 from runbook.model.backup_plan import Backup
 from runbook.planfile.load import load_backup, read_backup
-from tests.support.backup_plan import IMAGES, NODES, VERSIONS, Json, backup, containers, cronjob, faults
+from tests.support.backup_plan import (
+    IMAGES,
+    NODES,
+    VERSIONS,
+    Json,
+    containers,
+    cronjob,
+    make_backup_plan,
+    schema_violations,
+)
 from tests.support.golden import golden
 
 FILE = {"url": "file:///mnt/backups"}
@@ -32,22 +41,22 @@ def any_backup(request: pytest.FixtureRequest, tmp_path: Path) -> Backup:
         "http": {"nodes": [{**n, "clientURLs": ["http://10.0.1.1:2379"]} for n in NODES[:1]]},
         "longest": {"name": "a" * 40, "schedule": {"pace": "busy", "namespace": "backups"}},
     }
-    return backup(tmp_path, **more[request.param])
+    return make_backup_plan(tmp_path, **more[request.param])
 
 
 @pytest.mark.parametrize("version", VERSIONS)
 def test_kubernetes_takes_it(any_backup: Backup, version: str) -> None:
     for made in cronjob(any_backup):
-        assert faults(made, version) == []
+        assert schema_violations(made, version) == []
 
 
 def test_the_schemas_are_strict(tmp_path: Path) -> None:
     """Or the test above says nothing."""
-    config, job = cronjob(backup(tmp_path))
+    config, job = cronjob(make_backup_plan(tmp_path))
     job["spec"]["jobTemplate"]["spec"]["template"]["spec"]["hostNetwrok"] = True
     job["spec"]["startingDeadlineSeconds"] = "soon"
     config["data"]["backup.yaml"] = 1
-    said = faults(job, VERSIONS[0]) + faults(config, VERSIONS[0])
+    said = schema_violations(job, VERSIONS[0]) + schema_violations(config, VERSIONS[0])
     assert len(said) == 3
     assert "hostNetwrok" in " ".join(said)
 
@@ -87,7 +96,7 @@ def test_the_pod_is_where_etcd_is_and_asks_nothing_of_the_api(any_backup: Backup
 )
 def test_etcd_is_asked_where_it_listens(tmp_path: Path, urls: list[str], endpoint: str) -> None:
     nodes = [{**node, "clientURLs": text.split()} for node, text in zip(NODES, urls, strict=False)]
-    save = containers(cronjob(backup(tmp_path, nodes=nodes))[1])[0]
+    save = containers(cronjob(make_backup_plan(tmp_path, nodes=nodes))[1])[0]
     assert f"--endpoints={endpoint}" in save["command"]
     given = [{"name": "HOST_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.hostIP"}}}]
     assert save.get("env", []) == (given if "HOST_IP" in endpoint else [])
@@ -96,7 +105,7 @@ def test_etcd_is_asked_where_it_listens(tmp_path: Path, urls: list[str], endpoin
 def test_a_member_that_is_known_by_names_alone_is_asked_on_its_loopback(tmp_path: Path) -> None:
     name = "https://m1.internal"
     nodes = [{**NODES[0], "peerURLs": [f"{name}:2380"], "clientURLs": [f"{name}:2379"]}]
-    save = containers(cronjob(backup(tmp_path, nodes=nodes))[1])[0]
+    save = containers(cronjob(make_backup_plan(tmp_path, nodes=nodes))[1])[0]
     assert "--endpoints=https://localhost:2379" in save["command"]
 
 
@@ -115,7 +124,7 @@ def test_no_container_has_more_rights_than_it_needs(any_backup: Backup) -> None:
 
 
 def test_only_saving_sees_the_certificates_and_only_pushing_the_credentials(tmp_path: Path) -> None:
-    made = cronjob(backup(tmp_path, schedule={"secret": "etcd-store"}))[1]
+    made = cronjob(make_backup_plan(tmp_path, schedule={"secret": "etcd-store"}))[1]
     keys = {c["name"]: [m["mountPath"] for m in c["volumeMounts"] if PKI in m["mountPath"]] for c in containers(made)}
     assert keys.pop("leader") == keys.pop("save") == [f"{PKI}/ca.crt", f"{PKI}/server.crt", f"{PKI}/server.key"]
     assert keys.pop("push") == [f"{PKI}/ca.crt"]  # no secret: by it the sidecar names the cluster
@@ -135,18 +144,20 @@ def test_the_push_names_its_member_so_that_frozen_data_fails_the_job(any_backup:
 
 def test_a_ca_that_does_not_lie_where_push_looks_is_not_promised(tmp_path: Path) -> None:
     """Or each run would warn of a fingerprint that no run can have."""
-    made = cronjob(backup(tmp_path, paths={"etcdCA": "/etc/etcd/pki/etcd-ca.pem"}))[1]
+    made = cronjob(make_backup_plan(tmp_path, paths={"etcdCA": "/etc/etcd/pki/etcd-ca.pem"}))[1]
     push = containers(made)[-1]
     assert "--pki" not in push["args"][0]
     assert not any("etcd-ca" in m["mountPath"] for m in push["volumeMounts"])
-    assert "--pki /etc/kubernetes/pki\n" in containers(cronjob(backup(tmp_path))[1])[-1]["args"][0]
+    assert "--pki /etc/kubernetes/pki\n" in containers(cronjob(make_backup_plan(tmp_path))[1])[-1]["args"][0]
 
 
 def test_the_numbers_follow_the_schedule(tmp_path: Path) -> None:
-    made = cronjob(backup(tmp_path, schedule={"cron": "0,20 4 * * *", "deadline": "10m"}))[1]["spec"]
+    made = cronjob(make_backup_plan(tmp_path, schedule={"cron": "0,20 4 * * *", "deadline": "10m"}))[1]["spec"]
     assert (made["schedule"], made["startingDeadlineSeconds"]) == ("0,20 4 * * *", 600)
     assert made["jobTemplate"]["spec"]["activeDeadlineSeconds"] == 600
-    assert cronjob(backup(tmp_path, schedule={"pace": "staging"}))[1]["spec"]["startingDeadlineSeconds"] == 3600
+    assert (
+        cronjob(make_backup_plan(tmp_path, schedule={"pace": "staging"}))[1]["spec"]["startingDeadlineSeconds"] == 3600
+    )
 
 
 @pytest.mark.parametrize(
@@ -159,21 +170,21 @@ def test_the_numbers_follow_the_schedule(tmp_path: Path) -> None:
 )
 def test_the_tool_that_the_image_has(tmp_path: Path, image: str, tool: str) -> None:
     """Kubernetes' images of etcd 3.5 have no etcdutl, and etcd 3.6's etcdctl has no ``snapshot status``."""
-    plan = backup(tmp_path, schedule={"etcdImage": image})
+    plan = make_backup_plan(tmp_path, schedule={"etcdImage": image})
     status = next(c for c in containers(cronjob(plan)[1]) if c["name"] == "status")
     assert status["command"][:3] == [tool, "snapshot", "status"]
     assert ("without etcdutl" in render(plan, "cronjob")) == (tool == "etcdctl")
 
 
 def test_an_image_that_was_asked_of_the_hosts(tmp_path: Path) -> None:
-    plan = backup(tmp_path, schedule={"etcdImage": ""})
+    plan = make_backup_plan(tmp_path, schedule={"etcdImage": ""})
     made = cronjob(plan, "registry.k8s.io/etcd:3.5.21-0")[1]
     assert containers(made)[0]["image"] == "registry.k8s.io/etcd:3.5.21-0"
     assert "etcd:3.5.21-0" in render(plan, "kubernetes", "registry.k8s.io/etcd:3.5.21-0")
 
 
 def test_a_directory_is_mounted_and_never_made(tmp_path: Path) -> None:
-    made = cronjob(backup(tmp_path, store={"url": "file:///mnt/two%20words"}))[1]
+    made = cronjob(make_backup_plan(tmp_path, store={"url": "file:///mnt/two%20words"}))[1]
     volumes = made["spec"]["jobTemplate"]["spec"]["template"]["spec"]["volumes"]
     assert volumes[-1]["hostPath"] == {"path": "/mnt/two words", "type": "Directory"}
     assert containers(made)[-1]["volumeMounts"][-1] == {"name": "store", "mountPath": "/mnt/two words"}
@@ -193,7 +204,7 @@ def test_the_plan_inside_is_a_plan(any_backup: Backup, tmp_path: Path) -> None:
 
 def test_nothing_of_this_machine_goes_into_the_cluster(tmp_path: Path) -> None:
     ssh = {"user": "ops", "identityFile": "/home/ops/.ssh/key", "jump": "bastion.internal"}
-    inside = str(plan_for_pod(backup(tmp_path, ssh=ssh, metrics="/var/lib/metrics")))
+    inside = str(plan_for_pod(make_backup_plan(tmp_path, ssh=ssh, metrics="/var/lib/metrics")))
     assert not [word for word in ("ops", "bastion", "/var/lib/metrics") if word in inside]
 
 
@@ -217,7 +228,7 @@ def test_nothing_of_this_machine_goes_into_the_cluster(tmp_path: Path) -> None:
     ],
 )
 def test_what_stands_in_the_way(tmp_path: Path, changes: dict[str, Any], says: str) -> None:
-    plan = backup(tmp_path, **changes)
+    plan = make_backup_plan(tmp_path, **changes)
     with pytest.raises(UsageError) as error:
         render(plan, "kubernetes")
     assert f"{plan.file}: spec." in error.value.message
@@ -227,7 +238,7 @@ def test_what_stands_in_the_way(tmp_path: Path, changes: dict[str, Any], says: s
 
 
 def test_everything_that_stands_in_the_way_at_once(tmp_path: Path) -> None:
-    plan = backup(tmp_path, store={"url": "host://m1/backups"}, schedule=dict.fromkeys(IMAGES, ""))
+    plan = make_backup_plan(tmp_path, store={"url": "host://m1/backups"}, schedule=dict.fromkeys(IMAGES, ""))
     with pytest.raises(UsageError) as error:
         cronjob(plan)
     assert len(error.value.message.splitlines()) == 3
@@ -238,7 +249,7 @@ def test_everything_that_stands_in_the_way_at_once(tmp_path: Path) -> None:
 def test_shared_credentials_are_warned_of(store: Json | None, more: list[str], tmp_path: Path) -> None:
     """The job saves and prunes with the same credentials; in a directory there are none, and rules use none."""
     spec: dict[str, Any] = {"store": store} if store else {}
-    file = backup(tmp_path, **spec).file
+    file = make_backup_plan(tmp_path, **spec).file
     done = CliRunner().invoke(cli, ["snapshot", "schedule", str(file), *more])
     assert done.exit_code == 0, done.output
     assert (SHARED_CREDENTIALS_WARNING in done.stderr) is (store is not FILE and "rules" not in more)
@@ -247,9 +258,9 @@ def test_shared_credentials_are_warned_of(store: Json | None, more: list[str], t
 
 def test_the_pod_gets_its_logins_and_prunes_the_log_by_the_plan(tmp_path: Path) -> None:
     schedule = {"imagePullSecret": "registry", "serviceAccount": "backups"}
-    config, job = cronjob(backup(tmp_path, schedule=schedule, follow={"keep": "168h"}))
+    config, job = cronjob(make_backup_plan(tmp_path, schedule=schedule, follow={"keep": "168h"}))
     pod = job["spec"]["jobTemplate"]["spec"]["template"]["spec"]
     assert (pod["imagePullSecrets"], pod["serviceAccountName"]) == ([{"name": "registry"}], "backups")
-    assert faults(job, VERSIONS[0]) == []
+    assert schema_violations(job, VERSIONS[0]) == []
     inside, _ = read_backup(config["data"]["backup.yaml"].encode(), tmp_path / "inside.yaml")
     assert inside.follow.keep == 168 * 3600

@@ -17,7 +17,7 @@ from runbook.backup.follow.follower import Follower
 from runbook.backup.follow.plan_file import WatchedPlanFile
 from runbook.base.errors import HostLocked, RunbookError, Unavailable
 from runbook.members.remote_reader import Unreadable
-from tests.support.backup_plan import backup
+from tests.support.backup_plan import make_backup_plan
 from tests.support.following import LocalMember, Site
 from tests.support.healthy_cluster import NODES, FakeClock, manifest
 from tests.support.members import cluster
@@ -69,14 +69,14 @@ def test_only_a_restore_is_waited_for(
     clock = FakeClock(1)
     monkeypatch.setattr(service, "time", SimpleNamespace(monotonic=clock.monotonic, sleep=clock.sleep))
     with pytest.raises(end):
-        service.Service(WatchedPlanFile(backup(tmp_path)), Scripted(rounds), lambda _: None).loop(once=once)
+        service.Service(WatchedPlanFile(make_backup_plan(tmp_path)), Scripted(rounds), lambda _: None).loop(once=once)
 
 
 def test_the_data_directory_is_the_manifests(tmp_path: Path) -> None:
     for name, number in (("old", 0), ("new", 7)):
         (logs := tmp_path / name / "member/wal").mkdir(parents=True)
         (logs / f"{number:016x}-{0:016x}.wal").touch()
-    member = LocalMember(backup(tmp_path, paths={"manifests": str(tmp_path)}), tmp_path / "old")
+    member = LocalMember(make_backup_plan(tmp_path, paths={"manifests": str(tmp_path)}), tmp_path / "old")
     member.locate()
     old = member.list_log_files()
     (tmp_path / "etcd.yaml").write_text(
@@ -111,7 +111,7 @@ def test_an_outage_is_said_once_and_so_is_its_end(tmp_path: Path, monkeypatch: p
     rounds: list[Any] = [(None, False), *[(DOWN, False)] * 5, (None, False), (None, False)]
     told: list[str] = []
     with pytest.raises(StopIteration):
-        service.Service(WatchedPlanFile(backup(tmp_path)), Scripted(rounds * 2), told.append).loop(once=False)
+        service.Service(WatchedPlanFile(make_backup_plan(tmp_path)), Scripted(rounds * 2), told.append).loop(once=False)
     assert [line.split()[0] for line in told] == ["warning:", "shipping"] * 2
 
 
@@ -124,7 +124,7 @@ def test_a_closed_port_is_said_in_plain_words(tmp_path: Path) -> None:
         address = f"127.0.0.1:{closed.getsockname()[1]}"
         node = {"name": "m1", "host": "127.0.0.1", "peerURLs": ["https://127.0.0.1:2380"]}
         paths = {"etcdCA": str(certificate), "etcdCert": str(certificate), "etcdKey": str(key)}
-        plan = backup(tmp_path, nodes=[node | {"clientURLs": [f"https://{address}"]}], paths=paths)
+        plan = make_backup_plan(tmp_path, nodes=[node | {"clientURLs": [f"https://{address}"]}], paths=paths)
         members = [LocalMember(plan, tmp_path / name) for name in ("m1", "m2", "m3")]
         with pytest.raises(Unavailable, match=r"(?m)^cannot follow the cluster: m1, m2, m3: etcd is down$"):
             Follower(plan, MemoryStore(), members, print).run_round()

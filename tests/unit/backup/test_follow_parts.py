@@ -16,16 +16,16 @@ from runbook.model.retention import RetentionCounts
 from runbook.stores import catalogue
 from runbook.stores.sidecar import segment_name
 from tests.support import wal
-from tests.support.backup_plan import backup, units
+from tests.support.backup_plan import make_backup_plan, units
 from tests.support.drills import Drills
 from tests.support.following import LocalMember
-from tests.support.store import Shelf
+from tests.support.store import FilledStore
 
 
 def test_an_entry_that_a_new_leader_replaces_is_never_handed_out(tmp_path: Path) -> None:
-    log = wal.begun().entry(2, 1, wal.put("a")).entry(3, 1, wal.put("lost")).state(1, 0, 2)
+    log = wal.new_cluster_log().entry(2, 1, wal.put("a")).entry(3, 1, wal.put("lost")).state(1, 0, 2)
     (file := tmp_path / "member/wal" / log.name).parent.mkdir(parents=True)
-    tail, status = Tail(LocalMember(backup(tmp_path), tmp_path), 1), MemberStatus("", 3, 3, 2, "", 0)
+    tail, status = Tail(LocalMember(make_backup_plan(tmp_path), tmp_path), 1), MemberStatus("", 3, 3, 2, "", 0)
     before = log.files[log.name]
     after = log.entry(3, 2, wal.put("won")).files[log.name]
     for data, committed in ((before, 2), (after[:-12], 2), (after, 3)):  # the second read meets half a record
@@ -44,7 +44,7 @@ def test_an_entry_that_a_new_leader_replaces_is_never_handed_out(tmp_path: Path)
     ],
 )
 def test_refusals(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, spec: Any, code: int, reference: str) -> None:
-    said = Drills(tmp_path, monkeypatch).json("snapshot", "follow", backup(tmp_path, **spec).file, code=code)
+    said = Drills(tmp_path, monkeypatch).json("snapshot", "follow", make_backup_plan(tmp_path, **spec).file, code=code)
     assert said["reference"] == reference
 
 
@@ -56,13 +56,15 @@ def test_urls_that_name_only_a_store() -> None:
 
 def test_a_plan_with_follow_gets_a_service(tmp_path: Path) -> None:
     name = "runbook-follow-prod-eu1.service"
-    assert name not in units(backup(tmp_path))
+    assert name not in units(make_backup_plan(tmp_path))
     start = f"ExecStart=/usr/local/bin/runbook snapshot follow {tmp_path}/backup.yaml"
-    assert {start, "Restart=always", "User=runbook"} <= set(units(backup(tmp_path, follow={}))[name].splitlines())
+    assert {start, "Restart=always", "User=runbook"} <= set(
+        units(make_backup_plan(tmp_path, follow={}))[name].splitlines()
+    )
 
 
 def test_a_log_with_the_newest_data_survives_a_long_outage(tmp_path: Path) -> None:
-    shelf, now = Shelf(tmp_path), datetime.now(UTC)
+    shelf, now = FilledStore(tmp_path), datetime.now(UTC)
     segment, later = segment_name(shelf.put(hours=5, now=now).name, 0), now + timedelta(days=3)
     shelf.store.write(segment, [b"x"])
     for saved, removed in ((now, ()), (later, (segment,))):

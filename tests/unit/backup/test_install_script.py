@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from runbook.backup.schedule import install_script, unit_files
-from tests.support.backup_plan import backup
+from tests.support.backup_plan import make_backup_plan
 from tests.support.golden import golden
-from tests.support.objects import typed
+from tests.support.objects import run_command
 from tests.support.stand_in_systemd import put_stand_ins
 
 pytestmark = pytest.mark.slow
@@ -29,7 +29,7 @@ class Machine:
         program.write_text('#!/bin/sh\n[ "$1" = drill ] || [ -f "$3" ] || exit 2\nexec runbook "$1" "$2"\n')
         program.chmod(0o755)
         shutil.copy(self.stand_ins / "systemctl", self.stand_ins / "runbook")
-        self.files, self.script = unit_files.write(backup(place, **spec), program, place / "units", env or {})
+        self.files, self.script = unit_files.write(make_backup_plan(place, **spec), program, place / "units", env or {})
 
     def install(self, failing="", code=0, **env):
         (self.stand_ins / "failing").write_text(failing)
@@ -145,8 +145,8 @@ def test_the_screen_fits_a_terminal(tmp_path, monkeypatch):
     monkeypatch.setattr("runbook.base.one_file.path", lambda: Path("/opt/runbook/bin/runbook"))
     monkeypatch.setattr(unit_files, "warnings", lambda *_: ())
     monkeypatch.setattr(Path, "absolute", lambda path: Path("/home/oncall") / path)
-    backup(Path(), name="kubernetes-a44e2b", store={"url": "file:///mnt/backups"}, follow={}, drill={})
-    screen = typed("schedule", "backup.yaml", "--systemd", "-o", "units").output
+    make_backup_plan(Path(), name="kubernetes-a44e2b", store={"url": "file:///mnt/backups"}, follow={}, drill={})
+    screen = run_command("schedule", "backup.yaml", "--systemd", "-o", "units").output
     golden(screen)
     lines = screen.splitlines()
     assert len(lines) <= 22  # with the command, and the next prompt

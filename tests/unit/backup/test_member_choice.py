@@ -19,7 +19,7 @@ from runbook.model.transport import Hosts
 from runbook.stores import catalogue, hold
 from runbook.stores.files import LocalStore
 from tests.support.backup_members import Differing, WithoutPrograms
-from tests.support.backup_plan import backup
+from tests.support.backup_plan import make_backup_plan
 from tests.support.golden_errors import raises_golden
 from tests.support.store import SAMPLE
 
@@ -47,11 +47,11 @@ class Answering:
 )
 def test_no_program_runs_as_root_from_where_others_can_replace_it(tmp_path: Path, said: str) -> None:
     with raises_golden(Refused, mask=r"ssh .*@\S+"):
-        choose(backup(tmp_path), cast("Hosts", Answering(said)), datetime.now(UTC))
+        choose(make_backup_plan(tmp_path), cast("Hosts", Answering(said)), datetime.now(UTC))
 
 
 def test_a_backup_uses_the_images_tools_and_warns_of_what_a_restore_would_lack(tmp_path: Path) -> None:
-    chosen = choose(backup(tmp_path), cast("Hosts", WithoutPrograms()), datetime.now(UTC))
+    chosen = choose(make_backup_plan(tmp_path), cast("Hosts", WithoutPrograms()), datetime.now(UTC))
     assert chosen.tools == {"etcdctl": "/a", "etcdutl": "/b"}
     assert sum("cri-tools" in warning for warning in chosen.warnings) == 3
 
@@ -75,7 +75,8 @@ def test_a_backup_uses_the_images_tools_and_warns_of_what_a_restore_would_lack(t
 )
 def test_of_members_that_differ_the_best_is_saved(tmp_path: Path, members: str, best: str) -> None:
     chosen, usual = (
-        choose(backup(tmp_path), cast("Hosts", Differing(said)), datetime.now(UTC)) for said in (members, "9: 9: 9:")
+        choose(make_backup_plan(tmp_path), cast("Hosts", Differing(said)), datetime.now(UTC))
+        for said in (members, "9: 9: 9:")
     )
     assert chosen.target.name in best.split()
     assert sorted(one.target.name for one in (chosen, *chosen.spares)) == best.split()
@@ -87,7 +88,7 @@ def test_a_difference_that_nobody_refutes_stops_the_pruning(tmp_path: Path) -> N
         def ask(self, questions):
             return {host: said if said[1:] else [Result(1)] for host, said in super().ask(questions).items()}
 
-    chosen = choose(backup(tmp_path), FallingSilent("9:a 5:a 5:a"), datetime.now(UTC))
+    chosen = choose(make_backup_plan(tmp_path), FallingSilent("9:a 5:a 5:a"), datetime.now(UTC))
     assert (chosen.target.name, chosen.members_differ) == ("m1", True)
     assert any("may differ" in warning for warning in chosen.warnings)
 
@@ -115,7 +116,7 @@ def test_after_a_damaged_snapshot_the_next_member_is_tried(tmp_path: Path, monke
     monkeypatch.setattr(save, "Capture", taking)
     monkeypatch.setattr(save, "read_holder", Mock(return_value=None))
     monkeypatch.setattr(save.metrics, "record", lambda _, values: gauges.update(values) or [])
-    plan = replace(backup(tmp_path), recipients=(), bundle=False)
+    plan = replace(make_backup_plan(tmp_path), recipients=(), bundle=False)
     if is_saved := "none" in faults:
         saved = save.save(plan, print, new_cluster=True)
         assert (tried[saved.sidecar.member], gauges["members_differ"]) == ("none", 1)

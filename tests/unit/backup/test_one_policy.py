@@ -21,7 +21,7 @@ from runbook.stores import hold
 from runbook.stores.base import FULL, StoreTrouble
 from runbook.stores.sidecar import SUFFIX, is_name
 from tests.support.backup_members import Differing, LockedMembers
-from tests.support.backup_plan import NODES, backup
+from tests.support.backup_plan import NODES, make_backup_plan
 from tests.support.memory_store import MemoryStore
 
 AGREE = "90:a 90:a 90:a"
@@ -71,7 +71,7 @@ class Site:
     def write_plan(self, last=1, **spec):
         keep = {"last": last, "daily": 0, "weekly": 0, "monthly": 0}
         usual = {"keep": keep, "store": {"url": self.home.as_uri()}, "ssh": {"knownHostsFile": "backup.yaml"}}
-        self.plan = backup(self.home, name="prod", metrics=".", **usual | spec)
+        self.plan = make_backup_plan(self.home, name="prod", metrics=".", **usual | spec)
 
     def save(self, members=AGREE, **changes):
         self.members = Members(members, **changes)

@@ -11,8 +11,8 @@ from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
 from runbook.stores.sidecar import SUFFIX, segment_name
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
-from tests.support.mock_store import Answer, error, serving
-from tests.support.objects import answer
+from tests.support.mock_store import Answer, error, running_mock_store
+from tests.support.objects import run_for_json
 from tests.support.snapshot_file import keyspace, snapshot
 
 NOW = datetime(2026, 4, 9, 14, 0, tzinfo=UTC)
@@ -22,7 +22,7 @@ RETAINED = error(403, "RetentionPolicyNotMet")
 
 @pytest.fixture
 def mock(monkeypatch, tmp_path):
-    with serving(monkeypatch, tmp_path) as store:
+    with running_mock_store(monkeypatch, tmp_path) as store:
         yield store
 
 
@@ -77,7 +77,7 @@ def test_a_locked_snapshot_stays_whole_and_the_command_succeeds(mock, names, tmp
     mock.files[segment_name(names[0], 0)] = b"log"
     mock.dates[names[2]] = datetime.now(UTC).timestamp()
     protect(mock, refusal, names[0])
-    said = answer("prune", tmp_path / "backup.yaml", "--yes")
+    said = run_for_json("prune", tmp_path / "backup.yaml", "--yes")
     assert (said["locked"], said["removed"]) == ([names[0]], [names[1]])
     assert set(mock.files) == {names[0], names[0] + SUFFIX, segment_name(names[0], 0), names[2], names[2] + SUFFIX}
     mock.rules.clear()

@@ -24,10 +24,10 @@ from runbook.model.drill_plan import Drill
 from runbook.model.plan import StoreLocation
 from runbook.sources.opening import held_copy
 from runbook.stores.upload import rfc3339
-from tests.support.backup_plan import backup
+from tests.support.backup_plan import make_backup_plan
 from tests.support.drills import DATA
 from tests.support.memory_store import MemoryStore
-from tests.support.mock_store import serving
+from tests.support.mock_store import running_mock_store
 from tests.support.shipped_logs import History
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.store import PUBLIC, REVISION, SAMPLE
@@ -300,7 +300,9 @@ def test_a_log_from_the_future_gives_no_newer_date(history):
 
 def test_a_backup_plan_is_not_answered_with_another_cluster(history):
     history.save(0, cluster="staging")
-    plan = backup(history.home, name="prod", store={"url": history.shelf.url}, encrypt={"recipients": [PUBLIC]}).file
+    plan = make_backup_plan(
+        history.home, name="prod", store={"url": history.shelf.url}, encrypt={"recipients": [PUBLIC]}
+    ).file
     assert (judge(history, "1h", plan), judge(history, "1h", history.shelf.url)) == ("backup-too-old", "")
 
 
@@ -557,7 +559,7 @@ def test_a_large_store_costs_no_more_than_latest_but_for_the_ends_of_older_logs(
     base = history.save(1, signed=False, cluster_id="a")
     history.ship(base, [1 - minutes / 60 for minutes in range(1, segments + 1)], signed=False)
     write_evidence(history, "prod", 5)
-    with serving(monkeypatch, history.home) as mock:
+    with running_mock_store(monkeypatch, history.home) as mock:
         mock.files = {file.name: file.read_bytes() for file in history.shelf.path.iterdir()}
         plan = history.plan("s3://bucket/p?latest", store={"endpoint": mock.endpoint})
         history.restore(plan)

@@ -16,12 +16,12 @@ from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile.load import load
 from runbook.stores import hold
 from runbook.stores.files import LocalStore
-from tests.support.backup_plan import backup
+from tests.support.backup_plan import make_backup_plan
 from tests.support.following import Site
 from tests.support.members import cluster
-from tests.support.mock_store import serving
+from tests.support.mock_store import running_mock_store
 from tests.support.shipped_logs import History
-from tests.support.store import PUBLIC, Shelf
+from tests.support.store import PUBLIC, FilledStore
 
 pytestmark = pytest.mark.slow
 KEY = "/registry/configmaps/shop/a"
@@ -75,13 +75,13 @@ def test_a_copy_gives_the_same_bytes_for_every_moment_with_signatures_required(t
 
         copy(site.shelf.path, tmp_path / "second site")
         shutil.rmtree(site.shelf.path)
-        site.shelf = Shelf(tmp_path / "second site")
+        site.shelf = FilledStore(tmp_path / "second site")
         assert [build(site.plan(query)) for query in queries] == expected
         site.build()
         with etcd.restored() as restored:
             assert restored.state() == etcd.state()
 
-    with serving(monkeypatch, tmp_path) as bucket:
+    with running_mock_store(monkeypatch, tmp_path) as bucket:
         bucket.files = {file.name: file.read_bytes() for file in site.files("")}
         site.shelf.url = "s3://bucket/p"
         site.keys = site.keys | {"store": {"endpoint": bucket.endpoint}}
@@ -119,7 +119,7 @@ def test_pruning_a_copy_keeps_what_latest_restores(history, copy):
     store = LocalStore(history.home / "second")
     expected = history.restore(history.plan())
     spec = {"store": {"url": store.url}, "encrypt": {"recipients": [PUBLIC]}, "follow": {"keep": "48h"}}
-    plan = backup(history.home, name="prod", keep={"last": 2, "daily": 0, "weekly": 0, "monthly": 0}, **spec)
+    plan = make_backup_plan(history.home, name="prod", keep={"last": 2, "daily": 0, "weekly": 0, "monthly": 0}, **spec)
     assert Pruner(plan, store, print).prune_unattended().removed
     assert history.restore(history.plan(f"{store.url}?latest", **history.signed)) == expected
 

@@ -38,7 +38,7 @@ from runbook.stores.base import StoreTrouble
 from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import SIGNED_FIELDS, Sidecar, is_signed, signed_payload
 from runbook.stores.upload import SnapshotMetadata
-from tests.support.backup_plan import backup
+from tests.support.backup_plan import make_backup_plan
 from tests.support.cluster_data import (
     CONFIG,
     ENCRYPTED,
@@ -47,16 +47,16 @@ from tests.support.cluster_data import (
     UID,
     YEAR_AGO,
     Keys,
-    empty,
+    empty_cluster_keys,
     namespace,
     namespace_json,
     objects,
-    real,
+    real_cluster_keys,
     snapshot_of,
-    without,
+    without_keys,
 )
 from tests.support.restore_plans import restore
-from tests.support.store import Shelf
+from tests.support.store import FilledStore
 
 pytestmark = pytest.mark.slow
 
@@ -67,12 +67,12 @@ class Backups:
     """A store and its plan."""
 
     def __init__(self, home: Path) -> None:
-        self.home, self.shelf = home, Shelf(home / "store")
+        self.home, self.shelf = home, FilledStore(home / "store")
         self.write_plan()
 
     def write_plan(self, **spec: Any) -> None:
         usual = {"store": {"url": self.shelf.url}, "encrypt": {}, "metrics": str(self.home)}
-        self.plan = str(backup(self.home, name="prod", **usual | spec).file)
+        self.plan = str(make_backup_plan(self.home, name="prod", **usual | spec).file)
 
     def file(self, keys: Keys, hours: float = 0, revision: int = 1000) -> Path:
         path = self.home / "etcd.db"
@@ -111,18 +111,18 @@ def backups(tmp_path: Path) -> Backups:
 
 
 NEXT = {
-    "the same": (real(), ""),
-    "the same in JSON": (real() | {NAMESPACE: namespace_json().encode()}, ""),
-    "kubeadm-config deleted": (without(real(), CONFIG), ""),
-    "namespaces encrypted": (real() | HIDDEN, ""),
-    "encrypted, kubeadm-config deleted": (without(real(), CONFIG) | HIDDEN, ""),
-    "empty": (empty(), EMPTY),
-    "empty and encrypted": (empty() | HIDDEN, EMPTY),
-    "empty, encrypted and written to": (empty() | HIDDEN | objects("secrets", 2), EMPTY),
-    "empty and written to": (empty() | objects("secrets", 200), OTHER),
+    "the same": (real_cluster_keys(), ""),
+    "the same in JSON": (real_cluster_keys() | {NAMESPACE: namespace_json().encode()}, ""),
+    "kubeadm-config deleted": (without_keys(real_cluster_keys(), CONFIG), ""),
+    "namespaces encrypted": (real_cluster_keys() | HIDDEN, ""),
+    "encrypted, kubeadm-config deleted": (without_keys(real_cluster_keys(), CONFIG) | HIDDEN, ""),
+    "empty": (empty_cluster_keys(), EMPTY),
+    "empty and encrypted": (empty_cluster_keys() | HIDDEN, EMPTY),
+    "empty, encrypted and written to": (empty_cluster_keys() | HIDDEN | objects("secrets", 2), EMPTY),
+    "empty and written to": (empty_cluster_keys() | objects("secrets", 200), OTHER),
     "only Leases": (objects("leases", 3), EMPTY),
     "no namespaces": (objects("secrets", 200), EMPTY),
-    "set up anew": (real(OTHER_UID, int(time.time())), OTHER),
+    "set up anew": (real_cluster_keys(OTHER_UID, int(time.time())), OTHER),
     "not Kubernetes": ({b"/service/patroni/leader": b"pg1"}, NOT_KUBERNETES),
 }
 
@@ -132,14 +132,14 @@ NEXT = {
 def test_what_is_suspect(backups: Backups, case: str, released: bool) -> None:
     """The revision decides nothing: a restore may lower it, and an empty cluster passes it."""
     keys, reason = NEXT[case]
-    good = backups.released(real(), 1) if released else backups.push(real(), hours=1)
+    good = backups.released(real_cluster_keys(), 1) if released else backups.push(real_cluster_keys(), hours=1)
     made = backups.push(keys, revision=5000 if reason else 500)
     assert (made.suspect, backups.alert()) == (reason, bool(reason))
     assert backups.selected() == (good if reason else made).name
 
 
 def test_an_older_cluster_is_told_by_its_uid_or_else_by_its_cas(backups: Backups) -> None:
-    old = backups.released(real(), 2)
+    old = backups.released(real_cluster_keys(), 2)
     backups.shelf.write(replace(old, fingerprints={"ca.crt": "a", "etcd/ca.crt": "b"}))
     facts = SnapshotMetadata("prod", datetime.now(UTC), 1, identity=Identity(True, True, OTHER_UID, YEAR_AGO))
     baseline = Baseline.read(backups.shelf.store, "prod")
@@ -148,12 +148,12 @@ def test_an_older_cluster_is_told_by_its_uid_or_else_by_its_cas(backups: Backups
             baseline.mark_if_suspect(replace(facts, fingerprints={"ca.crt": "x", "etcd/ca.crt": etcd_ca})).suspect
             == reason
         )
-    backups.push(real(), hours=1)
-    assert backups.push(real(OTHER_UID)).suspect == OTHER
+    backups.push(real_cluster_keys(), hours=1)
+    assert backups.push(real_cluster_keys(OTHER_UID)).suspect == OTHER
 
 
 def test_an_etcd_that_says_nothing_is_judged_by_its_revision(backups: Backups) -> None:
-    backups.push(real(), hours=1)
+    backups.push(real_cluster_keys(), hours=1)
     baseline = Baseline.read(backups.shelf.store, "prod")
     judged = [
         baseline.mark_if_suspect(SnapshotMetadata("prod", datetime.now(UTC), revision), counted=False)
@@ -163,47 +163,54 @@ def test_an_etcd_that_says_nothing_is_judged_by_its_revision(backups: Backups) -
 
 
 def test_suspects_neither_vouch_for_each_other_nor_displace_good_snapshots(backups: Backups) -> None:
-    good = [backups.push(real(), hours=hours).name for hours in (12, 11, 10)]
-    suspects = [backups.push(empty(), hours=hours) for hours in (9, 8, 7)]
+    good = [backups.push(real_cluster_keys(), hours=hours).name for hours in (12, 11, 10)]
+    suspects = [backups.push(empty_cluster_keys(), hours=hours) for hours in (9, 8, 7)]
     assert [one.suspect for one in suspects] == [EMPTY] * 3
     assert backups.selected() == backups.selected(f"at={suspects[-1].at}") == good[-1]
     assert [base.sidecar.name for base in restoring.find_bases(backups.shelf.store, "prod", "")] == good[-1:]
     for keep in (RetentionCounts(last=2), RetentionCounts(hourly=2)):
         assert backups.kept(keep) == {*good[1:], suspects[1].name, suspects[2].name}
-    backups.push(real(), hours=20)
+    backups.push(real_cluster_keys(), hours=20)
     assert backups.alert() == 1
-    restored = [backups.push(real(), hours=hours).name for hours in (2, 1)]
+    restored = [backups.push(real_cluster_keys(), hours=hours).name for hours in (2, 1)]
     assert (backups.kept(RetentionCounts(last=2)), backups.alert()) == (set(restored), 0)
 
 
 def test_new_cluster_is_needed_once(backups: Backups) -> None:
-    backups.push(real(), hours=9)
-    assert backups.push(real(OTHER_UID), "--new-cluster", hours=3).suspect == ""
-    newest = backups.push(real(OTHER_UID), hours=2)
-    assert [newest.suspect, backups.push(real(), hours=8).suspect, backups.push(real()).suspect] == ["", "", OTHER]
+    backups.push(real_cluster_keys(), hours=9)
+    assert backups.push(real_cluster_keys(OTHER_UID), "--new-cluster", hours=3).suspect == ""
+    newest = backups.push(real_cluster_keys(OTHER_UID), hours=2)
+    assert [
+        newest.suspect,
+        backups.push(real_cluster_keys(), hours=8).suspect,
+        backups.push(real_cluster_keys()).suspect,
+    ] == ["", "", OTHER]
     assert backups.selected() == newest.name
 
 
 def test_an_empty_snapshot_protects_nothing_from_a_real_one(backups: Backups) -> None:
-    assert [backups.push(empty(), hours=2).suspect, backups.push(real(), hours=1).suspect] == ["", ""]
+    assert [
+        backups.push(empty_cluster_keys(), hours=2).suspect,
+        backups.push(real_cluster_keys(), hours=1).suspect,
+    ] == ["", ""]
 
 
 def test_an_empty_snapshot_of_a_released_version_vouches_for_nothing(backups: Backups) -> None:
-    wiped = empty(created=int(time.time()) - 3 * 3600)
-    backups.released(real(), 4)
+    wiped = empty_cluster_keys(created=int(time.time()) - 3 * 3600)
+    backups.released(real_cluster_keys(), 4)
     backups.released(wiped, 2)
-    assert [backups.push(wiped, hours=1).suspect, backups.push(real()).suspect] == [EMPTY, ""]
+    assert [backups.push(wiped, hours=1).suspect, backups.push(real_cluster_keys()).suspect] == [EMPTY, ""]
 
 
 def test_other_clusters_in_the_store_do_not_count_and_a_wrong_clock_does_not_disarm(backups: Backups) -> None:
     backups.shelf.put(cluster="staging", identity=Identity(True, True, OTHER_UID))
-    assert backups.push(real(), hours=-2).suspect == ""
-    assert backups.push(empty()).suspect == EMPTY
+    assert backups.push(real_cluster_keys(), hours=-2).suspect == ""
+    assert backups.push(empty_cluster_keys()).suspect == EMPTY
 
 
 def test_verify_keeps_the_mark_and_every_selection_warns(backups: Backups) -> None:
-    backups.push(real(), hours=1)
-    suspect = backups.push(empty())
+    backups.push(real_cluster_keys(), hours=1)
+    suspect = backups.push(empty_cluster_keys())
     backups.shelf.write(replace(suspect, verified=(datetime.now(UTC) - timedelta(hours=1)).isoformat()))
     assert CliRunner().invoke(verify, [f"{backups.shelf.url}/{suspect.name}"]).exit_code == 0
     listed = json.loads(CliRunner().invoke(list_, [backups.shelf.url, "--output=json"]).stdout)
@@ -220,15 +227,18 @@ def test_the_cronjob_fails_after_storing_a_suspect(backups: Backups) -> None:
         words = [str(backups.file(keys)), backups.plan]
         return CliRunner().invoke(push, words, env={"RUNBOOK_FAIL_IF_SUSPECT": "1"}).exception
 
-    assert pushed(real()) is None
-    assert (pushed(empty()).reference, len(list(backups.shelf.path.glob("*.json")))) == ("snapshot-suspect", 2)
+    assert pushed(real_cluster_keys()) is None
+    assert (pushed(empty_cluster_keys()).reference, len(list(backups.shelf.path.glob("*.json")))) == (
+        "snapshot-suspect",
+        2,
+    )
 
 
 @pytest.mark.parametrize(("options", "reference"), [((), None), (("--member", "m1"), "snapshot-stale")])
 def test_old_leases_fail_only_the_push_of_a_named_member(backups: Backups, options, reference) -> None:
     renewed = (datetime.now(UTC) - timedelta(minutes=2)).strftime("%FT%T.000000Z")
     lease = json.dumps({"kind": "Lease", "spec": {"renewTime": renewed}}).encode()
-    file = backups.file(real() | {b"/registry/leases/kube-node-lease/m1": lease})
+    file = backups.file(real_cluster_keys() | {b"/registry/leases/kube-node-lease/m1": lease})
     result = CliRunner().invoke(push, [str(file), backups.plan, "--fail-if-suspect", *options])
     assert (result.exception and result.exception.reference) == reference
     assert "newest Lease" in result.stderr
@@ -240,14 +250,14 @@ def test_the_mark_is_signed_and_a_good_signature_is_that_of_the_released_version
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", backups.home / "key"], check=True)
     keys = [(backups.home / "key.pub").read_text().strip()]
     backups.write_plan(sign="key")
-    good, suspect = backups.released(real(), 1), backups.push(empty())
+    good, suspect = backups.released(real_cluster_keys(), 1), backups.push(empty_cluster_keys())
     signed = [is_signed(one, keys) for one in (good, suspect, replace(suspect, suspect=""))]
     assert signed == [True, True, False]
     assert tuple(json.loads(signed_payload(good))) == SIGNED_FIELDS
 
 
 def test_the_identity_is_read_below_any_prefix_and_not_from_lookalikes(backups: Backups) -> None:
-    keys = {key.replace(b"/registry", b"/k8s/prod"): value for key, value in real().items()}
+    keys = {key.replace(b"/registry", b"/k8s/prod"): value for key, value in real_cluster_keys().items()}
     keys[b"/k8s/prod/configmaps/namespaces/kube-system"] = namespace(OTHER_UID)
     assert read(backups.file(keys)).identity == Identity(True, True, UID, YEAR_AGO)
 
@@ -256,7 +266,7 @@ def test_the_identity_is_read_below_any_prefix_and_not_from_lookalikes(backups: 
 def test_an_empty_cluster_is_suspect_beside_snapshots_that_cannot_be_read(
     backups: Backups, monkeypatch: pytest.MonkeyPatch, cause: str
 ) -> None:
-    good, read_small = backups.push(real(), hours=1), LocalStore.read_small
+    good, read_small = backups.push(real_cluster_keys(), hours=1), LocalStore.read_small
 
     def unreadable(store: LocalStore, name: str, most: int) -> bytes:
         if not name.startswith(good.name):
@@ -267,7 +277,7 @@ def test_an_empty_cluster_is_suspect_beside_snapshots_that_cannot_be_read(
 
     with monkeypatch.context() as patch:
         patch.setattr(LocalStore, "read_small", unreadable)
-        assert backups.push(empty()).suspect == EMPTY
+        assert backups.push(empty_cluster_keys()).suspect == EMPTY
     assert backups.selected() == good.name
 
 
@@ -275,17 +285,17 @@ def test_only_a_newer_good_push_moves_the_restorable_time(backups: Backups) -> N
     def restorable() -> float:
         return metrics.read(metrics.file(backups.home, "prod"))["restorable_timestamp_seconds"]
 
-    first = backups.push(real(), hours=2)
-    backups.push(real(), hours=3, revision=900)
-    backups.push(empty(), hours=1, revision=5000)
+    first = backups.push(real_cluster_keys(), hours=2)
+    backups.push(real_cluster_keys(), hours=3, revision=900)
+    backups.push(empty_cluster_keys(), hours=1, revision=5000)
     assert restorable() == first.taken_at.timestamp()
-    second = backups.push(real(), revision=2000)
+    second = backups.push(real_cluster_keys(), revision=2000)
     assert restorable() == second.taken_at.timestamp()
 
 
 @pytest.mark.parametrize(("suspect", "is_newer"), [(EMPTY, False), (OTHER, True)])
 def test_an_empty_snapshot_is_no_newer_data(backups: Backups, suspect: str, is_newer: bool) -> None:
-    warning = warning_about_newer_suspects([replace(backups.push(empty()), suspect=suspect)])
+    warning = warning_about_newer_suspects([replace(backups.push(empty_cluster_keys()), suspect=suspect)])
     plan = restore(**{"from": f"{backups.shelf.url}?latest"})
     plan = replace(plan, snapshot=replace(plan.snapshot, warnings=(warning,)))
     (finding,) = SnapshotChoice().judge(plan, RunInputs(run="run"), {})

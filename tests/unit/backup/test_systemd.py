@@ -20,7 +20,7 @@ from runbook.cli.snapshot.schedule import schedule
 from runbook.model.cron import parse_cron
 from runbook.planfile.load import load_drill
 from runbook.view.units import quote_word, to_calendar_lines
-from tests.support.backup_plan import S3, Json, backup, units
+from tests.support.backup_plan import S3, Json, make_backup_plan, units
 
 needs_systemd = pytest.mark.skipif(
     shutil.which("systemd-analyze") is None, reason="systemd-analyze, which judges units, is not here"
@@ -79,7 +79,7 @@ def test_the_same_moments(cron: str) -> None:
 @needs_systemd
 @pytest.mark.parametrize("store", [None, {"url": "file:///tmp"}])
 def test_systemd_takes_the_units(tmp_path: Path, store: Json | None) -> None:
-    plan = backup(tmp_path, metrics="/tmp", store=store or S3)
+    plan = make_backup_plan(tmp_path, metrics="/tmp", store=store or S3)
     for name, text in units(plan, Path(sys.executable)).items():
         (tmp_path / name).write_text(text)
     verify = ["systemd-analyze", "verify", "--man=no", str(tmp_path / SERVICE), str(tmp_path / TIMER)]
@@ -91,7 +91,7 @@ def test_systemd_takes_the_units(tmp_path: Path, store: Json | None) -> None:
 @needs_systemd
 def test_systemd_says_no_to_a_wrong_one(tmp_path: Path) -> None:
     """Or the test above says nothing."""
-    text = units(backup(tmp_path), Path(sys.executable))[SERVICE]
+    text = units(make_backup_plan(tmp_path), Path(sys.executable))[SERVICE]
     (tmp_path / SERVICE).write_text(text.replace("ProtectSystem=strict", "ProtectSystem=always"))
     done = subprocess.run(
         ["systemd-analyze", "verify", str(tmp_path / SERVICE)], capture_output=True, text=True, check=False
@@ -100,8 +100,8 @@ def test_systemd_says_no_to_a_wrong_one(tmp_path: Path) -> None:
 
 
 def test_what_the_service_may_write(tmp_path: Path) -> None:
-    assert "ReadWritePaths=" not in units(backup(tmp_path))[SERVICE]
-    plan = backup(tmp_path, store={"url": "file:///mnt/two%20words"}, metrics="/var/lib/metrics")
+    assert "ReadWritePaths=" not in units(make_backup_plan(tmp_path))[SERVICE]
+    plan = make_backup_plan(tmp_path, store={"url": "file:///mnt/two%20words"}, metrics="/var/lib/metrics")
     assert 'ReadWritePaths="/mnt/two words"\nReadWritePaths=/var/lib/metrics\n' in units(plan)[SERVICE]
 
 
@@ -109,7 +109,7 @@ def test_what_it_starts(tmp_path: Path) -> None:
     """Absolute, and nothing in a path is a variable or a specifier to systemd."""
     odd = tmp_path / "100% $HOME"
     odd.mkdir()
-    text = units(backup(odd, schedule={"deadline": "45m"}), Path("/opt/runbook/bin/runbook"))[SERVICE]
+    text = units(make_backup_plan(odd, schedule={"deadline": "45m"}), Path("/opt/runbook/bin/runbook"))[SERVICE]
     assert f'ExecStart=/opt/runbook/bin/runbook snapshot save "{tmp_path}/100%% $$HOME/backup.yaml"\n' in text
     assert "TimeoutStartSec=2700s\n" in text
     assert "EnvironmentFile=-/etc/runbook/prod-eu1.env\n" in text
@@ -124,17 +124,17 @@ def test_words_of_a_unit_file(text: str, quoted: str) -> None:
 
 
 def test_a_timer_makes_up_for_what_it_missed(tmp_path: Path) -> None:
-    text = units(backup(tmp_path, schedule={"cron": "0 0 1 * sun"}))[TIMER]
+    text = units(make_backup_plan(tmp_path, schedule={"cron": "0 0 1 * sun"}))[TIMER]
     assert text.count("OnCalendar=") == 2
     assert "Persistent=true\n" in text
     assert "RandomizedDelaySec=300s\nFixedRandomDelay=true\n" in text
-    often = units(backup(tmp_path, schedule={"cron": "*/10 * * * *", "deadline": "5m"}))[TIMER]
+    often = units(make_backup_plan(tmp_path, schedule={"cron": "*/10 * * * *", "deadline": "5m"}))[TIMER]
     assert "RandomizedDelaySec=60s\n" in often
 
 
 def test_a_node_of_the_cluster_may_be_the_store(tmp_path: Path) -> None:
     """Over SSH that is no trouble, and no image is needed."""
-    plan = backup(tmp_path, store={"url": "host://m1/backups"}, schedule={"image": "", "etcdImage": ""})
+    plan = make_backup_plan(tmp_path, store={"url": "host://m1/backups"}, schedule={"image": "", "etcdImage": ""})
     text = render(plan, "systemd", program=Path("/opt/runbook"))
     assert f"# ---- /etc/systemd/system/{SERVICE}\n" in text
     assert f"# ---- /etc/systemd/system/{TIMER}\n" in text
@@ -143,7 +143,7 @@ def test_a_node_of_the_cluster_may_be_the_store(tmp_path: Path) -> None:
 
 def test_a_schedule_that_cannot_be_kept(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"spec\.schedule\.deadline"):
-        units(backup(tmp_path, schedule={"cron": "*/10 * * * *"}))
+        units(make_backup_plan(tmp_path, schedule={"cron": "*/10 * * * *"}))
 
 
 @pytest.mark.parametrize("name", ["runbook", "runbook.pyz"])
@@ -154,12 +154,12 @@ def test_the_service_starts_the_one_file_and_not_what_it_unpacked(
     monkeypatch.setattr("sys.prefix", str(tmp_path))
     monkeypatch.setattr("sys.argv", [str(tmp_path / "bin/runbook")])
     monkeypatch.setenv("PEX", f"/opt/{name}")
-    typed = CliRunner().invoke(schedule, [str(backup(tmp_path).file), "--systemd"])
+    typed = CliRunner().invoke(schedule, [str(make_backup_plan(tmp_path).file), "--systemd"])
     assert f"\nExecStart=/opt/{name} snapshot save" in typed.stdout
 
 
 def test_the_drill_has_the_plans_store_and_its_log(tmp_path: Path) -> None:
-    plan = backup(tmp_path, follow={}, drill={})
+    plan = make_backup_plan(tmp_path, follow={}, drill={})
     (*_, file), _ = unit_files.write(plan, Path("/usr/local/bin/runbook"), tmp_path / "units", {})
     drill, _ = load_drill(file)
     assert (drill.store, drill.store.kms_key, drill.follow) == (plan.store, "alias/etcd", True)
@@ -172,5 +172,5 @@ def test_selinux_starts_no_program_from_a_home(tmp_path: Path, monkeypatch, mode
     (tmp_path / "enforce").write_text(mode)
     monkeypatch.setattr(unit_files, "SELINUX", tmp_path / "enforce")
     (tmp_path / "link").symlink_to(f"{home}/runbook")
-    warnings = unit_files.warnings(backup(tmp_path), tmp_path / "link", {})
+    warnings = unit_files.warnings(make_backup_plan(tmp_path), tmp_path / "link", {})
     assert any("SELinux" in warning for warning in warnings) == warns

@@ -15,7 +15,7 @@ import yaml
 from runbook.model.plan import StoreLocation
 from runbook.planfile.writer import format_scalar
 from runbook.view.templating import fill
-from tests.support.backup_plan import backup, containers, cronjob, rules, units
+from tests.support.backup_plan import containers, cronjob, make_backup_plan, rules, units
 
 ODD = [
     "two  words",
@@ -82,7 +82,7 @@ def test_every_place_of_a_manifest_keeps_an_odd_text(name: str) -> None:
 @pytest.mark.parametrize("odd", ODD)
 def test_odd_names_of_files_and_directories(tmp_path: Path, odd: str) -> None:
     (tmp_path / odd).mkdir()
-    plan = backup(tmp_path / odd)
+    plan = make_backup_plan(tmp_path / odd)
     plan = replace(plan, store=StoreLocation(f"file:///{odd.replace('%', '%25')}"))
     volumes = cronjob(plan)[1]["spec"]["jobTemplate"]["spec"]["template"]["spec"]["volumes"]
     assert volumes[-1]["hostPath"]["path"] == f"/{odd}"

@@ -20,7 +20,7 @@ from tests.compat.releases import FIFTH
 from tests.fake import sessions
 from tests.fake.sweep import no_checks
 from tests.support.backup_members import LockedMembers
-from tests.support.backup_plan import backup
+from tests.support.backup_plan import make_backup_plan
 
 
 @cache
@@ -65,16 +65,16 @@ def test_the_hosts_journal_decides(tmp_path, moment, is_refused):
     hosts = LockedMembers(journal_until(*moment))
     if is_refused:
         with pytest.raises(HostLocked):
-            choose(backup(tmp_path), hosts, datetime.now(UTC))
+            choose(make_backup_plan(tmp_path), hosts, datetime.now(UTC))
     else:
-        assert choose(backup(tmp_path), hosts, datetime.now(UTC)).locked_by == "prod-1"
+        assert choose(make_backup_plan(tmp_path), hosts, datetime.now(UTC)).locked_by == "prod-1"
 
 
 @pytest.mark.parametrize("late_host", ["m1", "m2", "m3"])
 def test_a_host_that_has_missed_the_end_of_a_run_is_passed_over(tmp_path, late_host):
     hosts = LockedMembers(journal_until(*STOPPING), locked=[late_host])
     hosts.members[late_host] = ["99", "old"]
-    chosen = choose(backup(tmp_path), hosts, datetime.now(UTC))
+    chosen = choose(make_backup_plan(tmp_path), hosts, datetime.now(UTC))
     assert late_host not in [member.target.name for member in (chosen, *chosen.spares)]
     assert (chosen.unusable, chosen.members_differ, chosen.locked_by) == (1, False, "prod-1")
     assert any(warning.startswith(late_host) and "prod-1" in warning for warning in chosen.warnings)
@@ -83,12 +83,12 @@ def test_a_host_that_has_missed_the_end_of_a_run_is_passed_over(tmp_path, late_h
 @pytest.mark.parametrize("cluster", [{"locked": ["m2", "m3"]}, {"locked": ["m3"], "has_etcd": False}], ids=str)
 def test_it_is_not_passed_over_without_a_current_unlocked_majority(tmp_path, cluster):
     with pytest.raises(HostLocked):
-        choose(backup(tmp_path), LockedMembers(journal_until(*STOPPING), **cluster), datetime.now(UTC))
+        choose(make_backup_plan(tmp_path), LockedMembers(journal_until(*STOPPING), **cluster), datetime.now(UTC))
 
 
 def test_the_lock_comes_first_if_no_member_answers(tmp_path):
     with pytest.raises(HostLocked):
-        choose(backup(tmp_path), LockedMembers(journal_until(*PREPARED), has_etcd=False), datetime.now(UTC))
+        choose(make_backup_plan(tmp_path), LockedMembers(journal_until(*PREPARED), has_etcd=False), datetime.now(UTC))
 
 
 def test_a_cluster_is_whole_again_once_its_outage_is_undone():
@@ -110,7 +110,7 @@ def test_a_run_whose_state_is_unknown_rules_out_a_snapshot(tmp_path):
 
     def require():
         holder = LockHolder("prod-1", "", "", "", None, workspace=str(tmp_path))
-        require_no_outage(targets(backup(tmp_path))[0], holder, ask)
+        require_no_outage(targets(make_backup_plan(tmp_path))[0], holder, ask)
 
     with pytest.raises(HostLocked):
         require()
@@ -132,7 +132,7 @@ def test_a_snapshot_is_dropped_if_the_outage_begins_while_etcd_saves_it(tmp_path
             raise error
 
     hosts = LockedMembers(journal_until(*PREPARED))
-    member = targets(backup(tmp_path))[1]
+    member = targets(make_backup_plan(tmp_path))[1]
     monkeypatch.setattr(save, "_ask", lambda n, commands: hosts.ask({n.name: commands})[n.name])
     save._save_outside_outage(Mock(), member)
     with pytest.raises(HostLocked):

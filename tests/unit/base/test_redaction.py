@@ -25,7 +25,7 @@ from runbook.runs.journal import without_secrets
 from runbook.sources.opening import flaws
 from tests.support.examples import examples
 from tests.support.golden import golden
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 B64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 WORD = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -282,7 +282,7 @@ def test_a_long_text_takes_a_short_time(piece: str) -> None:
     began = time.process_time()
     redact(text)
     redact(re.sub(r"\n", " ", text))
-    assert time.process_time() - began < patient(20)
+    assert time.process_time() - began < scale_seconds(20)
 
 
 # What earlier versions let through.
@@ -509,7 +509,7 @@ def test_no_text_takes_longer_than_its_length(unit: str, before: str) -> None:
     text = before + unit * (200_000 // len(unit))
     began = time.process_time()
     masked(text)
-    assert time.process_time() - began < patient(2)
+    assert time.process_time() - began < scale_seconds(2)
 
 
 def test_a_short_slack_webhook_is_masked() -> None:

@@ -38,7 +38,7 @@ from tests.support import unit_answers as units
 from tests.support import unit_repairs as repair_unit
 from tests.support.acting import run
 from tests.support.broken_clusters import etcd_yaml, no_etcd
-from tests.support.check_cases import Case, read
+from tests.support.check_cases import Case, read_case
 from tests.support.discovered_hosts import IPS
 from tests.support.encrypted_snapshots import HELD
 from tests.support.foreign_programs import ARM64
@@ -54,8 +54,8 @@ from tests.support.healthy_cluster import (
     change_answer,
     fixed_answer,
     four_manifests,
-    framed,
     manifest,
+    manifests_output,
     member_json,
     plain_argv,
     status_json,
@@ -64,7 +64,7 @@ from tests.support.kubeadm_host import KubeadmHost
 from tests.support.repair_faults import FAULTS as REPAIR_FAULTS
 from tests.support.repair_plans import plan as repair
 from tests.support.shell_host import ShellHost
-from tests.support.snapshot_content import POD, planned
+from tests.support.snapshot_content import POD, plan_with_history
 from tests.support.snapshot_file import keyspace
 from tests.support.snapshot_roots import with_roots
 from tests.support.units import kubespray
@@ -136,7 +136,7 @@ class Row:
 
 
 def of_case(path: Path) -> Fault:
-    case, plan = read(path)
+    case, plan = read_case(path)
     return Fault(plan, [case.change])
 
 
@@ -150,7 +150,7 @@ def edited_unit(edit: units.Edit, plan: Plan = units.PLAN) -> Fault:
             return None
         etcd = kubespray(target.name, IPS[target.name])
         pods = {name: text for name, text in four_manifests(target.node).items() if name != "etcd.yaml"}
-        return Result(0, (edit(etcd) if target.name == "m2" else etcd).answer() + framed(pods))
+        return Result(0, (edit(etcd) if target.name == "m2" else etcd).answer() + manifests_output(pods))
 
     return Fault(plan, answer=answer)
 
@@ -165,7 +165,7 @@ def unlisted_api_server(_: FaultSetup) -> Fault:
 
 
 def snapshot_of_newer_etcd(bench: FaultSetup) -> Fault:
-    plan = planned(bench.directory, [(2, cluster_data.CONFIG, b"v")], cluster={b"clusterVersion": b"3.7.0"})
+    plan = plan_with_history(bench.directory, [(2, cluster_data.CONFIG, b"v")], cluster={b"clusterVersion": b"3.7.0"})
     return Fault(plan, [no_etcd(), etcd_yaml("3.5.24-0", "3.6.5-0")])
 
 
@@ -207,7 +207,9 @@ def answering(words: Mapping[str, Result]) -> Callable[[Target, Command], Result
 
 def move(addresses: str) -> Fault:
     """m1 moves to 10.0.2.10. It has these addresses, and an etcd answers at its old one."""
-    old_manifests = change_answer(manifest_files.READ_SCRIPT, fixed_answer(framed(four_manifests(NODES[0]))), on="m1")
+    old_manifests = change_answer(
+        manifest_files.READ_SCRIPT, fixed_answer(manifests_output(four_manifests(NODES[0]))), on="m1"
+    )
     machine = change_answer(machine_facts.READ_MACHINE_SCRIPT, lambda *_: moving.machine(addresses), on="m1")
     return Fault(moving.plan(), [old_manifests, machine], answer=answering({NAMING_FILES_SCRIPT: YES}))
 
@@ -218,7 +220,7 @@ def on_a_cluster_in_use(entries: str, *changes: Change) -> Fault:
 
 
 def unlisted_peer(_: FaultSetup) -> Fault:
-    case, _plan = read(CASES / "peers/running-member.yaml")
+    case, _plan = read_case(CASES / "peers/running-member.yaml")
     return Fault(moving.plan(nodes=1), [Case(hosts={"m1": case.hosts["m2"]}).change])
 
 
@@ -263,7 +265,7 @@ def with_data(bench: FaultSetup, plan: Plan, log: wal.Files) -> Fault:
 
 
 def hole_in_the_log(bench: FaultSetup) -> Fault:
-    log = wal.begun()
+    log = wal.new_cluster_log()
     for index in range(2, 9):
         log.entry(index, 2, wal.put("/key", "v" * 1000)).state(2, 0, index)
     whole = log.files[log.name]
@@ -272,7 +274,7 @@ def hole_in_the_log(bench: FaultSetup) -> Fault:
 
 
 def former_member_with_a_write(bench: FaultSetup) -> Fault:
-    fault = with_data(bench, repair("add: m3"), wal.begun().state(1, 0, 1))
+    fault = with_data(bench, repair("add: m3"), wal.new_cluster_log().state(1, 0, 1))
     two_members = Result(0, member_json(repair("restart: m1", 2)))
     no_key = Result(0, json.dumps({"header": {"revision": 4711}}))
     return Fault(fault.plan, replies=[YES], answer=answering({"member": two_members, "get": no_key}))
@@ -289,12 +291,12 @@ def fresh_hosts(bench: FaultSetup, endpoint: str = "10.0.1.10:6443", files: dict
 
 def undeleting(*replies: Result) -> Fault:
     """The last reply also answers the questions of the check's facts."""
-    plan = replace(deleted.PLAN, deleted_objects=deleted.packed(deleted.BOOK))
+    plan = replace(deleted.PLAN, deleted_objects=deleted.pack_parcel(deleted.BOOK))
     return Fault(plan, replies=replies, answer=lambda *_: replies[-1])
 
 
 def workload_without_pods(_: FaultSetup) -> Fault:
-    (item,) = parcel.read_items(deleted.packed({**deleted.WEB, "status": {"availableReplicas": 2}}))
+    (item,) = parcel.read_items(deleted.pack_parcel({**deleted.WEB, "status": {"availableReplicas": 2}}))
     now = {**deleted.WEB, "spec": {"replicas": 2}, "status": {"observedGeneration": 1, "availableReplicas": 0}}
     listing = f"item\t{json.dumps(vars(item))}\ncreated\t{item.script_name}\t{item.uid}\nwhole\t{json.dumps(now)}\n"
     return undeleting(Result(0, listing))
@@ -316,7 +318,7 @@ IGNORABLE = {
     "etcd-unit": Row("ETCD_PRE_VOTE", lambda _: changed_unit(repair_unit.REFUSED)),
     "snapshot-content": Row("does not start on that data", snapshot_of_newer_etcd),
     "snapshot-users": Row("no user m1", lambda bench: Fault(with_roots(bench.directory))),
-    "encryption": Row("--encryption-provider-config", lambda bench: Fault(planned(bench.directory, HELD))),
+    "encryption": Row("--encryption-provider-config", lambda bench: Fault(plan_with_history(bench.directory, HELD))),
     "named-certificates": Row("peer-key.pem", lambda _: edited_unit(units.EDITS["a lost peer key"][0])),
     "signing": Row("cannot sign", lambda _: Fault(moving.plan(), replies=[Result(1, err="no ca.key")])),
     "new-addresses": Row("does not have its new address", lambda _: move("10.0.1.10")),
@@ -359,10 +361,12 @@ IGNORABLE = {
     "former-manifests": Row("quota", partial(former_manifest, former.SMALL_QUOTA)),
 }
 GUARDED = {
-    "units": Row("masked", lambda _: edited_unit(units.stating(LoadState="masked"))),
+    "units": Row("masked", lambda _: edited_unit(units.with_facts(LoadState="masked"))),
     "etcd-unit": Row("/srv/etcd", lambda _: changed_unit(repair_unit.OTHER_DATA)),
     "api-servers-listed": Row("10.0.1.99", unlisted_api_server),
-    "snapshot-content": Row("no keys", lambda bench: Fault(planned(bench.directory, [(2, POD, b"v"), (3, POD, None)]))),
+    "snapshot-content": Row(
+        "no keys", lambda bench: Fault(plan_with_history(bench.directory, [(2, POD, b"v"), (3, POD, None)]))
+    ),
     "new-addresses": Row("may be a copy", lambda _: move("10.0.2.10")),
     "backups-cluster": Row("the newest good backup", backup_of_another_cluster),
     "still-reachable": Row("no route", lambda _: Fault(replies=[Result(None, err="no route to host")])),
@@ -370,7 +374,9 @@ GUARDED = {
     "own-checks": Row("`shop` failed", lambda _: failing_check("m2")),
     "held-back": Row("needs your approval", lambda _: failing_check(WITHHELD)),
     "repair-files": Row("no write-ahead log", lambda _: Fault(repair("restart: m2"), replies=[Result(0, "log")])),
-    "own-data": Row("and so is that on", lambda bench: with_data(bench, repair("restart: m2", 2), wal.begun())),
+    "own-data": Row(
+        "and so is that on", lambda bench: with_data(bench, repair("restart: m2", 2), wal.new_cluster_log())
+    ),
     "whole-log": Row("log is damaged", hole_in_the_log),
     "repair-settings": Row("stranger", lambda _: edited_settings("--name=m2", "--name=stranger")),
     "repair-unit": Row("/srv/etcd", lambda _: changed_unit(repair_unit.OTHER_DATA, repair_unit.PLAN)),

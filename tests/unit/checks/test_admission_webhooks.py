@@ -18,7 +18,7 @@ from runbook.view.preview import consent
 from runbook.view.progress.sentences import describe_findings
 from tests.support.admission_webhooks import FAILURE, SUSPEND, webhook
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, not_ok
-from tests.support.snapshot_content import planned
+from tests.support.snapshot_content import plan_with_history
 
 FRESH = FreshHosts("api:6443", "api:6443", (), ("lost",))
 
@@ -36,7 +36,7 @@ def endpoint_slice(ready):
 
 def warnings(tmp_path, objects, fresh=None):
     history = [(n, f"/registry/{key}".encode(), json.dumps(objects[key]).encode()) for n, key in enumerate(objects, 2)]
-    plan = replace(planned(tmp_path, history), fresh_hosts=fresh)
+    plan = replace(plan_with_history(tmp_path, history), fresh_hosts=fresh)
     return not_ok(list(AdmissionWebhooks().judge_content(plan, read(plan.snapshot.path), {}, 0)))
 
 

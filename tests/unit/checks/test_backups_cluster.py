@@ -13,7 +13,7 @@ from runbook.etcd_files.format.content import SnapshotMember
 from runbook.model.plan import Paths, RunsAs
 from runbook.model.step import Result, RunInputs, Target
 from tests.support import cluster_data
-from tests.support.check_facts import OWN, surveyed
+from tests.support.check_facts import OWN, survey_answers
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID
 from tests.support.cron_backups import authority
 from tests.support.healthy_cluster import PLAN
@@ -43,10 +43,12 @@ def holding(keys):
 def test_the_best_evidence_decides(published, member, etcd, severity, tmp_path):
     file = tmp_path / "etcd.db"
     file.write_bytes(
-        cluster_data.snapshot_of(cluster_data.real() | {f"/registry{PUBLISHED_CAS_KEY}".encode(): published.encode()})
+        cluster_data.snapshot_of(
+            cluster_data.real_cluster_keys() | {f"/registry{PUBLISHED_CAS_KEY}".encode(): published.encode()}
+        )
     )
     read = replace(content.read(file), members=(SnapshotMember("1", member, ()),))
-    answers = surveyed(PLAN, {"m1": [Result(0, OURS), etcd, etcd]}, OWN, *[CLUSTER_AT_ANY_PREFIX] * 2)
+    answers = survey_answers(PLAN, {"m1": [Result(0, OURS), etcd, etcd]}, OWN, *[CLUSTER_AT_ANY_PREFIX] * 2)
     (finding,) = BackupsCluster().judge_content(PLAN, read, answers, 0)
     assert finding.severity.name.lower() == severity
 

@@ -10,7 +10,7 @@ from runbook.model.bundle import Bundle
 from runbook.model.finding import ADVICE_FOR_LATER, Finding, Severity
 from runbook.model.step import Result, RunInputs, Target
 from runbook.supervisors.kubeadm import capture, kernel
-from tests.support.check_facts import OWN, surveyed
+from tests.support.check_facts import OWN, survey_answers
 from tests.support.kubeadm_host import API, FLAGS, MANIFESTS, KubeadmHost, pod
 from tests.support.repair_plans import plan
 
@@ -34,7 +34,9 @@ def judged(hosts, kubeadm: str = "v1.31.4", kubelet: Result | None = None, signs
     answers = {name: (first_answer(host),) for name, host in hosts.items()}
     answers["m3"] += (Result(0), Result(0, kubeadm), Result(0, "LoadState=loaded"), Result(1), kubelet or Result(0))
     answers["m3"] += (Result(0, signs),)
-    return list(BlankHosts().judge(ADDING, RunInputs(run="r"), surveyed(ADDING, answers, OWN, *[NEWCOMER_ANSWERS] * 6)))
+    return list(
+        BlankHosts().judge(ADDING, RunInputs(run="r"), survey_answers(ADDING, answers, OWN, *[NEWCOMER_ANSWERS] * 6))
+    )
 
 
 def test_the_check_does_not_read_the_keys_of_the_cas(hosts) -> None:

@@ -12,10 +12,10 @@ from runbook.base.shell import Script
 from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.finding import reference_of_check as of_check
 from runbook.model.step import Command, Target
-from tests.support.check_cases import hosts_of, read, timeless
+from tests.support.check_cases import hosts_of, mask_times, read_case
 from tests.support.check_lists import all_checks
 from tests.support.golden import golden
-from tests.support.healthy_cluster import PLAN, RUN_INPUTS, findings, healthy, not_ok
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, findings, healthy_answer, not_ok
 
 CASES_DIR = Path(__file__).parent / "cases"
 CASES = sorted(CASES_DIR.glob("*/*.yaml"))
@@ -59,7 +59,7 @@ def test_case(path: Path) -> None:
     hosts: dict[str, list[str]] = defaultdict(list)
     for finding in verified(path):
         saw, do = (VARIES.sub("…", text) for text in (finding.saw, finding.do))
-        hosts[timeless(f"{finding.severity}: {saw}\n  do: {do}")].append(finding.host or "plan")
+        hosts[mask_times(f"{finding.severity}: {saw}\n  do: {do}")].append(finding.host or "plan")
     golden(*(f"{', '.join(names)} {text}" for text, names in hosts.items()))
 
 
@@ -81,7 +81,7 @@ def verified(path: Path) -> list[Finding]:
     """Compare the findings with the case, and return those of its check."""
     reference = path.parent.name
     assert reference in CHECKS, f"{path}: no check has the reference {reference}"
-    case, plan = read(path)
+    case, plan = read_case(path)
     group = "verify" if CHECKS[reference] in all_checks("verify") else "preflight"
     everything = findings(case.change, plan=plan, group=group)
     unknown = [f"{name} (on {host})" for host, name in sorted(case.unused)]
@@ -111,7 +111,7 @@ def test_every_check_has_a_case_of_its_worst_severity() -> None:
     """A check is never worse than its class says, and its title in the documents is right about that."""
     seen: dict[str, set[Severity]] = defaultdict(set)
     for path in CASES:
-        seen[path.parent.name] |= {Severity(expected["severity"]) for expected in read(path)[0].finds}
+        seen[path.parent.name] |= {Severity(expected["severity"]) for expected in read_case(path)[0].finds}
     assert set(CHECKS) == set(seen) | ELSEWHERE
     for reference, severities in seen.items():
         assert max(severities, key=SCALE.index) is CHECKS[reference].severity, reference
@@ -130,7 +130,7 @@ def test_the_example_in_contributing_md(tmp_path: Path) -> None:
     "name", ["tools/tool-missing", "disk-space/too-small", "kubelet-active/inactive", "locks/locked"]
 )
 def test_all_hosts_are_reported_at_once(name: str) -> None:
-    case, plan = read(CASES_DIR / f"{name}.yaml")
+    case, plan = read_case(CASES_DIR / f"{name}.yaml")
     case.hosts = {node.name: case.hosts["m2"] for node in plan.nodes}
     reported_findings = not_ok(findings(case.change, plan=plan))
     assert [finding.host for finding in reported_findings if of_check(finding.check) == name.partition("/")[0]] == [
@@ -151,4 +151,4 @@ def test_a_command_that_no_check_sends_is_named(tmp_path: Path) -> None:
 @pytest.mark.parametrize("words", [("lsmod", "-x"), ("sh", "-c", Script("TOY", "lsmod"))])
 def test_a_question_without_a_healthy_answer_says_where_to_add_it(words: tuple[str, ...]) -> None:
     with pytest.raises(AssertionError, match=r"(lsmod -x|TOY); .*healthy_cluster\.py"):
-        healthy(Target(PLAN, RUN_INPUTS, PLAN.nodes[0]), Command(words, changes=False))
+        healthy_answer(Target(PLAN, RUN_INPUTS, PLAN.nodes[0]), Command(words, changes=False))

@@ -9,7 +9,7 @@ from runbook.checks.surveyed import SurveyAnswers
 from runbook.etcd_files.format.content import read
 from runbook.view.preview import consent
 from tests.support.healthy_cluster import RUN_INPUTS
-from tests.support.snapshot_content import planned
+from tests.support.snapshot_content import plan_with_history
 
 PAUSE = """kubectl patch clusters.cluster.x-k8s.io/prod --namespace=eu --type=merge -p '{"spec":{"paused":true}}'"""
 
@@ -18,7 +18,7 @@ def test_the_snapshots_cluster_is_named_before_the_prompt(tmp_path):
     names = {"cluster.x-k8s.io/cluster-name": "prod", "cluster.x-k8s.io/cluster-namespace": "eu"}
     meta = {"name": "m1", "labels": {"node-role.kubernetes.io/control-plane": ""}, "annotations": names}
     node = json.dumps({"apiVersion": "v1", "kind": "Node", "metadata": meta})
-    plan = planned(tmp_path, [(2, b"/registry/minions/m1", node.encode())])
+    plan = plan_with_history(tmp_path, [(2, b"/registry/minions/m1", node.encode())])
     answers = SurveyAnswers({}, {CONTROL_PLANE_NODES.field: {}}, read(plan.snapshot.path))
     reported_findings = list(ClusterApiRestore().judge(plan, RUN_INPUTS, answers))
     assert PAUSE in consent.render(plan, RUN_INPUTS, reported_findings, screen=Screen(120, 24))

@@ -19,8 +19,24 @@ from runbook.model.plan import CHOSEN_BY_TRIAGE, ChoiceWarning, Plan, Recovery, 
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import manifest_files
-from tests.support.cluster_data import CONFIG, OTHER_UID, Keys, empty, real, snapshot_of, without
-from tests.support.healthy_cluster import LIVING, PLAN, Change, findings, four_manifests, framed, healthy
+from tests.support.cluster_data import (
+    CONFIG,
+    OTHER_UID,
+    Keys,
+    empty_cluster_keys,
+    real_cluster_keys,
+    snapshot_of,
+    without_keys,
+)
+from tests.support.healthy_cluster import (
+    LIVING,
+    PLAN,
+    Change,
+    findings,
+    four_manifests,
+    healthy_answer,
+    manifests_output,
+)
 
 END = 1_800_000_000
 
@@ -50,14 +66,14 @@ def of(check: str, plan: Plan, *changes: Change) -> list[Finding]:
 @pytest.mark.parametrize(
     ("snapshot", "running", "state"),
     [
-        (real(), real(), "healthy"),
-        (real(), without(real(), CONFIG), "healthy"),
-        (without(real(), CONFIG), without(real(), CONFIG), "healthy"),
-        (real(), empty(), EMPTY),
-        (real(), {}, EMPTY),
-        (empty(), empty(), EMPTY),
-        (real(), real(OTHER_UID), OTHER),
-        (without(real(), CONFIG), empty(), OTHER),
+        (real_cluster_keys(), real_cluster_keys(), "healthy"),
+        (real_cluster_keys(), without_keys(real_cluster_keys(), CONFIG), "healthy"),
+        (without_keys(real_cluster_keys(), CONFIG), without_keys(real_cluster_keys(), CONFIG), "healthy"),
+        (real_cluster_keys(), empty_cluster_keys(), EMPTY),
+        (real_cluster_keys(), {}, EMPTY),
+        (empty_cluster_keys(), empty_cluster_keys(), EMPTY),
+        (real_cluster_keys(), real_cluster_keys(OTHER_UID), OTHER),
+        (without_keys(real_cluster_keys(), CONFIG), empty_cluster_keys(), OTHER),
     ],
 )
 def test_only_the_snapshots_cluster_is_healthy(tmp_path: Path, snapshot: Keys, running: Keys, state: str) -> None:
@@ -66,7 +82,12 @@ def test_only_the_snapshots_cluster_is_healthy(tmp_path: Path, snapshot: Keys, r
 
 
 def test_one_empty_member_is_named(tmp_path: Path) -> None:
-    (finding,) = of("RestoreNeeded", restoring(real(), tmp_path), holding(real()), holding(empty(), ("m1",)))
+    (finding,) = of(
+        "RestoreNeeded",
+        restoring(real_cluster_keys(), tmp_path),
+        holding(real_cluster_keys()),
+        holding(empty_cluster_keys(), ("m1",)),
+    )
     assert finding.data == {"state": EMPTY, "hosts": ["m1"]}
 
 
@@ -78,9 +99,9 @@ def test_the_prefix_is_the_api_servers(tmp_path: Path) -> None:
         api = str(files["kube-apiserver.yaml"]).replace(
             "    - --etcd-servers", "    - --etcd-prefix=/k8s/\n    - --etcd-servers"
         )
-        return Result(0, framed(files | {"kube-apiserver.yaml": api}))
+        return Result(0, manifests_output(files | {"kube-apiserver.yaml": api}))
 
-    keys = {key.replace(b"/registry", b"/k8s"): value for key, value in real().items()}
+    keys = {key.replace(b"/registry", b"/k8s"): value for key, value in real_cluster_keys().items()}
     (finding,) = of("RestoreNeeded", restoring(keys, tmp_path), holding(keys), prefixed)
     assert finding.data["state"] == "healthy"
 
@@ -117,10 +138,10 @@ def test_a_log_that_ends_long_before_a_members(written: str, revision: int, host
 
 @pytest.mark.slow
 def test_triage_is_not_advised_if_it_chose_the_source(tmp_path: Path) -> None:
-    plan = restoring(real(), tmp_path)
+    plan = restoring(real_cluster_keys(), tmp_path)
     elected = replace(plan, snapshot=replace(plan.snapshot, recovery=Recovery("freshest")))
     plans = (plan, replace(plan, text=f"# {CHOSEN_BY_TRIAGE}".encode()))
-    advice = [of("RestoreNeeded", each_plan, holding(empty()))[0].do for each_plan in plans]
+    advice = [of("RestoreNeeded", each_plan, holding(empty_cluster_keys()))[0].do for each_plan in plans]
     assert ["runbook triage" in text for text in advice] == [True, False]
     assert elected.was_compared_with_disks
 
@@ -132,7 +153,7 @@ def test_a_running_member_outside_the_plan_blocks_also_if_the_first_answer_is_la
         if is_node(target) and command == slow(target):
             return Result(124)
         return (
-            healthy(Target(PLAN, target.inputs, target.node), command)
+            healthy_answer(Target(PLAN, target.inputs, target.node), command)
             if {"list", "--cluster"} & {*command.unmasked_argv()}
             else result
         )

@@ -23,10 +23,10 @@ from runbook.model.recovery_report import RecoveryReport
 from runbook.model.stakes import Loss
 from runbook.model.step import Result, Target
 from runbook.survey.collecting import Visit
-from tests.support.broken_clusters import no_etcd, tail
-from tests.support.check_facts import surveyed
+from tests.support.broken_clusters import ends_with, no_etcd
+from tests.support.check_facts import survey_answers
 from tests.support.healthy_cluster import NODES, PLAN, RUN_INPUTS, Change, change_answer, fixed_answer, status_json
-from tests.support.healthy_findings import of
+from tests.support.healthy_findings import findings_of_check
 from tests.support.snapshot_file import keyspace, snapshot, text
 
 
@@ -75,7 +75,7 @@ DEAD = change_answer(key_listing.LIST_SCRIPT, fixed_answer("plain\nfailed no ans
 def named(plan: Plan, *changes: Change) -> dict[str, list[str]]:
     return {
         finding.data["about"]: finding.data["names"]
-        for finding in of("WhatIsLost", plan, *changes)
+        for finding in findings_of_check("WhatIsLost", plan, *changes)
         if "about" in finding.data
     }
 
@@ -123,7 +123,7 @@ def test_keys_are_listed_as_etcdctl_quotes_them() -> None:
 
 
 def test_an_empty_cluster_that_has_passed_the_snapshot_does_not_show_the_loss(plan: Plan) -> None:
-    figures, *_ = of("WhatIsLost", plan, serves({"namespaces default": (3, 3)}))
+    figures, *_ = findings_of_check("WhatIsLost", plan, serves({"namespaces default": (3, 3)}))
     assert figures.data["at_least"]
 
 
@@ -136,7 +136,7 @@ def test_the_revision_at_stake_is_not_that_of_another_cluster(plan: Plan) -> Non
     )
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(running_keys, "find_mismatch", is_foreign)
-        figures, *_ = of("WhatIsLost", plan, serves(UNCHANGED), other)
+        figures, *_ = findings_of_check("WhatIsLost", plan, serves(UNCHANGED), other)
     assert (figures.data["compared_with"], figures.data["foreign"], figures.stakes.revision) == ("m1", ["m2"], 99)
 
 
@@ -152,7 +152,9 @@ def account_until(last: int) -> RecoveryReport:
 @pytest.mark.parametrize(("revision", "created"), [(20, 1), (21, 2)])
 def test_the_log_or_the_running_member_counts_never_both(plan: Plan, revision: int, created: int) -> None:
     now = UNCHANGED | {"configmaps shop/a": (20, 20), "configmaps shop/b": (21, 21)}
-    reported_findings = of("WhatIsLost", built(plan, account_until(20), member="m2", until="13"), serves(now, revision))
+    reported_findings = findings_of_check(
+        "WhatIsLost", built(plan, account_until(20), member="m2", until="13"), serves(now, revision)
+    )
     assert [finding.data["created"] for finding in reported_findings if "created" in finding.data] == [created]
     assert not [finding for finding in reported_findings if finding.data.get("note") == "created"]
     assert reported_findings[0].data["taken"] == "", "the date of a file that was just built says nothing"
@@ -162,7 +164,7 @@ def test_the_log_or_the_running_member_counts_never_both(plan: Plan, revision: i
 @pytest.mark.parametrize("revision", [5, 500])
 def test_a_wiped_node_is_not_taken_for_the_chosen_history(plan: Plan, revision: int) -> None:
     now = serves({"namespaces default": (3, 3)}, revision)
-    reported_findings = of("WhatIsLost", built(plan, account_until(20), member="m2", until="13"), now)
+    reported_findings = findings_of_check("WhatIsLost", built(plan, account_until(20), member="m2", until="13"), now)
     assert (reported_findings[0].data["created"], reported_findings[0].data["deleted"]) == (1, 0)
     assert [finding.data["beside"] for finding in reported_findings if "beside" in finding.data] == ["m1"]
 
@@ -183,8 +185,10 @@ def test_no_bump_is_advised_if_the_disks_show_the_revision(
 ) -> None:
     account = RecoveryReport("m3", LAST)
     account.add_note("disk", "a disk", name="m2", revision=on_disk)
-    empty = change_answer(tail("endpoint", "status", "-w", "json"), fixed_answer(status_json(PLAN, revision=7)), on="")
-    (finding,) = of("Bump", built(plan, account, **how), empty if wiped else no_etcd())
+    empty = change_answer(
+        ends_with("endpoint", "status", "-w", "json"), fixed_answer(status_json(PLAN, revision=7)), on=""
+    )
+    (finding,) = findings_of_check("Bump", built(plan, account, **how), empty if wiped else no_etcd())
     assert finding.severity is severity
 
 
@@ -196,7 +200,7 @@ def test_the_room_for_a_rollback_is_measured_where_its_copies_go(tmp_path: Path,
     node = replace(NODES[0], paths=Paths(data_dir=str(tmp_path / "etcd"), workspace=str(tmp_path)))
     target = Target(replace(PLAN, strategy=strategy, nodes=(node,)), RUN_INPUTS, node)
     (ask,) = next(DISKS.collect(Visit(target))).values()
-    room = DISKS.of(surveyed(target.plan, {"m1": [run_locally(ask)]}, DISKS))[node]
+    room = DISKS.of(survey_answers(target.plan, {"m1": [run_locally(ask)]}, DISKS))[node]
     devices = [room[path].number for path in (data_directories.hidden_dirs_parent(target), node.paths.workspace)]
     assert devices == [Path(measured or tmp_path).stat().st_dev, tmp_path.stat().st_dev]
 
@@ -215,7 +219,9 @@ def test_only_a_usable_disk_gets_a_tick(plan: Plan) -> None:
         account.add_note("disk", name, name=name, **figures)
     rows = [
         row.split()
-        for row in format_passed_findings(of("WhatIsLost", built(plan, account, member="freshest"), no_etcd()))
+        for row in format_passed_findings(
+            findings_of_check("WhatIsLost", built(plan, account, member="freshest"), no_etcd())
+        )
     ]
     assert {row[1]: row[0] for row in rows if row[1] in disks} == dict.fromkeys(disks, "-") | {"usable": "✓"}
 
@@ -226,7 +232,9 @@ def test_the_plan_of_a_history_says_what_has_become_of_the_others(plan: Plan, st
     account = RecoveryReport("m1", LAST)
     account.add_note("disk", "", name="m1", standing="same")
     account.add_note("disk", "", name="m2", standing=standing)
-    reported_findings = of("WhatIsLost", built(plan, account, member="m1", force=True), serves(UNCHANGED, LAST))
+    reported_findings = findings_of_check(
+        "WhatIsLost", built(plan, account, member="m1", force=True), serves(UNCHANGED, LAST)
+    )
     assert reported_findings[0].data["at_least"] == (standing == "other")
     assert any(finding.data.get("united") for finding in reported_findings) == (standing == "same")
 
@@ -235,7 +243,7 @@ COPIES = [{"member": "m1", "member_dir": "/etc/kubernetes/tmp/etcd/member"}, {"d
 
 
 def amount_of(plan: Plan, cluster: Change) -> LossAmount:
-    return parse_amount(of("WhatIsLost", plan, cluster)[0].data)
+    return parse_amount(findings_of_check("WhatIsLost", plan, cluster)[0].data)
 
 
 @pytest.mark.parametrize("copy", COPIES, ids=["on a host", "on this machine"])

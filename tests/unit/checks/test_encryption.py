@@ -24,8 +24,16 @@ from runbook.survey.collecting import CollectorJob, Visit
 from tests.support.encrypted_snapshots import ENC, HELD, encrypted
 from tests.support.examples import examples
 from tests.support.golden import golden
-from tests.support.healthy_cluster import PLAN, RUN_INPUTS, Change, change_answer, fixed_answer, framed, manifest
-from tests.support.snapshot_content import POD, of, planned
+from tests.support.healthy_cluster import (
+    PLAN,
+    RUN_INPUTS,
+    Change,
+    change_answer,
+    fixed_answer,
+    manifest,
+    manifests_output,
+)
+from tests.support.snapshot_content import POD, findings_of_check, plan_with_history
 from tests.support.snapshot_file import History
 
 pytestmark = pytest.mark.usefixtures("kubectl")
@@ -109,7 +117,8 @@ PLUGIN = f"{BOTH}provider kms\nversion v2\nname vault\nsocket /etc/kubernetes/en
 )  # fmt: skip
 def test_the_keys_of_the_snapshot_on_one_host(tmp_path: Path, names: str, held: History, severity: Severity) -> None:
     findings_by_name = {
-        finding.host: finding for finding in of("Encryption", *with_config(names), plan=planned(tmp_path, held))
+        finding.host: finding
+        for finding in findings_of_check("Encryption", *with_config(names), plan=plan_with_history(tmp_path, held))
     }
     assert findings_by_name["m2"].severity is severity, findings_by_name["m2"]
     golden(findings_by_name["m2"].saw)
@@ -117,13 +126,16 @@ def test_the_keys_of_the_snapshot_on_one_host(tmp_path: Path, names: str, held: 
 
 
 def test_hosts_without_any_configuration(tmp_path: Path) -> None:
-    reported_findings = of("Encryption", plan=planned(tmp_path, HELD))
+    reported_findings = findings_of_check("Encryption", plan=plan_with_history(tmp_path, HELD))
     assert {(finding.host, finding.severity) for finding in reported_findings} == {
         (host, BLOCKS) for host in ("m1", "m2", "m3")
     }
     assert "--encryption-provider-config" in reported_findings[0].saw
     golden(reported_findings[0].saw)
-    assert {finding.severity for finding in of("Encryption", plan=planned(tmp_path, [(2, POD, b"v")]))} == {OK}
+    assert {
+        finding.severity
+        for finding in findings_of_check("Encryption", plan=plan_with_history(tmp_path, [(2, POD, b"v")]))
+    } == {OK}
 
 
 def taken(tmp_path: Path, config: str, edit: Callable[[str], str] = lambda text: text) -> Result:
@@ -132,7 +144,7 @@ def taken(tmp_path: Path, config: str, edit: Callable[[str], str] = lambda text:
     there.mkdir(exist_ok=True)
     (there / "config.yaml").write_text(config)
     text = edit(encrypted(manifest(PLAN.nodes[0], "kube-apiserver")).replace("/srv/enc", str(there)))
-    read = Result(0, framed({"kube-apiserver.yaml": text}))
+    read = Result(0, manifests_output({"kube-apiserver.yaml": text}))
     job = CollectorJob(encryption.ENCRYPTION, Visit(Target(PLAN, RUN_INPUTS, PLAN.nodes[0])))
     job.advance({"config": read})
     if not job.questions:
@@ -211,7 +223,7 @@ UNHEALTHY = change_answer(
 def test_a_dead_plugin_blocks_while_the_api_serves(tmp_path, state, changes, severity) -> None:
     """The snapshot does not use the plugin, but the API server waits for it."""
     hosts = with_config(f"{PLUGIN}{state} /srv/enc/kms.sock\n")
-    findings = of("Encryption", *hosts, *changes, plan=planned(tmp_path, HELD))
+    findings = findings_of_check("Encryption", *hosts, *changes, plan=plan_with_history(tmp_path, HELD))
     assert [finding.severity for finding in findings if finding.host == "m2"] == [severity]
 
 

@@ -17,10 +17,10 @@ from runbook.base.shell import NO_ANSWER, Script
 from runbook.model.finding import Severity
 from runbook.model.step import Result
 from runbook.procedures.registry import known_checks
-from tests.support.check_cases import command_names, read
+from tests.support.check_cases import command_names, read_case
 from tests.support.check_lists import all_checks
 from tests.support.healthy_cluster import findings, plain_argv
-from tests.support.seeds import chance
+from tests.support.seeds import random_for
 from tests.unit.checks import faults
 
 GUARDS = {check.reference(): check for check in known_checks().values() if check.guards}
@@ -70,7 +70,7 @@ def name_of(command):
 
 def list_cases():
     for path in sorted(faults.CASES.glob("*/*.yaml")):
-        severities = {Severity(found["severity"]) for found in read(path)[0].finds}
+        severities = {Severity(found["severity"]) for found in read_case(path)[0].finds}
         if path.parent.name in GUARDS and severities - {Severity.OK, Severity.WARNS}:
             yield pytest.param(path.parent.name, path, id=f"{path.parent.name}/{path.stem}")
     for reference in faults.GUARDED:
@@ -108,7 +108,7 @@ def test_a_guard_that_blocks_still_blocks_with_less_evidence(reference, path, tm
     questions += [(EVERY_HOST, question) for question in dict.fromkeys(question for _, question in asked)]
     trials = [Trial(host, question, failure) for host, question in questions for failure in FAILURES]
     if not TRIES_ALL:
-        trials = chance(path.name if path else reference).sample(trials, min(len(trials), TRIALS_PER_CASE))
+        trials = random_for(path.name if path else reference).sample(trials, min(len(trials), TRIALS_PER_CASE))
     record_property("trials", len(trials))
     passed = []
     for trial in trials:

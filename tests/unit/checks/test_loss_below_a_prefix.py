@@ -9,7 +9,7 @@ from runbook.cluster import key_listing
 from runbook.model.plan import Snapshot, Verify
 from tests.support.final_count import count, stop
 from tests.support.healthy_cluster import PLAN, change_answer, fixed_answer
-from tests.support.healthy_findings import of
+from tests.support.healthy_findings import findings_of_check
 from tests.support.members import cluster
 
 pytestmark = pytest.mark.slow
@@ -28,7 +28,9 @@ def test_it_is_counted_before_the_question_and_after_the_stop(prefix):
         listed = subprocess.check_output(["sh", "-c", key_listing.LIST_SCRIPT, "sh", *words], text=True)
         stop([member])
         plan = replace(PLAN, snapshot=Snapshot(str(snapshot), snapshot), verify=Verify())
-        before = of("WhatIsLost", plan, change_answer(key_listing.LIST_SCRIPT, fixed_answer(listed), on="m1"))[0].data
+        before = findings_of_check(
+            "WhatIsLost", plan, change_answer(key_listing.LIST_SCRIPT, fixed_answer(listed), on="m1")
+        )[0].data
         after = count([member], snapshot).changes.summary()
     assert [[one.get(verb) for verb in ("created", "changed", "deleted")] for one in (before, after)] == [[1, 1, 1]] * 2
     assert after["named"]["jobs"]["names"] == ["jobs/shop/bill"]

@@ -8,7 +8,7 @@ import pytest
 from runbook.cluster import key_listing
 from runbook.model.plan import Snapshot, Verify
 from tests.support.healthy_cluster import PLAN, change_answer, fixed_answer
-from tests.support.healthy_findings import of
+from tests.support.healthy_findings import findings_of_check
 from tests.support.members import cluster
 
 pytestmark = pytest.mark.slow
@@ -18,7 +18,9 @@ def loss(member, snapshot):
     words = (member.url, "", "600", "0", key_listing.CONSTANTLY_WRITTEN_KINDS, member.program.with_name("etcdctl"))
     listed = subprocess.check_output(["sh", "-c", key_listing.LIST_SCRIPT, "sh", *words], text=True)
     plan = replace(PLAN, snapshot=Snapshot(str(snapshot), snapshot), verify=Verify())
-    data = of("WhatIsLost", plan, change_answer(key_listing.LIST_SCRIPT, fixed_answer(listed), on="m1"))[0].data
+    data = findings_of_check("WhatIsLost", plan, change_answer(key_listing.LIST_SCRIPT, fixed_answer(listed), on="m1"))[
+        0
+    ].data
     assert [data[verb] for verb in ("created", "changed", "deleted")] == [0, 0, 0]
     return data["at_least"], data["why"]
 

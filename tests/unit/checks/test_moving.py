@@ -13,13 +13,13 @@ from runbook.model.step import Result, RunInputs, Target
 from runbook.planfile import load as planfile
 from runbook.procedures.registry import procedure_for_plan
 from runbook.view.preview.collect import outline_run
-from tests.support.check_facts import surveyed
+from tests.support.check_facts import survey_answers
 from tests.support.healthy_cluster import (
     NODES,
     PLAN,
     four_manifests,
-    framed,
     leases_json,
+    manifests_output,
     member_json,
     nodes_json,
     status_json,
@@ -38,7 +38,7 @@ RECEIVERS = {
 
 def judged(check, made, answers):
     receivers = RECEIVERS.get(type(check), check.collectors)
-    seen = surveyed(made, {"m1": answers["m1"]}, *receivers)
+    seen = survey_answers(made, {"m1": answers["m1"]}, *receivers)
     seen.update({host: said for host, said in answers.items() if host != "m1"})
     return check.judge(made, RunInputs(), seen)
 
@@ -88,7 +88,7 @@ def test_every_check_and_step_of_a_repair_takes_a_worker(entries: str, layout: s
 )
 def test_the_host_has_its_address_and_no_twin(how, has: str, twin: bool, files: str, wanted: set[str]) -> None:
     status = Result(0, status_json(PLAN, ["m1"])) if twin else NO
-    answers = (Result(0, framed(four_manifests(NODES[0]))), machine(has), status, Result(0, files))
+    answers = (Result(0, manifests_output(four_manifests(NODES[0]))), machine(has), status, Result(0, files))
     assert severities(NewAddresses(), plan(**how), *answers) == wanted
 
 
@@ -135,7 +135,7 @@ def test_a_host_signs_only_with_its_ca_and_the_right_time(clock: int, trial: Res
 @pytest.mark.parametrize(("code", "wanted"), [(124, "ok"), (0, "blocks")])
 def test_a_copy_does_not_take_workers_that_reach_the_original(code: int, wanted: str) -> None:
     test_plan = plan("readdress: m1, oldAddress: 10.0.1.10", "workers: [w1]", 1)
-    own = (Result(0, framed(four_manifests(NODES[0]))), machine("10.0.2.10"), NO, YES)
+    own = (Result(0, manifests_output(four_manifests(NODES[0]))), machine("10.0.2.10"), NO, YES)
     answers = {"m1": own, "w1": (Result(0, f"{code} 10.0.1.10 6443"),)}
     assert [finding.severity for finding in judged(NewAddresses(), test_plan, answers)] == [wanted]
 

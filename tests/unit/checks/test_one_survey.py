@@ -74,7 +74,7 @@ def test_no_question_reaches_a_host_twice(operation):
     plans = {
         "restore": [PLAN],
         "newMachines": [replace(PLAN, snapshot=replace(PLAN.snapshot, bundle=files), fresh_hosts=fresh)],
-        "undelete": [replace(deleted_shop.PLAN, deleted_objects=deleted_shop.packed(deleted_shop.SHOP))],
+        "undelete": [replace(deleted_shop.PLAN, deleted_objects=deleted_shop.pack_parcel(deleted_shop.SHOP))],
     }
     for plan in plans.get(operation) or _repair_plans(operation):
         procedure = procedure_for_plan(plan)

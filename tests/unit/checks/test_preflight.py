@@ -20,10 +20,10 @@ from runbook.supervisors.static_pods import manifest_files
 from runbook.survey import peers
 from tests.support.broken_clusters import (
     THERE,
-    certs,
+    ends_with,
     etcdctl_says,
     no_etcd,
-    tail,
+    with_certificates,
 )
 from tests.support.check_lists import all_checks
 from tests.support.golden import golden
@@ -35,8 +35,8 @@ from tests.support.healthy_cluster import (
     change_answer,
     findings,
     fixed_answer,
-    framed,
     manifest,
+    manifests_output,
     not_ok,
     status_json,
     with_bump,
@@ -82,7 +82,7 @@ def test_a_lost_manifest_does_not_make_an_external_etcd() -> None:
 
     def refused(api: str) -> bool:
         signs = change_answer(distribution.SIGNS_SCRIPT, fixed_answer("pod kube-apiserver\n"))
-        files = change_answer(manifest_files.READ_SCRIPT, fixed_answer(framed({"kube-apiserver.yaml": api})))
+        files = change_answer(manifest_files.READ_SCRIPT, fixed_answer(manifests_output({"kube-apiserver.yaml": api})))
         return any(finding.check == "Distribution" for finding in not_ok(findings(signs, files)))
 
     assert not refused(own)
@@ -127,7 +127,7 @@ def test_a_refused_port_is_an_answer_and_a_dead_hosts_is_not_asked_for() -> None
             [
                 no_etcd(),
                 *ALL_REFUSED,
-                change_answer(tail("status", "-w", "json"), fixed_answer(status_json(PLAN, ["m3"])), "m3"),
+                change_answer(ends_with("status", "-w", "json"), fixed_answer(status_json(PLAN, ["m3"])), "m3"),
             ],
             {"m1", "m2"},
         ),
@@ -154,8 +154,8 @@ def test_a_plan_may_name_a_certificate_of_a_client() -> None:
         paths = Paths(etcd_cert=f"{stem}.crt", etcd_key=f"{stem}.key")
         plan = replace(PLAN, nodes=tuple(replace(node, paths=paths) for node in PLAN.nodes))
         client = certificate("DNS:client", usage="client")
-        assert not_ok(findings(certs({stem + ".crt": client}, on=""), plan=plan)) == []
-        own = certs({stem + ".crt": client, "/server.crt": certificate("DNS:other")}, on="")
+        assert not_ok(findings(with_certificates({stem + ".crt": client}, on=""), plan=plan)) == []
+        own = with_certificates({stem + ".crt": client, "/server.crt": certificate("DNS:other")}, on="")
         reported_findings = not_ok(findings(own, plan=plan))
         assert {finding.check for finding in reported_findings} == {"Certificates"}, (
             "etcd's own certificate is still looked at"
@@ -205,7 +205,9 @@ def test_an_etcd_that_refuses_the_certificates_is_no_dead_cluster() -> None:
 
 def test_an_etcd_that_began_anew_does_not_prove_the_bump() -> None:
     """After its data was lost, the kubelet starts an empty one: clients may have seen far higher revisions."""
-    status = change_answer(tail("endpoint", "status", "-w", "json"), fixed_answer(status_json(PLAN, revision=7)), on="")
+    status = change_answer(
+        ends_with("endpoint", "status", "-w", "json"), fixed_answer(status_json(PLAN, revision=7)), on=""
+    )
     [finding] = [each_finding for each_finding in findings(status) if each_finding.check == "Bump"]
     assert finding.severity is WARNS
     golden(finding.saw)

@@ -25,7 +25,7 @@ from runbook.model.step import Result, Target
 from runbook.model.trouble import HostFailure, HostFailureCause
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.facts.machine import MachineFacts, clock_offset
-from tests.support.broken_clusters import files, lock, look, no_etcd, room
+from tests.support.broken_clusters import no_etcd, with_data_directory, with_free_space, with_lock, with_manifests
 from tests.support.check_lists import all_checks
 from tests.support.encrypted_snapshots import encrypted
 from tests.support.golden import golden
@@ -41,9 +41,9 @@ from tests.support.healthy_cluster import (
     change_answer,
     findings,
     fixed_answer,
-    framed,
-    healthy,
+    healthy_answer,
     manifest,
+    manifests_output,
     not_ok,
     status_json,
 )
@@ -160,7 +160,10 @@ def test_two_needs_on_one_file_system_are_added_up(tmp_path: Path) -> None:
     same, apart = "1 4096 2621440 {0} 9 9999\n" * 2, "1 4096 2621440 {0} 9 9999\n2 4096 2621440 {0} 9 9999\n"
 
     def short(text: str, blocks: int) -> bool:
-        return any(finding.check == "DiskSpace" for finding in not_ok(findings(room(text.format(blocks)), plan=plan)))
+        return any(
+            finding.check == "DiskSpace"
+            for finding in not_ok(findings(with_free_space(text.format(blocks)), plan=plan))
+        )
 
     assert not short(same, free)
     assert short(same, free - 1)
@@ -176,7 +179,7 @@ def test_a_rollback_needs_room_for_what_it_discards() -> None:
     wanted = {"m1": 3 * GIB, "m2": GIB, "m3": 2 * GIB}  # the copy (m2 has made it), the data, what m1 discards
 
     def short(blocks: int, discarded: int) -> set[str]:
-        free = room(f"1 4096 2621440 {blocks} 9 9999\n" * 2, on="")
+        free = with_free_space(f"1 4096 2621440 {blocks} 9 9999\n" * 2, on="")
         answers = (
             free,
             staged,
@@ -230,11 +233,11 @@ def test_hosts_without_etcdctl_are_warned_of_where_it_is_brought_along(tmp_path:
 
 def test_this_runs_own_lock_and_leftovers_are_no_matter() -> None:
     mine = json.dumps({"run": RUN, "holder": "ada@desk", "since": "x"})
-    assert not_ok(findings(lock(mine), look(f"directory 1\nmember 1\nhidden .{RUN}.old\n"))) == []
+    assert not_ok(findings(with_lock(mine), with_data_directory(f"directory 1\nmember 1\nhidden .{RUN}.old\n"))) == []
 
 
 def test_a_mount_point_and_a_link_as_data_directory_are_fine() -> None:
-    reported_findings = findings(look("link /data/etcd\ndirectory 1\nmounted\nmember 1\n"))
+    reported_findings = findings(with_data_directory("link /data/etcd\ndirectory 1\nmounted\nmember 1\n"))
     assert not_ok(reported_findings) == []
     (finding,) = [
         each_finding
@@ -267,14 +270,18 @@ def test_the_preview_knows_every_further_question() -> None:
     found = {"etcd.yaml": etcd, "kube-apiserver.yaml": encrypted(api)}
     plan = replace(PLAN, readdress=(Move("m2", "10.0.1.21"),))
     target, followed = Target(plan, RUN_INPUTS, NODES[1]), set()
-    changed = {manifest_files.read_all(target): Result(0, framed(found)), member_list_question(target): Result(1)}
+    changed = {
+        manifest_files.read_all(target): Result(0, manifests_output(found)),
+        member_list_question(target): Result(1),
+    }
     changed[running_keys.key_listing_question(target)] = Result(0, "plain\npage {}\n")
 
     def ask(asks):
         trips.append(asks["m2"])
         return {
             "m2": [
-                changed.get(command) or (Result(0) if NAMING_FILES_SCRIPT in command.argv else healthy(target, command))
+                changed.get(command)
+                or (Result(0) if NAMING_FILES_SCRIPT in command.argv else healthy_answer(target, command))
                 for command in asks["m2"]
             ]
         }
@@ -320,12 +327,14 @@ def test_a_wal_directory_of_its_own_that_plan_and_manifest_agree_on() -> None:
 
     paths = replace(NODES[0].paths, wal_dir="/var/lib/etcd-wal/m")
     plan = replace(PLAN, nodes=tuple(replace(node, paths=paths) for node in NODES))
-    assert not_ok(findings(files(edit, on=""), plan=plan)) == []
+    assert not_ok(findings(with_manifests(edit, on=""), plan=plan)) == []
     inside = replace(
         plan, nodes=tuple(replace(node, paths=replace(paths, wal_dir="/var/lib/etcd/member/w")) for node in NODES)
     )
     reported_findings = [
-        finding for finding in not_ok(findings(files(edit, on=""), plan=inside)) if finding.check == "DataDirectory"
+        finding
+        for finding in not_ok(findings(with_manifests(edit, on=""), plan=inside))
+        if finding.check == "DataDirectory"
     ]
     assert len(reported_findings) == 3
     assert all("/var/lib/etcd/member/w " in finding.saw for finding in reported_findings)

@@ -11,15 +11,15 @@ from runbook.checks.facts.host import API_URLS, CONFIG
 from runbook.checks.repair.fences import FENCE_ANSWERS, HELD_ADDRESSES, FencedAddress, FenceSafe
 from runbook.checks.verify.workloads import Secrets
 from runbook.model.step import Result, RunInputs, Target
-from tests.support.check_facts import surveyed
-from tests.support.healthy_cluster import NODES, framed, manifest
+from tests.support.check_facts import survey_answers
+from tests.support.healthy_cluster import NODES, manifest, manifests_output
 from tests.support.member_listings import listing
 from tests.support.repair_plans import plan
 from tests.support.repair_quorum import status
 
 YES, NO, FAILS = Result(0, "found"), Result(0), Result(1)
 WIPED, STOPPED = ((FAILS, FAILS, log, NO, FAILS) for log in (NO, YES))
-API_MANIFEST = Result(0, framed({"kube-apiserver.yaml": manifest(NODES[0], "kube-apiserver")}))
+API_MANIFEST = Result(0, manifests_output({"kube-apiserver.yaml": manifest(NODES[0], "kube-apiserver")}))
 MUTE, MUTE_BUT_READY = ((FAILS, API_MANIFEST, YES, YES, api) for api in (FAILS, YES))
 
 
@@ -58,14 +58,14 @@ def test_only_wrong_data_is_fenced(fenced: str, hosts: list, severity: str) -> N
     planned = plan("; ".join(f"fence: {name}" for name in fenced.split()), len(hosts))
     answers = {f"m{number}": host for number, host in enumerate(hosts, 1)}
     reported_findings = FenceSafe().judge(
-        planned, RunInputs(), surveyed(planned, answers, STATUS, CONFIG, *[FENCE_ANSWERS] * 7)
+        planned, RunInputs(), survey_answers(planned, answers, STATUS, CONFIG, *[FENCE_ANSWERS] * 7)
     )
     assert {finding.host: finding.severity for finding in reported_findings} == dict.fromkeys(fenced.split(), severity)
 
 
 def test_an_address_that_stays_is_named_with_its_command() -> None:
     planned = plan("fence: m1")
-    answers = surveyed(planned, {"m1": (NO, Result(0, "10.0.1.99/32 eth0\n"))}, API_URLS, HELD_ADDRESSES)
+    answers = survey_answers(planned, {"m1": (NO, Result(0, "10.0.1.99/32 eth0\n"))}, API_URLS, HELD_ADDRESSES)
     (finding,) = FencedAddress().judge(planned, RunInputs(), answers)
     assert finding.severity == "warns"
     assert "ip address del 10.0.1.99/32 dev eth0" in finding.do

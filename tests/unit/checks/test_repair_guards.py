@@ -16,7 +16,15 @@ from runbook.lab.pki import SERVER, Authority
 from runbook.model.step import Result, Target
 from tests.support.check_cases import Case
 from tests.support.check_lists import LISTS
-from tests.support.healthy_cluster import NODES, RUN_INPUTS, FakeClock, FakeHosts, four_manifests, healthy, not_ok
+from tests.support.healthy_cluster import (
+    NODES,
+    RUN_INPUTS,
+    FakeClock,
+    FakeHosts,
+    four_manifests,
+    healthy_answer,
+    not_ok,
+)
 from tests.support.repair_faults import FAULTS, STARTS
 from tests.support.repair_plans import plan
 
@@ -64,7 +72,7 @@ def test_a_refused_variable_can_be_ignored_and_hides_no_guard(monkeypatch, name:
         return (
             Result(0, f"{manifest}\n#runbook\n\n#runbook\n")
             if SETTINGS_SCRIPT in command.argv
-            else healthy(target, command)
+            else healthy_answer(target, command)
         )
 
     monkeypatch.setattr("tests.support.healthy_cluster.healthy", read_settings)

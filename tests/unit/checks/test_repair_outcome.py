@@ -13,7 +13,7 @@ from runbook.model.earlier_look import EarlierLook
 from runbook.model.finding import CLUSTER_DOWN, Severity
 from runbook.model.services import API_AND_CONTROLLERS, ETCD
 from runbook.model.step import Result, RunInputs
-from tests.support.check_facts import surveyed
+from tests.support.check_facts import survey_answers
 from tests.support.repair_plans import plan
 
 
@@ -22,7 +22,7 @@ def test_a_restart_does_not_wait_for_what_an_alarm_prevents(errors: list[str], s
     status = {"header": {"cluster_id": 1, "member_id": 1}, "leader": 1, "errors": errors}
     answers = {"m1": (Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}])), *[Result(1)] * 3)}
     (finding,) = Repaired().judge(
-        test_plan := plan("restart: m1", 1), RunInputs(run="r"), surveyed(test_plan, answers, STATUS)
+        test_plan := plan("restart: m1", 1), RunInputs(run="r"), survey_answers(test_plan, answers, STATUS)
     )
     assert finding.severity is severity
 
@@ -32,7 +32,7 @@ def test_a_renewal_does_not_wait_for_the_api_server_of_a_learner(learner, severi
     status = {"header": {"cluster_id": 1, "member_id": 1}, "leader": 2, "isLearner": learner}
     answers = {"m1": (Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}])), *[Result(1)] * 3)}
     (finding,) = Repaired().judge(
-        test_plan := plan("renewCertificates: m1", 1), RunInputs(run="r"), surveyed(test_plan, answers, STATUS)
+        test_plan := plan("renewCertificates: m1", 1), RunInputs(run="r"), survey_answers(test_plan, answers, STATUS)
     )
     assert finding.severity is severity
 
@@ -49,7 +49,7 @@ def test_a_renewal_does_not_wait_for_an_api_server_whose_external_etcd_is_down(l
     )
     status = [{"Endpoint": "cp1", "Status": {"header": {"cluster_id": 1, "member_id": 1}, "leader": leader}}]
     answers = {"m1": (Result(0, json.dumps(status)),), "m2": (Result(0), *[Result(1)] * 3)}
-    (finding,) = Repaired().judge(test_plan, RunInputs(run="r"), surveyed(test_plan, answers, STATUS))
+    (finding,) = Repaired().judge(test_plan, RunInputs(run="r"), survey_answers(test_plan, answers, STATUS))
     assert finding.severity is severity
 
 
@@ -57,5 +57,5 @@ def test_a_renewal_does_not_wait_for_an_api_server_whose_external_etcd_is_down(l
 def test_a_cluster_that_is_down_after_a_renewal_only_warns_if_it_was_down_before(did_serve, severity):
     test_plan = plan("renewCertificates: m1", 1)
     inputs = RunInputs(run="r", earlier_look=EarlierLook(did_etcd_serve=did_serve))
-    (finding,) = Repaired().judge(test_plan, inputs, surveyed(test_plan, {"m1": (Result(1),) * 4}, STATUS))
+    (finding,) = Repaired().judge(test_plan, inputs, survey_answers(test_plan, {"m1": (Result(1),) * 4}, STATUS))
     assert (finding.severity, finding.has_mark(CLUSTER_DOWN)) == (severity, True)

@@ -18,8 +18,8 @@ from runbook.model.finding import Severity
 from runbook.model.repairs import Add, Replace
 from runbook.model.step import Result, RunInputs, Target
 from runbook.survey.collecting import CollectorJob, Visit
-from tests.support.check_facts import surveyed
-from tests.support.healthy_cluster import NODES, framed, manifest
+from tests.support.check_facts import survey_answers
+from tests.support.healthy_cluster import NODES, manifest, manifests_output
 from tests.support.repair_plans import plan
 from tests.support.repair_quorum import quorum_findings, serving, status
 
@@ -73,7 +73,7 @@ def test_kubeadms_config_map_is_looked_for_below_the_api_servers_prefix() -> Non
     job = CollectorJob(CLUSTER_SIGNS, Visit(Target(replacing, RunInputs(run="r"), replacing.nodes[0])))
     job.advance({"status": status(1)})
     job.advance({"listing": Result(1), "everyone": Result(1)})
-    job.advance({"config": Result(0, framed({"kube-apiserver.yaml": api}))})
+    job.advance({"config": Result(0, manifests_output({"kube-apiserver.yaml": api}))})
     assert "/own/configmaps/kube-system/kubeadm-config" in job.questions["config"].argv
 
 
@@ -106,7 +106,7 @@ def test_members_that_stay_must_have_one_revision_at_one_entry() -> None:
         return (Result(0, json.dumps([said])),)
 
     for revision, found in ((50, []), (40, [Severity.BLOCKS])):
-        answers = surveyed(
+        answers = survey_answers(
             test_plan := plan("replace: m4", 4), {"m2": at(2, 50), "m3": at(3, revision)}, CLUSTER_VIEW, STAYING_HASHES
         )
         judged = quorum.SameData().judge(test_plan, RunInputs(), answers)

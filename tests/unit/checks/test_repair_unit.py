@@ -23,7 +23,7 @@ def test_only_predictions_are_ignored(monkeypatch: pytest.MonkeyPatch, edits, ig
     etcd = kubespray("m2", IPS["m2"])
     for old, new in edits:
         etcd = etcd.changed(old, new)
-    usual = healthy.healthy
+    usual = healthy.healthy_answer
 
     def answer(target: Target, command: Command) -> Result:
         if {scripts.READ, scripts.AS_REPAIRED} & set(healthy.plain_argv(command)):

@@ -12,7 +12,7 @@ from runbook.etcd_files.format.content import read
 from runbook.etcd_files.objects.decoding import decode
 from runbook.view.preview import consent
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, not_ok
-from tests.support.snapshot_content import planned
+from tests.support.snapshot_content import plan_with_history
 from tests.support.snapshot_file import text
 
 PART_OF = "app.kubernetes.io/part-of"
@@ -28,7 +28,7 @@ def stored(kind="Deployment", name="main", labels=(), image="app", replicas=1) -
 
 
 def warnings(tmp_path, value: bytes, key="deployments/ops/main"):
-    plan = planned(tmp_path, [(2, f"/registry/{key}".encode(), value)])
+    plan = plan_with_history(tmp_path, [(2, f"/registry/{key}".encode(), value)])
     return not_ok(list(RestoredControllers().judge_content(plan, read(plan.snapshot.path), {}, 0)))
 
 

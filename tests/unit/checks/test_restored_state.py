@@ -9,7 +9,7 @@ from runbook.etcd_files.format.defragmented_size import DefragmentedSize
 from runbook.model.finding import OLD_CLUSTER_INFO, Severity
 from tests.support.check_cases import Case
 from tests.support.healthy_cluster import certificate
-from tests.support.snapshot_content import POD, of, planned
+from tests.support.snapshot_content import POD, findings_of_check, plan_with_history
 from tests.support.snapshot_roots import with_roots
 
 NOSPACE = {b"\x08\x07\x10\x01": b""}
@@ -24,7 +24,7 @@ SMALL_QUOTA = {"etcd.yaml": {"replace": {"    - --name=": "    - --quota-backend
 def test_a_snapshot_above_the_quota(tmp_path, keys, alarm, severity):
     history = [(number + 2, POD + b"%d" % (number % keys), bytes(10_000)) for number in range(20)]
     hosts = Case(hosts={"all": {"manifests": SMALL_QUOTA}})
-    findings = of("Quota", hosts.change, plan=planned(tmp_path, history, alarm=alarm))
+    findings = findings_of_check("Quota", hosts.change, plan=plan_with_history(tmp_path, history, alarm=alarm))
     assert {finding.severity for finding in findings} == {severity}
 
 
@@ -38,7 +38,7 @@ def test_the_estimate_counts_whole_pages():
 def blocks(plan):
     subjects = {"/server.crt": "server", "/healthcheck-client.crt": "probe", "/apiserver-etcd-client.crt": "api"}
     files = {path: {"names": "DNS:m1", "subject": subject} for path, subject in subjects.items()}
-    findings = of("SnapshotUsers", Case(hosts={"all": {"certificates": files}}).change, plan=plan)
+    findings = findings_of_check("SnapshotUsers", Case(hosts={"all": {"certificates": files}}).change, plan=plan)
     return [finding for finding in findings if finding.host == "m1" and finding.severity is Severity.BLOCKS]
 
 
@@ -60,6 +60,6 @@ def test_neither_the_run_nor_the_api_server_is_a_user(tmp_path):
 @pytest.mark.parametrize(("issued", "differs"), [({"days": 3000}, False), ({"by": "other"}, True)])
 def test_the_ca_in_cluster_info(tmp_path, issued, differs):
     kubeconfig = b"certificate-authority-data: " + base64.b64encode(certificate(**issued).encode()) + b"\n"
-    plan = planned(tmp_path, [(2, b"/registry/configmaps/kube-public/cluster-info", kubeconfig)])
-    (finding,) = of("SnapshotCa", plan=plan)
+    plan = plan_with_history(tmp_path, [(2, b"/registry/configmaps/kube-public/cluster-info", kubeconfig)])
+    (finding,) = findings_of_check("SnapshotCa", plan=plan)
     assert finding.has_mark(OLD_CLUSTER_INFO) == differs

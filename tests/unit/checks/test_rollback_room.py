@@ -7,7 +7,7 @@ import pytest
 
 from runbook.model.finding import Severity
 from runbook.model.plan import Snapshot
-from tests.support.broken_clusters import room
+from tests.support.broken_clusters import with_free_space
 from tests.support.healthy_cluster import PLAN, change_answer, findings, fixed_answer
 
 GIB, MIB = 1 << 30, 1 << 20
@@ -23,7 +23,7 @@ def test_the_snapshots_size_counts_against_the_room_for_a_rollback(tmp_path: Pat
     snapshot = Snapshot(str(file), file)
     if is_on_host:
         snapshot = Snapshot("host://m2/opt/etcd.db", Path("/opt/etcd.db"), node="m2")
-    disks = room(f"1 4096 2621440 {FREE_BLOCKS} 9 9999\n" * 2, on="")
+    disks = with_free_space(f"1 4096 2621440 {FREE_BLOCKS} 9 9999\n" * 2, on="")
     size_on_host = change_answer(lambda words: words[0] == "stat", fixed_answer(f"{GIB}\n"), on="m2")
 
     all_findings = findings(disks, size_on_host, plan=replace(PLAN, snapshot=snapshot))

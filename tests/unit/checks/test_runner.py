@@ -15,7 +15,7 @@ from runbook.model.check import Answers, Check, CheckList, hosts_that_answered
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from tests.support.broken_clusters import lock
+from tests.support.broken_clusters import with_lock
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     PLAN,
@@ -242,7 +242,7 @@ def test_a_slow_look_is_taken_while_the_hosts_are_asked() -> None:
 
 def test_where_another_run_holds_a_host_nothing_else_is_asked() -> None:
     """It may be in its outage: whoever begins a second run is told at once whose it is."""
-    theirs = lock('{"run": "prod-20260401t000000z-ffff", "holder": "ada@desk", "since": "x"}')
+    theirs = with_lock('{"run": "prod-20260401t000000z-ffff", "holder": "ada@desk", "since": "x"}')
     hosts = FakeHosts(PLAN, [theirs])
     reported_findings = findings(hosts=hosts)
     assert {

@@ -44,7 +44,7 @@ from tests.support.check_scripts import sh
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB, NODES, PLAN, four_manifests, hash_json, status_json
 from tests.support.kubeconfigs import kubeconfig
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 pytestmark = pytest.mark.slow
 
@@ -380,7 +380,7 @@ def test_a_local_check_that_outlives_its_time_leaves_nothing_behind(tmp_path: Pa
     """Its own children are ended too."""
     lock = tmp_path / "lock"
     text = 'exec 9> "$1"; flock 9; sleep 3600 & echo begun >&9; wait'  # the child holds the lock, and the pipes
-    assert run_locally(Command(("sh", "-c", text, "sh", str(lock)), patient(2))).code == 124
+    assert run_locally(Command(("sh", "-c", text, "sh", str(lock)), scale_seconds(2))).code == 124
     assert lock.read_text() == "begun\n"
     assert subprocess.run(["flock", "-w", "60", lock, "true"], check=False).returncode == 0
 

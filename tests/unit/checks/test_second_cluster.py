@@ -14,7 +14,7 @@ from runbook.checks.preflight.unlisted_members import KEEP_APART, MAKE_SNAPSHOT_
 from runbook.cluster import member_database, outside_members
 from runbook.model.earlier_look import NAMED_MEMBERS, EarlierLook
 from runbook.model.step import Result
-from tests.support.check_facts import surveyed
+from tests.support.check_facts import survey_answers
 from tests.support.healthy_cluster import (
     PLAN,
     RUN_INPUTS,
@@ -25,9 +25,17 @@ from tests.support.healthy_cluster import (
     fixed_answer,
     not_ok,
 )
-from tests.support.snapshot_content import POD, planned
+from tests.support.snapshot_content import POD, plan_with_history
 from tests.support.snapshot_file import text
-from tests.support.unlisted_members import CLIENT, LISTENS, M4, PEER, data, knocks, told
+from tests.support.unlisted_members import (
+    CLIENT,
+    LISTENS,
+    M4,
+    PEER,
+    findings_of_check,
+    with_listed_members,
+    with_port_answers,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -36,7 +44,9 @@ OURS, OUTSIDE, ELSEWHERE = "10.0.1.10", "10.0.1.13", "10.9.9.9"
 
 def with_members(tmp_path, *addresses, history=((2, POD, b"v"),)):
     members = {b"%x" % n: {"name": f"x{n}", "peerURLs": [f"https://{at}:2380"]} for n, at in enumerate(addresses)}
-    return planned(tmp_path, history, members={key: json.dumps(value).encode() for key, value in members.items()})
+    return plan_with_history(
+        tmp_path, history, members={key: json.dumps(value).encode() for key, value in members.items()}
+    )
 
 
 def node(label: bytes) -> bytes:
@@ -59,19 +69,23 @@ def lists(address: str):
         pytest.param(OURS, [lists(OURS)], "blocks", None, id="it lists a host of the plan"),
         pytest.param(ELSEWHERE, [lists(OURS)], "blocks", None, id="that host joined after the snapshot"),
         pytest.param(ELSEWHERE, [lists("192.168.0.2")], "blocks", None, id="by another address of that host"),
-        pytest.param(OURS, [knocks(LISTENS)], "blocks", None, id="its list cannot be read"),
+        pytest.param(OURS, [with_port_answers(LISTENS)], "blocks", None, id="its list cannot be read"),
         pytest.param(OURS, [], "warns", NEVER_START, id="it is off"),
         pytest.param(OURS, [lists(ELSEWHERE)], "warns", KEEP_APART, id="that host has left its cluster"),
         pytest.param(ELSEWHERE, [lists(ELSEWHERE)], "warns", KEEP_APART, id="a copy"),
-        pytest.param(ELSEWHERE, [knocks(LISTENS)], "warns", KEEP_APART, id="a copy with other certificates"),
+        pytest.param(ELSEWHERE, [with_port_answers(LISTENS)], "warns", KEEP_APART, id="a copy with other certificates"),
         pytest.param(
-            ELSEWHERE, [data(M4), knocks(LISTENS), replies(f"foreign {CLIENT}")], "warns", KEEP_APART, id="a copy again"
+            ELSEWHERE,
+            [with_listed_members(M4), with_port_answers(LISTENS), replies(f"foreign {CLIENT}")],
+            "warns",
+            KEEP_APART,
+            id="a copy again",
         ),
         pytest.param(ELSEWHERE, [], "ok", "", id="a drill, which cannot reach the original"),
     ],
 )
 def test_a_member_of_the_snapshot(tmp_path, stored, changes, severity, do) -> None:
-    (finding,) = told(*changes, plan=with_members(tmp_path, stored, OUTSIDE))
+    (finding,) = findings_of_check(*changes, plan=with_members(tmp_path, stored, OUTSIDE))
     assert finding.severity == severity
     assert do in (None, finding.do)
     assert (OUTSIDE in finding.saw) == (severity != "ok")
@@ -88,9 +102,14 @@ def test_a_member_of_the_snapshot(tmp_path, stored, changes, severity, do) -> No
 )
 def test_nodes_and_leases_name_members_too(tmp_path, key, value, severity) -> None:
     plan = with_members(tmp_path, OURS, history=[(2, b"/registry/" + key, value)])
-    assert [finding.severity for finding in told(lists(OURS), plan=plan)] == [severity]
-    assert [finding.severity for finding in told(plan=plan)] == ["ok"], "an API server's host need not have a member"
-    assert [finding.severity for finding in told(knocks(LISTENS), replies(f"own {OUTSIDE}"), plan=plan)] == ["ok"]
+    assert [finding.severity for finding in findings_of_check(lists(OURS), plan=plan)] == [severity]
+    assert [finding.severity for finding in findings_of_check(plan=plan)] == ["ok"], (
+        "an API server's host need not have a member"
+    )
+    assert [
+        finding.severity
+        for finding in findings_of_check(with_port_answers(LISTENS), replies(f"own {OUTSIDE}"), plan=plan)
+    ] == ["ok"]
 
 
 def test_a_snapshot_on_a_host_names_its_members_too(tmp_path) -> None:
@@ -117,7 +136,7 @@ def test_an_unread_snapshot_blocks_only_where_no_host_remembers_the_members() ->
     wiped = {"m1": [Result(1), Result(1), Result(1), Result(0)]}
     assert [
         (finding.severity, finding.do)
-        for finding in Peers().judge(PLAN, RUN_INPUTS, surveyed(PLAN, wiped, *Peers.collectors, looked=unread))
+        for finding in Peers().judge(PLAN, RUN_INPUTS, survey_answers(PLAN, wiped, *Peers.collectors, looked=unread))
     ] == [("blocks", MAKE_SNAPSHOT_READABLE)]
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, node="m2"))
     reported_findings = findings(plan=plan, fetching=Fetching(fails=OSError("no room")))
@@ -127,7 +146,7 @@ def test_an_unread_snapshot_blocks_only_where_no_host_remembers_the_members() ->
 @pytest.mark.parametrize(("group", "check"), [("preflight", "Peers"), ("verify", "NoSecondCluster")])
 @pytest.mark.parametrize(("changes", "blocks"), [([], False), ([lists(OURS)], True), ([lists(ELSEWHERE)], False)])
 def test_a_later_look_asks_the_members_that_the_first_has_found(tmp_path, group, check, changes, blocks) -> None:
-    (silent,) = told(plan=with_members(tmp_path, OURS, OUTSIDE))
+    (silent,) = findings_of_check(plan=with_members(tmp_path, OURS, OUTSIDE))
     earlier_look = EarlierLook(named_members=json.loads(json.dumps(silent.data[NAMED_MEMBERS])), is_data_unchanged=True)
     inputs = replace(RUN_INPUTS, earlier_look=earlier_look, without_snapshot=True)
     hosts = FakeHosts(PLAN, changes)
@@ -138,7 +157,7 @@ def test_a_later_look_asks_the_members_that_the_first_has_found(tmp_path, group,
 
 
 def test_a_member_that_could_not_be_asked_is_no_pass(tmp_path) -> None:
-    (silent,) = told(plan=with_members(tmp_path, OURS, OUTSIDE))
+    (silent,) = findings_of_check(plan=with_members(tmp_path, OURS, OUTSIDE))
     earlier_look = EarlierLook(named_members=silent.data[NAMED_MEMBERS], is_data_unchanged=True)
     inputs = replace(RUN_INPUTS, earlier_look=earlier_look, without_snapshot=True)
     reported_findings = findings(

@@ -11,14 +11,14 @@ from runbook.model.repairs import Replace, Restart
 from runbook.model.step import RunInputs
 from runbook.supervisors.observation import Access, Denial, MissingPermission, PathPurpose
 from tests.fake import sessions
-from tests.support.healthy_facts import healthy
+from tests.support.healthy_facts import healthy_facts
 
 DATA = "/var/lib/etcd"
 WAL = "/var/lib/etcd/wal"
 
 
 def findings(operation, access, **state):
-    facts = healthy(3)
+    facts = healthy_facts(3)
     nodes = tuple(replace(host.place, paths=replace(host.place.paths, wal_dir=WAL)) for host in facts.hosts[:3])
     plans = {
         "keep": replace(sessions.plan(), nodes=nodes),

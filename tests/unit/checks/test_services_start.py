@@ -11,8 +11,8 @@ from runbook.model.check import CheckList
 from runbook.model.step import RunInputs, Target
 from runbook.planfile import load as planfile
 from tests.support import repair_plans
-from tests.support.check_cases import read
-from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, healthy
+from tests.support.check_cases import read_case
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, healthy_answer
 from tests.support.survey_cases import facts_of
 
 CHECK = ServicesStart()
@@ -62,13 +62,13 @@ def test_a_refused_flag_blocks_once_and_a_doubt_warns(fenced):
 
 
 def test_the_preview_shows_all_that_is_asked():
-    case, _ = read(Path(__file__).parent / "cases" / "services-start" / "wrong-flag.yaml")
+    case, _ = read_case(Path(__file__).parent / "cases" / "services-start" / "wrong-flag.yaml")
     target, sent = Target(PLAN, RUN_INPUTS, PLAN.node("m2")), []
 
     class Hosts:
         def ask(self, asks):
             sent.extend(asks["m2"])
-            return {"m2": [case.change(target, command, healthy(target, command)) for command in asks["m2"]]}
+            return {"m2": [case.change(target, command, healthy_answer(target, command)) for command in asks["m2"]]}
 
     inspect(CheckList("", (CHECK,)), PLAN, RUN_INPUTS, Hosts(), [target], FakeClock())
     assert not case.unused

@@ -25,8 +25,8 @@ from runbook.sources.opening import flaws, opener
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.opener import open_snapshot
 from tests.support.broken_clusters import etcd_yaml, no_etcd
-from tests.support.check_cases import timeless
-from tests.support.cluster_data import CONFIG, empty, objects
+from tests.support.check_cases import mask_times
+from tests.support.cluster_data import CONFIG, empty_cluster_keys, objects
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     MEMBER,
@@ -40,7 +40,7 @@ from tests.support.healthy_cluster import (
     listing,
     not_ok,
 )
-from tests.support.snapshot_content import POD, of, planned
+from tests.support.snapshot_content import POD, findings_of_check, plan_with_history
 from tests.support.snapshot_file import snapshot
 
 pytestmark = pytest.mark.slow
@@ -53,13 +53,17 @@ LEASE = b"/registry/leases/kube-node-lease/m1"
 
 
 def test_a_snapshot_without_a_live_key(tmp_path: Path) -> None:
-    (finding,) = of("SnapshotContent", plan=planned(tmp_path, [(2, POD, b"v"), (3, POD, None)]))
+    (finding,) = findings_of_check(
+        "SnapshotContent", plan=plan_with_history(tmp_path, [(2, POD, b"v"), (3, POD, None)])
+    )
     assert (finding.severity, finding.host) == (BLOCKS, "")
     golden(finding.saw)
 
 
 def test_a_snapshot_of_another_etcd(tmp_path: Path) -> None:
-    (finding,) = of("SnapshotContent", plan=planned(tmp_path, [(i, b"/calico/%d" % i, b"v") for i in range(2, 20)]))
+    (finding,) = findings_of_check(
+        "SnapshotContent", plan=plan_with_history(tmp_path, [(i, b"/calico/%d" % i, b"v") for i in range(2, 20)])
+    )
     assert finding.severity is WARNS
     golden(finding.saw)
 
@@ -68,13 +72,17 @@ def test_a_snapshot_of_another_etcd(tmp_path: Path) -> None:
     "bucket", [{"cluster": {b"clusterVersion": b"3.6.0"}}, {"meta": {b"storageVersion": b"3.6.0"}}]
 )
 def test_a_snapshot_of_another_version(tmp_path: Path, bucket: dict[str, dict[bytes, bytes]]) -> None:
-    reported_findings = not_ok(of("SnapshotContent", plan=planned(tmp_path, [(2, CONFIG, b"v")], **bucket)))
+    reported_findings = not_ok(
+        findings_of_check("SnapshotContent", plan=plan_with_history(tmp_path, [(2, CONFIG, b"v")], **bucket))
+    )
     assert {(finding.host, finding.severity) for finding in reported_findings} == {
         (host, WARNS) for host in ("m1", "m2", "m3")
     }
     (saw,) = {finding.saw for finding in reported_findings}
     golden(saw)
-    dead = not_ok(of("SnapshotContent", no_etcd(), plan=planned(tmp_path, [(2, CONFIG, b"v")], **bucket)))
+    dead = not_ok(
+        findings_of_check("SnapshotContent", no_etcd(), plan=plan_with_history(tmp_path, [(2, CONFIG, b"v")], **bucket))
+    )
     assert {finding.saw for finding in dead} == {finding.saw for finding in reported_findings}  # by the image then
 
 
@@ -84,18 +92,23 @@ def test_a_snapshot_of_another_version(tmp_path: Path, bucket: dict[str, dict[by
 )
 @pytest.mark.parametrize(("bucket", "key"), [("cluster", b"clusterVersion"), ("meta", b"storageVersion")])
 def test_a_snapshot_that_etcd_would_refuse_blocks(tmp_path: Path, taken, host, severity, bucket, key) -> None:
-    plan = planned(tmp_path, [(2, CONFIG, b"v")], **{bucket: {key: f"{taken}.0".encode()}})
-    reported_findings = of("SnapshotContent", no_etcd(), etcd_yaml("3.5.24-0", f"{host}.5-0"), plan=plan)
+    plan = plan_with_history(tmp_path, [(2, CONFIG, b"v")], **{bucket: {key: f"{taken}.0".encode()}})
+    reported_findings = findings_of_check("SnapshotContent", no_etcd(), etcd_yaml("3.5.24-0", f"{host}.5-0"), plan=plan)
     assert [finding.severity for finding in reported_findings if finding.host == "m2"] == [severity]
 
 
 @pytest.mark.parametrize(
     ("keys", "is_empty"),
-    [(empty(), True), (objects("leases", 4), True), (empty() | {CONFIG: b"{}"}, False), (objects("secrets", 1), False)],
+    [
+        (empty_cluster_keys(), True),
+        (objects("leases", 4), True),
+        (empty_cluster_keys() | {CONFIG: b"{}"}, False),
+        (objects("secrets", 1), False),
+    ],
 )
 @pytest.mark.parametrize("node", [None, "m2"])
 def test_a_snapshot_of_an_empty_cluster_is_named(tmp_path: Path, keys, is_empty, node) -> None:
-    plan = planned(tmp_path, [(number, *pair) for number, pair in enumerate(keys.items(), 2)])
+    plan = plan_with_history(tmp_path, [(number, *pair) for number, pair in enumerate(keys.items(), 2)])
     plan = replace(plan, snapshot=replace(plan.snapshot, node=node))
     (finding,) = [
         each_finding
@@ -106,7 +119,7 @@ def test_a_snapshot_of_an_empty_cluster_is_named(tmp_path: Path, keys, is_empty,
 
 
 def test_a_tree_that_is_damaged_though_the_checksum_is_right(tmp_path: Path) -> None:
-    plan = planned(tmp_path, [(i, POD, b"v") for i in range(2, 9)])
+    plan = plan_with_history(tmp_path, [(i, POD, b"v") for i in range(2, 9)])
     raw = bytearray(plan.snapshot.path.read_bytes()[:-32])
     at = raw.index(POD) - 2
     raw[at] = 0x12
@@ -125,7 +138,7 @@ def test_a_reading_that_fails_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> N
 
 
 def test_of_a_file_that_is_not_whole_one_check_tells(tmp_path: Path) -> None:
-    plan = planned(tmp_path, [(2, POD, b"v")])
+    plan = plan_with_history(tmp_path, [(2, POD, b"v")])
     raw = plan.snapshot.path.read_bytes()
     plan.snapshot.path.write_bytes(raw[:-1] + bytes([raw[-1] ^ 1]))
     assert {finding.check for finding in not_ok(findings(plan=plan))} == {"SnapshotWhole"}
@@ -134,7 +147,7 @@ def test_of_a_file_that_is_not_whole_one_check_tells(tmp_path: Path) -> None:
 def test_the_plans_known_objects() -> None:
     rbac = ("clusterrole/cluster-admin", "role/kube-system/x", "ClusterRoleBinding/none", "rolebinding/a/b")
     plan = replace(PLAN, verify=Verify(secrets=("default/known", "default/none"), rbac=rbac))
-    (finding,) = of("KnownObjects", plan=plan)
+    (finding,) = findings_of_check("KnownObjects", plan=plan)
     assert finding.severity is BLOCKS
     assert finding.saw.endswith(": Secret default/none, ClusterRoleBinding/none, rolebinding/a/b")
     golden(finding.saw)
@@ -146,7 +159,7 @@ def test_a_wanted_object_that_is_spelled_wrongly_is_named_with_similar_ones(tmp_
     role = b"/registry/clusterroles/cluster-admin"
     history = [(n, key, b"the value") for n, key in enumerate([*keys, role], 2)]
     wanted = Verify(secrets=("default/knwon",), rbac=("clusterrole/cluster-admim", "role/a/b"))
-    (finding,) = of("KnownObjects", plan=replace(planned(tmp_path, history), verify=wanted))
+    (finding,) = findings_of_check("KnownObjects", plan=replace(plan_with_history(tmp_path, history), verify=wanted))
     assert finding.severity is BLOCKS
     assert "default/known" in finding.saw
     assert "cluster-admin" in finding.saw
@@ -155,8 +168,10 @@ def test_a_wanted_object_that_is_spelled_wrongly_is_named_with_similar_ones(tmp_
 
 
 def test_nothing_is_known_of_objects_under_another_prefix(tmp_path: Path) -> None:
-    plan = planned(tmp_path, [(number, b"/other/secrets/default/s%d" % number, b"v") for number in range(2, 20)])
-    (finding,) = of("KnownObjects", plan=replace(plan, verify=Verify(secrets=("default/s2",))))
+    plan = plan_with_history(
+        tmp_path, [(number, b"/other/secrets/default/s%d" % number, b"v") for number in range(2, 20)]
+    )
+    (finding,) = findings_of_check("KnownObjects", plan=replace(plan, verify=Verify(secrets=("default/s2",))))
     assert finding.severity is WARNS
 
 
@@ -173,10 +188,10 @@ def lists(text: str) -> Change:
 
 
 def test_nothing_was_written_but_leases_and_events() -> None:
-    (finding,) = of("WhatIsLost")
+    (finding,) = findings_of_check("WhatIsLost")
     assert (finding.severity, finding.host) == (OK, "")
     assert all(datum in finding.saw for datum in ("4660", "m1", "2026-04-09T14:00:00Z"))
-    golden(timeless(finding.saw))
+    golden(mask_times(finding.saw))
 
 
 def test_what_was_created_changed_and_deleted() -> None:
@@ -191,7 +206,7 @@ def test_what_was_created_changed_and_deleted() -> None:
             "services/specs 99 99 shop/web",
         ]
 
-    (finding, created, deleted, back, changed) = of("WhatIsLost", lists(listing(edit)))
+    (finding, created, deleted, back, changed) = findings_of_check("WhatIsLost", lists(listing(edit)))
     assert (back.data["names"], changed.data["names"]) == (["roles/kube-system/x"], ["secrets/default/known"])
     assert {f.severity for f in (finding, created, deleted)} == {WARNS}
     assert "4 created (2 persistentvolumes, 1 certificates.cert-manager.io object, 1 service)" in finding.saw
@@ -206,12 +221,12 @@ def test_what_was_created_changed_and_deleted() -> None:
 def test_the_same_in_a_packed_list() -> None:
     text = listing(lambda lines: lines.append("pods 52 52 shop/web"))
     packed = "packed\n" + base64.b64encode(gzip.compress(text.partition("\n")[2].encode())).decode()
-    assert [finding.saw for finding in of("WhatIsLost", lists(packed))] == [
-        finding.saw for finding in of("WhatIsLost", lists(text))
+    assert [finding.saw for finding in findings_of_check("WhatIsLost", lists(packed))] == [
+        finding.saw for finding in findings_of_check("WhatIsLost", lists(text))
     ]
-    assert "1 created (1 pod)" in of("WhatIsLost", lists(packed))[0].saw
-    (cut,) = of("WhatIsLost", lists(packed[:50]))
-    golden(timeless(cut.saw))
+    assert "1 created (1 pod)" in findings_of_check("WhatIsLost", lists(packed))[0].saw
+    (cut,) = findings_of_check("WhatIsLost", lists(packed[:50]))
+    golden(mask_times(cut.saw))
 
 
 @pytest.mark.parametrize(
@@ -227,9 +242,9 @@ def test_the_same_in_a_packed_list() -> None:
     ids=["no tool", "no etcd", "nothing", "late", "half", "another"],
 )
 def test_what_cannot_be_compared_is_told_with_the_age(text: str) -> None:
-    (finding,) = of("WhatIsLost", change_answer(LIST_SCRIPT, fixed_answer(text), on=""))
+    (finding,) = findings_of_check("WhatIsLost", change_answer(LIST_SCRIPT, fixed_answer(text), on=""))
     assert finding.severity is WARNS
-    golden(timeless(finding.saw))
+    golden(mask_times(finding.saw))
     assert finding.do
     assert list(finding.data) == ["taken", "why"], "what was not counted has no figures"
 
@@ -239,26 +254,26 @@ def test_a_host_that_is_silent_though_its_etcd_lives() -> None:
         [each_finding for each_finding in findings(silent=["m1"]) if each_finding.check == "WhatIsLost"]
     )
     assert "https://10.0.1.10:2379" in finding.saw
-    golden(timeless(finding.saw))
+    golden(mask_times(finding.saw))
 
 
 def test_a_cluster_that_was_restored_since() -> None:
     text = listing().replace(str(MEMBER), "99")
-    (finding,) = of("WhatIsLost", lists(text))
-    golden(timeless(finding.saw))
+    (finding,) = findings_of_check("WhatIsLost", lists(text))
+    golden(mask_times(finding.saw))
     assert finding.data["at_least"]
 
 
 def test_a_dead_cluster_and_a_fresh_snapshot(tmp_path: Path) -> None:
     fresh = json.dumps({"spec": {"renewTime": f"{time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime())}.000000Z"}})
     dead = change_answer(LIST_SCRIPT, fixed_answer("plain\nfailed no\n"), on="")
-    (finding,) = of("WhatIsLost", dead, plan=planned(tmp_path, [(2, LEASE, fresh.encode())]))
+    (finding,) = findings_of_check("WhatIsLost", dead, plan=plan_with_history(tmp_path, [(2, LEASE, fresh.encode())]))
     assert finding.severity is WARNS, "its title would say that nothing is lost"
-    plan = planned(tmp_path, [(2, POD, b"v")])
+    plan = plan_with_history(tmp_path, [(2, POD, b"v")])
     os.utime(plan.snapshot.path, (0, time.time() - 7200))
-    (old,) = of("WhatIsLost", dead, plan=plan)
+    (old,) = findings_of_check("WhatIsLost", dead, plan=plan)
     assert (old.severity, "2 h" in old.saw) == (WARNS, True)
-    golden(timeless(old.saw))
+    golden(mask_times(old.saw))
 
 
 FAKE = r"""#!/bin/sh
@@ -378,19 +393,19 @@ def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> Non
 
 def test_the_token_of_the_present_cluster() -> None:
     default = replace(PLAN, cluster=Cluster(token="etcd-cluster"))
-    assert {(finding.host, finding.severity) for finding in of("Token", plan=default)} == {
+    assert {(finding.host, finding.severity) for finding in findings_of_check("Token", plan=default)} == {
         (host, BLOCKS) for host in ("m1", "m2", "m3")
     }
     living = replace(PLAN, cluster=Cluster(token=RUN_INPUTS.run))
-    reported_findings = of("Token", plan=living)
+    reported_findings = findings_of_check("Token", plan=living)
     assert {(finding.host, finding.severity) for finding in reported_findings} == {
         (host, BLOCKS) for host in ("m1", "m2", "m3")
     }
     assert RUN_INPUTS.run in reported_findings[0].saw
     golden(reported_findings[0].saw)
     new = replace(PLAN, cluster=Cluster(token="new"))
-    assert {finding.severity for finding in of("Token", plan=new)} == {OK}
-    assert not of("Token")  # a run's own name
+    assert {finding.severity for finding in findings_of_check("Token", plan=new)} == {OK}
+    assert not findings_of_check("Token")  # a run's own name
 
 
 def test_namespaces_are_named() -> None:
@@ -398,16 +413,16 @@ def test_namespaces_are_named() -> None:
         lines[:] = [line for line in lines if not line.endswith(" kube-system")]
         lines.append("namespaces 60 60 shop")
 
-    messages = [finding.saw for finding in of("WhatIsLost", lists(listing(edit)))]
+    messages = [finding.saw for finding in findings_of_check("WhatIsLost", lists(listing(edit)))]
     assert all(any(f": {name}" in saw for saw in messages) for name in ("shop", "kube-system"))
-    golden(*map(timeless, messages))
+    golden(*map(mask_times, messages))
 
 
 def test_missing_revisions_are_named_and_a_raw_copy_with_them_is_refused(tmp_path: Path) -> None:
-    plan = planned(tmp_path, [(2, CONFIG, b"v"), (3, POD, b"v"), (9, POD, b"v")])
+    plan = plan_with_history(tmp_path, [(2, CONFIG, b"v"), (3, POD, b"v"), (9, POD, b"v")])
     raw = replace(plan, snapshot=replace(plan.snapshot, allow_missing_trailer=True))
     for source, severity in ((plan, WARNS), (raw, BLOCKS)):
-        (finding,) = not_ok(of("SnapshotContent", plan=source))
+        (finding,) = not_ok(findings_of_check("SnapshotContent", plan=source))
         assert (finding.severity, "4 to 8" in finding.saw) == (severity, True)
     with pytest.raises(Flawed):
         open_snapshot(plan.snapshot.path, Use.TRUST)

@@ -20,7 +20,7 @@ from runbook.model.plan import Plan, Snapshot, Verify
 from runbook.model.step import Result
 from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flaw, Flawed
-from tests.support.broken_clusters import THERE, lock
+from tests.support.broken_clusters import THERE, with_lock
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     NODES,
@@ -209,7 +209,7 @@ def test_of_a_file_that_is_not_whole_on_the_host_one_check_tells() -> None:
 
 @pytest.mark.parametrize(
     ("silent", "changes", "absent"),
-    [(("m2",), (), ()), ((), (), ("m2",)), ((), (lock('{"run": "other-20260401t000000z-ffff"}'),), ())],
+    [(("m2",), (), ()), ((), (), ("m2",)), ((), (with_lock('{"run": "other-20260401t000000z-ffff"}'),), ())],
     ids=["silent", "left out", "held"],
 )
 def test_from_a_host_that_is_not_asked_nothing_is_fetched(

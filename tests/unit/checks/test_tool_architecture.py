@@ -9,7 +9,7 @@ from runbook.checks.preflight.tool_architecture import SERVER_HEADER, ToolArchit
 from runbook.model.finding import Severity
 from runbook.model.plan import Tools
 from runbook.model.step import Result, Target
-from tests.support.check_facts import OWN, surveyed
+from tests.support.check_facts import OWN, survey_answers
 from tests.support.foreign_programs import AMD64, ARM64, MACOS, SCRIPT
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, findings, fixed_answer, not_ok
 
@@ -40,7 +40,7 @@ def test_the_server_for_a_rollback_is_read_on_the_host(tmp_path):
     question, _ = check.all_host_commands(Target(plan, RUN_INPUTS, plan.nodes[0]))
     header = Result(0, subprocess.check_output(question.unmasked_argv(), text=True))
     machines = {"m1": Result(0, "x86_64\n"), "m2": Result(0, "aarch64\n"), "m3": Result(1)}
-    answers = surveyed(plan, {host: (machine, header) for host, machine in machines.items()}, OWN, SERVER_HEADER)
+    answers = survey_answers(plan, {host: (machine, header) for host, machine in machines.items()}, OWN, SERVER_HEADER)
     assert [finding.severity for finding in check.judge(plan, RUN_INPUTS, answers)] == [
         Severity.BLOCKS,
         Severity.OK,

@@ -11,7 +11,7 @@ from runbook.model.finding import Finding
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.systemd import scripts
 from tests.support import healthy_cluster as healthy
-from tests.support.check_cases import timeless
+from tests.support.check_cases import mask_times
 from tests.support.discovered_hosts import IPS
 from tests.support.golden import golden
 from tests.support.unit_answers import EDITS, PLAN, Edit
@@ -25,7 +25,7 @@ def bad_findings(
     absent: tuple[str, ...] = (),
 ) -> list[Finding]:
     """What the checks object to, if the unit of m2 is edited. `holder` has etcd's ports there."""
-    usual = healthy.healthy
+    usual = healthy.healthy_answer
 
     def answer(target: Target, command: Command) -> Result:
         words = healthy.plain_argv(command)
@@ -42,7 +42,10 @@ def bad_findings(
         units = (edit(own) if target.name == "m2" else own).answer() if scripts.READ in words else ""
         return Result(
             0,
-            units + healthy.framed({k: v for k, v in healthy.four_manifests(target.node).items() if k != "etcd.yaml"}),
+            units
+            + healthy.manifests_output(
+                {k: v for k, v in healthy.four_manifests(target.node).items() if k != "etcd.yaml"}
+            ),
         )
 
     patch.setattr(healthy, "healthy", answer)
@@ -55,7 +58,7 @@ def objections(*arguments, **options) -> dict[str, str]:
     if reported_findings:
         golden(
             *(
-                timeless(f"{finding.check} on {finding.host}: {finding.saw}; {finding.do}")
+                mask_times(f"{finding.check} on {finding.host}: {finding.saw}; {finding.do}")
                 for finding in reported_findings
             )
         )

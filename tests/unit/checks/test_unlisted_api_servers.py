@@ -13,7 +13,7 @@ from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.step import Result, RunInputs
 from runbook.procedures.etcd.check_lists import BEFORE_LATE_ROLLBACK
 from tests.fake.sessions import plan
-from tests.support.check_facts import OWN, surveyed
+from tests.support.check_facts import OWN, survey_answers
 from tests.support.healthy_cluster import PLAN, status_json
 
 OURS, OTHER = "10.0.1.30", "10.0.1.99"
@@ -40,7 +40,7 @@ def test_an_address_outside_the_plan(etcd: str, in_etcd: list, in_snapshot: list
     (finding,) = ApiServersListed().judge(
         plan(apis=1),
         RunInputs("r"),
-        surveyed(
+        survey_answers(
             plan(apis=1), answers, STATUS, OWN, CONFIG, UNIT_HOST_ADDRESSES, looked=Content(9, 0, 1, {}, kept=keys)
         ),
     )
@@ -54,6 +54,8 @@ def test_an_api_server_that_has_joined_since_the_restore_blocks_the_rollback() -
     (finding,) = check.judge(
         whole,
         inputs,
-        surveyed(whole, {"m1": member}, STATUS, OWN, CONFIG, UNIT_HOST_ADDRESSES, looked=check.look(whole, inputs)),
+        survey_answers(
+            whole, {"m1": member}, STATUS, OWN, CONFIG, UNIT_HOST_ADDRESSES, looked=check.look(whole, inputs)
+        ),
     )
     assert (finding.severity, OTHER in finding.saw, STOP_API_SERVER in finding.do) == ("blocks", True, True)

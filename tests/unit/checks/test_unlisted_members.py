@@ -17,7 +17,7 @@ from runbook.cluster.ports import REACH_SCRIPT
 from runbook.model.finding import Finding, Severity
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.step import Command, Result, Target
-from tests.support.broken_clusters import answers_at, api_yaml, etcd_yaml, files
+from tests.support.broken_clusters import answers_at, api_yaml, etcd_yaml, with_manifests
 from tests.support.container_flags import BOOLEANS_IN_TWO_WORDS, FORMS, SPELLINGS, Pod, command
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
@@ -34,7 +34,15 @@ from tests.support.healthy_cluster import (
     plain_argv,
     status_json,
 )
-from tests.support.unlisted_members import CLIENT, LISTENS, M4, PEER, data, knocks, told
+from tests.support.unlisted_members import (
+    CLIENT,
+    LISTENS,
+    M4,
+    PEER,
+    findings_of_check,
+    with_listed_members,
+    with_port_answers,
+)
 
 pytestmark = pytest.mark.slow
 
@@ -52,7 +60,7 @@ SOURCES: dict[str, tuple[Change, str]] = {
     "etcd.yaml, another port": (named("https://10.0.1.13:12380"), CLIENT),
     "etcd.yaml, IPv6": (named("https://[fd00::13]:2380"), "https://[fd00::13]:2379"),
     "etcd.yaml, a name, http": (named("http://m4.internal:2380"), "http://m4.internal:2379"),
-    "data": (data(M4), "https://m4.internal:3379"),
+    "data": (with_listed_members(M4), "https://m4.internal:3379"),
     "API server": (api_yaml("servers=https://127.0.0.1:2379", f"servers={CLIENT}"), CLIENT),
     "member list": (
         change_answer(lambda words: "member" in words, fixed_answer(member_json(PLAN, extra=[LISTED])), on=""),
@@ -64,7 +72,9 @@ SOURCES: dict[str, tuple[Change, str]] = {
 @pytest.mark.parametrize("source", SOURCES)
 def test_a_living_member_is_found_wherever_it_is_named(source: str) -> None:
     change, url = SOURCES[source]
-    (finding,) = [each_finding for each_finding in told(change, answers_at(url)) if each_finding.severity is BLOCKS]
+    (finding,) = [
+        each_finding for each_finding in findings_of_check(change, answers_at(url)) if each_finding.severity is BLOCKS
+    ]
     assert finding.do == ADD_MEMBER
     golden(finding.saw)
 
@@ -97,7 +107,9 @@ def _found_in(write: Callable[[Pod], str]) -> None:
         words[1:] = [f"{word},m4={PEER}" if word.startswith("--initial-cluster=") else word for word in words[1:]]
         found["etcd.yaml"] = write(pod)
 
-    blocked = [finding for finding in told(files(edit), answers_at(CLIENT)) if finding.severity is BLOCKS]
+    blocked = [
+        finding for finding in findings_of_check(with_manifests(edit), answers_at(CLIENT)) if finding.severity is BLOCKS
+    ]
     assert [is_running_m4(finding) for finding in blocked] == [True]
 
 
@@ -110,14 +122,14 @@ def test_quotes_within_the_flag_hide_no_member(mark: str) -> None:
         command(pod).append(f"--initial-cluster={mark}m2={NODES[1].peer_urls[0]},m4={PEER}{mark}")
         found["etcd.yaml"] = yaml.safe_dump(pod, width=4096)
 
-    (finding,) = told(files(edit), answers_at(CLIENT))
+    (finding,) = findings_of_check(with_manifests(edit), answers_at(CLIENT))
     assert (finding.severity, is_running_m4(finding)) == (BLOCKS, True)
 
 
 @pytest.mark.parametrize("url", ["https://10.0.1.13:2380x", "https://[fd00::13:2380", "https://10.0.1.13:99999"])
 def test_a_member_whose_address_cannot_be_read_blocks(url: str) -> None:
     """Nobody can ask it whether it lives."""
-    (finding,) = told(named(url))
+    (finding,) = findings_of_check(named(url))
     assert (finding.severity, url in finding.saw) == (BLOCKS, True)
     golden(finding.saw)
 
@@ -125,15 +137,15 @@ def test_a_member_whose_address_cannot_be_read_blocks(url: str) -> None:
 @pytest.mark.parametrize("source", ["etcd.yaml", "data"])
 def test_a_peer_port_that_listens_blocks_too(source: str) -> None:
     change, _ = SOURCES[source]
-    (finding,) = told(change, knocks(LISTENS))
+    (finding,) = findings_of_check(change, with_port_answers(LISTENS))
     assert finding.severity is BLOCKS
     golden(finding.saw)
-    (finding,) = told(change, knocks(REFUSED))
+    (finding,) = findings_of_check(change, with_port_answers(REFUSED))
     assert (finding.severity, finding.do) == (WARNS, NEVER_START)
 
 
 def test_every_address_is_asked_as_it_is_written() -> None:
-    hosts = FakeHosts(PLAN, [data(M4), named("https://10.0.1.13:12380,m4=http://[fd00::13]:2380")])
+    hosts = FakeHosts(PLAN, [with_listed_members(M4), named("https://10.0.1.13:12380,m4=http://[fd00::13]:2380")])
     findings(hosts=hosts)
     asked = [
         plain_argv(each_command) for asks in hosts.asked for commands in asks.values() for each_command in commands
@@ -149,8 +161,8 @@ def test_another_name_of_a_planned_host_is_no_stranger() -> None:
     """The planned member itself answers at it, so its peer port may listen."""
     url = "https://cp1.internal:2380"
     changes = [etcd_yaml("--initial-cluster=", f"--initial-cluster=m1={url},")]
-    listens = knocks("0 cp1.internal 2380 \n")
-    (finding,) = told(*changes, answers_at("https://cp1.internal:2379", member="m1"), listens)
+    listens = with_port_answers("0 cp1.internal 2380 \n")
+    (finding,) = findings_of_check(*changes, answers_at("https://cp1.internal:2379", member="m1"), listens)
     assert finding.do != ADD_MEMBER
     assert finding.severity is not BLOCKS
 
@@ -158,21 +170,26 @@ def test_another_name_of_a_planned_host_is_no_stranger() -> None:
 @pytest.mark.parametrize(("name", "port"), [("m1", 2379), ("default", 2379), ("m1", 6443)])
 def test_a_planned_host_under_another_port_is_no_stranger(name: str, port: int) -> None:
     """Without a quorum, its etcd holds the client port open, and answers nobody."""
-    listed = data({"id": 1, "name": name, "peerURLs": [f"https://10.0.1.10:{port}"]})
-    assert [finding.severity for finding in told(listed, knocks(f"0 10.0.1.10 {port} \n"))] == [OK]
+    listed = with_listed_members({"id": 1, "name": name, "peerURLs": [f"https://10.0.1.10:{port}"]})
+    assert [finding.severity for finding in findings_of_check(listed, with_port_answers(f"0 10.0.1.10 {port} \n"))] == [
+        OK
+    ]
 
 
 @pytest.mark.parametrize(
     ("name", "sign_of_life"),
     [
-        ("m4", knocks("0 10.0.1.10 12380 \n")),
+        ("m4", with_port_answers("0 10.0.1.10 12380 \n")),
         ("m1", answers_at("https://10.0.1.10:12379")),
         ("m1", change_answer(outside_members.LISTS_SCRIPT, fixed_answer("list https://10.0.1.10:12380 10.0.1.10\n"))),
     ],
 )
 def test_a_second_etcd_on_a_planned_host_is_a_stranger(name: str, sign_of_life: Change) -> None:
     urls = {"peerURLs": ["https://10.0.1.10:12380"], "clientURLs": ["https://10.0.1.10:12379"]}
-    assert [finding.severity for finding in told(data({"id": 4, "name": name, **urls}), sign_of_life)] == [BLOCKS]
+    assert [
+        finding.severity
+        for finding in findings_of_check(with_listed_members({"id": 4, "name": name, **urls}), sign_of_life)
+    ] == [BLOCKS]
 
 
 def servers(urls: str) -> Change:
@@ -223,9 +240,9 @@ def test_an_api_server_that_names_one_etcd_outside_of_the_plan() -> None:
 def test_planned_members_are_not_asked_again() -> None:
     """By host and port, whatever else their URLs say."""
     every = ",".join(f"{node.name}={node.peer_urls[0]}/" for node in NODES)
-    (finding,) = told(
+    (finding,) = findings_of_check(
         etcd_yaml("--initial-cluster=", f"--initial-cluster={every},"),
-        data(*({"id": 1, "peerURLs": list(node.peer_urls), "name": node.name} for node in NODES)),
+        with_listed_members(*({"id": 1, "peerURLs": list(node.peer_urls), "name": node.name} for node in NODES)),
         api_yaml("servers=https://127.0.0.1:2379", "servers=https://[::1]:2379,https://10.0.1.10:2379"),
     )
     assert finding.severity is OK
@@ -236,9 +253,9 @@ def test_a_host_may_name_more_than_is_asked() -> None:
         {**M4, "name": f"x{i}", "peerURLs": [f"https://10.7.0.{i}:2380"]}
         for i in range(outside_members.MAX_UNPLANNED + 1)
     ]
-    (more,) = [finding for finding in told(data(*many)) if finding.host == "m2"]
+    (more,) = [finding for finding in findings_of_check(with_listed_members(*many)) if finding.host == "m2"]
     assert f" {outside_members.MAX_UNPLANNED} " in more.saw
-    (late,) = not_ok(told(change_answer(member_database.NAMED, fixed_answer("late\n"))))
+    (late,) = not_ok(findings_of_check(change_answer(member_database.NAMED, fixed_answer("late\n"))))
     assert f" {unlisted_members.READING_SECONDS} s" in late.saw
     golden(more.saw, late.saw)
 
@@ -248,7 +265,7 @@ def test_a_check_that_cannot_ask_further_does_not_pass(monkeypatch: pytest.Monke
         raise RuntimeError("odd")
 
     monkeypatch.setattr(unlisted_members.Peers, "follow_up_commands", broken)
-    assert [finding.severity for finding in told()] == [BLOCKS]
+    assert [finding.severity for finding in findings_of_check()] == [BLOCKS]
 
 
 def test_a_silent_host_is_not_asked_further() -> None:
@@ -270,7 +287,9 @@ def test_a_learner_in_the_plan_that_never_started_is_named() -> None:
     never["members"][2] |= {"name": "", "isLearner": True}
     (finding,) = [
         each_finding
-        for each_finding in told(change_answer("member", fixed_answer(json.dumps(never)), on=""), check="Members")
+        for each_finding in findings_of_check(
+            change_answer("member", fixed_answer(json.dumps(never)), on=""), check="Members"
+        )
         if each_finding.saw.endswith(": m3")
     ]
     golden(finding.saw)
@@ -309,7 +328,9 @@ def listening(old: str, new: str) -> Change:
     ],
 )  # fmt: skip
 def test_who_listens_is_who_the_steps_stop(change: Change, severity: Severity) -> None:
-    (finding,) = [each_finding for each_finding in told(change, check="Listeners") if each_finding.host == "m2"]
+    (finding,) = [
+        each_finding for each_finding in findings_of_check(change, check="Listeners") if each_finding.host == "m2"
+    ]
     assert finding.severity is severity, finding
     golden(finding.saw)
 
@@ -342,7 +363,9 @@ def other(port: int, group: str) -> Change:
 )
 def test_another_process_on_etcd_s_ports_is_named_with_its_unit(port: int, group: str, stop: str) -> None:
     (finding,) = [
-        each_finding for each_finding in told(other(port, group), check="Listeners") if each_finding.severity is not OK
+        each_finding
+        for each_finding in findings_of_check(other(port, group), check="Listeners")
+        if each_finding.severity is not OK
     ]
     assert (finding.severity, f"127.0.0.1:{port} " in finding.saw) == (BLOCKS, True)
     assert stop in finding.do
@@ -352,13 +375,13 @@ def test_another_process_on_etcd_s_ports_is_named_with_its_unit(port: int, group
 
 def test_a_port_that_etcd_does_not_use_for_its_metrics() -> None:
     elsewhere = etcd_yaml("http://127.0.0.1:2381", "http://127.0.0.1:9102")
-    assert {finding.severity for finding in told(elsewhere, other(2381, "/x"), check="Listeners")} == {OK}
+    assert {finding.severity for finding in findings_of_check(elsewhere, other(2381, "/x"), check="Listeners")} == {OK}
 
 
 def test_a_runtime_that_fails_is_another_checks() -> None:
     assert [
         finding.host
-        for finding in told(
+        for finding in findings_of_check(
             change_answer(listeners.LISTENERS_SCRIPT, fixed_answer("runtime failed\n")), check="Listeners"
         )
     ] == [
@@ -393,7 +416,7 @@ def test_a_rollback_of_one_node_knows_the_members_that_joined_it() -> None:
 
 def test_a_rollback_goes_on_beside_members_that_are_gone() -> None:
     """Their etcd does not answer, and nothing listens: they cannot become a cluster of their own."""
-    reported_findings = findings(SOURCES["data"][0], knocks(REFUSED), group="return", inputs=BACK)
+    reported_findings = findings(SOURCES["data"][0], with_port_answers(REFUSED), group="return", inputs=BACK)
     assert not [
         finding for finding in reported_findings if finding.check in ("Peers", "Members") and finding.severity is BLOCKS
     ]
@@ -401,7 +424,7 @@ def test_a_rollback_goes_on_beside_members_that_are_gone() -> None:
 
 def test_a_port_that_only_listens_does_not_bar_the_way_back() -> None:
     """A snapshot of another cluster names that cluster's members, and they live: it is no reason to stay."""
-    reported_findings = findings(SOURCES["data"][0], knocks(LISTENS), group="return", inputs=BACK)
+    reported_findings = findings(SOURCES["data"][0], with_port_answers(LISTENS), group="return", inputs=BACK)
     assert [finding.severity for finding in reported_findings if finding.check == "Peers"] == [WARNS]
 
 
@@ -418,7 +441,7 @@ def test_an_ignored_login_hides_no_member_from_a_rollback(ignored: str, is_refus
     refusal = change_answer(
         lambda words: "member" in words, lambda *_: Result(1, err="tls: expired certificate"), on=""
     )
-    changes = [data(M4), knocks(LISTENS), *[refusal] * is_refused]
+    changes = [with_listed_members(M4), with_port_answers(LISTENS), *[refusal] * is_refused]
     results = findings(*changes, group="return", inputs=BACK.ignoring([ignored]))
     (finding,) = (f for f in results if f.check == "Peers")
     assert finding.severity is severity

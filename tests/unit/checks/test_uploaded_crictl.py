@@ -39,7 +39,7 @@ class Prepared(FakeHosts):
 
 def test_after_the_upload_a_dead_runtime_and_a_stranger_on_a_port_block(tmp_path: Path) -> None:
     plan = replace(PLAN, tools=Tools(upload=tmp_path))
-    stranger = healthy_cluster.listening(PLAN.nodes[2]).replace("pid=200", "pid=300")
+    stranger = healthy_cluster.listeners_output(PLAN.nodes[2]).replace("pid=200", "pid=300")
     changes = (
         change_answer("crictl", fixed_answer(code=1, err="no socket")),
         change_answer(listeners.LISTENERS_SCRIPT, fixed_answer(stranger), on="m3"),

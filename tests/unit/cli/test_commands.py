@@ -30,7 +30,7 @@ from tests.fake.hosts import FaultInjector
 from tests.fake.responder import CommandOutput, FakeResponder
 from tests.support.errors import next_steps as next_commands
 from tests.support.golden import golden
-from tests.support.journal_chain import chained
+from tests.support.journal_chain import append_chained
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with, steady_golden
 
@@ -438,7 +438,7 @@ def test_a_journal_that_cannot_be_bound_to_its_plan_is_damaged(responder: FakeRe
     del lines[0]["plan_base"]
     key = SigningKey.load(run.path)
     assert key is not None
-    run.journal_path.write_bytes(chained(key, {k: v for k, v in lines[0].items() if k not in INTEGRITY_FIELDS}))
+    run.journal_path.write_bytes(append_chained(key, {k: v for k, v in lines[0].items() if k not in INTEGRITY_FIELDS}))
     typed = responder.type("rollback", run.id, code=4)
     assert "journal.jsonl:1: " in typed.err
     assert "journal-damaged" in typed.err
@@ -453,7 +453,7 @@ def test_a_line_that_says_nothing_takes_no_command_down(responder: FakeResponder
     key = SigningKey.load(run.path)
     assert key is not None
     last = {name: value for name, value in last.items() if name not in INTEGRITY_FIELDS}
-    run.journal_path.write_bytes(chained(key, last, after=run.journal_path.read_bytes()))
+    run.journal_path.write_bytes(append_chained(key, last, after=run.journal_path.read_bytes()))
     typed = responder.type(*words, code=0 if words == ("runs",) else 4)
     assert f"journal.jsonl:{len(raw) + 1}: " in typed.out + typed.err
     assert words == ("runs",) or "journal-damaged" in typed.err

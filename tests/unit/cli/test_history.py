@@ -14,7 +14,7 @@ from click.testing import CliRunner, Result
 from runbook.cli.main import cli
 from runbook.members.recovery.history import LogEvent
 from tests.support.golden import golden
-from tests.support.zones import BERLIN, zone
+from tests.support.zones import BERLIN, time_zone
 
 PLAN = Path(__file__).parents[3] / "plans/ha.yaml"
 THEN = 1775743200  # 2026-04-09T14:00:00Z
@@ -82,6 +82,6 @@ def test_an_empty_result_lists_the_nearest_names(words: str, nearest: str) -> No
 
 
 def test_a_time_without_a_zone_has_both_readings() -> None:
-    with zone(BERLIN):
+    with time_zone(BERLIN):
         said = history("--since", "2026-04-09 16:05", code=2).output
     assert ("2026-04-09T16:05:00Z" in said, "2026-04-09T16:05:00+02:00" in said) == (True, True)

@@ -10,7 +10,7 @@ import yaml
 from click.testing import CliRunner
 
 from runbook.cli.main import cli
-from tests.support.backup_plan import backup, cronjob, units
+from tests.support.backup_plan import cronjob, make_backup_plan, units
 from tests.support.drill_schedules import POD
 from tests.support.fleets import EXAMPLE
 from tests.unit.drill.conftest import drills as drills
@@ -61,7 +61,7 @@ def of_units(text):
 
 def test_the_backup_cronjob(tmp_path):
     plan, file = "/etc/runbook/backup.yaml", "/work/snapshot.db"
-    assert of_pod(cronjob(backup(tmp_path))) == [
+    assert of_pod(cronjob(make_backup_plan(tmp_path))) == [
         ("verify", file),
         ("push", "/etc/kubernetes/pki", plan, file, "3.6.5", "m2"),
         ("prune", plan, "True"),
@@ -80,7 +80,7 @@ def test_the_job_of_a_fleet(drills, options, verb):
 
 
 def test_the_services(drills):
-    plan = backup(drills.home, follow={"every": "5s"})
+    plan = make_backup_plan(drills.home, follow={"every": "5s"})
     rendered = "".join(units(plan, Path("/bin/runbook")).values())
     assert of_units(rendered) == [("save", str(plan.file)), ("follow", str(plan.file))]
     assert of_units(drills.type("drill", "schedule", drills.plan(), "--systemd")) == [("run", str(drills.plan()))]

@@ -27,13 +27,13 @@ from tests.support.discovered_hosts import (
     Machine,
     Machines,
     cluster,
-    drafted,
-    edited,
+    draft_plan,
     json_of,
     places,
     seen_of,
     survey,
-    written,
+    with_edited_manifest,
+    write_and_load,
 )
 from tests.support.golden import golden
 from tests.support.healthy_cluster import NODES, PLAN, RUN, certificate, nodes_json
@@ -63,7 +63,7 @@ def test_a_healthy_cluster_is_written_whole() -> None:
     config = "clusterName: prod-eu1\ncontrolPlaneEndpoint: api.prod:6443\n"
     fading = {"kube-system/bootstrap-token-x": 3, "kube-system/kubeadm-certs": 4}
     machines = cluster(m1={"secrets": {"default/known": 30, **fading}, "kubeadm": config})
-    text, plan = written(machines, SNAPSHOT)
+    text, plan = write_and_load(machines, SNAPSHOT)
     assert plan.name == "prod-eu1"
     assert [(node.name, node.host, node.peer_urls, node.client_urls) for node in plan.nodes] == [
         (node.name, IPS[node.name], node.peer_urls, node.client_urls) for node in NODES
@@ -77,11 +77,11 @@ def test_a_healthy_cluster_is_written_whole() -> None:
     assert plan.cluster.bump_revision == 1_000_000_000
     assert "api.prod:6443" in text
     golden(*having("3.5.24-0", text.splitlines()))
-    assert drafted(machines, SNAPSHOT).warnings == []
+    assert draft_plan(machines, SNAPSHOT).warnings == []
 
 
 def test_the_defaults_are_written_too() -> None:
-    text, plan = written(cluster())
+    text, plan = write_and_load(cluster())
     for key in (
         "token",
         "markCompacted",
@@ -104,7 +104,7 @@ CLIENT = "/etc/kubernetes/pki/etcd/healthcheck-client"
 @pytest.mark.parametrize("living", [True, False])
 def test_a_client_s_pair_where_etcd_refuses_its_own(living: bool) -> None:
     machine = {"pki": ONLY_SERVER, "accepts": "healthcheck-client.crt", "etcd": living}
-    draft = drafted(cluster(**dict.fromkeys(IPS, machine)))
+    draft = draft_plan(cluster(**dict.fromkeys(IPS, machine)))
     assert (draft.paths.etcd_cert, draft.paths.etcd_key) == (f"{CLIENT}.crt", f"{CLIENT}.key")
     assert any("clientAuth" in text for text in draft.warnings)
     golden(*draft.notes("nodes"))
@@ -112,12 +112,12 @@ def test_a_client_s_pair_where_etcd_refuses_its_own(living: bool) -> None:
 
 def test_the_pair_of_a_user_where_etcd_has_authentication() -> None:
     """Etcd 3.5 tells its status to anybody."""
-    draft = drafted(cluster(**{name: {"more": ("users",)} for name in IPS}))
+    draft = draft_plan(cluster(**{name: {"more": ("users",)} for name in IPS}))
     assert draft.paths.etcd_cert == f"{CLIENT}.crt"
 
 
 def test_no_pair_is_found() -> None:
-    draft = drafted(cluster(**{name: {"pki": ONLY_SERVER, "accepts": "none"} for name in IPS}))
+    draft = draft_plan(cluster(**{name: {"pki": ONLY_SERVER, "accepts": "none"} for name in IPS}))
     assert draft.paths.etcd_cert.endswith("server.crt")
     assert any("etcdCert" in text for text in draft.warnings)
 
@@ -134,13 +134,13 @@ def test_what_is_asked_only_once_is_asked_of_one_host() -> None:
 
 @pytest.mark.parametrize(("snapshot", "bump"), [(4000, 1_000_000_000), (None, 1_000_000_000)])
 def test_the_usual_bump_where_it_is_enough(snapshot: int | None, bump: int) -> None:
-    assert drafted(cluster(), SnapshotCandidate("x", revision=snapshot)).bump == bump
+    assert draft_plan(cluster(), SnapshotCandidate("x", revision=snapshot)).bump == bump
 
 
 @pytest.mark.parametrize("snapshot", [4000, None])
 def test_a_larger_bump_where_the_cluster_was_restored_before(snapshot: int | None) -> None:
     machines = cluster(**{name: {"revision": 1_000_005_000} for name in IPS})
-    draft = drafted(machines, SnapshotCandidate("x", revision=snapshot))
+    draft = draft_plan(machines, SnapshotCandidate("x", revision=snapshot))
     assert (snapshot or 0) + draft.bump >= 2_000_005_000
     assert any("1000005000" in note for note in draft.notes("bump"))
 
@@ -149,24 +149,24 @@ def test_a_larger_bump_where_the_cluster_was_restored_before(snapshot: int | Non
     ("made", "snapshot", "secrets"), [(30, 4000, ["default/known"]), (30, None, []), (4500, 4000, [])]
 )
 def test_only_a_secret_that_must_be_in_the_snapshot(made: int, snapshot: int | None, secrets: list[str]) -> None:
-    draft = drafted(cluster(m1={"secrets": {"default/known": made}}), SnapshotCandidate("x", revision=snapshot))
+    draft = draft_plan(cluster(m1={"secrets": {"default/known": made}}), SnapshotCandidate("x", revision=snapshot))
     assert draft.secrets == secrets
     assert draft.notes("secrets")
 
 
 def test_a_living_member_that_no_host_holds() -> None:
     machines = cluster()[:2]
-    draft = drafted(machines)
+    draft = draft_plan(machines)
     assert [node.name for node in draft.nodes] == ["m1", "m2"]
     golden(*having("https://10.0.1.12:2380", draft.warnings))
     assert draft.missing_addresses == ["10.0.1.12"]
-    text, _ = written(machines)
+    text, _ = write_and_load(machines)
     assert text.count("# WARNING: DANGER: ") == 1
 
 
 def test_a_dead_member_that_no_host_holds() -> None:
     machines = cluster(**{n: {"extra": [json_of("m9", "10.0.1.99")]} for n in IPS})
-    (warning,) = having("m9", drafted(machines).warnings)
+    (warning,) = having("m9", draft_plan(machines).warnings)
     assert "DANGER" not in warning
     golden(warning)
 
@@ -174,7 +174,7 @@ def test_a_dead_member_that_no_host_holds() -> None:
 def test_learners_that_never_started() -> None:
     """One outside of the plan becomes no voter; one whose host is in the plan does, under the plan's name."""
     outside = {"ID": 98, "peerURLs": ["https://10.0.1.13:2380"], "isLearner": True}
-    warned = drafted(cluster(**{n: {"extra": [outside]} for n in IPS})).warnings
+    warned = draft_plan(cluster(**{n: {"extra": [outside]} for n in IPS})).warnings
     assert len(warned) == 1
     golden(*warned)
     machines = cluster()
@@ -182,7 +182,7 @@ def test_learners_that_never_started() -> None:
     two = replace(PLAN, nodes=PLAN.nodes[:2])
     for m in machines:
         m.plan, m.living, m.extra, m.etcd = two, ("m1", "m2"), [inside], m.name != "m3"
-    golden(*having(": m3", drafted(machines).warnings))
+    golden(*having(": m3", draft_plan(machines).warnings))
 
 
 def test_a_control_plane_node_that_no_host_is() -> None:
@@ -191,23 +191,23 @@ def test_a_control_plane_node_that_no_host_is() -> None:
         items.append(other)
 
     machines = cluster(m1={"nodes": nodes_json(edit=stranger)})
-    golden(*having("m9", drafted(machines).warnings))
+    golden(*having("m9", draft_plan(machines).warnings))
 
 
 def test_an_api_server_that_talks_to_other_members_too() -> None:
     servers = ("--etcd-servers=https://127.0.0.1:2379", "--etcd-servers=https://127.0.0.1:2379,https://10.0.1.11:2379")
-    draft = drafted(cluster(m1={"files": edited("m1", "kube-apiserver.yaml", servers)}))
+    draft = draft_plan(cluster(m1={"files": with_edited_manifest("m1", "kube-apiserver.yaml", servers)}))
     assert not any("--etcd-servers" in w for w in draft.warnings)
     assert any("--etcd-servers=" in text for text in draft.notes("node m1"))
     other = ("--etcd-servers=https://127.0.0.1:2379", "--etcd-servers=https://127.0.0.1:2379,https://10.0.9.9:2379")
-    draft = drafted(cluster(m1={"files": edited("m1", "kube-apiserver.yaml", other)}))
+    draft = draft_plan(cluster(m1={"files": with_edited_manifest("m1", "kube-apiserver.yaml", other)}))
     golden(*having("--etcd-servers=", draft.warnings))
 
 
 @pytest.mark.parametrize("servers", ["https://m1:2379,https://m2:2379,https://M3:2379", "https://10.0.1.12:2379"])
 def test_an_api_server_may_name_members_by_their_hosts_names(servers: str) -> None:
     change = ("--etcd-servers=https://127.0.0.1:2379", f"--etcd-servers={servers}")
-    draft = drafted(cluster(m1={"files": edited("m1", "kube-apiserver.yaml", change)}))
+    draft = draft_plan(cluster(m1={"files": with_edited_manifest("m1", "kube-apiserver.yaml", change)}))
     assert not any("--etcd-servers" in w for w in draft.warnings)
     assert any("--etcd-servers=" in text for text in draft.notes("node m1"))
 
@@ -215,7 +215,7 @@ def test_an_api_server_may_name_members_by_their_hosts_names(servers: str) -> No
 def test_members_in_different_clusters() -> None:
     m1, *rest = PLAN.nodes
     other = replace(PLAN, nodes=(replace(m1, peer_urls=("https://10.0.1.10:2390",)), *rest))
-    draft = drafted(cluster(m3={"plan": other}))
+    draft = draft_plan(cluster(m3={"plan": other}))
     golden(*having("m1, m2", draft.warnings))
     golden(*having("m1: ", draft.warnings))
 
@@ -231,8 +231,8 @@ def test_paths_are_those_of_the_hosts() -> None:
         "    - mountPath: /wal\n      name: w\n    - mountPath: /var/lib/etcd\n",
     )
     volume = ("  volumes:\n", "  volumes:\n  - hostPath:\n      path: /fast/wal\n    name: w\n")
-    files = edited("m3", "etcd.yaml", data, wal, mount, volume)
-    text, plan = written(cluster(m3={"files": files, "words": {"manifests": "/etc/kubelet.d"}}))
+    files = with_edited_manifest("m3", "etcd.yaml", data, wal, mount, volume)
+    text, plan = write_and_load(cluster(m3={"files": files, "words": {"manifests": "/etc/kubelet.d"}}))
     m1, _, m3 = plan.nodes
     assert m1.paths.data_dir == "/var/lib/etcd"
     assert (m3.paths.data_dir, m3.paths.wal_dir, m3.paths.manifests) == (
@@ -245,37 +245,39 @@ def test_paths_are_those_of_the_hosts() -> None:
 
 
 def test_a_data_directory_that_is_no_host_path() -> None:
-    machines = cluster(m2={"files": edited("m2", "etcd.yaml", ("mountPath: /var/lib/etcd", "mountPath: /elsewhere"))})
-    golden(*having("dataDir", drafted(machines).warnings))
+    machines = cluster(
+        m2={"files": with_edited_manifest("m2", "etcd.yaml", ("mountPath: /var/lib/etcd", "mountPath: /elsewhere"))}
+    )
+    golden(*having("dataDir", draft_plan(machines).warnings))
 
 
 def _as(name: str, user: int = 1000) -> dict[str, str | None]:
     asked = f"  securityContext:\n    runAsUser: {user}\n    runAsGroup: {user}\n    seccompProfile:"
-    return edited(name, "etcd.yaml", ("  securityContext:\n    seccompProfile:", asked))
+    return with_edited_manifest(name, "etcd.yaml", ("  securityContext:\n    seccompProfile:", asked))
 
 
 def test_hosts_with_different_users_keep_their_owners() -> None:
-    assert drafted(cluster(m2={"files": _as("m2")})).owner == "keep"
+    assert draft_plan(cluster(m2={"files": _as("m2")})).owner == "keep"
 
 
 def test_the_data_goes_to_the_user_of_etcd_although_root_has_the_directory() -> None:
-    draft = drafted(cluster(**{n: {"files": _as(n)} for n in IPS}))
+    draft = draft_plan(cluster(**{n: {"files": _as(n)} for n in IPS}))
     assert draft.owner == "1000:1000"
     assert draft.warnings == []
 
 
 def test_where_no_old_data_is_the_manifest_says_whose_it_is() -> None:
     machines = cluster(**{n: {"files": _as(n), "stat": "-", "etcd": False} for n in IPS})
-    draft = drafted(machines)
+    draft = draft_plan(machines)
     assert draft.owner == "1000:1000"
     golden(*draft.warnings)
 
 
 def test_hosts_without_tools() -> None:
-    assert not drafted(cluster(m2={"more": ["no tools"]})).warnings, "etcd's image has them"
-    _, plan = written(cluster(m2={"more": ["no tools"]}))
+    assert not draft_plan(cluster(m2={"more": ["no tools"]})).warnings, "etcd's image has them"
+    _, plan = write_and_load(cluster(m2={"more": ["no tools"]}))
     assert plan.tools.etcdutl == "etcdutl"
-    golden(*having("3.5.24", drafted(cluster(m2={"more": ["no tools", "no container"]})).warnings))
+    golden(*having("3.5.24", draft_plan(cluster(m2={"more": ["no tools", "no container"]})).warnings))
 
 
 def test_what_a_restore_would_lack_is_named_with_its_package(tmp_path: Path) -> None:
@@ -290,10 +292,12 @@ def test_what_a_restore_would_lack_is_named_with_its_package(tmp_path: Path) -> 
 def test_an_api_server_elsewhere_is_asked_there_and_written_into_the_plan() -> None:
     def moved(name: str) -> dict[str, object]:
         flags = ("--secure-port=6443", f"--secure-port=8443\n    - --bind-address={IPS[name]}")
-        return {"files": edited(name, "kube-apiserver.yaml", flags)}
+        return {"files": with_edited_manifest(name, "kube-apiserver.yaml", flags)}
 
     machines = cluster(m1=moved("m1"), m2=moved("m2"), m3={"up": False})
-    assert [node.api_server for node in written(machines)[1].nodes] == [ApiServer(ip, 8443) for ip in IPS.values()]
+    assert [node.api_server for node in write_and_load(machines)[1].nodes] == [
+        ApiServer(ip, 8443) for ip in IPS.values()
+    ]
     hosts = Machines({m.ip: m for m in machines})
     survey(hosts, places(machines))
     assert any(
@@ -306,33 +310,33 @@ def test_an_api_server_elsewhere_is_asked_there_and_written_into_the_plan() -> N
 def test_without_etcdctl_the_one_in_the_image_is_asked() -> None:
     assert all(s.roster.members and s.statuses for s in seen_of(cluster(**{n: {"more": ["no tools"]} for n in IPS})))
     machines = cluster(**{n: {"more": ["no tools", "no container"]} for n in IPS})
-    draft = drafted(machines)
+    draft = draft_plan(machines)
     golden(*having("(m1, m2, m3: ", draft.warnings))
-    golden(*having(" m1; ", written(machines)[0].splitlines()))
+    golden(*having(" m1; ", write_and_load(machines)[0].splitlines()))
 
 
 def test_the_api_servers_revision_counts_where_etcd_cannot_be_asked() -> None:
     nodes = nodes_json()
     assert '"resourceVersion": "1000000412"' in nodes
-    draft = drafted(cluster(**{n: {"more": ["no tools", "no container"], "nodes": nodes} for n in IPS}), SNAPSHOT)
+    draft = draft_plan(cluster(**{n: {"more": ["no tools", "no container"], "nodes": nodes} for n in IPS}), SNAPSHOT)
     assert draft.bump > 1_000_000_412 - 4000 + 500_000_000
 
 
 def test_tools_beside_path() -> None:
     more = ["no tools", "tool etcdctl /opt/bin/etcdctl", "tool etcdutl /opt/bin/etcdutl"]
-    _, plan = written(cluster(**{n: {"more": more} for n in IPS}))
+    _, plan = write_and_load(cluster(**{n: {"more": more} for n in IPS}))
     assert (plan.tools.etcdctl, plan.tools.etcdutl) == ("/opt/bin/etcdctl", "/opt/bin/etcdutl")
 
 
 def test_tools_of_another_version() -> None:
-    draft = drafted(cluster(m1={"version": "3.6.5"}))
+    draft = draft_plan(cluster(m1={"version": "3.6.5"}))
     golden(*having("3.6.5", draft.warnings))
 
 
 def test_flags_of_the_api_server_that_matter() -> None:
     flag = "    - --encryption-provider-config=/etc/kubernetes/enc.yaml\n    - --secure-port=6443"
-    files = edited("m1", "kube-apiserver.yaml", ("    - --secure-port=6443", flag))
-    text, _ = written(cluster(m1={"files": files}))
+    files = with_edited_manifest("m1", "kube-apiserver.yaml", ("    - --secure-port=6443", flag))
+    text, _ = write_and_load(cluster(m1={"files": files}))
     assert "# kube-apiserver --encryption-provider-config=/etc/kubernetes/enc.yaml" in text
 
 
@@ -340,7 +344,7 @@ def test_flags_of_the_api_server_that_matter() -> None:
 
 
 def test_a_silent_host_is_written_from_what_the_others_say() -> None:
-    text, plan = written(cluster(m1=HALF, m2=HALF, m3={"up": False}))
+    text, plan = write_and_load(cluster(m1=HALF, m2=HALF, m3={"up": False}))
     assert [(node.name, node.host, node.peer_urls) for node in plan.nodes][2] == (
         "m3",
         "10.0.1.12",
@@ -351,7 +355,7 @@ def test_a_silent_host_is_written_from_what_the_others_say() -> None:
 
 
 def test_an_api_server_that_is_down_leaves_a_note() -> None:
-    draft = drafted(cluster(**{n: {"api": False} for n in IPS}))
+    draft = draft_plan(cluster(**{n: {"api": False} for n in IPS}))
     assert draft.workers == []
     golden(*having("connection refused", draft.notes("workers")))
 
@@ -359,7 +363,7 @@ def test_an_api_server_that_is_down_leaves_a_note() -> None:
 def test_without_a_quorum_the_data_names_the_members() -> None:
     changes: dict[str, Any] = {"quorum": False, "written": f"{member('m1')}\n{member('m3')}\n", "api": False}
     machines = cluster(m1=changes, m2=changes | {"written": ""}, m3={"up": False})
-    draft = drafted(machines)
+    draft = draft_plan(machines)
     assert [node.name for node in draft.nodes] == ["m1", "m2", "m3"]
     golden(*having("m1", draft.notes("node m3")))
 
@@ -369,7 +373,7 @@ def test_without_a_quorum_the_data_names_the_members() -> None:
 
 def test_a_dead_cluster_is_written_from_its_manifests() -> None:
     machines = cluster(**{n: DEAD | {"dead": 4700} for n in IPS})
-    text, plan = written(machines, SNAPSHOT)
+    text, plan = write_and_load(machines, SNAPSHOT)
     assert [node.name for node in plan.nodes] == ["m1", "m2", "m3"]
     golden(*having(" 4700", text.splitlines()))
     assert plan.verify.secrets == ()
@@ -378,36 +382,36 @@ def test_a_dead_cluster_is_written_from_its_manifests() -> None:
 
 
 def test_a_written_plan_names_a_bump_only_if_the_default_is_too_small() -> None:
-    _, usual = written(cluster(), SNAPSHOT)
+    _, usual = write_and_load(cluster(), SNAPSHOT)
     assert usual.cluster.bump_may_grow
-    _, restored_before = written(cluster(**{name: {"revision": 1_000_005_000} for name in IPS}), SNAPSHOT)
+    _, restored_before = write_and_load(cluster(**{name: {"revision": 1_000_005_000} for name in IPS}), SNAPSHOT)
     assert restored_before.cluster.bump_revision > 2_000_000_000
 
 
 def test_the_dead_data_may_demand_a_larger_bump() -> None:
     machines = cluster(**{n: DEAD | {"dead": 1_000_004_711} for n in IPS})
-    assert drafted(machines, SNAPSHOT).bump + 4000 > 2_000_004_711
+    assert draft_plan(machines, SNAPSHOT).bump + 4000 > 2_000_004_711
 
 
 def test_a_cluster_of_which_nothing_is_left_says_so() -> None:
     machines = cluster(**{n: DEAD | {"db": False} for n in IPS})
-    made, _ = written(machines, SNAPSHOT)
+    made, _ = write_and_load(machines, SNAPSHOT)
     golden(made[made.index("  cluster:") : made.index("bumpRevision:")].rstrip())
 
 
 def test_an_etcd_that_began_anew_does_not_say_what_clients_have_seen() -> None:
     """After its data was lost, the kubelet starts an empty one. An earlier restore may have been far above it."""
-    made = drafted(cluster(), replace(SNAPSHOT, revision=1_000_000_000))
+    made = draft_plan(cluster(), replace(SNAPSHOT, revision=1_000_000_000))
     assert made.bump > 10**15
 
 
 def test_the_snapshot_names_a_host_of_which_nobody_else_knows() -> None:
     machines = cluster(m1=DEAD, m2=DEAD, m3={"up": False})
-    alone = drafted(machines)
+    alone = draft_plan(machines)
     assert [node.name for node in alone.nodes] == ["m1", "m2"]
     golden(*having("--host 10.0.1.12", alone.warnings))
     known = SnapshotCandidate("file:///x.db", members=(StoredMember("m3", ("https://10.0.1.12:2380",), ()),))
-    draft = drafted(machines, known)
+    draft = draft_plan(machines, known)
     assert [(node.name, node.client_urls) for node in draft.nodes][2] == ("m3", ("https://10.0.1.12:2379",))
 
 
@@ -417,22 +421,24 @@ def test_a_member_that_began_anew_does_not_hide_the_others() -> None:
     known = SnapshotCandidate(
         "file:///x.db", revision=4000, members=(StoredMember("m3", ("https://10.0.1.12:2380",), ()),)
     )
-    draft = drafted(cluster(m1=lone, m2=DEAD, m3={"up": False}), known)
+    draft = draft_plan(cluster(m1=lone, m2=DEAD, m3={"up": False}), known)
     assert [node.name for node in draft.nodes] == ["m1", "m2", "m3"]
     golden(*having("m3 (10.0.1.12)", draft.warnings))
     golden(*having("m2: ", draft.warnings))
-    given = drafted(cluster(m1=lone, m2=DEAD)[:2], known)
+    given = draft_plan(cluster(m1=lone, m2=DEAD)[:2], known)
     assert [node.name for node in given.nodes] == ["m1", "m2"]
     golden(*having("https://10.0.1.12:2380", given.warnings))
-    alone = drafted(cluster(m1=lone, m2={"up": False}, m3={"up": False})[::2], known)
+    alone = draft_plan(cluster(m1=lone, m2={"up": False}, m3={"up": False})[::2], known)
     assert [node.name for node in alone.nodes] == ["m1", "m3"]
     golden(*having("m3 (10.0.1.12)", alone.warnings))
 
 
 def test_a_joined_member_names_the_first() -> None:
     first = "https://10.0.1.10:2380,m2=https://10.0.1.11:2380"
-    files = edited("m2", "etcd.yaml", ("initial-cluster=m1=https://10.0.1.11:2380", f"initial-cluster=m1={first}"))
-    draft = drafted(cluster(m1={"up": False}, m2=DEAD | {"files": files}, m3={"up": False})[:2])
+    files = with_edited_manifest(
+        "m2", "etcd.yaml", ("initial-cluster=m1=https://10.0.1.11:2380", f"initial-cluster=m1={first}")
+    )
+    draft = draft_plan(cluster(m1={"up": False}, m2=DEAD | {"files": files}, m3={"up": False})[:2])
     assert [node.name for node in draft.nodes] == ["m2", "m1"]
     golden(*having("m2", draft.notes("node m1")))
 
@@ -450,17 +456,17 @@ def test_a_name_that_nobody_knows_is_taken_for_no_member() -> None:
 
 def test_a_worker_that_is_silent_is_taken_for_no_member() -> None:
     worker = Machine("w1", up=False)
-    draft = drafted([*cluster(m1=HALF, m2=HALF)[:2], worker])
+    draft = draft_plan([*cluster(m1=HALF, m2=HALF)[:2], worker])
     assert [node.name for node in draft.nodes] == ["m1", "m2"]
     assert [w.host for w in draft.workers] == ["10.0.1.50"]
     golden(*having("--host 10.0.1.50", draft.warnings))
 
 
 def test_manifests_put_aside_are_read_where_they_lie() -> None:
-    files = edited("m1", "etcd.yaml")
+    files = with_edited_manifest("m1", "etcd.yaml")
     text = base64.b64encode((files.pop("etcd.yaml") or "").encode()).decode()
     more = ["stray /root/aside/etcd.yaml", f"stray-text {text}"]
-    draft = drafted(cluster(m1={"files": files, "more": more, "etcd": False}))
+    draft = draft_plan(cluster(m1={"files": files, "more": more, "etcd": False}))
     assert [node.name for node in draft.nodes] == ["m1", "m2", "m3"]
     golden(*having("/root/aside/etcd.yaml", draft.warnings))
     (back,) = draft.put_back_commands
@@ -474,7 +480,7 @@ def test_manifests_put_aside_are_read_where_they_lie() -> None:
         f"{manifests}/etcd.yaml",
     ]
     assert words == ["sh", "-c", PUT_BACK_SCRIPT, *place]
-    assert drafted(cluster()).put_back_commands == []
+    assert draft_plan(cluster()).put_back_commands == []
 
 
 # Odd hosts.
@@ -502,15 +508,15 @@ def test_when_two_words_mean_one_machine(differs: dict[str, str], *, one: bool) 
 
 
 def test_two_machines_of_one_name_are_refused() -> None:
-    machines = cluster(m2={"files": edited("m2", "etcd.yaml", ("--name=m2", "--name=m1"))})
+    machines = cluster(m2={"files": with_edited_manifest("m2", "etcd.yaml", ("--name=m2", "--name=m1"))})
     with pytest.raises(Refused, match="member name m1") as caught:
-        drafted(machines)
+        draft_plan(machines)
     golden(caught.value.reference, caught.value.message)
 
 
 def test_a_worker_among_the_hosts() -> None:
     worker = Machine("w1", files={"kube-proxy.yaml.d": None})
-    draft = drafted([*cluster(), worker])
+    draft = draft_plan([*cluster(), worker])
     assert [w.host for w in draft.workers] == ["10.0.1.50"]
     golden(*having("--host 10.0.1.50", draft.warnings))
 
@@ -521,33 +527,33 @@ def test_a_worker_among_the_hosts() -> None:
 )
 def test_a_host_that_answers_garbage_is_named(says: str) -> None:
     machines = cluster(m3={"says": says})
-    text, plan = written(machines)
+    text, plan = write_and_load(machines)
     assert [node.name for node in plan.nodes][:2] == ["m1", "m2"]
     assert "\x1b" not in text
-    assert any("m3" in w or "10.0.1.12" in w for w in drafted(machines).warnings)
+    assert any("m3" in w or "10.0.1.12" in w for w in draft_plan(machines).warnings)
 
 
 def test_a_login_that_is_not_root() -> None:
     with pytest.raises(Refused, match="1000") as caught:
-        drafted([Machine("m1", words={"uid": "1000"})])
+        draft_plan([Machine("m1", words={"uid": "1000"})])
     golden(caught.value.reference, caught.value.message)
 
 
 def test_weird_words_of_a_host_stay_comments() -> None:
     machines = cluster(m1={"words": {"cluster": "a: b # c", "hostname": "x\ty"}}, m2={"words": {"cluster": "eu_1"}})
-    _, plan = written(machines)
+    _, plan = write_and_load(machines)
     assert plan.name == "kubernetes"  # m3's
 
 
 def test_a_name_that_no_run_can_have() -> None:
-    _, plan = written(cluster(**{n: {"words": {"cluster": "Prod_EU"}} for n in IPS}))
+    _, plan = write_and_load(cluster(**{n: {"words": {"cluster": "Prod_EU"}} for n in IPS}))
     assert plan.name == "restore"
 
 
 def test_snapshots_on_hosts_are_named_where_none_was_given() -> None:
     machines = cluster(m2={"backups": "file 1775743200 12582912 /opt/backup/etcd 1.db\nrubbish\n"})
-    assert "# seen: host://m2/opt/backup/etcd 1.db, 12 MiB, 2026-04-09 14:00 UTC" in written(machines)[0]
-    assert "seen: host" not in written(machines, SNAPSHOT)[0]
+    assert "# seen: host://m2/opt/backup/etcd 1.db, 12 MiB, 2026-04-09 14:00 UTC" in write_and_load(machines)[0]
+    assert "seen: host" not in write_and_load(machines, SNAPSHOT)[0]
 
 
 @pytest.mark.parametrize("seed", range(40))
@@ -569,7 +575,7 @@ def test_whatever_hosts_say_it_ends_in_a_plan_or_in_words(seed: int) -> None:
         {"etcd": chance.random() < 0.6, "api": chance.random() < 0.6, "up": chance.random() < 0.8} for _ in IPS
     ]
     try:
-        text, plan = written([Odd(name, **more, **live) for name, live in zip(IPS, alive, strict=True)])
+        text, plan = write_and_load([Odd(name, **more, **live) for name, live in zip(IPS, alive, strict=True)])
     except (Refused, HostLocked, PlanErrors):
         return
     assert plan.nodes
@@ -581,7 +587,7 @@ def test_a_listed_url_that_is_none() -> None:
     odd = replace(PLAN, nodes=(*PLAN.nodes[:2], m3))
     half = HALF | {"plan": odd, "nodes": nodes_json()}
     with pytest.raises(PlanErrors, match="peerURLs"):
-        written(cluster(m1=half, m2=half, m3={"up": False}))
+        write_and_load(cluster(m1=half, m2=half, m3={"up": False}))
 
 
 # No plan at all.
@@ -589,30 +595,32 @@ def test_a_listed_url_that_is_none() -> None:
 
 def test_no_host_answered() -> None:
     with pytest.raises(Refused) as told:
-        drafted(cluster(**{n: {"up": False} for n in IPS}))
+        draft_plan(cluster(**{n: {"up": False} for n in IPS}))
     assert "10.0.1.10, 10.0.1.11, 10.0.1.12: no answer within 10 s" in told.value.message
     assert told.value.code == 3
 
 
 def test_an_external_etcd_is_refused() -> None:
     servers = ("--etcd-servers=https://127.0.0.1:2379", "--etcd-servers=https://e1:2379,https://e2:2379")
-    files = edited("m1", "kube-apiserver.yaml", servers)
+    files = with_edited_manifest("m1", "kube-apiserver.yaml", servers)
     del files["etcd.yaml"]
     with pytest.raises(Refused, match="--etcd-servers=https://e1:2379,https://e2:2379") as caught:
-        drafted([Machine("m1", files=files), *cluster()[1:]])
+        draft_plan([Machine("m1", files=files), *cluster()[1:]])
     golden(caught.value.reference, caught.value.message)
 
 
 def test_an_api_server_that_names_all_members_has_no_external_etcd() -> None:
     """Its etcd.yaml was lost: that is what is told."""
     every = ",".join(f"https://{ip}:2379" for ip in IPS.values())
-    files = edited("m1", "kube-apiserver.yaml", ("--etcd-servers=https://127.0.0.1:2379", f"--etcd-servers={every}"))
+    files = with_edited_manifest(
+        "m1", "kube-apiserver.yaml", ("--etcd-servers=https://127.0.0.1:2379", f"--etcd-servers={every}")
+    )
     del files["etcd.yaml"]
     with pytest.raises(Refused, match=r"etcd\.yaml: 10\.0\.1\.10") as caught:
-        drafted([Machine("m1", files=files), *cluster()[1:]])
+        draft_plan([Machine("m1", files=files), *cluster()[1:]])
     golden(caught.value.reference, caught.value.message)
     with pytest.raises(Refused) as caught:
-        drafted([Machine("m1", files=files, more=["service etcd active"]), *cluster()[1:]])
+        draft_plan([Machine("m1", files=files, more=["service etcd active"]), *cluster()[1:]])
     golden(caught.value.reference, caught.value.message)
 
 
@@ -629,20 +637,20 @@ def test_an_api_server_that_names_all_members_has_no_external_etcd() -> None:
 )
 def test_other_distributions_are_refused_by_name(more: str) -> None:
     with pytest.raises(Refused) as caught:
-        drafted([Machine("w1", files={"other.yaml": "x"}, more=[more])])
+        draft_plan([Machine("w1", files={"other.yaml": "x"}, more=[more])])
     golden(caught.value.reference, caught.value.message)
 
 
 def test_no_manifest_anywhere() -> None:
     with pytest.raises(Refused, match="/etc/kubernetes/manifests") as caught:
-        drafted([Machine("w1", files={"other.yaml": "x"})])
+        draft_plan([Machine("w1", files={"other.yaml": "x"})])
     golden(caught.value.reference, caught.value.message)
 
 
 @pytest.mark.parametrize(("old", "new", "why"), [("- etcd\n", "- sh\n", r"\(sh"), ("kind: Pod", "kind: Pad", "Pad")])
 def test_an_etcd_manifest_of_another_kind(old: str, new: str, why: str) -> None:
     with pytest.raises(Refused, match=why) as caught:
-        drafted(cluster(m1={"files": edited("m1", "etcd.yaml", (old, new))}))
+        draft_plan(cluster(m1={"files": with_edited_manifest("m1", "etcd.yaml", (old, new))}))
     golden(caught.value.reference, caught.value.message)
 
 
@@ -665,7 +673,7 @@ NAME = "--name=m1"
 )
 def test_what_makes_no_plan_is_named_with_its_host(old: str, new: str, named: str) -> None:
     with pytest.raises(Refused) as caught:
-        drafted(cluster(m1={"files": edited("m1", "etcd.yaml", (old, new))}))
+        draft_plan(cluster(m1={"files": with_edited_manifest("m1", "etcd.yaml", (old, new))}))
     assert f"10.0.1.10: {named}" in caught.value.message
     golden(caught.value.reference, caught.value.message)
     assert caught.value.message.count("10.0.1.10: ") == 1
@@ -676,22 +684,22 @@ def test_what_makes_no_plan_is_named_with_its_host(old: str, new: str, named: st
 def test_one_member_alone_may_advertise_the_loopback(url: str) -> None:
     """Nobody else must reach it. If it advertises no address at all, it is asked where it listens."""
     one = replace(PLAN, nodes=PLAN.nodes[:1])
-    files = edited("m1", "etcd.yaml", (CLIENTS, f"--advertise-client-urls={url}"))
+    files = with_edited_manifest("m1", "etcd.yaml", (CLIENTS, f"--advertise-client-urls={url}"))
     machine = Machine("m1", plan=one, living=("m1",), files=files)
-    assert drafted([machine]).nodes[0].client_urls == ("https://127.0.0.1:2379",)
+    assert draft_plan([machine]).nodes[0].client_urls == ("https://127.0.0.1:2379",)
 
 
 def test_a_host_whose_manifests_another_run_has_parked() -> None:
-    files = edited("m1", "etcd.yaml")
+    files = with_edited_manifest("m1", "etcd.yaml")
     del files["etcd.yaml"]
     lock = 'now 1775743200\nlife 1775743190\n\nlock {"run": "prod-20260409t140000z-0a1b", "holder": "ann@desk"}'
     with pytest.raises(HostLocked, match=r"prod-20260409t140000z-0a1b.* ann@desk") as caught:
-        drafted(cluster(m1={"files": files, "lock": lock}))
+        draft_plan(cluster(m1={"files": files, "lock": lock}))
     assert caught.value.next[-1].startswith("runbook adopt --host root@10.0.1.10 --run prod-20260409t140000z-0a1b")
-    golden(*having("ann@desk", drafted(cluster(m1={"lock": lock})).warnings))
+    golden(*having("ann@desk", draft_plan(cluster(m1={"lock": lock})).warnings))
 
 
 def test_a_kubeadm_host_on_azure_without_its_manifests_is_not_aks() -> None:
     with pytest.raises(Refused) as caught:
-        drafted([Machine("w1", files={"other.yaml": "x"}, more=["sign /etc/kubernetes/azure.json"])])
+        draft_plan([Machine("w1", files={"other.yaml": "x"}, more=["sign /etc/kubernetes/azure.json"])])
     assert caught.value.reference == "no-etcd-manifest"

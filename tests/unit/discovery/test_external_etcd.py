@@ -8,7 +8,7 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.model.services import API_AND_CONTROLLERS, ETCD
-from tests.support.discovered_hosts import IPS, Machine, drafted, edited, written
+from tests.support.discovered_hosts import IPS, Machine, draft_plan, with_edited_manifest, write_and_load
 from tests.support.external_etcd import SERVERS
 from tests.support.golden import golden
 
@@ -22,13 +22,13 @@ def member(name: str, **more) -> Machine:
 
 
 def api_host() -> Machine:
-    files = edited("m1", "kube-apiserver.yaml", ("--etcd-servers=https://127.0.0.1:2379", SERVERS))
+    files = with_edited_manifest("m1", "kube-apiserver.yaml", ("--etcd-servers=https://127.0.0.1:2379", SERVERS))
     del files["etcd.yaml"]
     return Machine("a1", files=files, api=False)
 
 
 def test_a_dead_cluster_with_a_silent_member_gets_a_plan() -> None:
-    _, plan = written([member("m1", up=False), member("m2"), member("m3"), api_host()])
+    _, plan = write_and_load([member("m1", up=False), member("m2"), member("m3"), api_host()])
     assert {node.name: node.services for node in plan.nodes} == {
         "m1": (ETCD,),
         "m2": (ETCD,),
@@ -45,23 +45,23 @@ def test_one_kind_of_host_is_not_enough(given: str) -> None:
         "api and a dead member": [api_host(), member("m1", up=False)],
     }
     with pytest.raises(Refused) as caught:
-        drafted(machines[given])
+        draft_plan(machines[given])
     assert caught.value.reference == "etcd-external"
     golden(caught.value.message, caught.value.meaning, *caught.value.next)
 
 
 def test_an_etcd_under_systemd_is_named_as_that() -> None:
     with pytest.raises(Refused) as caught:
-        drafted([api_host(), Machine("m1", files={"README": ""}, more=["service etcd active"])])
+        draft_plan([api_host(), Machine("m1", files={"README": ""}, more=["service etcd active"])])
     assert caught.value.reference == "distribution-unsupported"
 
 
 def test_a_control_plane_that_has_lost_its_files_is_no_external_etcd() -> None:
-    _, plan = written([member("m1"), Machine("m2"), Machine("m3")])
+    _, plan = write_and_load([member("m1"), Machine("m2"), Machine("m3")])
     assert not plan.api_only_hosts
 
 
 def test_a_member_that_only_the_api_server_names_is_asked_for() -> None:
     alone = member("m1")
     alone.files = {"etcd.yaml": Machine("m1").files["etcd.yaml"]}
-    assert drafted([alone, api_host()]).missing_addresses == [IPS["m2"], IPS["m3"]]
+    assert draft_plan([alone, api_host()]).missing_addresses == [IPS["m2"], IPS["m3"]]

@@ -34,7 +34,7 @@ from tests.support.golden import golden
 from tests.support.healthy_cluster import DB
 from tests.support.init_responder import ALL, InitResponder
 from tests.support.patching import everywhere
-from tests.support.store import PUBLIC, Shelf
+from tests.support.store import PUBLIC, FilledStore
 
 responder = init_responder.responder
 
@@ -340,7 +340,7 @@ def test_a_raw_database_is_written_and_told(responder: InitResponder) -> None:
 
 def test_a_snapshot_in_a_store(responder: InitResponder) -> None:
     """Its sidecar tells the revision; which one is the latest changes, so that its sum is none for the plan."""
-    shelf = Shelf(responder.home / "store")
+    shelf = FilledStore(responder.home / "store")
     told = shelf.put(recipients=(PUBLIC,), now=datetime.now(UTC), revision=4_000)
     done = responder.init(*ALL, "--snapshot", f"{shelf.url}?latest=verified")
     plan, warnings = planfile.read(done.stdout.encode(), Path("p"))

@@ -14,7 +14,7 @@ from runbook.base.errors import Refused
 from runbook.checks.preflight import distribution
 from runbook.cluster import distributions, k3s_server
 from runbook.survey.discovering import setup
-from tests.support.discovered_hosts import Machine, cluster, drafted
+from tests.support.discovered_hosts import Machine, cluster, draft_plan
 from tests.support.golden import golden
 from tests.support.healthy_cluster import NODES, four_manifests
 
@@ -59,7 +59,7 @@ def server(root: Path, files: Mapping[str, str], options: str = "") -> k3s_serve
 
 def refused(*machines: Machine) -> Refused:
     with pytest.raises(Refused) as caught:
-        drafted(machines)
+        draft_plan(machines)
     assert caught.value.reference == "distribution-unsupported"
     return caught.value
 
@@ -154,4 +154,4 @@ def test_the_static_pods_of_rke2_are_not_taken_for_kubeadms(tmp_path: Path) -> N
 
 
 def test_what_k3s_has_left_on_a_host_of_kubeadm_is_ignored(tmp_path: Path) -> None:
-    assert len(drafted(cluster(m1={"more": machine(tmp_path, "m1", MEMBER).more})).nodes) == 3
+    assert len(draft_plan(cluster(m1={"more": machine(tmp_path, "m1", MEMBER).more})).nodes) == 3

@@ -13,7 +13,7 @@ from runbook.planfile import load as planfile
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from tests.support.errors import next_steps
 from tests.support.init_responder import ALL, InitResponder
-from tests.support.objects import answer, typed
+from tests.support.objects import run_command, run_for_json
 from tests.support.store import PUBLIC
 
 ENDPOINT = "http://127.0.0.1:9"
@@ -44,7 +44,7 @@ def test_a_store_is_enough_for_everything(responder):
     assert (backup.bundle, backup.follow.wanted, backup.metrics.is_dir()) == (True, True, True)
     assert str(key) in said.stderr
 
-    written = answer(*shlex.split(next_steps(said.stdout)[-1].command)[2:])
+    written = run_for_json(*shlex.split(next_steps(said.stdout)[-1].command)[2:])
     texts = {Path(file).name: Path(file).read_text() for file in written["files"]}
     script = Path(written["script"]).read_text()
     (enable,) = (line.split("--now")[1].split() for line in script.splitlines() if "enable --now" in line)
@@ -69,7 +69,7 @@ def test_a_public_key_alone_leaves_no_private_key_here(responder):
 
 def test_a_store_on_a_node_has_no_follower(responder):
     init(responder, "--store", "host://m1/opt/backup")
-    assert len(answer("schedule", "backup.yaml", "-o", "units")["files"]) == 2
+    assert len(run_for_json("schedule", "backup.yaml", "-o", "units")["files"]) == 2
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def test_the_cronjob_gets_no_key_and_says_how_to_store_a_bundle(responder):
     init(responder, "--store", "s3://backups/prod")
     file = Path("backup.yaml")
     file.write_text(file.read_text().replace("  schedule:\n", "  schedule:\n    image: example.com/runbook:1\n"))
-    done = typed("schedule", file)
+    done = run_command("schedule", file)
     assert "runbook snapshot save backup.yaml" in done.stderr
     assert [word for word in ("ca.key", "backup.key") if word in done.stdout] == []
 
@@ -116,7 +116,7 @@ def test_the_private_key_is_not_put_among_the_snapshots(responder):
 def test_units_that_would_not_start_or_not_survive_a_boot_are_warned_of(responder, monkeypatch, program, count):
     monkeypatch.setattr("runbook.base.one_file.path", lambda: Path(program))
     init(responder, "--store", "store")
-    assert sum(program in one for one in answer("schedule", "backup.yaml", "-o", "units")["warnings"]) == count
+    assert sum(program in one for one in run_for_json("schedule", "backup.yaml", "-o", "units")["warnings"]) == count
 
 
 def git(*words):

@@ -4,7 +4,7 @@ import pytest
 
 from runbook.cluster.identity import EMPTY
 from runbook.discovery import stored_snapshot
-from tests.support.store import SAMPLE, Shelf
+from tests.support.store import SAMPLE, FilledStore
 
 
 @pytest.mark.parametrize(("day", "is_named"), [("07", False), ("09", True)])
@@ -18,7 +18,7 @@ def test_an_empty_file_is_named_only_if_it_is_the_newest(day, is_named, tmp_path
 
 @pytest.mark.parametrize("fault", ["", "no bytes", "no cluster"])
 def test_the_newest_of_our_own_snapshots_is_judged_by_its_sidecar(fault, tmp_path):
-    shelf = Shelf(tmp_path)
+    shelf = FilledStore(tmp_path)
     shelf.put(hours=2)
     name = shelf.put(suspect=EMPTY if fault == "no cluster" else "").name
     if fault == "no bytes":

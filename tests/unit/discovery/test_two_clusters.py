@@ -14,8 +14,8 @@ from runbook.stores.cluster_names import distinct_name
 from runbook.view import units
 from tests.support.healthy_cluster import certificate
 from tests.support.init_responder import ALL, InitResponder
-from tests.support.objects import answer
-from tests.support.store import Shelf
+from tests.support.objects import run_for_json
+from tests.support.store import FilledStore
 
 pytestmark = pytest.mark.slow
 
@@ -66,7 +66,7 @@ def test_every_kind_takes_a_name(responder, kind):
 
 @pytest.mark.parametrize("query", ["", "?latest", "?latest=verified", "?until=60"])
 def test_the_hosts_cas_find_the_cluster_in_a_shared_store(responder, query):
-    shelf, ours = Shelf(responder.home / "store"), with_ca(responder, "ours")
+    shelf, ours = FilledStore(responder.home / "store"), with_ca(responder, "ours")
     shelf.put(cluster=distinct_name("kubernetes", ours), hours=5, fingerprints={"etcd/ca.crt": ours})
     shelf.put(cluster="kubernetes", fingerprints={"etcd/ca.crt": "0" * 64})
     for machine in responder.machines:
@@ -78,9 +78,9 @@ def test_the_hosts_cas_find_the_cluster_in_a_shared_store(responder, query):
 def test_another_plans_units_are_refused(responder, first):
     for file in (first, "b.yaml"):
         responder.init(*ALL, "--kind=backup", "--store=store", "--name=prod", "-o", file)
-    answer("schedule", first, "-o", "a")
+    run_for_json("schedule", first, "-o", "a")
     assert code("snapshot", "schedule", "b.yaml", "-o", "a") == 3
-    script = Path(answer("schedule", "b.yaml", "-o", "b")["script"]).read_text()
+    script = Path(run_for_json("schedule", "b.yaml", "-o", "b")["script"]).read_text()
     (guard,) = (shlex.split(line)[2:] for line in script.splitlines() if line.endswith("--check"))
     assert code(*guard) == 0
     for unit in Path("a").glob("*.service"):

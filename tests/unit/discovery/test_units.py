@@ -15,7 +15,7 @@ from runbook.model.step import Command, Result
 from runbook.supervisors.systemd import scripts
 from runbook.supervisors.systemd.unit import parse_units as units_in
 from runbook.survey.discovering import units
-from tests.support.discovered_hosts import IPS, Machine, drafted, edited, written
+from tests.support.discovered_hosts import IPS, Machine, draft_plan, with_edited_manifest, write_and_load
 from tests.support.external_etcd import SERVERS
 from tests.support.golden import golden
 from tests.support.units import DEBIAN, PKI, FakeUnit, kubespray, with_flags
@@ -34,19 +34,21 @@ class WithUnits(Machine):
 
 
 def host(name: str, *more: FakeUnit, pods: bool = True, **others) -> WithUnits:
-    files = edited("m1", "kube-apiserver.yaml", (ONE, SERVERS)) if pods else {"README": "", "etcd.yaml": ""}
+    files = (
+        with_edited_manifest("m1", "kube-apiserver.yaml", (ONE, SERVERS)) if pods else {"README": "", "etcd.yaml": ""}
+    )
     del files["etcd.yaml"]
     own = (kubespray(name, IPS[name]),) if name in IPS else ()
     return WithUnits(name, files=files, more=["units yes"], units=(*more, *own), **others)
 
 
 def services(*machines: Machine) -> dict[str, tuple[str, ...]]:
-    return {node.name: node.services for node in written(machines)[1].nodes}
+    return {node.name: node.services for node in write_and_load(machines)[1].nodes}
 
 
 def test_kubespray_with_a_cluster_for_events() -> None:
     events = {name: kubespray(f"{name}-events", ip, unit="etcd-events", ports=(2383, 2382)) for name, ip in IPS.items()}
-    text, plan = written([host(name, events[name]) for name in IPS])
+    text, plan = write_and_load([host(name, events[name]) for name in IPS])
     assert plan.runs_as == RunsAs("systemd", "static-pod", "etcd.service")
     assert [(node.name, node.services, node.paths.data_dir) for node in plan.nodes] == [
         (n, COMPONENTS, "/var/lib/etcd") for n in IPS
@@ -60,7 +62,7 @@ def test_etcd_is_not_known_by_the_name_of_its_unit() -> None:
     for one in machines:
         other = kubespray("other", one.ip, ports=(2383, 2382))
         one.units = (other, kubespray(one.name, one.ip, unit="store"))
-    assert written(machines)[1].runs_as.etcd_unit == "store.service"
+    assert write_and_load(machines)[1].runs_as.etcd_unit == "store.service"
 
 
 def test_only_some_members_have_an_api_server() -> None:
@@ -91,22 +93,22 @@ def test_a_unit_that_is_switched_off_is_not_mistaken_for_the_one_for_events() ->
         off = replace(one.units[0], facts={"ActiveState": "inactive", "UnitFileState": "disabled"})
         one.units = (off, kubespray("events", one.ip, unit="etcd-events", ports=(2383, 2382)))
     package = FakeUnit({"/lib/systemd/system/etcd.service": DEBIAN})
-    assert written([*machines, host("a1", package, api=False)])[1].runs_as.etcd_unit == "etcd.service"
+    assert write_and_load([*machines, host("a1", package, api=False)])[1].runs_as.etcd_unit == "etcd.service"
 
 
 def test_the_outage_of_another_run_is_named() -> None:
     with pytest.raises(HostLocked):
-        drafted([host(name, pods=False, api=False, lock='{"run": "other"}') for name in IPS])
+        draft_plan([host(name, pods=False, api=False, lock='{"run": "other"}') for name in IPS])
 
 
 def test_one_host_names_the_others() -> None:
-    draft = drafted([host("m1")])
+    draft = draft_plan([host("m1")])
     assert draft.missing_addresses == [IPS["m2"], IPS["m3"]]
     assert not [warning for warning in draft.warnings if "--etcd-servers=" in warning]
 
 
 def test_a_control_plane_of_units() -> None:
-    _, plan = written([host(name, with_flags("kube-apiserver", SERVERS), pods=False) for name in IPS])
+    _, plan = write_and_load([host(name, with_flags("kube-apiserver", SERVERS), pods=False) for name in IPS])
     assert plan.runs_as == RunsAs("systemd", "systemd", "etcd.service")
 
 
@@ -121,7 +123,7 @@ def test_a_wrong_port_in_etcd_servers_does_not_hide_the_unit(ca: str, unit: str)
 
 def refused(*machines: Machine) -> str:
     with pytest.raises(Refused) as caught:
-        drafted(machines)
+        draft_plan(machines)
     golden(caught.value.message, caught.value.meaning, *caught.value.next)
     return caught.value.reference
 
@@ -140,7 +142,7 @@ def test_a_package_does_not_stand_in_for_a_lost_manifest() -> None:
 
 def test_a_package_on_a_worker_of_a_stacked_cluster_is_ignored() -> None:
     package = FakeUnit({"/lib/systemd/system/etcd.service": DEBIAN})
-    _, plan = written([*map(Machine, IPS), WithUnits("w1", more=["units yes"], units=(package,))])
+    _, plan = write_and_load([*map(Machine, IPS), WithUnits("w1", more=["units yes"], units=(package,))])
     assert (plan.runs_as, len(plan.workers)) == (RunsAs(), 1)
 
 
@@ -150,9 +152,9 @@ def test_all_hosts_run_their_api_server_in_one_way() -> None:
 
 
 def test_a_lone_control_plane_with_parked_manifests_is_no_external_etcd() -> None:
-    text, plan = written([host("m1", pods=False, api=False)])
+    text, plan = write_and_load([host("m1", pods=False, api=False)])
     assert plan.nodes[0].services == COMPONENTS
     assert "move the manifests back" in text
     with pytest.raises(Refused) as caught:
-        drafted([host("m1", pods=False, api=False, words={"kubeconfig": "/root/.kube/config"})])
+        draft_plan([host("m1", pods=False, api=False, words={"kubeconfig": "/root/.kube/config"})])
     assert caught.value.reference == "etcd-external"

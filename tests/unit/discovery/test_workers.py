@@ -11,7 +11,7 @@ from runbook.planfile import load as planfile
 from tests.support.discovered_hosts import IPS, cluster
 from tests.support.init_responder import ALL, InitResponder
 from tests.support.snapshot_file import keyspace, snapshot
-from tests.support.store import Shelf
+from tests.support.store import FilledStore
 from tests.support.waits import set_waits
 
 DB, FILE = "/var/lib/etcd/member/snap/db", "0 0 600 root root 32768 regular file"
@@ -79,7 +79,7 @@ def test_from_every_kind_of_snapshot(responder, source):
     Path("a.db").write_bytes(whole := snapshot(data("w1")))
     Path("copy/member/snap").mkdir(parents=True)
     Path("copy/member/snap/db").write_bytes(data("w1"))
-    (shelf := Shelf(responder.home / "store")).put(whole)
+    (shelf := FilledStore(responder.home / "store")).put(whole)
     responder.machines[1].lies, responder.files[IPS["m2"], "/a.db"] = {"/a.db": FILE}, whole
     assert workers(responder, source.format(shelf.url)) == ["10.0.2.1"]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 import yaml
 
-from tests.support.backup_plan import VERSIONS, faults
+from tests.support.backup_plan import VERSIONS, schema_violations
 from tests.support.drill_schedules import POD
 from tests.support.drills import Drills
 
@@ -16,7 +16,9 @@ def test_kubernetes_accepts_the_objects_and_the_pod_gets_the_plan(drills: Drills
     plan.write_text(f"   # an indented first line\n{plan.read_text()}")
     documents = list(yaml.safe_load_all(drills.type("drill", "schedule", plan)))
     assert [document["kind"] for document in documents] == ["ConfigMap", "CronJob", "PrometheusRule"]
-    assert [fault for document in documents for version in VERSIONS for fault in faults(document, version)] == []
+    assert [
+        fault for document in documents for version in VERSIONS for fault in schema_violations(document, version)
+    ] == []
     assert documents[0]["data"]["drill.yaml"] == plan.read_text()
 
 

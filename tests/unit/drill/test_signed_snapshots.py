@@ -14,7 +14,7 @@ from runbook.operate.snapshots.store_selection import select_snapshot
 from runbook.planfile.load import PlanErrors
 from runbook.stores.sidecar import is_signed, with_signature
 from tests.bench.tampering import Signed
-from tests.support.backup_plan import backup
+from tests.support.backup_plan import make_backup_plan
 from tests.support.drills import Drills
 from tests.support.restore_plans import restore
 from tests.support.store import SAMPLE
@@ -28,7 +28,7 @@ def public(signed: Signed) -> list[str]:
 
 def test_a_newer_snapshot_without_a_signature_is_refused(drills: Drills) -> None:
     required = {"require": "signed", "signedBy": public(Signed(drills.home))}
-    plan = backup(drills.home, name="prod", store={"url": drills.shelf.url}, sign="key", encrypt={})
+    plan = make_backup_plan(drills.home, name="prod", store={"url": drills.shelf.url}, sign="key", encrypt={})
     drills.type("snapshot", "push", SAMPLE, plan.file)
     newest = f"{drills.shelf.url}?latest=verified"
     drills.type("snapshot", "verify", newest)  # rewrites the sidecar

@@ -15,7 +15,7 @@ from runbook.model.transport import HOST_LOCK_PATH
 from runbook.procedures.replay import replay
 from tests.fake.hosts import FaultInjector
 from tests.fake.sessions import RUN, Simulation, plan
-from tests.fake.sweep import moments
+from tests.fake.sweep import count_moments
 from tests.support.check_lists import all_checks
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
@@ -32,7 +32,7 @@ def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def silenced(part: float) -> Simulation:
     """A run in which m3 fell silent at that part of its moments."""
-    total = moments()
+    total = count_moments()
     for index in range(int(total * part), total):
         simulation = Simulation(plan())
         simulation.session("forward", FaultInjector(index, "silent"))

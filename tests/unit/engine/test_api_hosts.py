@@ -13,7 +13,7 @@ from runbook.model.states import StepState
 from runbook.procedures.replay import replay
 from tests.fake.moving_host import PLAIN
 from tests.fake.sessions import RUN, STAMP, Simulation, plan
-from tests.fake.sweep import PARTS, Case, every, part_of, play
+from tests.fake.sweep import PARTS, Case, all_cases, part_of, play
 from tests.fake.world import MANIFEST
 from tests.support.patching import everywhere
 
@@ -105,7 +105,9 @@ def test_the_only_members_word_counts_for_its_steps_when_the_journal_is_behind()
 
 
 def test_a_sample_of_accidents():
-    both = itertools.chain(every(Case(0, "", "", apis=2)), every(Case(0, "", "", nodes=1, apis=2, what="backward")))
+    both = itertools.chain(
+        all_cases(Case(0, "", "", apis=2)), all_cases(Case(0, "", "", nodes=1, apis=2, what="backward"))
+    )
     assert play(itertools.islice(both, 0, None, 211))[1] == []
 
 
@@ -114,6 +116,6 @@ def test_a_sample_of_accidents():
 @pytest.mark.parametrize("part", range(PARTS))
 @pytest.mark.parametrize(("what", "members"), [("forward", 3), ("forward", 1), ("backward", 1), ("restored", 1)])
 def test_every_accident_at_every_moment(what, members, part):
-    number, failed = play(part_of(every(Case(0, "", "", nodes=members, apis=2, what=what)), part))
+    number, failed = play(part_of(all_cases(Case(0, "", "", nodes=members, apis=2, what=what)), part))
     print(f"{number} different cases")
     assert not failed, "\n".join(failed[:10])

@@ -25,7 +25,7 @@ from runbook.procedures.replay import replay
 from runbook.runs.journal import Journal, Line, read
 from runbook.runs.replicas import HostCopies
 from tests.fake.hosts import FakeHosts, FaultInjector
-from tests.fake.sessions import PROCEDURE, RUN, RUN_INPUTS, Simulation, after, plan
+from tests.fake.sessions import PROCEDURE, RUN, RUN_INPUTS, Simulation, plan, state_after_step
 from tests.fake.world import FakeHost
 from tests.support.golden import golden
 from tests.support.patching import everywhere
@@ -130,7 +130,9 @@ def test_a_check_of_the_serving_cluster_that_fails(findings: dict[str, list[Find
     assert not any(host.exists(HOST_LOCK_PATH) for host in simulation.world.hosts.values()), "it is unlocked"
     findings["verify"].clear()
     assert simulation.session("forward") == "complete"
-    assert set(describe_hosts(simulation.lines, replay(simulation.lines)).values()) == {after("VerifyCluster")}
+    assert set(describe_hosts(simulation.lines, replay(simulation.lines)).values()) == {
+        state_after_step("VerifyCluster")
+    }
     assert not simulation.faults(restored=True)
 
 

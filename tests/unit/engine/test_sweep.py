@@ -24,15 +24,15 @@ from tests.fake.sweep import (
     PARTS,
     WAYS,
     Case,
-    all_end_well,
-    doubles,
+    assert_all_end_well,
+    count_moments,
+    double_accident_cases,
     effect,
-    faults,
-    moments,
+    late_rollback_cases,
     no_checks,
     part_of,
-    returns,
-    singles,
+    play_one_case,
+    single_accident_cases,
 )
 from tests.fake.world import MANIFEST
 from tests.support.golden import golden
@@ -54,36 +54,48 @@ def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("wal", [False, True], ids=["one directory", "own WAL directory"])
 def test_the_engine_may_be_killed_at_every_moment(wal: bool) -> None:
-    all_end_well(singles(17 if wal else 11, ("engine",), wal=wal))
+    assert_all_end_well(single_accident_cases(17 if wal else 11, ("engine",), wal=wal))
 
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("wal", [False, True], ids=["one directory", "own WAL directory"])
 def test_hosts_may_lose_power_or_fall_silent(wal: bool) -> None:
-    all_end_well(itertools.chain(*(singles(193, (kind,), wal=wal, start=23 * i) for i, kind in enumerate(OTHERS))))
+    assert_all_end_well(
+        itertools.chain(*(single_accident_cases(193, (kind,), wal=wal, start=23 * i) for i, kind in enumerate(OTHERS)))
+    )
 
 
 @pytest.mark.long
 def test_one_node_is_the_same_procedure() -> None:
-    all_end_well(itertools.chain(singles(17, ("engine",), nodes=1), singles(61, OTHERS, nodes=1, wal=True)))
+    assert_all_end_well(
+        itertools.chain(
+            single_accident_cases(17, ("engine",), nodes=1), single_accident_cases(61, OTHERS, nodes=1, wal=True)
+        )
+    )
 
 
 @pytest.mark.long
 def test_a_dead_cluster_is_the_same_procedure() -> None:
     """Etcd and the API servers in a crash loop: nothing runs, and the next container may start at any moment."""
-    all_end_well(itertools.chain(singles(41, ("engine",), broken=True), singles(191, OTHERS, broken=True)))
+    assert_all_end_well(
+        itertools.chain(
+            single_accident_cases(41, ("engine",), broken=True), single_accident_cases(191, OTHERS, broken=True)
+        )
+    )
 
 
 def test_two_accidents_in_a_row() -> None:
-    all_end_well(doubles(40, seed=2))
+    assert_all_end_well(double_accident_cases(40, seed=2))
 
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("what", ["backward", "restored"])
 def test_a_rollback_that_restores_may_be_cut_off(what: str) -> None:
     """Resumed, typed again, or turned around: the data is one or the other, above all that was shown."""
-    others = (returns(what, 397, (kind,), start=31 * i, wal=bool(i % 2)) for i, kind in enumerate(KINDS[1:]))
-    all_end_well(itertools.chain(returns(what, 97, ("engine",)), *others))
+    others = (
+        late_rollback_cases(what, 397, (kind,), start=31 * i, wal=bool(i % 2)) for i, kind in enumerate(KINDS[1:])
+    )
+    assert_all_end_well(itertools.chain(late_rollback_cases(what, 97, ("engine",)), *others))
 
 
 @pytest.mark.sweep
@@ -92,7 +104,7 @@ def test_a_rollback_that_restores_may_be_cut_off(what: str) -> None:
 @pytest.mark.parametrize("wal", [False, True], ids=["one directory", "own WAL directory"])
 @pytest.mark.parametrize("what", ["backward", "restored"])
 def test_every_accident_at_every_moment_of_a_rollback_that_restores(what: str, wal: bool, part: int) -> None:
-    all_end_well(part_of(returns(what, wal=wal), part))
+    assert_all_end_well(part_of(late_rollback_cases(what, wal=wal), part))
 
 
 @pytest.mark.sweep
@@ -101,21 +113,23 @@ def test_every_accident_at_every_moment_of_a_rollback_that_restores(what: str, w
 @pytest.mark.parametrize("pace", [-1, 0])
 @pytest.mark.parametrize("wal", [False, True], ids=["one directory", "own WAL directory"])
 def test_every_accident_at_every_moment(wal: bool, pace: int, part: int) -> None:
-    all_end_well(part_of(singles(wal=wal, pace=pace), part))
+    assert_all_end_well(part_of(single_accident_cases(wal=wal, pace=pace), part))
 
 
 @pytest.mark.sweep
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("part", range(PARTS))
 def test_every_accident_at_every_moment_on_one_node(part: int) -> None:
-    all_end_well(part_of(itertools.chain(singles(nodes=1), singles(nodes=1, wal=True)), part))
+    assert_all_end_well(
+        part_of(itertools.chain(single_accident_cases(nodes=1), single_accident_cases(nodes=1, wal=True)), part)
+    )
 
 
 @pytest.mark.sweep
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("part", range(PARTS))
 def test_many_pairs_of_accidents(part: int) -> None:
-    all_end_well(part_of(doubles(4000, seed=3), part))
+    assert_all_end_well(part_of(double_accident_cases(4000, seed=3), part))
 
 
 # Longer stories.
@@ -124,7 +138,7 @@ def test_many_pairs_of_accidents(part: int) -> None:
 @pytest.mark.parametrize("part", [0.15, 0.4, 0.55, 0.7, 0.9])
 @pytest.mark.parametrize("way", WAYS)
 def test_a_host_stays_silent_over_two_engines_and_comes_back(part: float, way: str) -> None:
-    at, total, gone = int(moments() * part), moments(), list[str]()
+    at, total, gone = int(count_moments() * part), count_moments(), list[str]()
     while not gone and at < total:  # not every moment is a host's: some are the journal's
         simulation = Simulation(plan())
         simulation.session("forward", FaultInjector(at, "silent"))
@@ -146,7 +160,7 @@ def test_a_host_stays_silent_over_two_engines_and_comes_back(part: float, way: s
 @pytest.mark.parametrize("part", [0.05, 0.25, 0.45, 0.65, 0.85])
 def test_three_engines_die_in_a_row(part: float) -> None:
     simulation = Simulation(plan(wal=True))
-    simulation.session("forward", FaultInjector(int(moments(wal=True) * part)))
+    simulation.session("forward", FaultInjector(int(count_moments(wal=True) * part)))
     for second in (3, 11, 29):
         simulation.session("forward", FaultInjector(second))
     assert simulation.session("forward") == "complete"
@@ -235,7 +249,7 @@ def failing() -> Simulation:
 
 def test_a_forgotten_engine_that_wakes_up_changes_nothing() -> None:
     """The old engine sleeps, a new one completes the run; the old one wakes up and is refused by every host."""
-    total = moments()
+    total = count_moments()
     first = next(index for index in range(total) if locked_everywhere(index))
     for position in range(first, total, 29):
         simulation = Simulation(plan())
@@ -267,7 +281,9 @@ def locked_everywhere(at: int) -> bool:
 @pytest.mark.parametrize("name", ["etcd.yaml", "kube-apiserver.yaml"])
 def test_somebody_puts_a_manifest_back_by_hand(name: str) -> None:
     """Data is never moved under what then runs, on the way on nor on the way back; and no API server precedes etcd."""
-    all_end_well(Case(index, "engine", way, meddle=name) for index in range(330, moments(), 17) for way in WAYS)
+    assert_all_end_well(
+        Case(index, "engine", way, meddle=name) for index in range(330, count_moments(), 17) for way in WAYS
+    )
 
 
 def test_an_edited_manifest_is_never_parked() -> None:
@@ -394,4 +410,4 @@ def test_power_cuts_count_as_one_case_only_if_they_leave_the_same_files() -> Non
 
 
 def test_a_case_can_be_played_alone() -> None:
-    assert faults(Case(moments() // 2, "power", "forward")) == []
+    assert play_one_case(Case(count_moments() // 2, "power", "forward")) == []

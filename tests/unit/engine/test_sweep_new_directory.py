@@ -10,7 +10,7 @@ import pytest
 
 from tests.fake.moving_host import MOUNTED, PLAIN
 from tests.fake.sessions import Simulation, plan
-from tests.fake.sweep import KINDS, PARTS, Case, every, part_of, play
+from tests.fake.sweep import KINDS, PARTS, Case, all_cases, part_of, play
 from tests.support.patching import everywhere
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("directory", [PLAIN, MOUNTED])]
@@ -22,7 +22,7 @@ def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def cases(directory: str, what: str, nodes: int) -> Iterator[Case]:
-    return every(Case(0, "", "", wal=directory == MOUNTED, nodes=nodes, what=what, moves=directory))
+    return all_cases(Case(0, "", "", wal=directory == MOUNTED, nodes=nodes, what=what, moves=directory))
 
 
 def test_a_sample_of_accidents(directory: str) -> None:

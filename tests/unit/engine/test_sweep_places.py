@@ -11,10 +11,10 @@ import pytest
 
 from runbook.procedures.etcd.steps.outage import StartEtcd
 from tests.fake import mutations
-from tests.fake.places import EARLY_UNDO, LAYOUTS, OWN_WAL, UNDO, Census, census, drawn
-from tests.fake.sweep import Case, all_end_well, doubles, faults
+from tests.fake.places import EARLY_UNDO, LAYOUTS, OWN_WAL, UNDO, Census, draw_cases, list_accidents
+from tests.fake.sweep import Case, assert_all_end_well, double_accident_cases, play_one_case
 from tests.support.patching import everywhere
-from tests.support.seeds import SEED, chance
+from tests.support.seeds import SEED, random_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.long, pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")]
 
@@ -33,7 +33,7 @@ SHARES = 8
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("story", [story for story in LAYOUTS if story not in LONG_STORIES])
 def test_each_accident_at_each_place(story: str) -> None:
-    all_end_well(drawn(census(LAYOUTS[story]), SEED).values())
+    assert_all_end_well(draw_cases(list_accidents(LAYOUTS[story]), SEED).values())
 
 
 @pytest.mark.sweep
@@ -41,15 +41,17 @@ def test_each_accident_at_each_place(story: str) -> None:
 @pytest.mark.parametrize("share", range(SHARES))
 @pytest.mark.parametrize("story", LONG_STORIES)
 def test_a_share_of_the_accidents(story: str, share: int) -> None:
-    cases = list(drawn(census(LAYOUTS[story]), SEED).values())
-    chance(story, SEED).shuffle(cases)  # neighbours differ only in the kind of accident, so a stride would miss kinds
-    all_end_well(cases[share::SHARES])
+    cases = list(draw_cases(list_accidents(LAYOUTS[story]), SEED).values())
+    random_for(story, SEED).shuffle(
+        cases
+    )  # neighbours differ only in the kind of accident, so a stride would miss kinds
+    assert_all_end_well(cases[share::SHARES])
 
 
 @pytest.mark.sweep
 @pytest.mark.timeout(3600)
 def test_pairs_of_accidents() -> None:
-    all_end_well(doubles(300, SEED))
+    assert_all_end_well(double_accident_cases(300, SEED))
 
 
 @dataclass(frozen=True)
@@ -65,7 +67,7 @@ class Part:
     def census(self, *layouts: Case) -> Census:
         found = {
             accident: moments
-            for accident, moments in census(layouts or LAYOUTS[self.story], [self.step]).items()
+            for accident, moments in list_accidents(layouts or LAYOUTS[self.story], [self.step]).items()
             if (accident.kind, accident.then) == (self.kind, self.then) and self.script in ("", accident.place.script)
         }
         assert found, f"the sweep has no {self}"
@@ -82,7 +84,7 @@ REGRESSIONS = {
 
 @pytest.mark.parametrize(("layout", "part"), REGRESSIONS.values(), ids=REGRESSIONS)
 def test_a_fault_that_a_sweep_has_found_stays_mended(layout: Case, part: Part) -> None:
-    all_end_well(drawn(part.census(layout), SEED).values())
+    assert_all_end_well(draw_cases(part.census(layout), SEED).values())
 
 
 Mutation = Callable[[], None]
@@ -116,8 +118,8 @@ def notice(mutation: Mutation) -> None:
     accidents = part.census()
     for seed in (1, 2, 3):
         seen: list[str] = []
-        for case in drawn(accidents, seed).values():
-            seen += (found := faults(case))
+        for case in draw_cases(accidents, seed).values():
+            seen += (found := play_one_case(case))
             if any(words in fault for fault in found):
                 print(f"seed {seed}: {case.where}: {found[0]}", flush=True)
                 break

@@ -11,7 +11,7 @@ from runbook.operate.consent import checking
 from runbook.operate.nodes import workers
 from runbook.procedures.replay import replay
 from runbook.runs import journal
-from tests.fake.sessions import Simulation, encoded, plan
+from tests.fake.sessions import Simulation, encode_line, plan
 
 
 @pytest.fixture
@@ -81,4 +81,4 @@ def test_a_restore_and_a_rollback_with_many_workers_leave_room_in_the_journal(co
     assert workers.workers_needing_manual_restart(replay(simulation.lines)) == set(dead[:1])
     assert simulation.session("finish", silent=dead[:1]) == "rolled-back"
     assert not {line.get("host") for line in simulation.lines} & set(names[MAX_PARALLEL_WORKERS:])
-    assert sum(len(encoded(line)) for line in simulation.lines) < journal.MAX_BYTES / 8
+    assert sum(len(encode_line(line)) for line in simulation.lines) < journal.MAX_BYTES / 8

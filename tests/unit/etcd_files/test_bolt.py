@@ -17,7 +17,7 @@ from runbook.etcd_files.format import bolt
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from tests.support.examples import examples
 from tests.support.golden_errors import raises_golden
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 from tests.support.snapshot_file import Entry, Writer, branch, database, leaf, opened, revision
 
 
@@ -235,7 +235,7 @@ def everything(data: bytes) -> tuple[int, str]:
         except bolt.NotBolt as error:
             return count, str(error)
         finally:
-            assert time.process_time() - began < patient(2)
+            assert time.process_time() - began < scale_seconds(2)
     return count, ""
 
 

@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from runbook.sources.opening import flaws
 from tests.support.golden import golden
 from tests.support.k3s import PASSWORD, PLAIN, SAMPLES, TOKEN, ZIP
-from tests.support.objects import answer, typed
+from tests.support.objects import run_command, run_for_json
 from tests.support.snapshot_file import History, keyspace, snapshot
 
 FULL = TOKEN.read_text().strip()
@@ -33,7 +33,9 @@ def checked(token: str, data: bytes = PLAIN, code: int = 0) -> Any:
     Path("token").write_bytes(token.encode())
     Path("s.db").touch(0o600)
     Path("s.db").write_bytes(data)
-    done = typed("verify", "s.db", "--token-file=token", "--output=json", "--verbose", "--log-file=log", code=code)
+    done = run_command(
+        "verify", "s.db", "--token-file=token", "--output=json", "--verbose", "--log-file=log", code=code
+    )
     assert PASSWORD not in done.output + Path("log").read_text()
     result = json.loads(done.stdout)
     if not code:  # the samples have a few keys, and no workload
@@ -75,11 +77,11 @@ def test_each_form_of_the_token_fits(form: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("word", [ZIP, ZIP.as_uri()], ids=["path", "url"])
 def test_the_token_fits_a_zip(word: object) -> None:
-    golden(typed("verify", word, "--token-file", TOKEN).stdout)
+    golden(run_command("verify", word, "--token-file", TOKEN).stdout)
 
 
 def test_without_a_token_nothing_is_said_about_one() -> None:
-    assert "token_fits" not in answer("verify", ZIP)
+    assert "token_fits" not in run_for_json("verify", ZIP)
 
 
 WRONG = {
@@ -106,7 +108,7 @@ def test_a_wrong_token(form: str) -> None:
 def test_a_token_in_place_of_the_path_is_neither_shown_nor_logged(monkeypatch: pytest.MonkeyPatch) -> None:
     words = ["verify", str(ZIP), "--token-file", FULL, "--log-file", "log"]
     monkeypatch.setattr(sys, "argv", ["runbook", "snapshot", *words])
-    assert PASSWORD not in typed(*words, code=2).output + Path("log").read_text()
+    assert PASSWORD not in run_command(*words, code=2).output + Path("log").read_text()
 
 
 @pytest.mark.slow

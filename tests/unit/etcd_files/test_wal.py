@@ -14,7 +14,7 @@ from runbook.etcd_files.wal.summary import Log, LogTail, commit_record, highest_
 from runbook.etcd_files.wal.writes import Write
 from tests.support.examples import examples
 from tests.support.golden_errors import raises_golden
-from tests.support.wal import CLUSTER, NODE, Files, begun, proto, put, read
+from tests.support.wal import CLUSTER, NODE, Files, new_cluster_log, proto, put, read
 
 ZEROS = bytes(128 * 1024)
 
@@ -30,7 +30,7 @@ def grown(files: Files, first: int, last: int, term: int = 2, commit: int = 0) -
 
 
 def test_what_a_log_says() -> None:
-    files = grown(begun([NODE, 0xB2, 0xC3]), 4, 20, commit=18)
+    files = grown(new_cluster_log([NODE, 0xB2, 0xC3]), 4, 20, commit=18)
     log = read(files.files)
     assert (log.cluster_id, log.node_id) == (CLUSTER, NODE)
     assert (log.first_index, log.last_index, log.last_term) == (1, 20, 2)
@@ -45,7 +45,7 @@ def test_what_a_log_says() -> None:
 
 
 def test_the_size_of_the_pieces_does_not_matter() -> None:
-    files = grown(begun(), 2, 30).cut(31)
+    files = grown(new_cluster_log(), 2, 30).cut(31)
     grown(files, 31, 40)
     files.files[files.name] += ZEROS[:999]
     expected = read(files.files)
@@ -69,7 +69,7 @@ def test_frames_are_etcds() -> None:
 
 
 def test_a_later_record_of_an_entry_takes_all_after_it_away() -> None:
-    files = grown(begun(), 2, 20, term=2, commit=10)
+    files = grown(new_cluster_log(), 2, 20, term=2, commit=10)
     files.change(21, 2, records.ADD_NODE, 0xB2)
     files.entry(15, 3, put("/other")).state(3, 0, 12)
     log = read(files.files, certain_upto=12)
@@ -80,7 +80,7 @@ def test_a_later_record_of_an_entry_takes_all_after_it_away() -> None:
 
 
 def test_a_snapshot_from_the_leader_begins_the_log_anew() -> None:
-    files = grown(begun(), 2, 20, term=2)
+    files = grown(new_cluster_log(), 2, 20, term=2)
     files.snap(1000, 5, [NODE, 0xB2, 0xC3], [0xD4])
     log = read(files.files)
     assert (log.first_index, log.last_index, log.last_term) == (1001, 1000, 5)
@@ -92,14 +92,14 @@ def test_a_snapshot_from_the_leader_begins_the_log_anew() -> None:
 
 
 def test_a_snapshot_from_the_leader_within_a_log_of_another_leader() -> None:
-    files = grown(begun(), 2, 20, term=2)
+    files = grown(new_cluster_log(), 2, 20, term=2)
     files.snap(15, 5, [NODE])
     log = read(files.files)
     assert (log.last_index, log.last_term) == (15, 5)
 
 
 def test_a_snapshot_of_ones_own_changes_nothing_of_the_log() -> None:
-    files = grown(begun(), 2, 20, term=2)
+    files = grown(new_cluster_log(), 2, 20, term=2)
     files.snap(15, 2, [NODE])
     log = read(files.files)
     assert (log.first_index, log.last_index, log.last_term, log.snapshot_index) == (1, 20, 2, 15)
@@ -126,7 +126,7 @@ def test_purged_files_and_a_snapshot_before_the_first_entry() -> None:
 
 
 def test_members_change() -> None:
-    files = begun([NODE, 0xB2])
+    files = new_cluster_log([NODE, 0xB2])
     files.change(3, 2, records.ADD_LEARNER, 0xC3)
     assert read(files.files).learners == ids(0xC3)
     files.change(4, 2, records.ADD_NODE, 0xC3).change(5, 2, records.REMOVE_NODE, 0xB2).change(
@@ -142,12 +142,12 @@ def test_members_change() -> None:
 
 
 def test_a_snapshot_of_an_old_etcd_does_not_name_the_members() -> None:
-    files = grown(begun(), 2, 20, term=2).snap(15, 2)
+    files = grown(new_cluster_log(), 2, 20, term=2).snap(15, 2)
     assert read(files.files).voters is None
 
 
 def test_packed_members() -> None:
-    files = grown(begun(), 2, 20)
+    files = grown(new_cluster_log(), 2, 20)
     files.add(
         records.SNAPSHOT,
         proto((1, 15), (2, 2), (3, proto((1, records.encode_varint(0xB2) + records.encode_varint(0xC3))))),
@@ -159,7 +159,7 @@ def test_packed_members() -> None:
 
 
 def whole() -> tuple[Files, Log]:
-    files = grown(begun(), 2, 40)
+    files = grown(new_cluster_log(), 2, 40)
     return files, read(files.files)
 
 
@@ -206,7 +206,7 @@ def test_each_flipped_bit_is_corruption_and_the_log_ends_before_it() -> None:
 
 
 def test_corruption_in_an_earlier_file_ends_the_log_there() -> None:
-    files = grown(begun(), 2, 30)
+    files = grown(new_cluster_log(), 2, 30)
     first = files.name
     files.cut(31)
     grown(files, 31, 60)
@@ -226,7 +226,7 @@ def test_corruption_in_an_earlier_file_ends_the_log_there() -> None:
 
 
 def test_a_missing_file_breaks_the_chain() -> None:
-    files = grown(begun(), 2, 30)
+    files = grown(new_cluster_log(), 2, 30)
     grown(files.cut(31), 31, 60)
     gone = files.name
     grown(files.cut(61), 61, 70)
@@ -237,7 +237,7 @@ def test_a_missing_file_breaks_the_chain() -> None:
 
 
 def test_an_empty_last_file_is_corruption() -> None:
-    files = grown(begun(), 2, 30)
+    files = grown(new_cluster_log(), 2, 30)
     last = f"{9:016x}-{31:016x}.wal"
     log = read({**files.files, last: ZEROS})
     assert (log.tail, log.last_index, log.end.file) == (LogTail.CORRUPT, 30, files.name)
@@ -251,7 +251,7 @@ def test_data_behind_zeros_is_corruption() -> None:
 
 
 def test_files_of_another_member() -> None:
-    files = grown(begun(), 2, 30)
+    files = grown(new_cluster_log(), 2, 30)
     files.node = 0xEE
     files.cut(31)
     log = read(files.files)
@@ -275,7 +275,7 @@ def test_garbage_at_the_end(garbage: bytes) -> None:
 
 
 def test_a_gap_between_entries() -> None:
-    files = grown(begun(), 2, 10).entry(12, 2)
+    files = grown(new_cluster_log(), 2, 10).entry(12, 2)
     log = read(files.files)
     assert (log.tail, log.last_index) == (LogTail.CORRUPT, 10)
 
@@ -292,7 +292,7 @@ def test_nothing_that_is_fed_raises(data: bytes, piece: int) -> None:
 
 
 def test_a_copy_ends_with_a_commit_of_its_last_entry() -> None:
-    files = grown(begun(), 2, 40, commit=30)
+    files = grown(new_cluster_log(), 2, 40, commit=30)
     log = read(files.files)
     assert log.commit == 30
     data = files.files[files.name][: log.cut.offset] + commit_record(log)
@@ -301,7 +301,7 @@ def test_a_copy_ends_with_a_commit_of_its_last_entry() -> None:
 
 
 def test_cutting_earlier_than_the_end() -> None:
-    files = grown(begun(), 2, 30, commit=20)
+    files = grown(new_cluster_log(), 2, 30, commit=20)
     first = files.name
     grown(files.cut(31), 31, 60, commit=25)
     for upto in range(20, 61):
@@ -315,7 +315,7 @@ def test_cutting_earlier_than_the_end() -> None:
 
 
 def test_cutting_where_an_entry_was_written_twice() -> None:
-    files = grown(begun(), 2, 20, term=2, commit=10)
+    files = grown(new_cluster_log(), 2, 20, term=2, commit=10)
     grown(files, 15, 17, term=3, commit=10)
     for upto, term in ((14, 2), (15, 3), (16, 3), (17, 3)):
         log = read(files.files, upto=upto)
@@ -326,14 +326,14 @@ def test_cutting_where_an_entry_was_written_twice() -> None:
 
 @pytest.mark.parametrize("upto", [0, 18, 41])
 def test_cutting_where_there_is_no_entry(upto: int) -> None:
-    files = grown(begun(), 2, 20, term=2, commit=10)
+    files = grown(new_cluster_log(), 2, 20, term=2, commit=10)
     files.entry(17, 3)
     with raises_golden(ValueError):
         read(files.files, upto=upto)
 
 
 def test_the_vote_of_an_older_term_is_not_carried_into_a_newer_one() -> None:
-    files = grown(begun(), 2, 20, term=2).entry(21, 4)
+    files = grown(new_cluster_log(), 2, 20, term=2).entry(21, 4)
     log = read(files.files)
     again = read({files.name: files.files[files.name] + commit_record(log)})
     assert (again.term, again.vote, again.commit) == (4, 0, 21)
@@ -344,7 +344,7 @@ def test_the_vote_of_an_older_term_is_not_carried_into_a_newer_one() -> None:
 
 def a_log(last: int, term: int = 2, node: int = NODE, **changes: object) -> Log:
     return dataclasses.replace(
-        read(grown(begun(), 2, 5).files),
+        read(grown(new_cluster_log(), 2, 5).files),
         **{"last_index": last, "last_term": term, "node_id": node, **changes},  # type: ignore[arg-type]
     )
 
@@ -364,7 +364,7 @@ def test_writes_are_named_by_verb_and_key_and_never_by_value() -> None:
     put_, delete = proto((1, b"/a"), (2, b"s3cret")), proto((1, b"/b"))
     ops = proto((2, proto((2, put_))), (3, proto((3, delete))), (2, proto((1, proto((1, b"/range"))))))
     nested = proto((2, proto((4, proto((2, proto((2, proto((1, b"/deep"))))))))))
-    files = grown(begun(), 2, 5)
+    files = grown(new_cluster_log(), 2, 5)
     files.entry(6, 2, proto((6, ops))).entry(7, 2, proto((5, delete))).entry(8, 2).entry(9, 2, proto((9, b"")))
     files.entry(10, 2, proto((6, nested))).entry(11, 2, b"\xff\xff").entry(12, 2, put("/odd\x1b[0m\n"))
     found = read(files.files, certain_upto=5).uncertain
@@ -381,7 +381,7 @@ def test_writes_are_named_by_verb_and_key_and_never_by_value() -> None:
 
 
 def test_many_writes_are_counted_and_few_are_named() -> None:
-    files = grown(begun(), 2, 100, term=2, commit=50)
+    files = grown(new_cluster_log(), 2, 100, term=2, commit=50)
     found = read(files.files, certain_upto=50, max_listed_writes=7).uncertain
     assert (found.entries, found.writing, len(found.writes)) == (50, 50, 7)
     files.entry(90, 3)
@@ -393,4 +393,4 @@ def test_many_writes_are_counted_and_few_are_named() -> None:
 def test_another_record_never_passes_as_a_snapshot() -> None:
     """The checksum does not cover a record's type. Found by ``tests.bench.wal_fuzz``."""
     for data in (proto((1, 0), (2, 2), (3, 2), (4, put("/a"))), records.encode_hard_state(2, 7, 1)):
-        assert read(begun().add(records.SNAPSHOT, data).files).tail is LogTail.CORRUPT
+        assert read(new_cluster_log().add(records.SNAPSHOT, data).files).tail is LogTail.CORRUPT

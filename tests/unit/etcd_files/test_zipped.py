@@ -17,7 +17,7 @@ from runbook.sources.foreign import unpacking
 from tests.support import k3s
 from tests.support.golden import golden
 from tests.support.k3s import BAD, PLAIN, SAMPLES, ZIP
-from tests.support.objects import answer, typed
+from tests.support.objects import run_command, run_for_json
 
 
 @pytest.fixture(autouse=True)
@@ -41,7 +41,7 @@ def left(home: Path) -> list[Path]:
 def test_a_zip_is_verified_as_the_snapshot_in_it(word: str, home: Path) -> None:
     for name in ("s.zip", "etcd-snapshot-s1-1719006129"):
         (home / name).write_bytes(ZIP.read_bytes())
-    result = answer("verify", word.format(url=home.as_uri()))
+    result = run_for_json("verify", word.format(url=home.as_uri()))
     assert (result["sha256"], result["size"]) == (hashlib.sha256(PLAIN).hexdigest(), len(PLAIN))
     assert (result["kinds"]["configmaps"], left(home)) == (2, [])
 
@@ -50,27 +50,33 @@ def test_a_zip_is_verified_as_the_snapshot_in_it(word: str, home: Path) -> None:
 def test_a_zip_that_everybody_can_read(mode: int, warnings: int, home: Path) -> None:
     (home / "s.zip").write_bytes(ZIP.read_bytes())
     (home / "s.zip").chmod(mode)
-    assert sum("chmod 600" in text for text in answer("verify", "s.zip")["warnings"]) == warnings
+    assert sum("chmod 600" in text for text in run_for_json("verify", "s.zip")["warnings"]) == warnings
 
 
 @pytest.mark.parametrize("word", [ZIP, ZIP.as_uri()], ids=["path", "url"])
 def test_objects_are_extracted_and_compared(word: object, home: Path) -> None:
     before, after = SAMPLES / "shop-before.db", SAMPLES / "shop-after.db"
-    assert typed("extract", word, "-n", "shop").stdout == typed("extract", before, "-n", "shop").stdout != ""
-    assert typed("diff", word, after, "-n", "shop").stdout == typed("diff", before, after, "-n", "shop").stdout != ""
+    assert (
+        run_command("extract", word, "-n", "shop").stdout == run_command("extract", before, "-n", "shop").stdout != ""
+    )
+    assert (
+        run_command("diff", word, after, "-n", "shop").stdout
+        == run_command("diff", before, after, "-n", "shop").stdout
+        != ""
+    )
     assert left(home) == []
 
 
 def test_a_comparison_of_everything_does_not_show_the_bootstrap_data() -> None:
     sealed = PLAIN[PLAIN.index(b"0123456789abcdef:") :][17:57].decode()
-    said = typed("diff", SAMPLES / "shop-before.db", ZIP).output
+    said = run_command("diff", SAMPLES / "shop-before.db", ZIP).output
     assert "/bootstrap/" in said
     assert sealed not in said
 
 
 def test_the_name_of_the_entry_is_not_used(home: Path) -> None:
     (home / "s.zip").write_bytes(k3s.zipped(PLAIN, name=str(home / "TMPDIR/named")))
-    assert answer("verify", "s.zip")["verified"]
+    assert run_for_json("verify", "s.zip")["verified"]
     assert left(home) == []
 
 
@@ -78,14 +84,14 @@ def test_the_name_of_the_entry_is_not_used(home: Path) -> None:
 def test_a_bad_zip_is_refused_with_its_cause(fault: str, home: Path) -> None:
     reference, made = BAD[fault]
     (home / "s.zip").write_bytes(made())
-    error = answer("extract", "s.zip", "secret/shop/db", code=3)
+    error = run_for_json("extract", "s.zip", "secret/shop/db", code=3)
     assert (error["reference"], left(home)) == (reference, [])
     golden(error["error"])
 
 
 def test_verify_refuses_a_bad_zip_in_a_store(home: Path) -> None:
     (home / "s.zip").write_bytes(BAD["beyond the limit"][1]())
-    error = answer("verify", (home / "s.zip").as_uri(), code=3)
+    error = run_for_json("verify", (home / "s.zip").as_uri(), code=3)
     assert (error["reference"], left(home)) == ("zip-too-large", [])
     golden(error["means"], *error["next"])
 
@@ -125,5 +131,5 @@ def test_the_copy_is_private_and_gone_after_ctrl_c(proc: bool, home: Path, monke
     monkeypatch.setattr(zipped.Zipped, "unpack", interrupted)
     if not proc:
         monkeypatch.setattr(scratch, "PROC", home / "none")
-    typed("verify", ZIP, code=130)
+    run_command("verify", ZIP, code=130)
     assert (modes, left(home)) == ([0o600], [])

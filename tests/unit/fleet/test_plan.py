@@ -12,7 +12,7 @@ import yaml
 from runbook.drill.record import Json
 from runbook.model.plan import StoreLocation
 from runbook.planfile.load import load_fleet, validate
-from tests.support.backup_plan import faults
+from tests.support.backup_plan import schema_violations
 from tests.support.drills import Drills
 from tests.support.fleets import EXAMPLE, inventory
 
@@ -57,8 +57,10 @@ def test_an_error_is_named_once_at_its_place(tmp_path: Path, clusters: list[Any]
 def test_the_objects_fit_the_schemas_of_kubernetes_and_each_other(drills: Drills) -> None:
     made = rendered(drills, EXAMPLE)
     assert list(made) == ["ServiceAccount", "NetworkPolicy", "ConfigMap", "CronJob"]
-    assert [fault for one in made.values() for version in ("1.29.0", "1.37.0") for fault in faults(one, version)] == []
-    assert faults(made["CronJob"], "1.27.0")  # that version has no retries by index
+    assert [
+        fault for one in made.values() for version in ("1.29.0", "1.37.0") for fault in schema_violations(one, version)
+    ] == []
+    assert schema_violations(made["CronJob"], "1.27.0")  # that version has no retries by index
     job, policy = made["CronJob"]["spec"]["jobTemplate"]["spec"], made["NetworkPolicy"]["spec"]
     assert (job["completionMode"], job["completions"], job["maxFailedIndexes"]) == ("Indexed", 3, 3)
     assert policy["podSelector"]["matchLabels"] == job["template"]["metadata"]["labels"]

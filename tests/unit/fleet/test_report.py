@@ -14,7 +14,7 @@ from runbook.drill.evidence.signatures import NAMESPACE, find_principal
 from runbook.drill.record import Json
 from tests.bench.tampering import Signed
 from tests.support.drills import Drills
-from tests.support.fleets import inventory, put
+from tests.support.fleets import inventory, write_statement
 from tests.support.signed_evidence import signed as signed
 
 pytestmark = pytest.mark.slow
@@ -29,11 +29,11 @@ def rows(drills: Drills, signed: Signed, *words: object, code: int = 3) -> Json:
 
 def test_each_state_with_the_worst_first(drills: Drills, signed: Signed) -> None:
     for name in ("good", "old", "bad", "slow", "low", "retired"):
-        put(signed.folder, signed.key, name, 50)
-    put(signed.folder, signed.key, "good", 2, result="FAILED")
-    put(signed.folder, signed.key, "good", 1)
-    put(signed.folder, signed.key, "bad", 1, result="FAILED")
-    put(signed.folder, signed.key, "slow", 1, result="WARNED", missed_targets=["rto"])
+        write_statement(signed.folder, signed.key, name, 50)
+    write_statement(signed.folder, signed.key, "good", 2, result="FAILED")
+    write_statement(signed.folder, signed.key, "good", 1)
+    write_statement(signed.folder, signed.key, "bad", 1, result="FAILED")
+    write_statement(signed.folder, signed.key, "slow", 1, result="WARNED", missed_targets=["rto"])
     clusters = [{"name": name, "labels": {"is": name}} for name in ("good", "old", "bad", "slow", "new")]
     file = inventory(drills.home, [*clusters, {"name": "low", "level": "api"}], store=STORE)
     assert [
@@ -51,18 +51,21 @@ def test_each_state_with_the_worst_first(drills: Drills, signed: Signed) -> None
 
 def test_no_forgery_is_proven_even_after_its_key_was_accepted(drills: Drills, signed: Signed) -> None:
     folder, key = signed.folder, signed.key
-    first = put(folder, key, "a", 1)
-    Path(f"{put(folder, key, 'unsigned', 1)}.sig").unlink()
+    first = write_statement(folder, key, "a", 1)
+    Path(f"{write_statement(folder, key, 'unsigned', 1)}.sig").unlink()
     for name in ("stranger", "stranger-again"):
-        put(folder, STRANGER, name, 1)
-    genuine, edited = put(folder, key, "edited", 2), put(folder, key, "edited", 1, result="FAILED")
+        write_statement(folder, STRANGER, name, 1)
+    genuine, edited = (
+        write_statement(folder, key, "edited", 2),
+        write_statement(folder, key, "edited", 1, result="FAILED"),
+    )
     edited.write_text(edited.read_text().replace("FAILED", "PASSED"))
-    other = put(folder, key, "namespace", 1)
+    other = write_statement(folder, key, "namespace", 1)
     Path(f"{other}.sig").write_bytes(sshsig.sign(other.read_bytes(), key, "file"))
-    put(folder, key, "future", -5)
-    put(folder, key, "foreign", 1, cluster="a")
-    for source, name in ((first, "copied"), (put(folder, key, "replayed", 100), "replayed")):
-        target = put(folder, key, name, 1)
+    write_statement(folder, key, "future", -5)
+    write_statement(folder, key, "foreign", 1, cluster="a")
+    for source, name in ((first, "copied"), (write_statement(folder, key, "replayed", 100), "replayed")):
+        target = write_statement(folder, key, name, 1)
         for suffix in ("", ".sig"):
             shutil.copy(f"{source}{suffix}", f"{target}{suffix}")
     found = rows(drills, signed)
@@ -77,7 +80,7 @@ def test_no_forgery_is_proven_even_after_its_key_was_accepted(drills: Drills, si
 def test_the_limits_of_an_allowed_key_hold(drills: Drills, signed: Signed, limit: str) -> None:
     signed.allowed.write_text(signed.allowed.read_text().replace(" ", f" {limit} ", 1))
     for name in "ab":
-        put(signed.folder, signed.key, name, 1)
+        write_statement(signed.folder, signed.key, name, 1)
     assert [row["state"] for row in rows(drills, signed).values()] == ["untrusted"] * 2
 
 
@@ -91,7 +94,7 @@ def test_without_ssh_keygen_no_changed_bit_of_a_signature_passes(monkeypatch: py
 
 def test_nothing_is_proven_without_evidence_or_without_keys(drills: Drills, signed: Signed) -> None:
     assert rows(drills, signed) == {}
-    put(signed.folder, signed.key, "a", 1)
+    write_statement(signed.folder, signed.key, "a", 1)
     renamed = signed.write()
     report = drills.json("fleet", "report", signed.folder)
     assert [(row["state"], row["last_proven"]) for row in report["clusters"]] == [("unchecked", None)]
@@ -103,16 +106,16 @@ def test_nothing_is_proven_without_evidence_or_without_keys(drills: Drills, sign
 
 def test_the_trend_compares_proofs_of_one_level_within_a_week(drills: Drills, signed: Signed) -> None:
     for hours, rto in ((1, 10), (25, 9), (145, 7), (300, 1)):
-        put(signed.folder, signed.key, "a", hours, rto_seconds=rto)
-    put(signed.folder, signed.key, "a", 150, level="api")
-    put(signed.folder, STRANGER, "a", 160)
+        write_statement(signed.folder, signed.key, "a", hours, rto_seconds=rto)
+    write_statement(signed.folder, signed.key, "a", 150, level="api")
+    write_statement(signed.folder, STRANGER, "a", 160)
     trend = rows(drills, signed, code=0)["a"]["trend"]
     assert (trend["rto_seconds"], trend["rpo_seconds"]) == (3, 0)
 
 
 def test_a_file_name_stays_text_on_the_page(drills: Drills, signed: Signed) -> None:
-    put(signed.folder, signed.key, "a", 1)
-    put(signed.folder, STRANGER, "<img src=x>\x1b", 1)
+    write_statement(signed.folder, signed.key, "a", 1)
+    write_statement(signed.folder, STRANGER, "<img src=x>\x1b", 1)
     words = ("fleet", "report", signed.folder, "--allowed-signers", signed.allowed)
     page = LexborHTMLParser(drills.type(*words, "--output=html"))
     assert [row.attributes.get("class") for row in page.css("tbody tr")] == [None, "good"]

@@ -13,7 +13,7 @@ from runbook.guidance import findings
 from runbook.model.finding import EARLIER_RUN_DATA, Finding, Rank, Severity
 from runbook.model.step import Result, RunInputs, Target
 from tests.fake.sessions import RUN_INPUTS, plan
-from tests.support.check_facts import surveyed
+from tests.support.check_facts import survey_answers
 from tests.support.check_lists import all_checks
 from tests.support.golden import golden
 
@@ -103,7 +103,7 @@ def test_where_another_run_holds_a_host_that_alone_counts() -> None:
 def test_beside_a_snapshot_that_blocks_its_unread_revision_is_no_news() -> None:
     """Missing, a directory, or no snapshot: one error tells it. A copy that did not come over is none of these."""
     whole = Finding("SnapshotWhole", "", Severity.BLOCKS, "/s.db: No such file or directory", "name another")
-    unread = next(iter(Bump().judge(plan(1), RUN_INPUTS, surveyed(plan(1), {"m1": (Result(0),)}, STATUS))))
+    unread = next(iter(Bump().judge(plan(1), RUN_INPUTS, survey_answers(plan(1), {"m1": (Result(0),)}, STATUS))))
     assert unread.severity == "warns"
     low = Finding("Bump", "", Severity.BLOCKS, "1 + 2 = 3 is not above the current revision 4", "raise it")
     assert findings.drop_follow_on_findings([whole, unread, low]) == [whole, low]

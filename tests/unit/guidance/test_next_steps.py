@@ -16,7 +16,7 @@ from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
 from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import RUN, Simulation, after, plan
+from tests.fake.sessions import RUN, Simulation, plan, state_after_step
 from tests.support.golden import golden
 from tests.support.journal_lines import HEADER, line, step
 from tests.support.patching import everywhere
@@ -258,8 +258,8 @@ def test_by_the_journal_alone_it_is_told_as_of_when_a_host_last_answered() -> No
     history = at_step("SwapData", "UNKNOWN", "halted", {"m1": "yes", "m2": "unknown: lost", "m3": "yes"}, *refused)
     heading, heard, silent = next_steps.describe_from_journal(history, RUN)["facts"].splitlines()
     assert "2026-04-09 14:00:50 UTC" in heading
-    assert heard == f"m1, m3: {after('SwapData')}"
-    assert silent.startswith(f"m2: {after('StopEtcd')}; ")
+    assert heard == f"m1, m3: {state_after_step('SwapData')}"
+    assert silent.startswith(f"m2: {state_after_step('StopEtcd')}; ")
     golden(heading, silent)
 
 
@@ -275,8 +275,8 @@ def test_what_is_true_is_told_host_by_host() -> None:
     history = at_step("SwapData", "UNKNOWN", "halted", {"m1": "yes", "m2": "unknown: lost", "m3": "yes"})
     said = next_steps.describe_situation(history, RUN)
     assert said["facts"].splitlines() == [
-        f"m1, m3: {after('SwapData')}",
-        f"m2: {after('StopEtcd')}; {next_steps.SILENT_NOW_TEXT}",
+        f"m1, m3: {state_after_step('SwapData')}",
+        f"m2: {state_after_step('StopEtcd')}; {next_steps.SILENT_NOW_TEXT}",
     ]
     assert "m2" in said["meaning"]
     assert [one.command for one in said["next"][:2]] == [f"runbook resume {RUN}", f"runbook resume {RUN} --plan {PLAN}"]
@@ -286,7 +286,7 @@ def test_what_is_true_is_told_host_by_host() -> None:
 def test_nothing_is_said_to_serve_that_the_run_has_not_seen_serve() -> None:
     """The old cluster may have been dead before the run: what is left alone is as it was found."""
     before = ORDER[: ORDER.index("SwapData")]
-    assert not [name for name in ORDER if re.search(r"\bserves?\b|\bruns\b", after(name))]
+    assert not [name for name in ORDER if re.search(r"\bserves?\b|\bruns\b", state_after_step(name))]
     for name in before:
         for history in (at_step(name, "FAILED", "halted"), undone_down_to(name, "UNDOING", "rolling-back")):
             said = next_steps.describe_situation(history, RUN)

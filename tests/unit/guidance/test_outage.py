@@ -12,12 +12,12 @@ from runbook.guidance.outage import describe_outage, format_outage_so_far
 from runbook.procedures.replay import replay
 from runbook.view.report import document as report
 from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import Simulation, after, plan
+from tests.fake.sessions import Simulation, plan, state_after_step
 from tests.fake.sweep import no_checks
 from tests.fake.world import FakeHost
 from tests.support.golden import golden
 from tests.support.patching import everywhere
-from tests.support.replayed_journals import OUTAGE, START, begin, book, state, step
+from tests.support.replayed_journals import OUTAGE, START, begin, make_journal, state, step
 from tests.support.steady import steady_golden
 
 
@@ -68,7 +68,7 @@ def test_no_outage_is_left_when_a_rollback_is_undone(simulation: Simulation, ste
 
 def test_an_outage_from_before_a_rollback_goes_on_when_the_rollback_is_undone() -> None:
     returns = {"back_to": "old", "generation": 1, "base": 0, "token": "t", "shared": []}
-    lines = book(
+    lines = make_journal(
         *OUTAGE,
         (20.0, step("StartApiServers", "UNKNOWN")),
         (21.0, state("outage", "halted")),
@@ -93,7 +93,7 @@ SECOND_OUTAGE = (
 
 
 def test_how_long_the_api_is_down_is_counted_from_the_newest_outage(monkeypatch: pytest.MonkeyPatch) -> None:
-    history = replay(book(*SECOND_OUTAGE))
+    history = replay(make_journal(*SECOND_OUTAGE))
     monkeypatch.setattr(type(history), "known_until", START.replace(minute=1, second=44))
     assert history.outage_seconds() == 10 + 3
     assert all(" 3 s, 13 s " in said for said in (describe_meaning(history), describe_outage(history)))
@@ -103,7 +103,7 @@ def test_how_long_the_api_is_down_is_counted_from_the_newest_outage(monkeypatch:
 def test_the_api_is_not_called_down_where_some_hosts_serve() -> None:
     silent = {**step("StartApiServers", "UNKNOWN"), "saw": {"m1": "yes", "m2": "yes", "m3": "unknown: no route"}}
     history = replay(
-        book(*OUTAGE, (14, step("StopApiServers", "DONE")), (20.0, silent), (21.0, state("outage", "halted")))
+        make_journal(*OUTAGE, (14, step("StopApiServers", "DONE")), (20.0, silent), (21.0, state("outage", "halted")))
     )
     assert all(" m1, m2 " in said for said in (describe_meaning(history), describe_outage(history)))
     steady_golden(describe_meaning(history), describe_outage(history))
@@ -112,14 +112,14 @@ def test_the_api_is_not_called_down_where_some_hosts_serve() -> None:
 def test_a_host_was_last_seen_when_it_answered_although_the_rollback_is_undone() -> None:
     checked = {**step("VerifyCluster", "DONE"), "saw": {"m1": "yes"}}
     undone = {**step("StopApiServers", "UNDONE"), "saw": {"m1": "yes"}}
-    lines = book(
+    lines = make_journal(
         (20.0, checked),
         (100.0, {**state("complete", "rolling-back"), **BACK}),
         (110.0, undone),
         (111.0, {**state("rolling-back", "complete"), "abandoned": 1}),
     )
     fact = host_facts.gather_facts(lines, replay(lines))["m1"]
-    assert fact.description == after("VerifyCluster")
+    assert fact.description == state_after_step("VerifyCluster")
     assert fact.answered_at == lines[2]["at"]
 
 
@@ -131,7 +131,7 @@ def test_an_outage_lasts_no_negative_time_where_the_clock_was_set_back(monkeypat
         def now(cls, tz: tzinfo | None = None) -> datetime:  # type: ignore[override]
             return datetime.fromisoformat(lines[0]["at"]) - timedelta(hours=1)
 
-    lines = book(*OUTAGE)
+    lines = make_journal(*OUTAGE)
     everywhere(monkeypatch, "runbook.runs.run_history.datetime", SetBack)
     history = replay(lines)
     assert history.in_outage

@@ -13,7 +13,7 @@ from runbook.procedures.registry import procedure_for_plan
 from runbook.procedures.replay import replay
 from tests.support.journal_lines import line, step
 from tests.support.preconditions import check_rollback
-from tests.support.repair_journals import at
+from tests.support.repair_journals import history_at
 from tests.support.repair_plans import plan
 
 
@@ -30,7 +30,7 @@ from tests.support.repair_plans import plan
     ],
 )
 def test_a_rollback_is_offered_only_while_it_undoes_everything(entries: str, last: str, undoes: bool) -> None:
-    history = at(entries, last)
+    history = history_at(entries, last)
     assert run_commands.advised_commands(history, "r") == (
         "runbook resume r",
         "runbook rollback r" + " --give-up" * (not undoes),
@@ -43,19 +43,19 @@ def test_a_rollback_is_offered_only_while_it_undoes_everything(entries: str, las
 
 
 def test_a_complete_replacement_cannot_be_given_up() -> None:
-    history = at("replace: m2", "VerifyRepair", "complete", "DONE")
+    history = history_at("replace: m2", "VerifyRepair", "complete", "DONE")
     assert run_commands.advised_commands(history, "r") == ("runbook report r", "runbook finish r")
     with pytest.raises(UsageError):
         check_rollback(history, "r", discard=False, give_up=True)
 
 
 def test_a_removal_that_was_not_needed_is_not_reported() -> None:
-    assert repairs.irreversible_changes(at("replace: m2", "RemoveMember-1", to="SKIPPED")) == []
+    assert repairs.irreversible_changes(history_at("replace: m2", "RemoveMember-1", to="SKIPPED")) == []
 
 
 def test_no_state_speaks_of_a_restore() -> None:
     for state in ("preparing", "repairing", "halted", "unverified", "complete", "rolled-back", "stuck"):
-        history = at(
+        history = history_at(
             "replace: m2", "VerifyRepair" if state in ("complete", "unverified") else "Promote-1", state, "DONE"
         )
         said = [*explanation.list_statements(history), *(one.note for one in run_commands.advice_for_run(history, "r"))]
@@ -63,7 +63,7 @@ def test_no_state_speaks_of_a_restore() -> None:
 
 
 def test_it_does_not_go_on_without_a_node_that_it_needs() -> None:
-    history = at("replace: m2", "AddLearner-1")
+    history = history_at("replace: m2", "AddLearner-1")
     preconditions.require_nodes_not_needed(history, "r", ["m1"])
     for names in (["m2"], ["m1", "m3"]):  # without a witness, the steps that ask etcd would be skipped
         with pytest.raises(UsageError) as caught:
@@ -72,7 +72,7 @@ def test_it_does_not_go_on_without_a_node_that_it_needs() -> None:
 
 
 def test_a_promotion_by_hand_ends_the_way_back_too() -> None:
-    assert repairs.irreversible_changes(at("add: m3", "Promote-1", to="SKIPPED"))
+    assert repairs.irreversible_changes(history_at("add: m3", "Promote-1", to="SKIPPED"))
 
 
 def test_a_renewal_does_not_start_a_newcomers_old_data() -> None:
@@ -81,7 +81,7 @@ def test_a_renewal_does_not_start_a_newcomers_old_data() -> None:
 
 
 def test_a_rollback_that_is_stuck_on_a_dead_host_can_go_on_without_it() -> None:
-    history = at("replace: m3", "StartLearner-1", "stuck")
+    history = history_at("replace: m3", "StartLearner-1", "stuck")
     stuck = line("step", 3, step="StartLearner-1", to="STUCK", saw={"m3": "unknown: no route"}, **{"from": "UNDOING"})
     offered = run_commands.advised_commands(replay([*history.lines, stuck]), "r")
     assert offered == ("runbook rollback r --give-up", "runbook rollback r --give-up --without m3")
@@ -89,14 +89,16 @@ def test_a_rollback_that_is_stuck_on_a_dead_host_can_go_on_without_it() -> None:
 
 def test_the_rollback_of_a_renewal_names_the_certificates_that_stay() -> None:
     assert Renew.remains_after_undo in repairs.list_statements(
-        at("renewCertificates: m1", "RestartClients-1", "rolled-back")
+        history_at("renewCertificates: m1", "RestartClients-1", "rolled-back")
     )
-    assert Renew.remains_after_undo not in repairs.list_statements(at("add: m3", "StartLearner-1", "rolled-back"))
+    assert Renew.remains_after_undo not in repairs.list_statements(
+        history_at("add: m3", "StartLearner-1", "rolled-back")
+    )
 
 
 def test_a_repair_that_leaves_the_cluster_down_leads_to_triage() -> None:
     def first(entries: str, *lines) -> str:
-        history = at(entries, "VerifyRepair", "complete")
+        history = history_at(entries, "VerifyRepair", "complete")
         return run_commands.advice_for_run(replay([*history.lines, *lines, step(4, "VerifyRepair", "DONE")]), "r")[
             0
         ].verb
@@ -118,13 +120,15 @@ def test_a_repair_that_leaves_the_cluster_down_leads_to_triage() -> None:
     ],
 )
 def test_an_unsafe_undo_leaves_a_way_to_end_the_run(last: str, state: str, others: list[str]) -> None:
-    offered = repairs.refused_undo_advice(at("readdress: m1", last, state), "r")
+    offered = repairs.refused_undo_advice(history_at("readdress: m1", last, state), "r")
     assert [one.command.removeprefix("runbook ") for one in offered] == ["rollback r", *others]
 
 
 def test_a_learner_that_differs_leads_back_and_to_a_restore() -> None:
     halt = line("state", 3, to="halted", reason="learner-differs", **{"from": "repairing"})
-    back, restore = run_commands.advice_for_run(replay([*at("add: m1", "Promote-1", to="BLOCKED").lines, halt]), "r")
+    back, restore = run_commands.advice_for_run(
+        replay([*history_at("add: m1", "Promote-1", to="BLOCKED").lines, halt]), "r"
+    )
     assert (back.command, restore.verb, "member://m2?" in restore) == ("runbook rollback r", "init", True)
 
 
@@ -132,7 +136,7 @@ def test_a_learner_that_differs_leads_back_and_to_a_restore() -> None:
 def test_a_repair_that_leaves_the_cluster_down_is_not_called_verified(is_down) -> None:
     data = dict(CLUSTER_DOWN) if is_down else {}
     finding = line("finding", 3, step="VerifyRepair", host="m1", check="Repaired", severity="warns", data=data)
-    lines = at("renewCertificates: m1", "VerifyRepair", "complete").lines
+    lines = history_at("renewCertificates: m1", "VerifyRepair", "complete").lines
     first, *_ = repairs.list_statements(replay([*lines, finding, step(4, "VerifyRepair", "DONE")]))
     assert (first.startswith(STILL_DOWN), "verified" in first) == (is_down, not is_down)
 
@@ -143,7 +147,7 @@ def test_the_result_of_a_cleared_alarm_names_the_room(severity: str, do: str, ve
         "finding", 3, step="VerifyRepair", host="", check="QuotaRoom", severity=severity, saw="4 MiB left", do=do
     )
     history = replay(
-        [*at("clearAlarm: NOSPACE", "VerifyRepair", "complete").lines, room, step(4, "VerifyRepair", "DONE")]
+        [*history_at("clearAlarm: NOSPACE", "VerifyRepair", "complete").lines, room, step(4, "VerifyRepair", "DONE")]
     )
     assert any("4 MiB left" in text and do in text for text in repairs.list_statements(history))
     assert run_commands.advice_for_run(history, "r")[0].verb == verb

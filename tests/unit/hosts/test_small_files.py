@@ -14,7 +14,7 @@ from runbook.model.transport import ANY_OWNER, Claim, FileChunk
 from runbook.runs.journal import Journal
 from runbook.runs.replicas import HostCopies
 from tests.support.golden import golden
-from tests.support.journal_chain import a_key, chained
+from tests.support.journal_chain import append_chained, make_key
 from tests.support.script_host import Host, end
 
 NONCE = "cd" * 16
@@ -125,7 +125,7 @@ def test_a_script_that_dies_takes_its_shell_along(host: Host, shell: list[str]) 
 
 # The keys of the engines.
 
-KEYS = {number: a_key(number).public_key for number in (1, 2)}
+KEYS = {number: make_key(number).public_key for number in (1, 2)}
 
 
 def test_a_host_writes_down_each_engine_that_claims_it_and_its_key(host: Host) -> None:
@@ -181,7 +181,9 @@ def test_no_copy_that_has_more_is_overwritten(tmp_path: Path) -> None:
     (tmp_path / "journal.jsonl").write_bytes(b"".join(lines[:4]))
     book = Journal(tmp_path / "journal.jsonl")
     book.append("engine", {"owner": "bb"})
-    forged = chained(a_key(9), *({"event": "end", "step": "S", "host": "m1"},) * 5, after=book.path.read_bytes())
+    forged = append_chained(
+        make_key(9), *({"event": "end", "step": "S", "host": "m1"},) * 5, after=book.path.read_bytes()
+    )
     copies: dict[str, bytes | None] = {
         "longer": long,
         "as long": b"".join(lines[:5]),

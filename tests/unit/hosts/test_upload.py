@@ -25,7 +25,7 @@ from runbook.model.step import Result
 from runbook.model.transport import Claim
 from runbook.model.trouble import HostFailureCause
 from tests.support.golden_errors import raises_golden
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 pytestmark = pytest.mark.slow
 
@@ -238,12 +238,12 @@ def test_the_upload_process_tells_how_far_it_is(
         target=lambda: results.append(deliver_in_subprocess(link, delivery(link, file), threading.Event()))
     )
     sending.start()
-    until = time.monotonic() + patient(10)
+    until = time.monotonic() + scale_seconds(10)
     while (link.upload.sent, link.upload.size) != (5, 10):
         assert time.monotonic() < until
         time.sleep(0.02)
     (tmp_path / "go").touch()
-    sending.join(patient(10))
+    sending.join(scale_seconds(10))
     assert results[0].ok is known
     assert results[0].unknown is not known
     assert link.upload.size == 0

@@ -12,11 +12,11 @@ from runbook.members.remote_database import PIECE_BYTES
 from runbook.model.step import Command, Result
 from tests.support.golden import golden
 from tests.support.local_databases import read_database
-from tests.support.local_hosts import Local
+from tests.support.local_hosts import LocalHosts
 from tests.support.snapshot_file import database, keyspace
 
 
-def facts(hosts: Local, directory: str) -> tuple[int, str]:
+def facts(hosts: LocalHosts, directory: str) -> tuple[int, str]:
     disk = read_database(hosts, directory)
     assert not disk.read_error
     return disk.applied, disk.position.series
@@ -38,31 +38,31 @@ def etcds(applied: int = 77, size: int = 10, pages: int = 4096) -> bytes:
 @pytest.mark.parametrize("pages", [4096, 65536])
 def test_what_was_applied_and_by_which_series(tmp_path: Path, pages: int) -> None:
     directory = laid(tmp_path / "it's old", etcds(pages=pages))
-    assert facts(Local(), directory) == (77, "3.5")
+    assert facts(LocalHosts(), directory) == (77, "3.5")
 
 
 def test_of_a_large_file_only_some_pieces_are_read(tmp_path: Path) -> None:
     data = etcds(size=6000)
     assert len(data) > 20 * PIECE_BYTES
-    hosts = Local()
+    hosts = LocalHosts()
     assert facts(hosts, laid(tmp_path, data)) == (77, "3.5")
     assert len(hosts.asked) <= 8
 
 
 def test_a_database_that_says_neither(tmp_path: Path) -> None:
-    assert facts(Local(), laid(tmp_path, database([1, 2]))) == (0, "")
+    assert facts(LocalHosts(), laid(tmp_path, database([1, 2]))) == (0, "")
 
 
 @pytest.mark.parametrize("version", [b"three", b"", b"3.5", b"99999.1.2", b"3.5\x1b[2J.0", "3.٥.0".encode()], ids=str)
 def test_a_version_that_is_none(tmp_path: Path, version: bytes) -> None:
     data = keyspace([(1, b"a", b"b")], cluster={b"clusterVersion": version})
-    assert facts(Local(), laid(tmp_path, data)) == (0, "")
+    assert facts(LocalHosts(), laid(tmp_path, data)) == (0, "")
 
 
 def test_what_cannot_be_read_is_told(tmp_path: Path) -> None:
-    assert "member/snap/db" in read_database(Local(), str(tmp_path)).read_error
+    assert "member/snap/db" in read_database(LocalHosts(), str(tmp_path)).read_error
     for number, data in enumerate((b"", b"no database" * 1000, etcds()[:9000])):
-        found = read_database(Local(), laid(tmp_path / str(number), data))
+        found = read_database(LocalHosts(), laid(tmp_path / str(number), data))
         assert (bool(found.read_error), found.revision, found.is_host_silent) == (True, 0, False)
 
 
@@ -80,10 +80,10 @@ def test_a_host_that_lies_is_bounded(tmp_path: Path, answer: str) -> None:
     def meddle(host: str, command: Command, result: Result) -> Result:
         return Result(0, answer)
 
-    assert read_database(Local(meddle), laid(tmp_path, etcds())).read_error
+    assert read_database(LocalHosts(meddle), laid(tmp_path, etcds())).read_error
 
 
 def test_a_file_whose_pages_lead_everywhere_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(remote_database, "MAX_PIECES", 1)
-    found = read_database(Local(), laid(tmp_path, etcds(size=6000)))
+    found = read_database(LocalHosts(), laid(tmp_path, etcds(size=6000)))
     golden(found.read_error)

@@ -18,8 +18,8 @@ from runbook.members.remote_reader import LIST_SCRIPT, Unreadable
 from runbook.model.step import Command, Result
 from runbook.operate.late_rollback.rollback_source import scan_host_log
 from tests.support.golden import golden
-from tests.support.local_hosts import Local
-from tests.support.wal import Files, begun, put, read
+from tests.support.local_hosts import LocalHosts
+from tests.support.wal import Files, new_cluster_log, put, read
 
 
 def laid(place: Path, files: Mapping[str, bytes], *, spare: int = 64 << 20) -> str:
@@ -34,7 +34,7 @@ def laid(place: Path, files: Mapping[str, bytes], *, spare: int = 64 << 20) -> s
 
 def big(last: int = 40, size: int = 200_000) -> Files:
     """Several MB in three files."""
-    files = begun()
+    files = new_cluster_log()
     for index in range(2, last + 1):
         if index in (15, 30):
             files.cut(index)
@@ -42,7 +42,7 @@ def big(last: int = 40, size: int = 200_000) -> Files:
     return files.state(2, 1, last)
 
 
-def scanned(hosts: Local, directory: str, name: str = "m1", **wanted: int) -> Log | str:
+def scanned(hosts: LocalHosts, directory: str, name: str = "m1", **wanted: int) -> Log | str:
     try:
         return scan_host_log(hosts, name, directory, **wanted)
     except Unreadable as error:
@@ -56,8 +56,8 @@ def a_log(found: Log | str) -> Log:
 
 def test_logs_of_several_hosts_are_read_to_the_end_of_their_records(tmp_path: Path) -> None:
     files = big()
-    small = begun().entry(2, 2, put("/a"))
-    hosts = Local()
+    small = new_cluster_log().entry(2, 2, put("/a"))
+    hosts = LocalHosts()
     places = {"m1": laid(tmp_path / "it's m1", files.files), "m2": laid(tmp_path / "m2", small.files)}
     found = {name: scanned(hosts, place, name) for name, place in places.items()}
     assert a_log(found["m1"]) == read(files.files, 1 << 20)
@@ -71,10 +71,10 @@ def test_logs_of_several_hosts_are_read_to_the_end_of_their_records(tmp_path: Pa
 @pytest.mark.slow
 def test_places_can_ask_for_a_cut_and_for_names(tmp_path: Path) -> None:
     place = laid(tmp_path, big().files)
-    log = a_log(scanned(Local(), place, last_index=20, committed_index=30))
+    log = a_log(scanned(LocalHosts(), place, last_index=20, committed_index=30))
     assert (log.cut.index, log.end.index, log.uncertain.entries) == (20, 40, 10)
     assert [w.key for w in log.uncertain.writes] == [f"/k/{index}" for index in range(31, 41)]
-    refused = scanned(Local(), place, last_index=50)
+    refused = scanned(LocalHosts(), place, last_index=50)
     assert isinstance(refused, str)
     assert "50" in refused
 
@@ -82,7 +82,7 @@ def test_places_can_ask_for_a_cut_and_for_names(tmp_path: Path) -> None:
 def test_a_size_that_is_a_multiple_of_the_piece(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     files = big(10, 100)
     monkeypatch.setattr(byte_sources, "PIECE_BYTES", len(files.files[files.name]) // 2)
-    log = a_log(scanned(Local(), laid(tmp_path, files.files, spare=0)))
+    log = a_log(scanned(LocalHosts(), laid(tmp_path, files.files, spare=0)))
     assert log.last_index == 10
 
 
@@ -92,7 +92,7 @@ def test_a_host_without_a_log(tmp_path: Path, hold: str) -> None:
         (tmp_path / "wal").mkdir()
     if hold == "dir":
         (tmp_path / "wal" / f"{0:016x}-{0:016x}.wal").mkdir()
-    found = scanned(Local(), str(tmp_path / "wal"))
+    found = scanned(LocalHosts(), str(tmp_path / "wal"))
     assert isinstance(found, str)
     assert str(tmp_path / "wal") in found
 
@@ -102,7 +102,7 @@ def test_a_silent_host_hides_nothing_of_the_others(tmp_path: Path) -> None:
         return Result(None, err="no route to host") if host == "m2" else result
 
     places = {name: laid(tmp_path / name, big(20).files) for name in ("m1", "m2")}
-    found = {name: scanned(Local(meddle), place, name) for name, place in places.items()}
+    found = {name: scanned(LocalHosts(meddle), place, name) for name, place in places.items()}
     assert a_log(found["m1"]).last_index == 20
     assert found["m2"] == "no route to host"
 
@@ -114,7 +114,7 @@ def test_a_host_that_is_lost_on_the_way(tmp_path: Path) -> None:
         seen.append(host)
         return Result(None, err="connection lost") if len(seen) > 4 else result
 
-    found = scanned(Local(meddle), laid(tmp_path, big().files))
+    found = scanned(LocalHosts(meddle), laid(tmp_path, big().files))
     assert found == "connection lost"
 
 
@@ -135,7 +135,7 @@ def test_hostile_pieces(tmp_path: Path, answer: Result) -> None:
     def meddle(host: str, command: Command, result: Result) -> Result:
         return replace(answer, out=f"9\n{answer.out}") if command.argv[2] == PIECE_SCRIPT else result
 
-    found = scanned(Local(meddle), laid(tmp_path, big().files))
+    found = scanned(LocalHosts(meddle), laid(tmp_path, big().files))
     assert isinstance(found, str)
     assert "s3cret" not in found
 
@@ -149,14 +149,14 @@ def test_hostile_listings(tmp_path: Path) -> None:
     def meddle(host: str, command: Command, result: Result) -> Result:
         return Result(0, listed) if command.argv[2] == LIST_SCRIPT else result
 
-    hosts = Local(meddle)
+    hosts = LocalHosts(meddle)
     assert a_log(scanned(hosts, place)).last_index == 20
     assert not any("shadow" in word for command in hosts.asked for word in command.unmasked_argv())
 
 
 def test_a_log_without_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(byte_sources, "MAX_FILE_BYTES", 2 << 20)
-    found = scanned(Local(), laid(tmp_path, big().files))
+    found = scanned(LocalHosts(), laid(tmp_path, big().files))
     assert isinstance(found, str)
     golden(found)
 
@@ -176,7 +176,7 @@ def test_a_running_etcd_begins_a_file_and_removes_another(tmp_path: Path) -> Non
             return Result(0, "".join(f"1 {name}\n" for name in names))
         return result
 
-    log = a_log(scanned(Local(meddle), place))
+    log = a_log(scanned(LocalHosts(meddle), place))
     assert (log.first_index, log.last_index, log.tail) == (15, 40, LogTail.WHOLE)
 
 
@@ -185,7 +185,7 @@ def test_the_log_ends_at_damage_and_later_files_are_not_read(tmp_path: Path) -> 
     names = sorted(files.files)
     data = bytearray(files.files[names[1]])
     data[len(data) // 2] ^= 1
-    log = a_log(scanned(Local(), laid(tmp_path, {**files.files, names[1]: bytes(data)})))
+    log = a_log(scanned(LocalHosts(), laid(tmp_path, {**files.files, names[1]: bytes(data)})))
     assert log.tail is LogTail.CORRUPT
     assert log.files_beyond(log.end) == (names[2],)
 

@@ -19,7 +19,7 @@ from runbook.model.times import absolute_time, parse_time
 from runbook.planfile.schema import KINDS, schema
 from runbook.stores.sidecar import new_name
 from tests.support.golden import golden
-from tests.support.zones import BERLIN, LONDON, NEW_YORK, zone
+from tests.support.zones import BERLIN, LONDON, NEW_YORK, time_zone
 
 THEN = datetime(2026, 12, 25, 14, 5, tzinfo=UTC)
 NOW = THEN + timedelta(minutes=10, microseconds=7)
@@ -42,7 +42,7 @@ RELATIVE = [
 @pytest.mark.parametrize("typed", ABSOLUTE + RELATIVE)
 def test_a_time_means_the_same_in_every_zone_and_in_a_url(typed: str) -> None:
     for name in ("UTC0", BERLIN):
-        with zone(name):
+        with time_zone(name):
             assert parse_time(typed, NOW) == THEN
     for written in (typed, quote(typed), quote_plus(typed), typed.replace(" ", "+")):
         if written.startswith("+"):
@@ -75,11 +75,11 @@ def test_every_time_that_runbook_prints_is_read(exact: datetime) -> None:
     ],
 )
 def test_a_time_without_a_zone_is_refused_with_both_readings(machine: str, typed: str, local: str) -> None:
-    with zone("UTC0"):
+    with time_zone("UTC0"):
         utc = absolute_time(typed, NOW)
     assert utc.startswith(local[:4])
     assert utc.endswith(f"{local[10:19]}Z")
-    with zone(machine):
+    with time_zone(machine):
         with pytest.raises(ValueError, match=f"{utc}.*{re.escape(local)}"):
             parse_time(typed, NOW)
         assert absolute_time(typed, NOW, in_utc=True) == utc

@@ -40,7 +40,7 @@ from runbook.runs import directory as runs
 from runbook.runs.journal import Journal
 from runbook.runs.replicas import JOURNAL_FILE
 from tests.support import adoption
-from tests.support.adoption import HOSTS, RUN, YAML, Scene, Sh, reaches
+from tests.support.adoption import HOSTS, RUN, YAML, AdoptionScene, DirectoryHosts, journal_up_to
 from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
@@ -265,16 +265,16 @@ def test_a_host_that_answers_and_lets_nobody_in_is_not_called_silent() -> None:
 
 
 @pytest.mark.parametrize("knows", [True, False])
-def test_a_forgotten_machine_that_counts_higher_has_no_say(place: Scene, knows: bool) -> None:
+def test_a_forgotten_machine_that_counts_higher_has_no_say(place: AdoptionScene, knows: bool) -> None:
     """Finding 1: A sleeps in the outage, B goes on past the API servers, A is refused thrice, B's machine dies."""
     a = place.begin()
-    assert place.engine(a, "a1", reaches("StopEtcd")) == [0, 0, 0]
+    assert place.engine(a, "a1", journal_up_to("StopEtcd")) == [0, 0, 0]
     place.machine("b")
     b = place.adopt().run
-    assert place.engine(b, "b1", reaches("StartApiServers")) == [0, 0, 0]
+    assert place.engine(b, "b1", journal_up_to("StartApiServers")) == [0, 0, 0]
     place.machine("a")
     for word in ("a2", "a3", "a4", "a5"):
-        assert place.engine(a, word, reaches("StopEtcd", back="asked for"), knows=knows) == [97, 97, 97]
+        assert place.engine(a, word, journal_up_to("StopEtcd", back="asked for"), knows=knows) == [97, 97, 97]
     adopt_result = place.adopt()
     assert adopt_result.choice.source == "m1"
     assert adopt_result.history.steps["StartApiServers"] == "DONE"
@@ -287,14 +287,14 @@ def test_a_forgotten_machine_that_counts_higher_has_no_say(place: Scene, knows: 
     assert max(line["epoch"] for line in lines) == lines[-1]["epoch"]
 
 
-def test_the_newest_engines_journal_is_nowhere(place: Scene) -> None:
+def test_the_newest_engines_journal_is_nowhere(place: AdoptionScene) -> None:
     """Its claim alone is on the hosts, and its commands: what they tell counts, and this machine's refusals do not."""
     a = place.begin()
-    place.engine(a, "a1", reaches("StopEtcd"))
+    place.engine(a, "a1", journal_up_to("StopEtcd"))
     for name in HOSTS:
         (place.dir(name) / "epoch").write_text("3 bb\n")
     place.command("StartApiServers.do.3.90.0", "m1", "m2")
-    assert place.engine(a, "a2", reaches("StopEtcd", back="asked for")) == [97, 97, 97]
+    assert place.engine(a, "a2", journal_up_to("StopEtcd", back="asked for")) == [97, 97, 97]
     adopt_result = place.adopt()
     assert adopt_result.history.status == "outage", "a rollback that was refused was never begun"
     assert adopt_result.history.steps["SwapData"] == "DONE"
@@ -304,9 +304,9 @@ def test_the_newest_engines_journal_is_nowhere(place: Scene) -> None:
     golden(*adopt_result.choice.differences)
 
 
-def test_a_rollback_that_no_journal_knows_goes_on_as_one(place: Scene) -> None:
+def test_a_rollback_that_no_journal_knows_goes_on_as_one(place: AdoptionScene) -> None:
     a = place.begin()
-    place.engine(a, "a1", reaches("StartEtcd"))
+    place.engine(a, "a1", journal_up_to("StartEtcd"))
     (place.dir("m1") / "epoch").write_text("2 bb\n")
     place.command("StartEtcd.undo.2.99.0", "m1", "m2")
     adopt_result = place.adopt()
@@ -314,12 +314,12 @@ def test_a_rollback_that_no_journal_knows_goes_on_as_one(place: Scene) -> None:
     golden(*adopt_result.choice.differences)
 
 
-def test_a_run_that_was_taken_back_by_a_stale_machine_asks_again(place: Scene) -> None:
+def test_a_run_that_was_taken_back_by_a_stale_machine_asks_again(place: AdoptionScene) -> None:
     """Its journal says rolled back, and knows nothing of the API servers that were started."""
     a = place.begin()
 
     def over(book: Journal) -> None:
-        reaches("StopEtcd", to="UNDONE")(book)
+        journal_up_to("StopEtcd", to="UNDONE")(book)
         book.append("state", {"from": "rolling-back", "to": "rolled-back", "why": ""})
 
     place.engine(a, "a1", over)
@@ -330,11 +330,11 @@ def test_a_run_that_was_taken_back_by_a_stale_machine_asks_again(place: Scene) -
     assert adopt_result.history.steps["StopEtcd"] == "UNDONE"
 
 
-def test_a_barred_command_and_an_absent_node_tell_nothing(place: Scene) -> None:
+def test_a_barred_command_and_an_absent_node_tell_nothing(place: AdoptionScene) -> None:
     a = place.begin()
 
     def absent(book: Journal) -> None:
-        reaches("StopEtcd")(book)
+        journal_up_to("StopEtcd")(book)
         book.append("absent", {"hosts": ["m3"]})
 
     place.engine(a, "a1", absent)
@@ -347,10 +347,10 @@ def test_a_barred_command_and_an_absent_node_tell_nothing(place: Scene) -> None:
     assert "SwapData" not in adopt_result.history.steps
 
 
-def test_whom_most_hosts_accepted_comes_before_whom_one_host_did(place: Scene) -> None:
+def test_whom_most_hosts_accepted_comes_before_whom_one_host_did(place: AdoptionScene) -> None:
     """B took over while only m3 answered, from its old copy; A went on without m3, on the two others."""
     a = place.begin()
-    place.engine(a, "a1", reaches("StopEtcd"))
+    place.engine(a, "a1", journal_up_to("StopEtcd"))
     place.machine("b")
     place.silent = {"m1", "m2"}
     b = place.adopt("m3")
@@ -359,7 +359,7 @@ def test_whom_most_hosts_accepted_comes_before_whom_one_host_did(place: Scene) -
     place.engine(b.run, "b1")
     place.machine("a")
     place.silent = {"m3"}
-    assert place.engine(a, "a2", reaches("StartApiServers")) == [0, 0, None]
+    assert place.engine(a, "a2", journal_up_to("StartApiServers")) == [0, 0, None]
     place.silent = set()
     place.machine("c")
     adopt_result = place.adopt()
@@ -367,11 +367,11 @@ def test_whom_most_hosts_accepted_comes_before_whom_one_host_did(place: Scene) -
     golden(*adopt_result.choice.differences)
 
 
-def test_this_machines_own_journal_goes_on_where_the_copies_are_behind(place: Scene) -> None:
+def test_this_machines_own_journal_goes_on_where_the_copies_are_behind(place: AdoptionScene) -> None:
     a = place.begin()
-    place.engine(a, "a1", reaches("StopEtcd"))
+    place.engine(a, "a1", journal_up_to("StopEtcd"))
     with a.locked() as book:
-        reaches("SwapData")(book)
+        journal_up_to("SwapData")(book)
     adopt_result = place.adopt("m2")
     assert adopt_result.choice.source == "this machine"
     assert adopt_result.history.steps["SwapData"] == "DONE"
@@ -381,7 +381,7 @@ def test_this_machines_own_journal_goes_on_where_the_copies_are_behind(place: Sc
 # Who knows of it.
 
 
-def test_a_host_that_could_be_read_and_not_written_is_named(place: Scene) -> None:
+def test_a_host_that_could_be_read_and_not_written_is_named(place: AdoptionScene) -> None:
     a = place.begin()
     place.engine(a, "a1")
     (place.dir("m2") / "copies.lock").unlink()
@@ -393,7 +393,7 @@ def test_a_host_that_could_be_read_and_not_written_is_named(place: Scene) -> Non
     golden(*takeover.describe_lockout(adopt_result))
 
 
-def test_where_no_host_took_the_epoch_nothing_is_claimed(place: Scene) -> None:
+def test_where_no_host_took_the_epoch_nothing_is_claimed(place: AdoptionScene) -> None:
     a = place.begin()
     place.engine(a, "a1")
     adopt_result = place.adopt("m1")
@@ -408,7 +408,7 @@ def test_where_no_host_took_the_epoch_nothing_is_claimed(place: Scene) -> None:
 # How much, where, and by what login.
 
 
-def test_a_long_journal_comes_in_pieces(place: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_long_journal_comes_in_pieces(place: AdoptionScene, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(small_files, "PIECE_BYTES", 1000)
     a = place.begin()
     place.engine(a, "a1", lambda book: [book.append("end", {"said": "é" * 400}, host="m1") for _ in range(9)])
@@ -418,17 +418,17 @@ def test_a_long_journal_comes_in_pieces(place: Scene, monkeypatch: pytest.Monkey
     assert adopt_result.choice.differences == ()
 
 
-def test_an_answer_that_was_cut_is_no_copy(place: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_answer_that_was_cut_is_no_copy(place: AdoptionScene, monkeypatch: pytest.MonkeyPatch) -> None:
     a = place.begin()
     place.engine(a, "a1")
-    ask = Sh._ask
+    ask = DirectoryHosts._ask
 
-    def cut(self: Sh, name: str, command: Command) -> Result:
+    def cut(self: DirectoryHosts, name: str, command: Command) -> Result:
         result = ask(self, name, command)
         long = command.unmasked_argv()[2] == small_files.PIECE and self._root(name).name == "m1"
         return replace(result, out=result.out[:50] + "\n[cut here: 9 bytes more]") if long else result
 
-    monkeypatch.setattr(Sh, "_ask", cut)
+    monkeypatch.setattr(DirectoryHosts, "_ask", cut)
     hosts = place.connect(place.everyone(a), Claim(0))
     fetched = adopt.fetch_copies(hosts, dict.fromkeys(HOSTS, f"{place.workspace}/{RUN}"))  # type: ignore[arg-type]
     assert isinstance(fetched["m1"], str)
@@ -437,7 +437,7 @@ def test_an_answer_that_was_cut_is_no_copy(place: Scene, monkeypatch: pytest.Mon
 
 
 def test_a_run_in_a_workspace_of_its_own_is_found_by_the_lock(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    place = Scene(tmp_path, monkeypatch, workspace="/srv/work")
+    place = AdoptionScene(tmp_path, monkeypatch, workspace="/srv/work")
     place.text = YAML.encode() + b"  paths: {workspace: /srv/work}\n"
     a = place.begin()
     place.engine(a, "a1")
@@ -489,10 +489,12 @@ def test_what_is_no_host(word: str) -> None:
         host_argument.parse_targets([word], Ssh())
 
 
-def test_the_tie_message_logs_in_as_the_plan_does(place: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_tie_message_logs_in_as_the_plan_does(place: AdoptionScene, monkeypatch: pytest.MonkeyPatch) -> None:
     a = place.begin()
     place.engine(a, "a1")
-    monkeypatch.setattr(Sh, "write_copies", lambda self, copies: {name: Result(97, err="taken") for name in copies})
+    monkeypatch.setattr(
+        DirectoryHosts, "write_copies", lambda self, copies: {name: Result(97, err="taken") for name in copies}
+    )
     with pytest.raises(Halted, match=f"{RUN}.*m1, m2, m3 ") as caught:
         place.adopt()
     assert caught.value.reference == "run-taken-over"
@@ -504,7 +506,7 @@ def test_the_tie_message_logs_in_as_the_plan_does(place: Scene, monkeypatch: pyt
 
 
 @pytest.fixture
-def typed(place: Scene, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.testing.Result]:
+def typed(place: AdoptionScene, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.testing.Result]:
     def type_(*words: str) -> click.testing.Result:
         return CliRunner().invoke(cli, ["adopt", *words], prog_name="runbook")
 
@@ -512,9 +514,9 @@ def typed(place: Scene, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.
     return type_
 
 
-def test_what_adopt_says(place: Scene, typed: Callable[..., click.testing.Result]) -> None:
+def test_what_adopt_says(place: AdoptionScene, typed: Callable[..., click.testing.Result]) -> None:
     a = place.begin()
-    place.engine(a, "a1", reaches("StopEtcd"))
+    place.engine(a, "a1", journal_up_to("StopEtcd"))
     place.machine("b")
     place.silent = {"m3"}
     completed = typed("--host", "10.0.1.10", "--host", "10.0.1.11", "--output", "json")
@@ -537,11 +539,13 @@ def test_what_adopt_says(place: Scene, typed: Callable[..., click.testing.Result
 
 
 def test_adopt_that_reaches_no_host_in_the_end_is_no_success(
-    place: Scene, typed: Callable[..., click.testing.Result], monkeypatch: pytest.MonkeyPatch
+    place: AdoptionScene, typed: Callable[..., click.testing.Result], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     a = place.begin()
     place.engine(a, "a1")
-    monkeypatch.setattr(Sh, "write_copies", lambda self, copies: {name: Result(1, err="disk full") for name in copies})
+    monkeypatch.setattr(
+        DirectoryHosts, "write_copies", lambda self, copies: {name: Result(1, err="disk full") for name in copies}
+    )
     completed = typed("--host", "10.0.1.10")
     assert completed.exit_code == 4
     assert "takeover-unknown-to-hosts" in completed.stderr
@@ -552,7 +556,7 @@ def test_adopt_that_reaches_no_host_in_the_end_is_no_success(
 
 
 def test_what_to_type_next_has_all_that_was_typed(
-    place: Scene, typed: Callable[..., click.testing.Result], tmp_path: Path
+    place: AdoptionScene, typed: Callable[..., click.testing.Result], tmp_path: Path
 ) -> None:
     """At three in the morning nobody looks up the key's place again."""
     hosts = ("--host", "ops@10.0.1.10:2222", "--host", "10.0.1.11", "--identity-file", str(tmp_path / "my key"))

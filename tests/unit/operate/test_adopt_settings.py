@@ -27,7 +27,7 @@ from runbook.procedures.replay import replay_run
 from runbook.runs import local_checks
 from runbook.runs.journal import Journal
 from runbook.runs.replicas import JOURNAL_FILE
-from tests.support.adoption import HOSTS, RUN, Scene, place, reaches
+from tests.support.adoption import HOSTS, RUN, AdoptionScene, journal_up_to, place
 from tests.support.patching import everywhere
 
 pytestmark = pytest.mark.slow
@@ -117,13 +117,13 @@ CHECKS = """\
 """
 
 
-def begun(place: Scene, text: str, work: Callable[[Journal], object] = lambda _: None) -> None:
+def begun(place: AdoptionScene, text: str, work: Callable[[Journal], object] = lambda _: None) -> None:
     """A run with that plan, in the outage; its machine is lost."""
     place.text = text.encode()
     run = place.begin()
 
     def do(book: Journal) -> None:
-        reaches("SwapData")(book)
+        journal_up_to("SwapData")(book)
         work(book)
 
     place.engine(run, "a1", do)
@@ -132,7 +132,7 @@ def begun(place: Scene, text: str, work: Callable[[Journal], object] = lambda _:
 
 
 @pytest.mark.parametrize("given", [{}, *CHOICES], ids=lambda given: "+".join(given) or "none")
-def test_local_checks_that_an_adoption_brings_do_not_run(place: Scene, given: dict[str, str]) -> None:
+def test_local_checks_that_an_adoption_brings_do_not_run(place: AdoptionScene, given: dict[str, str]) -> None:
     begun(place, PLAN + CHECKS)
     words = tuple(f"root@{host}" for host in HOSTS.values())
     adoption = takeover.take_over(AdoptRequest(words, given), Ssh(), place.connect)  # type: ignore[arg-type]
@@ -145,7 +145,7 @@ def test_local_checks_that_an_adoption_brings_do_not_run(place: Scene, given: di
     assert f"--approve-local {adoption.history.unapproved_digest}" in finding.do
 
 
-def test_an_adopted_webhook_sends_no_secret_of_this_machine(place: Scene) -> None:
+def test_an_adopted_webhook_sends_no_secret_of_this_machine(place: AdoptionScene) -> None:
     begun(place, PLAN + "  notify: [{urlFrom: {env: A}}, {urlFrom: {env: B}, headersFrom: {env: TOKEN}}]\n")
     words = tuple(f"root@{host}" for host in HOSTS.values())
     adoption = takeover.take_over(AdoptRequest(words, {}), Ssh(), place.connect)
@@ -153,7 +153,7 @@ def test_an_adopted_webhook_sends_no_secret_of_this_machine(place: Scene) -> Non
     assert [webhook.url_from.env for webhook in plan.notify] == ["A"]
 
 
-def test_they_run_once_their_digest_is_approved(place: Scene) -> None:
+def test_they_run_once_their_digest_is_approved(place: AdoptionScene) -> None:
     begun(place, PLAN + CHECKS)
     run = place.adopt().run
     history = replay_run(run)
@@ -174,7 +174,7 @@ def test_they_run_once_their_digest_is_approved(place: Scene) -> None:
     )
 
 
-def test_the_runs_own_copy_of_the_plan_is_no_approval(place: Scene, tmp_path: Path) -> None:
+def test_the_runs_own_copy_of_the_plan_is_no_approval(place: AdoptionScene, tmp_path: Path) -> None:
     """That copy came from a host."""
     from runbook.guidance.approved_plan import apply_settings_file, save_settings
 
@@ -192,7 +192,7 @@ def test_the_runs_own_copy_of_the_plan_is_no_approval(place: Scene, tmp_path: Pa
         assert bool(replay_run(run).unapproved_digest) == withheld
 
 
-def test_settings_that_a_resume_brought_are_taken_from_any_host(place: Scene) -> None:
+def test_settings_that_a_resume_brought_are_taken_from_any_host(place: AdoptionScene) -> None:
     """And their relative paths begin where they began."""
     text = (PLAN.replace("jump: bastion", "jump: other") + CHECKS).encode()
     line = {"file": "f", "base": "/srv/plans", "sha256": hashlib.sha256(text).hexdigest()}
@@ -205,7 +205,7 @@ def test_settings_that_a_resume_brought_are_taken_from_any_host(place: Scene) ->
     assert (place.dir("m1") / SETTINGS_FILE).read_bytes() == text
 
 
-def test_an_edited_copy_of_the_settings_is_not_used(place: Scene) -> None:
+def test_an_edited_copy_of_the_settings_is_not_used(place: AdoptionScene) -> None:
     text = PLAN.replace("jump: bastion", "jump: other").encode()
     line = {"file": "f", "base": "/srv/plans", "sha256": hashlib.sha256(text).hexdigest()}
     begun(place, PLAN, lambda book: book.append("settings", line))
@@ -218,12 +218,12 @@ def test_an_edited_copy_of_the_settings_is_not_used(place: Scene) -> None:
 
 
 @pytest.fixture
-def typed(place: Scene, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.testing.Result]:
+def typed(place: AdoptionScene, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.testing.Result]:
     everywhere(monkeypatch, "runbook.hosts.parallel.connect", place.connect)
     return lambda *words: CliRunner().invoke(cli, words, prog_name="runbook")
 
 
-def test_what_adopt_and_status_say_of_them(place: Scene, typed: Callable[..., click.testing.Result]) -> None:
+def test_what_adopt_and_status_say_of_them(place: AdoptionScene, typed: Callable[..., click.testing.Result]) -> None:
     begun(place, PLAN + CHECKS)
     completed = typed("adopt", "--host", "10.0.1.10")
     assert completed.exit_code == 0, completed.output
@@ -240,7 +240,7 @@ def test_what_adopt_and_status_say_of_them(place: Scene, typed: Callable[..., cl
 
 
 def test_no_escape_code_of_a_host_reaches_the_terminal(
-    place: Scene, typed: Callable[..., click.testing.Result]
+    place: AdoptionScene, typed: Callable[..., click.testing.Result]
 ) -> None:
     begun(place, PLAN)
     with (place.dir("m3") / JOURNAL_FILE).open("ab") as file:

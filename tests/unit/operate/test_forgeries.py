@@ -22,10 +22,10 @@ from runbook.runs import directory as runs
 from runbook.runs.journal import Journal, scan
 from runbook.runs.replicas import JOURNAL_FILE
 from runbook.runs.signing import SigningKey
-from tests.support.adoption import HOSTS, RUN, STEPS, YAML, Scene, Sh, place, reaches
-from tests.support.forgeries import EVIL, endorse, killed_in_the_swap, resigned
+from tests.support.adoption import HOSTS, RUN, STEPS, YAML, AdoptionScene, DirectoryHosts, journal_up_to, place
+from tests.support.forgeries import EVIL, endorse, killed_in_the_swap, signed_again
 from tests.support.golden import golden
-from tests.support.journal_chain import chained, changed
+from tests.support.journal_chain import append_chained, with_changed_line
 
 pytestmark = pytest.mark.slow
 
@@ -51,55 +51,55 @@ def later(lines: list[dict[str, Any]], epoch: int) -> list[dict[str, Any]]:
     return [{"epoch": epoch, **line} for line in lines]
 
 
-def append(place: Scene, lines: list[dict[str, Any]], key: SigningKey = EVIL) -> None:
+def append(place: AdoptionScene, lines: list[dict[str, Any]], key: SigningKey = EVIL) -> None:
     path = place.dir("m3") / JOURNAL_FILE
-    path.write_bytes(chained(key, *lines, after=path.read_bytes()))
+    path.write_bytes(append_chained(key, *lines, after=path.read_bytes()))
 
 
 def stripped(raw: bytes) -> bytes:
     return b"".join(line.partition(b',"sum":')[0] + b"}\n" for line in raw.splitlines())
 
 
-def unsigned_lines_saying_complete(place: Scene) -> None:
+def unsigned_lines_saying_complete(place: AdoptionScene) -> None:
     append(place, later(COMPLETE, 1))
     path = place.dir("m3") / JOURNAL_FILE
     own = len((place.dir("m1") / JOURNAL_FILE).read_bytes())
     path.write_bytes(path.read_bytes()[:own] + stripped(path.read_bytes()[own:]))
 
 
-def lines_signed_with_another_key(place: Scene) -> None:
+def lines_signed_with_another_key(place: AdoptionScene) -> None:
     append(place, later(COMPLETE, 1))
 
 
-def an_adoption_that_never_was(place: Scene) -> None:
+def an_adoption_that_never_was(place: AdoptionScene) -> None:
     append(place, [ADOPTED, *later(COMPLETE, 10**12)])
     endorse(place, 10**12)
 
 
-def a_finishing_line(place: Scene) -> None:
+def a_finishing_line(place: AdoptionScene) -> None:
     append(place, [ADOPTED, *later([*COMPLETE, {"event": "finishing"}, {"event": "closed"}], 10**12)])
     endorse(place, 10**12)
 
 
-def a_rollback_that_never_was(place: Scene) -> None:
+def a_rollback_that_never_was(place: AdoptionScene) -> None:
     back = [{"event": "state", "from": "outage", "to": "rolling-back", "why": ""}]
     append(place, [ADOPTED, *later(back, 10**12)])
     endorse(place, 10**12)
 
 
-def another_plan(place: Scene) -> None:
+def another_plan(place: AdoptionScene) -> None:
     (place.dir("m3") / PLAN_FILE).write_bytes(YAML.replace("/s.db", "/evil.db").encode())
 
 
-def settings_with_a_local_check(place: Scene) -> None:
+def settings_with_a_local_check(place: AdoptionScene) -> None:
     (place.dir("m3") / SETTINGS_FILE).write_bytes(YAML.encode() + CHECK)
 
 
-def settings_with_another_login(place: Scene) -> None:
+def settings_with_another_login(place: AdoptionScene) -> None:
     (place.dir("m3") / SETTINGS_FILE).write_bytes(YAML.replace("jump: bastion", "jump: evil").encode())
 
 
-def journalled_settings_with_a_local_check(place: Scene) -> None:
+def journalled_settings_with_a_local_check(place: AdoptionScene) -> None:
     import hashlib
 
     text = YAML.encode() + CHECK
@@ -109,81 +109,81 @@ def journalled_settings_with_a_local_check(place: Scene) -> None:
     endorse(place, 10**12)
 
 
-def another_public_key(place: Scene) -> None:
+def another_public_key(place: AdoptionScene) -> None:
     path = place.dir("m3") / JOURNAL_FILE
-    path.write_bytes(resigned(path.read_bytes()))
+    path.write_bytes(signed_again(path.read_bytes()))
     endorse(place, alone=True)
 
 
-def an_epoch_of_10_to_12(place: Scene) -> None:
+def an_epoch_of_10_to_12(place: AdoptionScene) -> None:
     endorse(place, 10**12)
 
 
-def an_epoch_of_5000_digits(place: Scene) -> None:
+def an_epoch_of_5000_digits(place: AdoptionScene) -> None:
     (place.dir("m3") / "epoch").write_text("9" * 5000 + "\n")
     (place.dir("m3") / "claims").write_text("9" * 5000 + f" ee {EVIL.public_key}\n")
 
 
-def void_intents(place: Scene) -> None:
+def void_intents(place: AdoptionScene) -> None:
     for path in (place.dir("m3") / "commands").glob("*.intent"):
         path.write_text('{"void": true}\n')
 
 
-def a_journal_that_was_cut(place: Scene) -> None:
+def a_journal_that_was_cut(place: AdoptionScene) -> None:
     path = place.dir("m3") / JOURNAL_FILE
     path.write_bytes(b"".join(path.read_bytes().splitlines(keepends=True)[:3]))
 
 
-def a_journal_of_another_run(place: Scene) -> None:
+def a_journal_of_another_run(place: AdoptionScene) -> None:
     line = {"event": "run", "run": RUN.replace("0001", "0002"), "nodes": ["m3"]}
-    (place.dir("m3") / JOURNAL_FILE).write_bytes(chained(EVIL, line, *later(COMPLETE, 1)))
+    (place.dir("m3") / JOURNAL_FILE).write_bytes(append_chained(EVIL, line, *later(COMPLETE, 1)))
 
 
-def signatures_stripped(place: Scene) -> None:
+def signatures_stripped(place: AdoptionScene) -> None:
     path = place.dir("m3") / JOURNAL_FILE
     path.write_bytes(stripped(path.read_bytes()))
 
 
-def a_first_line_that_makes_it_the_only_host(place: Scene) -> None:
+def a_first_line_that_makes_it_the_only_host(place: AdoptionScene) -> None:
     path = place.dir("m3") / JOURNAL_FILE
-    path.write_bytes(chained(EVIL, *later(COMPLETE, 1), after=resigned(path.read_bytes(), nodes=["m3"])))
+    path.write_bytes(append_chained(EVIL, *later(COMPLETE, 1), after=signed_again(path.read_bytes(), nodes=["m3"])))
     endorse(place, alone=True)
 
 
-def a_first_line_changed(place: Scene) -> None:
+def a_first_line_changed(place: AdoptionScene) -> None:
     path = place.dir("m3") / JOURNAL_FILE
-    path.write_bytes(changed(path.read_bytes(), 0, nodes=["m3"], snapshot_sha256="00" * 32))
+    path.write_bytes(with_changed_line(path.read_bytes(), 0, nodes=["m3"], snapshot_sha256="00" * 32))
 
 
-def a_last_line_changed(place: Scene) -> None:
+def a_last_line_changed(place: AdoptionScene) -> None:
     path = place.dir("m3") / JOURNAL_FILE
-    path.write_bytes(changed(path.read_bytes(), -1, to="DONE"))
+    path.write_bytes(with_changed_line(path.read_bytes(), -1, to="DONE"))
 
 
-def brackets_without_end(place: Scene) -> None:
+def brackets_without_end(place: AdoptionScene) -> None:
     with (place.dir("m3") / JOURNAL_FILE).open("ab") as file:
         file.write(b"[" * 100_000 + b"\n")
 
 
-def a_pipe(place: Scene) -> None:
+def a_pipe(place: AdoptionScene) -> None:
     (place.dir("m3") / JOURNAL_FILE).unlink()
     os.mkfifo(place.dir("m3") / JOURNAL_FILE)
 
 
-def a_file_of_a_terabyte(place: Scene) -> None:
+def a_file_of_a_terabyte(place: AdoptionScene) -> None:
     os.truncate(place.dir("m3") / JOURNAL_FILE, 10**12)
 
 
-def a_million_claims(place: Scene) -> None:
+def a_million_claims(place: AdoptionScene) -> None:
     (place.dir("m3") / "claims").write_text(f"1 ee {EVIL.public_key}\n" * 20_000)
 
 
-def escape_codes(place: Scene) -> None:
+def escape_codes(place: AdoptionScene) -> None:
     append(place, [ADOPTED | {"holder": "\x1b]52;c;ZXZpbA==\x07"}, *later(COMPLETE, 10**12)])
     (place.dir("m3") / "epoch").write_text("7 \x1b]52;c;ZXZpbA==\x07\n")
 
 
-FORGERIES: list[Callable[[Scene], None]] = [
+FORGERIES: list[Callable[[AdoptionScene], None]] = [
     unsigned_lines_saying_complete,
     lines_signed_with_another_key,
     an_adoption_that_never_was,
@@ -213,7 +213,9 @@ FORGERIES: list[Callable[[Scene], None]] = [
 
 @pytest.mark.parametrize("named", [("m1",), ("m1", "m2", "m3"), ("m3", "m1")], ids=",".join)
 @pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
-def test_a_hostile_host_gains_nothing(place: Scene, forge: Callable[[Scene], None], named: tuple[str, ...]) -> None:
+def test_a_hostile_host_gains_nothing(
+    place: AdoptionScene, forge: Callable[[AdoptionScene], None], named: tuple[str, ...]
+) -> None:
     honest = killed_in_the_swap(place)
     forge(place)
     adoption = place.adopt(*named)
@@ -241,7 +243,9 @@ def test_a_hostile_host_gains_nothing(place: Scene, forge: Callable[[Scene], Non
 
 
 @pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
-def test_and_nothing_with_one_host_silent_but_a_clear_end(place: Scene, forge: Callable[[Scene], None]) -> None:
+def test_and_nothing_with_one_host_silent_but_a_clear_end(
+    place: AdoptionScene, forge: Callable[[AdoptionScene], None]
+) -> None:
     """Of two hosts that contradict each other none is right by itself: the true journal, or a stop with a way out."""
     honest = killed_in_the_swap(place)
     forge(place)
@@ -258,7 +262,7 @@ def test_and_nothing_with_one_host_silent_but_a_clear_end(place: Scene, forge: C
 
 @pytest.mark.parametrize("step", STEPS)
 @pytest.mark.parametrize("what", ["do", "undo"])
-def test_evidence_of_one_host_makes_no_later_step_done(place: Scene, step: str, what: str) -> None:
+def test_evidence_of_one_host_makes_no_later_step_done(place: AdoptionScene, step: str, what: str) -> None:
     """At most it makes the adopter more careful."""
     killed_in_the_swap(place)
     before = STEPS[: STEPS.index("SwapData")]
@@ -271,10 +275,10 @@ def test_evidence_of_one_host_makes_no_later_step_done(place: Scene, step: str, 
     assert history.may_have_served == (step == "StartApiServers"), "of a started API server any single host is believed"
 
 
-def test_a_run_in_preparing_is_not_moved_into_the_outage(place: Scene) -> None:
+def test_a_run_in_preparing_is_not_moved_into_the_outage(place: AdoptionScene) -> None:
     run = place.begin()
     (place.dir("m3") / "commands").mkdir()
-    place.engine(run, "a1", reaches("SaveManifests"))
+    place.engine(run, "a1", journal_up_to("SaveManifests"))
     (place.dir("m3") / "commands/StartApiServers.do.1.99.0.intent").write_text("{}\n")
     place.machine("b")
     history = place.adopt().history
@@ -283,7 +287,7 @@ def test_a_run_in_preparing_is_not_moved_into_the_outage(place: Scene) -> None:
 
 
 @pytest.mark.parametrize("left", HOSTS)
-def test_one_host_left_of_three_is_taken_over_and_named(place: Scene, left: str) -> None:
+def test_one_host_left_of_three_is_taken_over_and_named(place: AdoptionScene, left: str) -> None:
     honest = killed_in_the_swap(place)
     place.silent = set(HOSTS) - {left}
     adoption = place.adopt(left)
@@ -292,12 +296,12 @@ def test_one_host_left_of_three_is_taken_over_and_named(place: Scene, left: str)
     golden(alone)
 
 
-def test_the_longest_signed_copy_counts_whoever_holds_it(place: Scene) -> None:
+def test_the_longest_signed_copy_counts_whoever_holds_it(place: AdoptionScene) -> None:
     """A line reaches only the host that is about to act."""
     run = place.begin()
-    place.engine(run, "a1", reaches("StartEtcd"))
+    place.engine(run, "a1", journal_up_to("StartEtcd"))
     with run.locked() as book:
-        reaches("StartApiServers", to="ACTING")(book)
+        journal_up_to("StartApiServers", to="ACTING")(book)
     (place.dir("m2") / JOURNAL_FILE).write_bytes(run.journal_path.read_bytes())
     shutil.rmtree(run.path)
     place.machine("b")
@@ -307,11 +311,11 @@ def test_the_longest_signed_copy_counts_whoever_holds_it(place: Scene) -> None:
 
 
 @pytest.mark.parametrize("state", ["complete", "rolled-back"])
-def test_an_end_that_only_a_copy_tells_is_not_believed(place: Scene, state: str) -> None:
+def test_an_end_that_only_a_copy_tells_is_not_believed(place: AdoptionScene, state: str) -> None:
     run = place.begin()
 
     def over(book: Journal) -> None:
-        reaches("VerifyCluster")(book)
+        journal_up_to("VerifyCluster")(book)
         book.append("state", {"from": "verifying", "to": state, "why": ""})
 
     place.engine(run, "a1", over)
@@ -323,11 +327,11 @@ def test_an_end_that_only_a_copy_tells_is_not_believed(place: Scene, state: str)
         assert (history.status, history.steps["VerifyCluster"]) == ("verifying", "UNKNOWN")
 
 
-def test_finishing_of_one_host_is_not_believed(place: Scene) -> None:
+def test_finishing_of_one_host_is_not_believed(place: AdoptionScene) -> None:
     run = place.begin()
 
     def over(book: Journal) -> None:
-        reaches("VerifyCluster")(book)
+        journal_up_to("VerifyCluster")(book)
         book.append("state", {"from": "verifying", "to": "complete", "why": ""})
         book.append("finishing")
 
@@ -349,7 +353,7 @@ def test_finishing_of_one_host_is_not_believed(place: Scene) -> None:
 
 @pytest.mark.parametrize("size", ["1" + "0" * 18, "9" * 5000, "-1", "1e9", "\u0663", "", "x"])
 def test_an_impossible_size_is_refused_at_once(size: str) -> None:
-    class Hosts(Sh):
+    class Hosts(DirectoryHosts):
         def ask(self, asks: Any) -> Any:
             raise AssertionError("nothing is fetched")
 
@@ -376,7 +380,7 @@ def test_a_piece_that_is_none(answer: str) -> None:
     golden(fetched["m3"])
 
 
-def test_the_key_stays_on_the_machine_that_made_it(place: Scene, tmp_path: Path) -> None:
+def test_the_key_stays_on_the_machine_that_made_it(place: AdoptionScene, tmp_path: Path) -> None:
     killed_in_the_swap(place)
     adoption = place.adopt()
     key = adoption.run.path / "engine.key"

@@ -39,21 +39,21 @@ from tests.fake.machine import FakeHost
 from tests.fake.responder import FakeResponder
 from tests.fake.sessions import plan
 from tests.fake.world import World
-from tests.support.adoption import HOSTS, RUN, YAML, Scene, Sh, place
+from tests.support.adoption import HOSTS, RUN, YAML, AdoptionScene, DirectoryHosts, place
 from tests.support.forgeries import EVIL as EVIL_KEY
-from tests.support.forgeries import endorse, killed_in_the_swap, resigned
-from tests.support.journal_chain import AT, a_key, chained
-from tests.support.resource_limits import cheaply
+from tests.support.forgeries import endorse, killed_in_the_swap, signed_again
+from tests.support.journal_chain import AT, append_chained, make_key
+from tests.support.resource_limits import run_within_limits
 
 pytestmark = pytest.mark.slow
 __all__ = ["place"]
 
 
-def with_a_plan_of_its_own(place: Scene, text: str) -> None:
+def with_a_plan_of_its_own(place: AdoptionScene, text: str) -> None:
     """A whole run with another plan, signed from its first line on with the hostile host's key."""
     path = place.dir("m3") / JOURNAL_FILE
     (place.dir("m3") / PLAN_FILE).write_text(text)
-    path.write_bytes(resigned(path.read_bytes(), plan_sha256=hashlib.sha256(text.encode()).hexdigest()))
+    path.write_bytes(signed_again(path.read_bytes(), plan_sha256=hashlib.sha256(text.encode()).hexdigest()))
     endorse(place, alone=True)
 
 
@@ -71,17 +71,17 @@ PLANS = {
 @pytest.fixture
 def aliases(monkeypatch: pytest.MonkeyPatch) -> None:
     """The hostile host answers under several names."""
-    root = Sh._root
+    root = DirectoryHosts._root
 
-    def found(self: Sh, name: str) -> Path:
+    def found(self: DirectoryHosts, name: str) -> Path:
         return self.root / "m3" if self.targets[name].host.host.startswith("cp3") else root(self, name)
 
-    monkeypatch.setattr(Sh, "_root", found)
+    monkeypatch.setattr(DirectoryHosts, "_root", found)
 
 
 @pytest.mark.usefixtures("aliases")
 @pytest.mark.parametrize("text", PLANS.values(), ids=PLANS.keys())
-def test_a_host_has_one_vote_whatever_its_plan_names(place: Scene, text: str) -> None:
+def test_a_host_has_one_vote_whatever_its_plan_names(place: AdoptionScene, text: str) -> None:
     honest = killed_in_the_swap(place)
     with_a_plan_of_its_own(place, text)
     with pytest.raises(HostsContradict):
@@ -103,7 +103,7 @@ INVALID = {
 
 @pytest.mark.parametrize("given", [{}, {"jump": "other"}], ids=["", "--jump"])
 @pytest.mark.parametrize("text", INVALID.values(), ids=INVALID.keys())
-def test_a_plan_that_is_none_does_not_stop_anybody(place: Scene, text: str, given: dict[str, str]) -> None:
+def test_a_plan_that_is_none_does_not_stop_anybody(place: AdoptionScene, text: str, given: dict[str, str]) -> None:
     honest = killed_in_the_swap(place)
     with_a_plan_of_its_own(place, text)
 
@@ -198,8 +198,8 @@ def small_lines(count: int) -> bytes:
 
 JOURNALS: dict[str, Callable[[], bytes]] = {
     "small lines": lambda: small_lines(25_000),
-    "signed lists": lambda: chained(EVIL_KEY, {"event": "run", "run": RUN, "x": [[]] * (SIZE // 4)}),
-    "signed maps": lambda: chained(EVIL_KEY, {"event": "run", "run": RUN, "x": [{}] * (SIZE // 4)}),
+    "signed lists": lambda: append_chained(EVIL_KEY, {"event": "run", "run": RUN, "x": [[]] * (SIZE // 4)}),
+    "signed maps": lambda: append_chained(EVIL_KEY, {"event": "run", "run": RUN, "x": [{}] * (SIZE // 4)}),
     "empty lines": lambda: b"\n" * SIZE,
 }
 
@@ -207,7 +207,7 @@ JOURNALS: dict[str, Callable[[], bytes]] = {
 @pytest.mark.parametrize("make", JOURNALS.values(), ids=JOURNALS.keys())
 def test_a_large_journal_is_read_quickly(make: Callable[[], bytes]) -> None:
     raw = make()
-    cheaply(lambda: host_copies.build_copy({JOURNAL_FILE: raw}))
+    run_within_limits(lambda: host_copies.build_copy({JOURNAL_FILE: raw}))
 
 
 @pytest.mark.no_cover  # tracing would count as its CPU time
@@ -218,8 +218,8 @@ def test_a_listing_without_end_is_judged_quickly() -> None:
         for number in range(100_000)
     ]
     lines = [{"event": "run", "run": RUN, "plan_sha256": hashlib.sha256(b"").hexdigest()}, *[{"event": "x"}] * 800]
-    raw = chained(a_key(), *lines, *({"event": "engine", "owner": f"a{number}"} for number in range(20)))
-    claims = [host_copies.EngineClaim(1, "a1", a_key().public_key)]
+    raw = append_chained(make_key(), *lines, *({"event": "engine", "owner": f"a{number}"} for number in range(20)))
+    claims = [host_copies.EngineClaim(1, "a1", make_key().public_key)]
     honest = host_copies.build_copy({JOURNAL_FILE: raw, PLAN_FILE: b""}, 1, "a1", claims=claims)
 
     def judged() -> host_records.Evidence:
@@ -229,7 +229,7 @@ def test_a_listing_without_end_is_judged_quickly() -> None:
         ).history
         return host_records.gather_evidence({"m1": (), "m2": (), "m3": hostile.command_keys}, history, kubeadm.STEPS)
 
-    assert not cheaply(judged).begun
+    assert not run_within_limits(judged).begun
 
 
 # What it shows after the run was taken over.
@@ -273,7 +273,7 @@ def test_a_run_that_it_made_up_is_not_brought_to_the_others(responder: FakeRespo
     responder.findings["verify"] = [Finding("Nodes", "m1", Severity.BLOCKS, "not ready")]
     run = responder.restore(code=7)
     honest = copy_on(responder, "m1", run.id)
-    run.journal_path.write_bytes(resigned(run.journal_path.read_bytes()))
+    run.journal_path.write_bytes(signed_again(run.journal_path.read_bytes()))
     with run.locked() as book:
         book.create_key()
         book.append("adopted", {"owner": "bb", "alone": ["only m3 of m1, m2, m3 gave a copy"]})

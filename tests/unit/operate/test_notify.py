@@ -28,10 +28,10 @@ from runbook.view.notify.events import EventDetector
 from tests.fake.hosts import EngineKilled, FaultInjector
 from tests.fake.responder import FakeResponder
 from tests.fake.world import FakeHost
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 from tests.support.waiting_cluster import WaitingCluster
 from tests.support.waits import set_waits
-from tests.support.webhook_server import SECRET, Hook, accepting, refusing, serving, silent
+from tests.support.webhook_server import SECRET, WebhookServer, accepting, refusing, serving, silent
 
 pytestmark = pytest.mark.slow
 ENTRY = "  notify: [{urlFrom: {env: HOOK}}]\n"
@@ -46,7 +46,7 @@ def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
 
 
 @pytest.fixture
-def hook(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Hook]:
+def hook(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[WebhookServer]:
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.crt"))
     with serving(accepting, tmp_path / "ca.crt") as served:
         monkeypatch.setenv("HOOK", served.url)
@@ -69,7 +69,7 @@ def no_trace(responder: FakeResponder, *texts: str) -> None:
         assert b"very-secret" not in content
 
 
-def test_a_restore_and_its_rollback(responder: FakeResponder, hook: Hook) -> None:
+def test_a_restore_and_its_rollback(responder: FakeResponder, hook: WebhookServer) -> None:
     run = responder.restore()
     assert hook.events == ["outage", "complete"]
     responder.type("rollback", run.id, "--discard-writes")
@@ -79,7 +79,9 @@ def test_a_restore_and_its_rollback(responder: FakeResponder, hook: Hook) -> Non
     no_trace(responder)
 
 
-def test_a_run_that_is_killed_and_resumed_tells_of_its_outage_once(responder: FakeResponder, hook: Hook) -> None:
+def test_a_run_that_is_killed_and_resumed_tells_of_its_outage_once(
+    responder: FakeResponder, hook: WebhookServer
+) -> None:
     class InTheOutage(FaultInjector):
         def pass_moment(self, host: FakeHost | None = None) -> bool:
             if host and all_runs() and replay(all_runs()[0].read_lines()).in_outage:
@@ -96,7 +98,9 @@ def test_a_run_that_is_killed_and_resumed_tells_of_its_outage_once(responder: Fa
 
 
 @pytest.mark.parametrize("answers", [0, 1])
-def test_a_question_for_a_closed_terminal_is_a_halt(responder: FakeResponder, hook: Hook, answers: int) -> None:
+def test_a_question_for_a_closed_terminal_is_a_halt(
+    responder: FakeResponder, hook: WebhookServer, answers: int
+) -> None:
     cluster = WaitingCluster(responder)
     cluster.interrupt("StopApiServers", "run", str(responder.plan_path), "--yes")
     cluster.write()
@@ -117,7 +121,7 @@ def test_a_question_for_a_closed_terminal_is_a_halt(responder: FakeResponder, ho
     assert all("kube-apiserver" in host.containers for host in responder.world.hosts.values())
 
 
-def test_a_halted_run_in_the_format_for_slack(responder: FakeResponder, hook: Hook) -> None:
+def test_a_halted_run_in_the_format_for_slack(responder: FakeResponder, hook: WebhookServer) -> None:
     responder.restore()
     hook.posts.clear()
     text = responder.plan_path.read_text().replace(
@@ -131,7 +135,7 @@ def test_a_halted_run_in_the_format_for_slack(responder: FakeResponder, hook: Ho
 
 
 def test_headers_and_routing_key_reach_only_the_pager(
-    responder: FakeResponder, hook: Hook, monkeypatch: pytest.MonkeyPatch
+    responder: FakeResponder, hook: WebhookServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HEADERS", "X-Key: very-secret-1")
     monkeypatch.setenv("KEY", "very-secret-2")
@@ -145,13 +149,13 @@ def test_headers_and_routing_key_reach_only_the_pager(
     no_trace(responder)
 
 
-def test_a_run_that_a_check_refuses_tells_nobody(responder: FakeResponder, hook: Hook) -> None:
+def test_a_run_that_a_check_refuses_tells_nobody(responder: FakeResponder, hook: WebhookServer) -> None:
     responder.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full", "make room")]
     responder.restore(code=3)
     assert hook.posts == []
 
 
-def test_an_unverified_run_that_is_verified_later(responder: FakeResponder, hook: Hook) -> None:
+def test_an_unverified_run_that_is_verified_later(responder: FakeResponder, hook: WebhookServer) -> None:
     responder.findings["verify"] = [Finding("NodesReady", "m1", Severity.BLOCKS, "m1 is not ready", "wait")]
     responder.restore(code=7)
     responder.type("resume", code=7)
@@ -179,9 +183,9 @@ def test_a_refused_post_is_a_line_in_the_journal(
 
 
 def test_a_silent_webhook_delays_only_the_end_and_not_the_other_webhook(
-    responder: FakeResponder, hook: Hook, monkeypatch: pytest.MonkeyPatch
+    responder: FakeResponder, hook: WebhookServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    set_waits(monkeypatch, last_posts=patient(2))
+    set_waits(monkeypatch, last_posts=scale_seconds(2))
     responder.plan_path.write_text(
         responder.plan_path.read_text().replace("[{urlFrom", "[{urlFrom: {env: DEAF}}, {urlFrom")
     )
@@ -218,7 +222,7 @@ def test_the_wait_at_the_end_is_bounded(monkeypatch: pytest.MonkeyPatch, respond
 
 @pytest.mark.parametrize("broken", ["start", "post", "events"])
 def test_whatever_breaks_in_the_background_the_run_completes(
-    responder: FakeResponder, hook: Hook, monkeypatch: pytest.MonkeyPatch, broken: str
+    responder: FakeResponder, hook: WebhookServer, monkeypatch: pytest.MonkeyPatch, broken: str
 ) -> None:
     def fail(*_: object, **__: object) -> None:
         raise RuntimeError(f"no more threads for {SECRET}")
@@ -255,7 +259,7 @@ def test_a_full_disk_at_the_end_does_not_fail_a_complete_run(
 
 
 def test_other_webhooks_for_the_rest_of_a_run(
-    responder: FakeResponder, hook: Hook, monkeypatch: pytest.MonkeyPatch
+    responder: FakeResponder, hook: WebhookServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Not even the first webhook's variable is there on the machine that goes on."""
     responder.findings["verify"] = [Finding("NodesReady", "m1", Severity.BLOCKS, "m1 is not ready", "wait")]

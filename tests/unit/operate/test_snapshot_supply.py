@@ -37,7 +37,7 @@ from tests.fake.shell import Step
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.staging import interrupt_staging, staged_on
-from tests.support.store import IDENTITY, PUBLIC, SAMPLE, Shelf
+from tests.support.store import IDENTITY, PUBLIC, SAMPLE, FilledStore
 from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.slow
@@ -46,12 +46,12 @@ OWN = f"/proc/{os.getpid()}/"
 
 
 @pytest.fixture
-def shelf(tmp_path: Path) -> Shelf:
-    return Shelf(tmp_path / "store")
+def shelf(tmp_path: Path) -> FilledStore:
+    return FilledStore(tmp_path / "store")
 
 
 @pytest.fixture
-def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, shelf: Shelf) -> FakeResponder:
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, shelf: FilledStore) -> FakeResponder:
     """The plan takes the latest of the store; the identity is in a file of this machine."""
     (tmp_path / "tmp").mkdir()
     monkeypatch.setenv("TMPDIR", str(tmp_path / "tmp"))
@@ -71,7 +71,7 @@ def takes(responder: FakeResponder, url: str, more: str = ", identityFile: keys.
     responder.plan_path.write_text(text)
 
 
-def put(shelf: Shelf, hours: float = 1, **more: object) -> str:
+def put(shelf: FilledStore, hours: float = 1, **more: object) -> str:
     """An encrypted snapshot in the store; its name."""
     return shelf.put(hours=hours, now=datetime.now(UTC), **{"recipients": (PUBLIC,), **more}).name  # type: ignore[arg-type]
 
@@ -121,7 +121,7 @@ def left(responder: FakeResponder) -> list[str]:
     return [path.name for path in (responder.home / "tmp").iterdir()]
 
 
-def test_a_run_takes_the_latest_verified_one(responder: FakeResponder, shelf: Shelf, sent: list[Path]) -> None:
+def test_a_run_takes_the_latest_verified_one(responder: FakeResponder, shelf: FilledStore, sent: list[Path]) -> None:
     put(shelf, 9)
     name = put(shelf, 3)
     put(shelf, 1, verified=False)
@@ -145,7 +145,7 @@ def test_a_run_takes_the_latest_verified_one(responder: FakeResponder, shelf: Sh
     assert OWN not in run.journal_path.read_text() + typed.err + typed.out
 
 
-def test_a_run_that_goes_on_takes_the_same_one(responder: FakeResponder, shelf: Shelf, sent: list[Path]) -> None:
+def test_a_run_that_goes_on_takes_the_same_one(responder: FakeResponder, shelf: FilledStore, sent: list[Path]) -> None:
     name = put(shelf, 3)
     run = halted(responder, 30)
     assert not sent
@@ -158,7 +158,7 @@ def test_a_run_that_goes_on_takes_the_same_one(responder: FakeResponder, shelf: 
     assert OWN not in run.journal_path.read_text() + typed.err
 
 
-def test_from_the_outage_on_the_store_is_not_needed(responder: FakeResponder, shelf: Shelf) -> None:
+def test_from_the_outage_on_the_store_is_not_needed(responder: FakeResponder, shelf: FilledStore) -> None:
     put(shelf)
     run = in_outage(responder)
     empty(shelf)
@@ -166,7 +166,7 @@ def test_from_the_outage_on_the_store_is_not_needed(responder: FakeResponder, sh
     assert replay_run(run).status == "complete"
 
 
-def test_going_back_and_ending_need_no_store(responder: FakeResponder, shelf: Shelf) -> None:
+def test_going_back_and_ending_need_no_store(responder: FakeResponder, shelf: FilledStore) -> None:
     put(shelf)
     run = in_outage(responder)
     empty(shelf)
@@ -178,7 +178,7 @@ def test_going_back_and_ending_need_no_store(responder: FakeResponder, shelf: Sh
     assert replay_run(run).closed
 
 
-def empty(shelf: Shelf) -> None:
+def empty(shelf: FilledStore) -> None:
     for path in shelf.path.iterdir():
         path.unlink()
     shelf.path.rmdir()
@@ -189,7 +189,7 @@ def sha256(path: Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-def test_a_resume_without_the_store_waits(responder: FakeResponder, shelf: Shelf) -> None:
+def test_a_resume_without_the_store_waits(responder: FakeResponder, shelf: FilledStore) -> None:
     put(shelf)
     run = halted(responder, 30)
     kept = {path.name: path.read_bytes() for path in shelf.path.iterdir()}
@@ -306,7 +306,7 @@ def test_the_store_is_not_asked_once_the_outage_has_begun(responder, shelf):
     assert not resume_warns(responder)
 
 
-def test_another_file_under_the_runs_name(responder: FakeResponder, shelf: Shelf) -> None:
+def test_another_file_under_the_runs_name(responder: FakeResponder, shelf: FilledStore) -> None:
     told = shelf.put(now=datetime.now(UTC), recipients=(PUBLIC,))
     run = halted(responder, 30)
     other = shelf.put(
@@ -318,7 +318,7 @@ def test_another_file_under_the_runs_name(responder: FakeResponder, shelf: Shelf
     assert re.search(f"{told.name} .* {other.sha256}.* {told.sha256}", typed.err)
 
 
-def test_the_way_to_the_store_may_change_meanwhile(responder: FakeResponder, shelf: Shelf) -> None:
+def test_the_way_to_the_store_may_change_meanwhile(responder: FakeResponder, shelf: FilledStore) -> None:
     """On another machine the identity lies elsewhere."""
     put(shelf)
     run = halted(responder, 30)
@@ -331,7 +331,7 @@ def test_the_way_to_the_store_may_change_meanwhile(responder: FakeResponder, she
     assert replay_run(run).status == "complete"
 
 
-def test_the_environments_identity_is_stronger(responder: FakeResponder, shelf: Shelf) -> None:
+def test_the_environments_identity_is_stronger(responder: FakeResponder, shelf: FilledStore) -> None:
     put(shelf)
     (responder.home / "keys.txt").rename(responder.home / "elsewhere.txt")
     responder.patch.setenv(age_keys.IDENTITY_VARIABLE, str(responder.home / "elsewhere.txt"))
@@ -345,7 +345,7 @@ def test_the_environments_identity_is_stronger(responder: FakeResponder, shelf: 
 # --- an absent host gets it when it is back ---
 
 
-def test_a_host_that_is_back_gets_the_runs_own(responder: FakeResponder, shelf: Shelf, sent: list[Path]) -> None:
+def test_a_host_that_is_back_gets_the_runs_own(responder: FakeResponder, shelf: FilledStore, sent: list[Path]) -> None:
     put(shelf, 3)
     responder.silent = {"m3"}
     run = responder.restore("--without", "m3")
@@ -361,7 +361,7 @@ def test_a_host_that_is_back_gets_the_runs_own(responder: FakeResponder, shelf: 
     assert left(responder) == []
 
 
-def test_a_host_that_is_back_waits_for_a_store_that_is_gone(responder: FakeResponder, shelf: Shelf) -> None:
+def test_a_host_that_is_back_waits_for_a_store_that_is_gone(responder: FakeResponder, shelf: FilledStore) -> None:
     put(shelf)
     responder.silent = {"m3"}
     run = responder.restore("--without", "m3")
@@ -390,43 +390,43 @@ def refused(responder: FakeResponder, *told: str) -> CommandOutput:
     return typed
 
 
-def test_a_store_that_is_not_there(responder: FakeResponder, shelf: Shelf) -> None:
+def test_a_store_that_is_not_there(responder: FakeResponder, shelf: FilledStore) -> None:
     empty(shelf)
     refused(responder, "spec.snapshot.from", f"{shelf.url}: No such file or directory", f"-ld {shelf.store.path}")
 
 
-def test_none_that_was_verified(responder: FakeResponder, shelf: Shelf) -> None:
+def test_none_that_was_verified(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf, 5, verified=False)
     refused(responder, shelf.url, name)
 
 
-def test_no_identity(responder: FakeResponder, shelf: Shelf) -> None:
+def test_no_identity(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     takes(responder, f"{shelf.url}?latest=verified", "")
     typed = refused(responder, f"{shelf.url}/{name}", PUBLIC)
     assert typed.next[0].startswith(f"export {age_keys.IDENTITY_VARIABLE}=FILE")
 
 
-def test_another_identity(responder: FakeResponder, shelf: Shelf) -> None:
+def test_another_identity(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     (responder.home / "keys.txt").write_text(f"{pyrage.x25519.Identity.generate()}\n")
     typed = refused(responder, f"{shelf.url}/{name}", PUBLIC)
     assert typed.next[0].startswith(f"runbook snapshot list {shelf.url}   # ")
 
 
-def test_a_file_that_is_no_identity(responder: FakeResponder, shelf: Shelf) -> None:
+def test_a_file_that_is_no_identity(responder: FakeResponder, shelf: FilledStore) -> None:
     put(shelf)
     (responder.home / "keys.txt").write_text("SECRET stuff\n")
     assert "stuff" not in refused(responder, "keys.txt").err
 
 
-def test_sums_that_do_not_match(responder: FakeResponder, shelf: Shelf) -> None:
+def test_sums_that_do_not_match(responder: FakeResponder, shelf: FilledStore) -> None:
     told = shelf.put(now=datetime.now(UTC), recipients=(PUBLIC,))
     shelf.write(replace(told, sha256="f" * 64))
     refused(responder, told.name, str(told.size), "f" * 64)
 
 
-def test_a_snapshot_that_is_none_although_its_sums_match(responder: FakeResponder, shelf: Shelf) -> None:
+def test_a_snapshot_that_is_none_although_its_sums_match(responder: FakeResponder, shelf: FilledStore) -> None:
     """Somebody sealed a file that was damaged by then: the trailer tells."""
     data = bytearray(SAMPLE.read_bytes())
     data[5000] ^= 1
@@ -434,26 +434,26 @@ def test_a_snapshot_that_is_none_although_its_sums_match(responder: FakeResponde
     refused(responder, f"{shelf.url}/{name}: ", f"runbook snapshot list {shelf.url}")
 
 
-def test_no_room(responder: FakeResponder, shelf: Shelf) -> None:
+def test_no_room(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     responder.patch.setattr(scratch, "RESERVE", 1 << 60)
     refused(responder, f"{shelf.url}/{name}: ", "TMPDIR")
 
 
-def test_no_sidecar(responder: FakeResponder, shelf: Shelf) -> None:
+def test_no_sidecar(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     (shelf.path / (name + SUFFIX)).unlink()
     takes(responder, f"{shelf.url}/{name}")
     refused(responder, f"{shelf.url}/{name}")
 
 
-def test_the_plans_sum_is_another(responder: FakeResponder, shelf: Shelf) -> None:
+def test_the_plans_sum_is_another(responder: FakeResponder, shelf: FilledStore) -> None:
     put(shelf)
     takes(responder, f"{shelf.url}?latest=verified", f', sha256: "{"7e" * 32}"')
     refused(responder, sha256(SAMPLE), "7e" * 32)
 
 
-def test_where_nobody_could_log_in_nothing_is_fetched(responder: FakeResponder, shelf: Shelf) -> None:
+def test_where_nobody_could_log_in_nothing_is_fetched(responder: FakeResponder, shelf: FilledStore) -> None:
     put(shelf)
     (responder.home / "known").unlink()
     responder.patch.setattr(scratch, "file_with_path", lambda *_: pytest.fail("the snapshot was fetched"))
@@ -465,7 +465,7 @@ def test_where_nobody_could_log_in_nothing_is_fetched(responder: FakeResponder, 
 # --- previews ---
 
 
-def test_a_preview_connects_to_nothing(responder: FakeResponder, shelf: Shelf) -> None:
+def test_a_preview_connects_to_nothing(responder: FakeResponder, shelf: FilledStore) -> None:
     empty(shelf)
     text = responder.type("preview", str(responder.plan_path), "--commands").out
     head = text.partition("HOSTS")[0]
@@ -475,7 +475,7 @@ def test_a_preview_connects_to_nothing(responder: FakeResponder, shelf: Shelf) -
     responder.type("validate", str(responder.plan_path))
 
 
-def test_an_approved_digest_is_the_previews(responder: FakeResponder, shelf: Shelf) -> None:
+def test_an_approved_digest_is_the_previews(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     text = responder.plan_path.read_text()
     digest = responder.type("preview", str(responder.plan_path)).out.splitlines()[-1].removeprefix("digest: ")
@@ -490,7 +490,7 @@ def test_an_approved_digest_is_the_previews(responder: FakeResponder, shelf: She
     assert replay_run(run).status == "complete"
 
 
-def test_the_digest_of_a_check_approves_what_a_selector_gave(responder: FakeResponder, shelf: Shelf) -> None:
+def test_the_digest_of_a_check_approves_what_a_selector_gave(responder: FakeResponder, shelf: FilledStore) -> None:
     def digest_after_seeing(sha256: str) -> str:
         responder.findings["preflight"] = [Finding(SnapshotWhole.id(), "", Severity.OK, "whole", value=sha256)]
         return json.loads(responder.type("preview", str(responder.plan_path), "--check", "--output", "json").out)[
@@ -507,7 +507,7 @@ def test_the_digest_of_a_check_approves_what_a_selector_gave(responder: FakeResp
     assert responder.restore("--approve", digest).read_lines()[0]["preview_digest"] == digest
 
 
-def test_a_check_brings_it_here(responder: FakeResponder, shelf: Shelf) -> None:
+def test_a_check_brings_it_here(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     checks(responder)
     typed = responder.type("preview", str(responder.plan_path), "--check")
@@ -519,7 +519,7 @@ def test_a_check_brings_it_here(responder: FakeResponder, shelf: Shelf) -> None:
     assert adds_content(typed.out.split()[-1], offline=plain.split()[-1])
 
 
-def test_a_check_tells_that_it_cannot_be_had_beside_all_else(responder: FakeResponder, shelf: Shelf) -> None:
+def test_a_check_tells_that_it_cannot_be_had_beside_all_else(responder: FakeResponder, shelf: FilledStore) -> None:
     put(shelf, verified=False)
     checks(responder, Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
     typed = responder.type("preview", str(responder.plan_path), "--check", code=3)
@@ -537,7 +537,7 @@ def checks(responder: FakeResponder, *others: Finding) -> None:
     everywhere(responder.patch, "runbook.checks.runner.inspect", inspect)
 
 
-def test_who_waits_is_told_how_much_has_come(responder: FakeResponder, shelf: Shelf) -> None:
+def test_who_waits_is_told_how_much_has_come(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     octets = next(entry.size for entry in shelf.store.entries() if entry.name == name)
     set_waits(responder.patch, first_notice=0.01, next_notice=0.01, redrawn_notice=0.01)
@@ -554,7 +554,7 @@ def test_who_waits_is_told_how_much_has_come(responder: FakeResponder, shelf: Sh
     assert whole not in typed.out
 
 
-def test_a_person_is_told_which_one_before_being_asked(responder: FakeResponder, shelf: Shelf) -> None:
+def test_a_person_is_told_which_one_before_being_asked(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     questions: list[str] = []
     everywhere(responder.patch, "runbook.cli.run.build_confirmer", lambda *_, **__: questions.append)
@@ -563,7 +563,7 @@ def test_a_person_is_told_which_one_before_being_asked(responder: FakeResponder,
     assert name in questions[0]
 
 
-def test_it_is_taken_while_the_person_thinks(responder: FakeResponder, shelf: Shelf) -> None:
+def test_it_is_taken_while_the_person_thinks(responder: FakeResponder, shelf: FilledStore) -> None:
     """What was agreed to is what was shown, whatever was added since."""
     name = put(shelf, 3)
     everywhere(responder.patch, "runbook.cli.run.build_confirmer", lambda *_, **__: lambda _: put(shelf, 0.1))

@@ -14,7 +14,7 @@ from runbook.model.times import parse_time
 from runbook.planfile.load import PlanErrors, Problem, load, load_drill, pinned_differences, read, validate
 from tests.support.golden import golden
 from tests.support.valid_plan_text import GOOD
-from tests.support.zones import BERLIN, zone
+from tests.support.zones import BERLIN, time_zone
 
 FILE = Path("p.yaml")
 PLANS = sorted((Path(__file__).parents[3] / "plans").glob("*.yaml"))
@@ -111,9 +111,9 @@ def test_a_relative_time_is_refused_with_the_time_to_write(source: str) -> None:
 
 def test_a_run_keeps_its_time_on_a_machine_in_another_zone() -> None:
     FILE.write_text(sourced("member://freshest?until=2026-04-09 14:05"))
-    with zone("UTC0"):
+    with time_zone("UTC0"):
         approved = load(FILE)
-    with zone(BERLIN):
+    with time_zone(BERLIN):
         with pytest.raises(PlanErrors, match=r"2026-04-09T14:05:00Z.*2026-04-09T14:05:00\+02:00"):
             load(FILE)
         resumed = load(FILE, base=Path.cwd())

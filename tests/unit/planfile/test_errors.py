@@ -12,7 +12,7 @@ from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import PlanErrors, read, validate
 from runbook.planfile.schema import schema
 from tests.support.golden import golden
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 from tests.support.valid_plan_text import GOOD
 
 END = GOOD.count("\n") + 1
@@ -321,7 +321,7 @@ def test_aliases_serve_until_they_explode() -> None:
     [line] = errors(bomb)
     assert "60,000" in line
     golden(line)
-    assert time.process_time() - started < patient(2)
+    assert time.process_time() - started < scale_seconds(2)
 
 
 def test_depth_by_aliases() -> None:

@@ -25,7 +25,7 @@ from runbook.procedures.etcd.repair import scripts
 from runbook.procedures.registry import procedure_for_plan, procedure_of_run
 from runbook.supervisors.kubeadm.addresses import ADD_NAMES_SCRIPT
 from runbook.supervisors.static_pods import mounting_pods
-from tests.support.healthy_cluster import NODES, four_manifests, framed
+from tests.support.healthy_cluster import NODES, four_manifests, manifests_output
 from tests.support.kubeconfigs import kubeconfig
 from tests.support.repair_plans import plan
 from tests.support.repair_quorum import quorum_findings, serving
@@ -162,7 +162,8 @@ def test_the_mounts_of_all_static_pods_but_etcd_are_listed() -> None:
         {"id": f"c{at}", "state": "CONTAINER_RUNNING", "labels": dict(zip(keys, names.split(), strict=True))}
         for at, names in enumerate(["default vip-m1 a", "kube-system etcd-m1 etcd", "shop vip-m1 a", "default web a"])
     ]
-    answer = f"{json.dumps({'containers': containers})}\n----\n{framed(four_manifests(NODES[0]) | {'vip.json': vip})}"
+    manifests = manifests_output(four_manifests(NODES[0]) | {"vip.json": vip})
+    answer = f"{json.dumps({'containers': containers})}\n----\n{manifests}"
     assert mounting_pods.list_mounts(["etcd"], answer) == "c0 running default vip-m1 a /etc/k 8s/admin.conf\n"
     assert not mounting_pods.list_mounts(["etcd"], "").strip()
 

@@ -24,7 +24,7 @@ from runbook.runs.journal_schema import CHECKED_EVENTS
 from tests.fake.sessions import PROCEDURE, RUN_INPUTS, plan
 from tests.support.examples import examples
 from tests.support.golden_errors import raises_golden
-from tests.support.journal_chain import a_key, chained
+from tests.support.journal_chain import append_chained, make_key
 
 NAMES = st.text(st.characters(codec="utf-8", exclude_characters="\x00"), max_size=12)
 VALUES = st.recursive(
@@ -183,7 +183,7 @@ def test_any_other_damage_is_named(
 
 def write_chain(path: Path, *lines: dict[str, Any]) -> None:
     """A journal of these lines, whose chain is whole whatever they hold."""
-    path.write_bytes(chained(a_key(), *lines))
+    path.write_bytes(append_chained(make_key(), *lines))
 
 
 STEP = {"event": "step", "step": "StopEtcd", "from": "PENDING", "to": "ACTING", "trigger": "proceed", "saw": {}}
@@ -247,7 +247,9 @@ def test_a_flipped_byte_anywhere_is_found(tmp_path: Path) -> None:
 def test_a_line_signed_with_another_key_is_damage(tmp_path: Path) -> None:
     path = tmp_path / "journal.jsonl"
     three(path)
-    path.write_bytes(chained(a_key(2), {"event": "begin", "step": "S", "host": "m1"}, after=path.read_bytes()))
+    path.write_bytes(
+        append_chained(make_key(2), {"event": "begin", "step": "S", "host": "m1"}, after=path.read_bytes())
+    )
     with raises_golden(JournalDamaged, match=":4: "):
         Journal(path)
 

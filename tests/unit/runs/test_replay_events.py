@@ -12,7 +12,7 @@ from runbook.model.generation import FIRST_GENERATION, Generation
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
-from tests.support.replayed_journals import START, begin, book, state, step
+from tests.support.replayed_journals import START, begin, make_journal, state, step
 
 STOP, SERVE = "StopApiServers", "StartApiServers"
 
@@ -26,7 +26,7 @@ def at(second: int) -> datetime:
 
 
 def after(*lines: Line) -> RunHistory:
-    return replay(book(*enumerate(lines)))
+    return replay(make_journal(*enumerate(lines)))
 
 
 def changed(*lines: Line) -> dict[str, Any]:

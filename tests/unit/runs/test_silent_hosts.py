@@ -11,12 +11,12 @@ import pytest
 from runbook.hosts import traffic
 from runbook.runs import silent_hosts
 from tests.support.patching import everywhere
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 from tests.support.waits import set_waits
 
 
 def until(directory: Path, hosts: set[str]) -> dict[str, str]:
-    limit = time.monotonic() + patient(5)
+    limit = time.monotonic() + scale_seconds(5)
     while set(found := silent_hosts.read(directory)) != hosts:
         assert time.monotonic() < limit, found
         time.sleep(0.02)
@@ -49,7 +49,7 @@ def test_a_directory_that_is_gone_stops_nothing(tmp_path: Path, monkeypatch: pyt
     directory = tmp_path / "gone"
     with silent_hosts.keep_updated(directory, traffic.silent_hosts):
         for _ in range(2):  # the second look comes after the write that failed
-            assert looks.acquire(timeout=patient(30))
+            assert looks.acquire(timeout=scale_seconds(30))
         assert not directory.exists()
         directory.mkdir()
         silence["m1"] = 22.0

@@ -40,7 +40,7 @@ from tests.support.snapshot_file import keyspace, snapshot
 
 KEY = b"/registry/configmaps/shop/prices"
 PRICES = json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "prices", "namespace": "shop"}})
-HISTORY = [(n, *pair) for n, pair in enumerate((cluster_data.real() | {KEY: PRICES.encode()}).items(), 2)]
+HISTORY = [(n, *pair) for n, pair in enumerate((cluster_data.real_cluster_keys() | {KEY: PRICES.encode()}).items(), 2)]
 BODY = keyspace(HISTORY)
 GOOD = snapshot(BODY)
 

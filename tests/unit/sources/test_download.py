@@ -32,14 +32,14 @@ from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import Sidecar
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
-from tests.support.store import IDENTITY, PUBLIC, REVISION, SAMPLE, Shelf
+from tests.support.store import IDENTITY, PUBLIC, REVISION, SAMPLE, FilledStore
 
 
 @pytest.fixture
-def shelf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Shelf:
+def shelf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FilledStore:
     (tmp_path / "tmp").mkdir()
     monkeypatch.setenv("TMPDIR", str(tmp_path / "tmp"))
-    return Shelf(tmp_path / "store")
+    return FilledStore(tmp_path / "store")
 
 
 def private() -> Path:
@@ -51,7 +51,7 @@ def found(told: Sidecar) -> SelectedSnapshot:
 
 
 def bring_into(
-    shelf: Shelf, what: SelectedSnapshot, file: IO[bytes], keys: tuple[object, ...] = (IDENTITY,)
+    shelf: FilledStore, what: SelectedSnapshot, file: IO[bytes], keys: tuple[object, ...] = (IDENTITY,)
 ) -> DownloadProgress:
     coming = DownloadProgress(f"fetching {what.name}", what.size)
     download_plain(backup_of(shelf.store, what), keys, file, "here", coming, only_snapshots=False)
@@ -60,7 +60,7 @@ def bring_into(
 
 @pytest.mark.parametrize("recipients", [(), (PUBLIC,)])
 @pytest.mark.parametrize("compress", [True, False])
-def test_it_is_what_was_taken(shelf: Shelf, compress: bool, recipients: tuple[str, ...]) -> None:
+def test_it_is_what_was_taken(shelf: FilledStore, compress: bool, recipients: tuple[str, ...]) -> None:
     told = shelf.put(compress=compress, recipients=recipients, hours=7)
     coming = DownloadProgress(f"fetching {told.name}", told.stored.size)
     with open_snapshot(backup_of(shelf.store, found(told)), Use.TRUST, download=Download([IDENTITY], coming)) as opened:
@@ -79,7 +79,7 @@ def test_how_much_has_come() -> None:
     assert str(coming) == "fetching it: 120 of 500 MiB"
 
 
-def test_another_tools_plain_file(shelf: Shelf) -> None:
+def test_another_tools_plain_file(shelf: FilledStore) -> None:
     data = SAMPLE.read_bytes()
     (shelf.path / "etcd.db").write_bytes(data)
     with scratch.file_with_path(len(data), private) as (file, path):
@@ -90,7 +90,7 @@ def test_another_tools_plain_file(shelf: Shelf) -> None:
             bring_into(shelf, SelectedSnapshot("etcd.db", None, size), file)
 
 
-def test_the_copy_has_no_name_and_is_nobody_elses(shelf: Shelf, tmp_path: Path) -> None:
+def test_the_copy_has_no_name_and_is_nobody_elses(shelf: FilledStore, tmp_path: Path) -> None:
     told = shelf.put()
     with scratch.file_with_path(told.size, private) as (file, path):
         bring_into(shelf, found(told), file)
@@ -101,7 +101,7 @@ def test_the_copy_has_no_name_and_is_nobody_elses(shelf: Shelf, tmp_path: Path) 
     assert not path.exists()
 
 
-def test_whatever_needs_it_can_read_it_by_that_path(shelf: Shelf, tmp_path: Path) -> None:
+def test_whatever_needs_it_can_read_it_by_that_path(shelf: FilledStore, tmp_path: Path) -> None:
     """The checks, the process that reads its content, and those that send it to the hosts."""
     told = shelf.put()
     with scratch.file_with_path(told.size, private) as (file, path):
@@ -123,7 +123,7 @@ def test_whatever_needs_it_can_read_it_by_that_path(shelf: Shelf, tmp_path: Path
         assert list((tmp_path / "tmp").iterdir()) == []
 
 
-def test_messages_name_it_as_the_store_does(shelf: Shelf) -> None:
+def test_messages_name_it_as_the_store_does(shelf: FilledStore) -> None:
     with scratch.file_with_path(10_000, private) as (file, path):
         file.write(b"x" * 9000)
         file.flush()
@@ -143,7 +143,7 @@ def test_messages_name_it_as_the_store_does(shelf: Shelf) -> None:
 
 
 @pytest.mark.parametrize("damage", ["flipped", "cut", "longer", "another", "gone"])
-def test_what_was_changed_in_the_store_does_not_pass(shelf: Shelf, damage: str) -> None:
+def test_what_was_changed_in_the_store_does_not_pass(shelf: FilledStore, damage: str) -> None:
     told = shelf.put(recipients=(PUBLIC,))
     path = shelf.path / told.name
     data = path.read_bytes()
@@ -162,21 +162,21 @@ def test_what_was_changed_in_the_store_does_not_pass(shelf: Shelf, damage: str) 
         bring_into(shelf, found(told), file)
 
 
-def test_a_sidecar_that_tells_of_another_file(shelf: Shelf) -> None:
+def test_a_sidecar_that_tells_of_another_file(shelf: FilledStore) -> None:
     told = shelf.put()
     other = replace(told, sha256="f" * 64)
     with scratch.file_with_path(told.size, private) as (file, _), raises_golden(Unsealable):
         bring_into(shelf, found(other), file)
 
 
-def test_another_key(shelf: Shelf) -> None:
+def test_another_key(shelf: FilledStore) -> None:
     told = shelf.put(recipients=(PUBLIC,))
     wrong = (pyrage.x25519.Identity.generate(),)
     with scratch.file_with_path(told.size, private) as (file, _), raises_golden(Unsealable):
         bring_into(shelf, found(told), file, wrong)
 
 
-def test_a_store_that_breaks_off(shelf: Shelf) -> None:
+def test_a_store_that_breaks_off(shelf: FilledStore) -> None:
     told = shelf.put(recipients=(PUBLIC,))
 
     class Broken(LocalStore):
@@ -199,14 +199,14 @@ def test_a_store_that_breaks_off(shelf: Shelf) -> None:
         )
 
 
-def test_a_full_disk_is_told_as_this_machines(shelf: Shelf) -> None:
+def test_a_full_disk_is_told_as_this_machines(shelf: FilledStore) -> None:
     told = shelf.put()
     failure = raises_golden(OSError)
     with open("/dev/full", "wb", buffering=0) as full, failure:
         bring_into(shelf, found(told), full)
 
 
-def test_no_room_is_told_before_anything_comes(monkeypatch: pytest.MonkeyPatch, shelf: Shelf) -> None:
+def test_no_room_is_told_before_anything_comes(monkeypatch: pytest.MonkeyPatch, shelf: FilledStore) -> None:
     monkeypatch.setattr(scratch, "RESERVE", 1 << 60)
     with pytest.raises(OSError, match="TMPDIR"), scratch.file_with_path(1, private):
         pass
@@ -216,7 +216,7 @@ def test_no_room_is_told_before_anything_comes(monkeypatch: pytest.MonkeyPatch, 
 
 
 def test_where_no_process_can_open_a_nameless_file_it_has_a_name(
-    monkeypatch: pytest.MonkeyPatch, shelf: Shelf, tmp_path: Path
+    monkeypatch: pytest.MonkeyPatch, shelf: FilledStore, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(scratch, "PROC", tmp_path / "none")
     own = tmp_path / "state"

@@ -29,7 +29,7 @@ from tests.support import cluster_data
 from tests.support.cron_backups import PACKERS, at_revision, tar, write
 from tests.support.foreign_backups import GOOD, SHA256, plan_of
 from tests.support.k3s import SAMPLES
-from tests.support.objects import answer, typed
+from tests.support.objects import run_command, run_for_json
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
 
@@ -46,13 +46,13 @@ def cron(home):
     """The older a backup is, the later it was copied here."""
     files = {
         "etcd-2026-04-11.db.gz": gzip.compress(at_revision(3000))[:-100],
-        "etcd-2026-04-10.db.gz": gzip.compress(at_revision(50, cluster_data.empty())),
+        "etcd-2026-04-10.db.gz": gzip.compress(at_revision(50, cluster_data.empty_cluster_keys())),
         "etcd-2026-04-09.db.gz": gzip.compress(GOOD),
         "etcd-2026-04-09.db.gz.json": b'{"hash": 1}',
         "etcd-2026-04-08.db": at_revision(900),
         "pki-2026-04-12.tar": tar({"ca.crt": b"x"}),
         "backup.log": b"done",
-        "staging/etcd-2026-04-13.db": at_revision(5000, cluster_data.real(cluster_data.OTHER_UID)),
+        "staging/etcd-2026-04-13.db": at_revision(5000, cluster_data.real_cluster_keys(cluster_data.OTHER_UID)),
     }
     return write(home / "cron", files)
 
@@ -87,9 +87,11 @@ def test_the_commands_that_read_a_snapshot(word, home):
     sample = SAMPLES / "shop-before.db"
     write(home, {"b/etcd.db.zst": zstandard.compress(sample.read_bytes())})
     word = word.format(url=home.as_uri())
-    assert answer("verify", word)["revision"] == 4
-    assert typed("extract", word, "-n", "shop").stdout == typed("extract", sample, "-n", "shop").stdout != ""
-    assert Path(answer("fetch", word)["file"]).read_bytes() == sample.read_bytes()
+    assert run_for_json("verify", word)["revision"] == 4
+    assert (
+        run_command("extract", word, "-n", "shop").stdout == run_command("extract", sample, "-n", "shop").stdout != ""
+    )
+    assert Path(run_for_json("fetch", word)["file"]).read_bytes() == sample.read_bytes()
 
 
 @pytest.mark.parametrize("form", ["cron", "cron/", "{url}/", "{url}?latest=verified", "{url}?latest", "cron?latest"])
@@ -135,27 +137,27 @@ def test_a_plan_that_requires_a_signature_takes_none(ending, cron):
 
 def test_a_snapshot_of_runbook_does_not_hide_them(cron, home):
     write(home, {"old.tgz": PACKERS["tgz"](at_revision(800))})
-    assert answer("push", "old.tgz", cron, "--name", "prod")["revision"] == 800
+    assert run_for_json("push", "old.tgz", cron, "--name", "prod")["revision"] == 800
     assert supplied("cron")[1] == supplied("cron?latest")[1] == 1000
-    assert 1000 in [one["revision"] for one in answer("list", cron)["backups"]]
+    assert 1000 in [one["revision"] for one in run_for_json("list", cron)["backups"]]
 
 
 @pytest.mark.parametrize(("hour", "revision"), [("09", 800), ("11", 1000), ("13", 1200)])
 def test_a_time_ranks_them_with_a_snapshot_of_runbook(home, hour, revision):
     def written_at(hour):
         lease = json.dumps({"spec": {"renewTime": f"2026-04-09T{hour:02}:00:00.000000Z"}}).encode()
-        return at_revision(100 * hour, cluster_data.real(created=1) | {b"/registry/leases/a/b": lease})
+        return at_revision(100 * hour, cluster_data.real_cluster_keys(created=1) | {b"/registry/leases/a/b": lease})
 
     write(home, {"own.db": written_at(8), "b/a-2026-04-09.db": written_at(10), "b/b-2026-04-09.db": written_at(12)})
-    answer("push", "own.db", home / "b", "--name", "prod")
+    run_for_json("push", "own.db", home / "b", "--name", "prod")
     assert supplied(f"{home.as_uri()}/b?at=2026-04-09T{hour}:00:00Z")[1] == revision
 
 
 def test_a_time_keeps_the_snapshot_of_runbook_beside_a_file_that_cannot_show_its_last_write(home):
     lease = {b"/registry/leases/a/b": json.dumps({"spec": {"renewTime": "2026-04-09T08:00:00.000000Z"}}).encode()}
-    data = cluster_data.real(created=1)
+    data = cluster_data.real_cluster_keys(created=1)
     write(home, {"own.db": at_revision(800, data | lease), "b/etcd-2026-04-09.db": at_revision(2300, data)})
-    answer("push", "own.db", home / "b", "--name", "prod")
+    run_for_json("push", "own.db", home / "b", "--name", "prod")
     snapshot, revision = supplied(f"{home.as_uri()}/b?at=2026-04-09T11:00:00Z")
     assert revision == 800
     assert "etcd-2026-04-09.db" in str(snapshot.warnings)
@@ -182,13 +184,15 @@ def test_a_data_directory_stays_one_with_a_snapshot_in_it(home):
 def test_the_list_shows_revision_and_cluster_once_a_file_was_read(cron, monkeypatch):
     def listed():
         return [
-            (one["name"], one["revision"], one["cluster"]) for one in answer("list", cron)["backups"] if one["good"]
+            (one["name"], one["revision"], one["cluster"])
+            for one in run_for_json("list", cron)["backups"]
+            if one["good"]
         ]
 
     assert [revision for _, revision, _ in listed()] == [5000, 1000, 900]
     monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
     assert listed() == []
-    typed("verify", "cron/etcd-2026-04-09.db.gz")
+    run_command("verify", "cron/etcd-2026-04-09.db.gz")
     assert listed() == [("etcd-2026-04-09.db.gz", 1000, cluster_data.UID)]
     write(cron, {"etcd-2026-04-09.db.gz": b"other"})
     assert listed() == []
@@ -285,7 +289,7 @@ def second_header(archive):
 def test_a_damaged_header_does_not_hide_a_newer_snapshot(damaged, home):
     whole = tar({"old.db": at_revision(900), "new.db": GOOD})
     write(home, {"a.tar": damaged(whole, second_header(whole))})
-    assert answer("verify", "a.tar", code=3)["reference"] == "archive-damaged"
+    assert run_for_json("verify", "a.tar", code=3)["reference"] == "archive-damaged"
 
 
 @pytest.mark.parametrize("end", [bytes(100), bytes(1024) + b"backup done\n"], ids=["cut", "a message"])
@@ -304,7 +308,7 @@ def test_the_zeros_that_fill_the_last_record_hide_nothing(blocks, home):
 
 def test_a_round_length_does_not_excuse_any_number_of_zeros(home):
     write(home, {"a.tar": tar({"a.db": GOOD}).ljust(8 << 20, b"\0")})
-    assert answer("verify", "a.tar", code=3)["reference"] == "archive-damaged"
+    assert run_for_json("verify", "a.tar", code=3)["reference"] == "archive-damaged"
 
 
 @pytest.mark.parametrize(
@@ -317,7 +321,7 @@ def test_a_round_length_does_not_excuse_any_number_of_zeros(home):
 )
 def test_a_newer_snapshot_whose_start_is_lost_is_not_taken_for_another_file(older, newer, packed, home):
     write(home, {"a.tar": tar({older: packed(at_revision(900)), newer: bytes(512) + packed(GOOD)[512:]})})
-    refused = answer("verify", "a.tar", code=3)
+    refused = run_for_json("verify", "a.tar", code=3)
     assert (refused["reference"], newer in refused["message"]) == ("archive-damaged", True)
 
 
@@ -352,7 +356,7 @@ COMPRESSORS = [pytest.param(PACKERS[f"db.{ending}"], id=ending) for ending in ("
 def test_a_second_compressed_stream_is_not_overlooked(compress, damaged, home):
     newer = compress(tar({"new.db": GOOD, "noise": NOISE}))
     write(home, {"a": compress(tar({"old.db": at_revision(900)})) + damaged(newer)})
-    assert answer("verify", "a", code=3)["reference"] == "archive-damaged"
+    assert run_for_json("verify", "a", code=3)["reference"] == "archive-damaged"
 
 
 @pytest.mark.parametrize("compress", COMPRESSORS)
@@ -389,7 +393,7 @@ def test_the_damaged_entry_is_named():
 def test_too_many_layers_are_not_called_empty(home):
     inner = gzip.compress(tar({"a.db.gz": gzip.compress(GOOD)}))
     write(home, {"a.tgz": gzip.compress(tar({"inner.tgz": inner}))})
-    assert answer("verify", "a.tgz", code=3)["reference"] == "archive-too-large"
+    assert run_for_json("verify", "a.tgz", code=3)["reference"] == "archive-too-large"
 
 
 @pytest.mark.parametrize(("keys", "accepted"), [(1, True), (5000, False)])
@@ -399,7 +403,7 @@ def test_the_global_headers_that_each_entry_gets_a_copy_of_are_limited(keys, acc
     if accepted:
         assert supplied("a.tar")[1] == 1000
     else:
-        assert answer("verify", "a.tar", code=3)["reference"] == "archive-damaged"
+        assert run_for_json("verify", "a.tar", code=3)["reference"] == "archive-damaged"
 
 
 def test_the_headers_of_earlier_entries_do_not_stay_in_memory():
@@ -420,35 +424,35 @@ def test_the_headers_of_earlier_entries_do_not_stay_in_memory():
 @pytest.mark.parametrize("order", [list, reversed])
 def test_of_two_databases_in_one_archive_the_newer_one_is_taken(home, order):
     write(home, {"a.tar": tar(dict(order([("a.db", GOOD), ("b.db", at_revision(900))])))})
-    assert answer("verify", "a.tar")["revision"] == 1000
-    assert "and not b.db" in typed("verify", "a.tar").output
+    assert run_for_json("verify", "a.tar")["revision"] == 1000
+    assert "and not b.db" in run_command("verify", "a.tar").output
 
 
 @pytest.mark.parametrize("order", [list, reversed])
 @pytest.mark.parametrize(
     "other",
-    [at_revision(900, cluster_data.real(cluster_data.OTHER_UID)), GOOD[:8192] + bytes(len(GOOD) - 8192)],
+    [at_revision(900, cluster_data.real_cluster_keys(cluster_data.OTHER_UID)), GOOD[:8192] + bytes(len(GOOD) - 8192)],
     ids=["of another cluster", "corrupt"],
 )
 def test_an_archive_is_refused_if_nothing_proves_which_database_is_newer(home, other, order):
     write(home, {"a.tar": tar(dict(order([("a.db", GOOD), ("b.db", other)])))})
-    assert answer("verify", "a.tar", code=3)["reference"] == "archive-ambiguous"
+    assert run_for_json("verify", "a.tar", code=3)["reference"] == "archive-ambiguous"
 
 
 def test_an_old_copy_in_an_archive_does_not_stand_in_for_a_corrupt_database(home):
     write(home, {"a.tar": tar({"etcd/member/snap/db": bytes(8192), "upgrade/member/snap/db": GOOD[:-32]})})
-    assert answer("verify", "a.tar", code=3)["reference"] == "archive-damaged"
+    assert run_for_json("verify", "a.tar", code=3)["reference"] == "archive-damaged"
 
 
 @pytest.mark.parametrize("order", [list, reversed])
 def test_an_old_snapshot_in_an_archive_does_not_hide_the_database_beside_it(home, order):
     write(home, {"a.tar": tar(dict(order([("member/snap/db", GOOD[:-32]), ("old.db", at_revision(900))])))})
-    assert answer("verify", "a.tar")["revision"] == 900
-    assert "member/snap/db may have newer writes" in " ".join(typed("verify", "a.tar").output.split())
+    assert run_for_json("verify", "a.tar")["revision"] == 900
+    assert "member/snap/db may have newer writes" in " ".join(run_command("verify", "a.tar").output.split())
 
 
 def test_objects_below_another_prefix_count(home):
-    own = {key.replace(b"/registry", b"/k8s/prod"): value for key, value in cluster_data.real().items()}
+    own = {key.replace(b"/registry", b"/k8s/prod"): value for key, value in cluster_data.real_cluster_keys().items()}
     write(home, {"own.db": at_revision(1000, own), "usual.db": GOOD})
     found = content.read(home / "own.db", ["/registry/secrets/default/o1"])
     assert (found.prefix, found.kinds, len(found.present)) == ("/k8s/prod", content.read(home / "usual.db").kinds, 1)
@@ -521,8 +525,8 @@ def test_a_link_that_may_lead_to_a_newer_backup_is_named(link, target, home):
 def test_among_folders_only_one_clusters_backups_are_ranked(home):
     write(home / "b", {"cp1/snapshot.db": GOOD, "cp2/snapshot.db": at_revision(900)})
     assert supplied("b")[1] == 1000
-    write(home / "b", {"cp2/snapshot.db": at_revision(2000, cluster_data.real(cluster_data.OTHER_UID))})
-    assert "several clusters" in answer("verify", "b", code=3)["message"]
+    write(home / "b", {"cp2/snapshot.db": at_revision(2000, cluster_data.real_cluster_keys(cluster_data.OTHER_UID))})
+    assert "several clusters" in run_for_json("verify", "b", code=3)["message"]
     assert supplied("b/cp1")[1] == 1000
 
 

@@ -47,12 +47,12 @@ from runbook.supervisors.static_pods import container_logs, crictl, manifest_fil
 from runbook.survey.discovering.data import parse_stats
 from runbook.survey.facts import Facts
 from tests.fake.sessions import plan
-from tests.support.check_facts import surveyed
+from tests.support.check_facts import survey_answers
 from tests.support.check_lists import all_checks
 from tests.support.examples import examples
 from tests.support.golden_errors import raises_golden
-from tests.support.healthy_cluster import framed, sample
-from tests.support.resource_limits import cheaply
+from tests.support.healthy_cluster import manifests_output, sample
+from tests.support.resource_limits import run_within_limits
 
 pytestmark = pytest.mark.slow
 NINES = "9" * 5000
@@ -97,7 +97,7 @@ def test_a_hostile_manifest_is_refused_quickly(text: str) -> None:
             pod_manifest.parse_manifest(text)
         assert len(str(refused.value)) < 1000
 
-    cheaply(work, seconds=5)
+    run_within_limits(work, seconds=5)
 
 
 def test_a_manifest_with_a_few_aliases_is_read() -> None:
@@ -146,12 +146,12 @@ def test_hostile_json_is_refused_quickly(text: str, reader: Callable[[str], Any]
             said = str(error)
         assert len(said) < 1000
 
-    cheaply(work, seconds=3.0)
+    run_within_limits(work, seconds=3.0)
 
 
 def test_a_huge_answer_of_small_values_is_not_read() -> None:
     with raises_golden(ValueError):
-        cheaply(lambda: load("[" + "[]," * 5_000_000 + "[]]"))
+        run_within_limits(lambda: load("[" + "[]," * 5_000_000 + "[]]"))
 
 
 def test_a_value_is_shown_in_one_short_line_whatever_it_is() -> None:
@@ -161,8 +161,8 @@ def test_a_value_is_shown_in_one_short_line_whatever_it_is() -> None:
     for _ in range(12):
         bomb = [bomb] * 10
     for value in (ring, bomb, "x" * 10_000_000, {"a": ring}, list(range(10**6)), None):
-        assert len(cheaply(partial(short_repr, value))) <= 120
-    assert len(cheaply(lambda: brief("x y " * 10_000_000))) <= 120
+        assert len(run_within_limits(partial(short_repr, value))) <= 120
+    assert len(run_within_limits(lambda: brief("x y " * 10_000_000))) <= 120
     with pytest.raises(ParseError):
         Untrusted({"a": bomb}, "x").text("a")
     with pytest.raises(ParseError):
@@ -206,7 +206,7 @@ def test_a_plan_with_numbers_of_5000_digits_is_refused(tmp_path: Path) -> None:
     ):
         file = tmp_path / "p.yaml"
         file.write_text(good.replace(old, new))
-        problems = cheaply(partial(planfile.validate, file))
+        problems = run_within_limits(partial(planfile.validate, file))
         assert old == new or [p for p in problems if not p.warning]
 
 
@@ -214,7 +214,9 @@ def test_a_plan_with_numbers_of_5000_digits_is_refused(tmp_path: Path) -> None:
 
 
 def test_a_finding_is_a_screenful_whatever_a_host_says() -> None:
-    made = cheaply(lambda: Finding("Reachable", "m1", Severity.BLOCKS, "it says " + "x y" * 1_400_000, "do " * 10**6))
+    made = run_within_limits(
+        lambda: Finding("Reachable", "m1", Severity.BLOCKS, "it says " + "x y" * 1_400_000, "do " * 10**6)
+    )
     assert len(made.saw) < 5000
     assert len(made.do) < 5000
     assert made.saw.startswith("it says ")
@@ -253,7 +255,9 @@ def test_no_check_fails_itself_by_what_hosts_say(check: Any) -> None:
     if is_slow(check) or check.local_commands(plan(3), RunInputs("x")):
         return
     for text in ODD:
-        cheaply(lambda text=text: judges_itself([check], 3, lambda _: Result(0, text, text[:100])), seconds=4.0)
+        run_within_limits(
+            lambda text=text: judges_itself([check], 3, lambda _: Result(0, text, text[:100])), seconds=4.0
+        )
 
 
 def etcd_yaml(*words: str) -> str:
@@ -295,7 +299,7 @@ DIRECTORIES: dict[str, dict[str, str | None]] = {
 @pytest.mark.parametrize("name", DIRECTORIES)
 def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> None:
     """All checks of one host together: what one has read, the others do not read again."""
-    text = framed(DIRECTORIES[name])
+    text = manifests_output(DIRECTORIES[name])
     alone = (
         c
         for c in all_checks("preflight")
@@ -307,7 +311,7 @@ def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> N
     def reply(command):
         return Result(0, text) if manifest_files.READ_SCRIPT in command.unmasked_argv() else Result(1, "", "refused")
 
-    cheaply(lambda: judges_itself(concerned, 1, reply), seconds=5)
+    run_within_limits(lambda: judges_itself(concerned, 1, reply), seconds=5)
 
 
 def test_a_server_in_a_kubeconfig_may_be_anything() -> None:
@@ -315,7 +319,7 @@ def test_a_server_in_a_kubeconfig_may_be_anything() -> None:
     for url in URLS:
         found = list(
             check.judge(
-                plan(3), RunInputs("x"), surveyed(plan(3), {"m1": (Result(0, url), Result(1))}, API_URLS, CONFIG)
+                plan(3), RunInputs("x"), survey_answers(plan(3), {"m1": (Result(0, url), Result(1))}, API_URLS, CONFIG)
             )
         )
         assert len(found) == 1

@@ -20,26 +20,26 @@ from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import MAX_BYTES, SUFFIX
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
-from tests.support.store import NOW, PUBLIC, Shelf
+from tests.support.store import NOW, PUBLIC, FilledStore
 
 SMALL = b"x" * 100
 
 
 @pytest.fixture
-def shelf(tmp_path: Path) -> Shelf:
-    return Shelf(tmp_path / "store")
+def shelf(tmp_path: Path) -> FilledStore:
+    return FilledStore(tmp_path / "store")
 
 
-def latest(shelf: Shelf, cluster: str = "") -> SelectedSnapshot:
+def latest(shelf: FilledStore, cluster: str = "") -> SelectedSnapshot:
     return find(shelf.store, SnapshotReference(shelf.url, latest="verified"), NOW, cluster)
 
 
-def at(shelf: Shelf, hours: float) -> SelectedSnapshot:
+def at(shelf: FilledStore, hours: float) -> SelectedSnapshot:
     moment = (NOW - timedelta(hours=hours)).isoformat()
     return find(shelf.store, SnapshotReference(shelf.url, at=moment), NOW)
 
 
-def test_the_newest_verified_one(shelf: Shelf) -> None:
+def test_the_newest_verified_one(shelf: FilledStore) -> None:
     shelf.put(SMALL, hours=30)
     wanted = shelf.put(SMALL, hours=3, recipients=(PUBLIC,))
     shelf.put(SMALL, hours=2, verified=False)
@@ -48,7 +48,7 @@ def test_the_newest_verified_one(shelf: Shelf) -> None:
     assert (found.sha256, found.plain_size, found.taken) == (wanted.sha256, 100, NOW - timedelta(hours=3))
 
 
-def test_the_newest_verified_one_until_a_time(shelf: Shelf) -> None:
+def test_the_newest_verified_one_until_a_time(shelf: FilledStore) -> None:
     names = {hours: shelf.put(SMALL, hours=hours).name for hours in (1, 5, 9)}
     shelf.put(SMALL, hours=6, verified=False)
     assert at(shelf, 5).name == names[5]
@@ -58,7 +58,7 @@ def test_the_newest_verified_one_until_a_time(shelf: Shelf) -> None:
         at(shelf, 10)
 
 
-def test_by_a_clock_that_is_behind_no_old_one_is_the_newest(shelf: Shelf) -> None:
+def test_by_a_clock_that_is_behind_no_old_one_is_the_newest(shelf: FilledStore) -> None:
     old = shelf.put(SMALL, hours=30)
     newest = shelf.put(SMALL, hours=-1)
     with raises_golden(NoneFits, match=newest.name):
@@ -67,7 +67,7 @@ def test_by_a_clock_that_is_behind_no_old_one_is_the_newest(shelf: Shelf) -> Non
     assert find(shelf.store, SnapshotReference(shelf.url, newest.name), NOW).name == newest.name
 
 
-def test_anothers_are_not_the_next_best(shelf: Shelf) -> None:
+def test_anothers_are_not_the_next_best(shelf: FilledStore) -> None:
     """Where the cluster's own are not verified, or too young, no other cluster's takes their place."""
     shelf.put(SMALL, hours=5, cluster="prod-eu1")
     mine = shelf.put(SMALL, hours=3, cluster="prod-eu2", verified=False)
@@ -80,7 +80,7 @@ def test_anothers_are_not_the_next_best(shelf: Shelf) -> None:
         find(shelf.store, SnapshotReference(shelf.url, at=(NOW - timedelta(hours=4)).isoformat()), NOW, "prod-eu2")
 
 
-def test_what_is_not_whole_is_never_chosen(shelf: Shelf) -> None:
+def test_what_is_not_whole_is_never_chosen(shelf: FilledStore) -> None:
     """A file without a sidecar is half-written; one with another's, or with a damaged one, is not ours to trust."""
     good = shelf.put(SMALL, hours=9)
     half = shelf.put(SMALL, hours=1)
@@ -98,7 +98,7 @@ def test_what_is_not_whole_is_never_chosen(shelf: Shelf) -> None:
     assert faults == {good.name: ""}
 
 
-def test_where_none_fits_it_is_told_what_there_is(shelf: Shelf) -> None:
+def test_where_none_fits_it_is_told_what_there_is(shelf: FilledStore) -> None:
     with raises_golden(NoneFits) as caught:
         latest(shelf)
     assert shelf.url in caught.value.what
@@ -107,7 +107,7 @@ def test_where_none_fits_it_is_told_what_there_is(shelf: Shelf) -> None:
         latest(shelf)
 
 
-def test_a_store_of_several_clusters(shelf: Shelf) -> None:
+def test_a_store_of_several_clusters(shelf: FilledStore) -> None:
     """The newest of all may be another cluster's: nobody guesses."""
     mine = shelf.put(SMALL, hours=5, cluster="prod")
     shelf.put(SMALL, hours=1, cluster="staging")
@@ -121,18 +121,18 @@ def test_a_store_of_several_clusters(shelf: Shelf) -> None:
         latest(shelf, "another")
 
 
-def test_one_cluster_may_be_called_otherwise_than_the_plan(shelf: Shelf) -> None:
+def test_one_cluster_may_be_called_otherwise_than_the_plan(shelf: FilledStore) -> None:
     only = shelf.put(SMALL)
     assert latest(shelf, "restore-drill").name == only.name
 
 
-def test_one_by_its_name(shelf: Shelf) -> None:
+def test_one_by_its_name(shelf: FilledStore) -> None:
     wanted = shelf.put(SMALL, verified=False)
     shelf.put(SMALL, hours=0.1)
     assert find(shelf.store, SnapshotReference(shelf.url, wanted.name), NOW).sidecar == wanted
 
 
-def test_a_plain_file_of_another_tool_needs_no_sidecar(shelf: Shelf) -> None:
+def test_a_plain_file_of_another_tool_needs_no_sidecar(shelf: FilledStore) -> None:
     (shelf.path / "etcd.db").write_bytes(SMALL)
     found = find(shelf.store, SnapshotReference(shelf.url, "etcd.db"), NOW)
     assert (found.sidecar, found.size, found.plain_size, found.sha256) == (None, 100, 100, "")
@@ -140,12 +140,12 @@ def test_a_plain_file_of_another_tool_needs_no_sidecar(shelf: Shelf) -> None:
 
 
 @pytest.mark.parametrize("name", ["etcd-snapshot-m1-1719006129", "2021-03-29T06:19:55Z_etcd", "daily.snapshot"])
-def test_a_plain_file_needs_no_ending(shelf: Shelf, name: str) -> None:
+def test_a_plain_file_needs_no_ending(shelf: FilledStore, name: str) -> None:
     (shelf.path / name).write_bytes(SMALL)
     assert find(shelf.store, SnapshotReference(shelf.url, name), NOW).size == 100
 
 
-def test_a_folder_that_is_taken_for_a_snapshot(shelf: Shelf) -> None:
+def test_a_folder_that_is_taken_for_a_snapshot(shelf: FilledStore) -> None:
     """Somebody left out which of its snapshots is meant."""
     with pytest.raises(NoneFits) as caught:
         find(shelf.store, SnapshotReference(shelf.url, "prod-eu1"), NOW)
@@ -153,21 +153,21 @@ def test_a_folder_that_is_taken_for_a_snapshot(shelf: Shelf) -> None:
 
 
 @pytest.mark.parametrize("name", ["a-20260409t140000z-3f2a.db.zst", "a.db.age", "a.db.zst.age"])
-def test_a_sealed_one_needs_its_sidecar(shelf: Shelf, name: str) -> None:
+def test_a_sealed_one_needs_its_sidecar(shelf: FilledStore, name: str) -> None:
     (shelf.path / name).write_bytes(SMALL)
     with raises_golden(NoneFits, match=name):
         find(shelf.store, SnapshotReference(shelf.url, name), NOW)
 
 
-def test_a_name_that_is_not_there(shelf: Shelf) -> None:
+def test_a_name_that_is_not_there(shelf: FilledStore) -> None:
     there = shelf.put(SMALL)
     with raises_golden(NoneFits, match=there.name):
         find(shelf.store, SnapshotReference(shelf.url, "none.db"), NOW)
     with raises_golden(NoneFits):
-        find(Shelf(shelf.path / "empty").store, SnapshotReference("x", "none.db"), NOW)
+        find(FilledStore(shelf.path / "empty").store, SnapshotReference("x", "none.db"), NOW)
 
 
-def test_a_sidecar_that_is_anothers(shelf: Shelf) -> None:
+def test_a_sidecar_that_is_anothers(shelf: FilledStore) -> None:
     one, other = shelf.put(SMALL), shelf.put(SMALL)
     shelf.write(one, other.name)
     with raises_golden(NoneFits, match=one.name):
@@ -185,7 +185,7 @@ class Flaky(LocalStore):
         return super().read(name)
 
 
-def test_a_store_that_withholds_a_sidecar_does_not_make_an_older_one_the_newest(shelf: Shelf) -> None:
+def test_a_store_that_withholds_a_sidecar_does_not_make_an_older_one_the_newest(shelf: FilledStore) -> None:
     shelf.put(SMALL, hours=9)
     newest = shelf.put(SMALL, hours=1)
     flaky = Flaky(shelf.path)
@@ -199,7 +199,7 @@ def test_a_store_that_is_not_there(tmp_path: Path) -> None:
         find(LocalStore(tmp_path / "none"), SnapshotReference("file:///none", latest="verified"), NOW)
 
 
-def test_sidecars_are_read_side_by_side_where_a_store_takes_that(shelf: Shelf) -> None:
+def test_sidecars_are_read_side_by_side_where_a_store_takes_that(shelf: FilledStore) -> None:
     class Slow(LocalStore):
         parallel_requests = 4
         all_in = threading.Barrier(4)
@@ -213,12 +213,12 @@ def test_sidecars_are_read_side_by_side_where_a_store_takes_that(shelf: Shelf) -
     assert len([s for s in catalogue.read(Slow(shelf.path), NOW).items if s.sidecar]) == 4
 
 
-def test_the_newest_comes_first(shelf: Shelf) -> None:
+def test_the_newest_comes_first(shelf: FilledStore) -> None:
     names = {hours: shelf.put(SMALL, hours=hours).name for hours in (7, 1, 3)}
     assert [seen.name for seen in catalogue.read(shelf.store, NOW).items] == [names[1], names[3], names[7]]
 
 
-def test_a_newer_programs_sidecar_is_understood(shelf: Shelf) -> None:
+def test_a_newer_programs_sidecar_is_understood(shelf: FilledStore) -> None:
     one = shelf.put(SMALL)
     path = shelf.path / (one.name + SUFFIX)
     path.write_text(path.read_text().replace('"revision"', '"later": 1, "revision"'))
@@ -229,13 +229,13 @@ def test_how_old() -> None:
     golden(*(f"{hours} hours: {describe_age(NOW - timedelta(hours=hours), NOW)}" for hours in (0.5, 60, 100, -2)))
 
 
-def test_two_of_the_same_second(shelf: Shelf) -> None:
+def test_two_of_the_same_second(shelf: FilledStore) -> None:
     one, two = shelf.put(SMALL), shelf.put(SMALL)
     assert latest(shelf).name == max(one.name, two.name)
 
 
 @pytest.mark.parametrize("newer", [min, max])
-def test_prune_keeps_the_one_of_a_second_that_latest_takes(shelf: Shelf, newer) -> None:
+def test_prune_keeps_the_one_of_a_second_that_latest_takes(shelf: FilledStore, newer) -> None:
     wanted = newer(shelf.put(SMALL), shelf.put(SMALL), key=lambda sidecar: sidecar.name)
     shelf.write(replace(wanted, revision=wanted.revision + 1))
     listed = catalogue.read(shelf.store, NOW)

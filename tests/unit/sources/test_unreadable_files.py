@@ -15,8 +15,8 @@ from runbook.stores.base import StoreTrouble
 from runbook.stores.objects import ObjectStorage
 from runbook.stores.sidecar import SUFFIX, segment_name
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
-from tests.support.mock_store import RESET, error, impatient, serving
-from tests.support.objects import answer
+from tests.support.mock_store import RESET, disable_retries, error, running_mock_store
+from tests.support.objects import run_for_json
 from tests.support.snapshot_file import keyspace, snapshot
 
 NOW = datetime(2026, 4, 9, 14, 0, tzinfo=UTC)
@@ -38,8 +38,8 @@ FAULTS = pytest.mark.parametrize(
 
 @pytest.fixture
 def mock(monkeypatch, tmp_path):
-    impatient(monkeypatch)
-    with serving(monkeypatch, tmp_path) as store:
+    disable_retries(monkeypatch)
+    with running_mock_store(monkeypatch, tmp_path) as store:
         yield store
 
 
@@ -72,7 +72,7 @@ def test_an_old_sidecar(mock, scheme, fault, reason):
     with pytest.raises(StoreTrouble) as caught:
         chosen(store, "2026-04-09T12:30:00Z")
     assert (caught.value.reason, old in caught.value.what, oldest in caught.value.do) == (reason, True, True)
-    listed = answer("list", place.url, "--endpoint", place.endpoint)
+    listed = run_for_json("list", place.url, "--endpoint", place.endpoint)
     assert {one["name"]: one["good"] for one in listed["snapshots"]} == {new: True, old: False, oldest: True}
     judged = pruning.decide(catalogue.read(store, NOW), "prod", RetentionCounts(last=1), NOW)
     assert ([verdict.name for verdict in judged.to_remove], judged.unreadable) == ([oldest], (old,))

@@ -11,7 +11,7 @@ from runbook.model.snapshot_url import SnapshotReference
 from runbook.sources.selection import NoneFits, find
 from runbook.stores import catalogue, cluster_names
 from runbook.stores.sidecar import segment_name
-from tests.support.store import NOW, Shelf
+from tests.support.store import NOW, FilledStore
 
 OLD, NEW = "kubernetes", "kubernetes-aaaaaa"
 OURS = {"fingerprints": {"etcd/ca.crt": "a" * 64}, "identity": Identity(True, True, "ours"), "cluster_id": "1"}
@@ -20,7 +20,7 @@ THEIRS = {"fingerprints": {"etcd/ca.crt": "b" * 64}, "identity": Identity(True, 
 
 @pytest.fixture
 def shelf(tmp_path):
-    return Shelf(tmp_path / "store")
+    return FilledStore(tmp_path / "store")
 
 
 def latest(shelf, name):

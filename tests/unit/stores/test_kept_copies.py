@@ -24,8 +24,8 @@ from runbook.stores.copying import boot_key, shared_copy, spare_keys
 from runbook.stores.files import LocalStore
 from tests.fake.sessions import plan
 from tests.support.cron_backups import PACKERS, at_revision, write
-from tests.support.objects import typed
-from tests.support.store import IDENTITY, PUBLIC, SAMPLE, Shelf, pieces
+from tests.support.objects import run_command
+from tests.support.store import IDENTITY, PUBLIC, SAMPLE, FilledStore, pieces
 
 GOOD = at_revision(1000)
 SIGNER = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
@@ -35,7 +35,7 @@ class Bastion:
     """A directory acts as a bucket, and this machine's shell as each host that is ``up``."""
 
     def __init__(self, home, patch):
-        self.home, self.shelf, self.plan = home, Shelf(home / "bucket"), plan()
+        self.home, self.shelf, self.plan = home, FilledStore(home / "bucket"), plan()
         self.up, self.downloads, self.said = {"m1", "m2", "m3"}, 0, ""
         write(home, {f"{name}.key": os.urandom(32) for name in self.up})
         patch.setenv("RUNBOOK_STATE_DIR", str(home / "state"))
@@ -152,7 +152,7 @@ def test_key_checksum_and_signature_are_still_required(bastion):
 def test_verify_reads_the_store_itself(bastion):
     sidecar = bastion.shelf.put()
     bastion.command()
-    typed("verify", f"{bastion.shelf.url}/{sidecar.name}")
+    run_command("verify", f"{bastion.shelf.url}/{sidecar.name}")
     assert bastion.downloads == 2
 
 
@@ -206,9 +206,9 @@ def test_it_ends_although_a_host_could_give_its_key(bastion, end):
 def test_any_command_removes_a_copy_whose_time_is_over(bastion):
     bastion.keep_a_moment()
     (directory,) = shared_copy.copies_directory().iterdir()
-    typed("list", "--help")
+    run_command("list", "--help")
     os.utime(directory, (0, directory.stat().st_mtime - shared_copy.MAX_AGE - 1))
-    typed("list", "--help")
+    run_command("list", "--help")
     assert (directory.exists(), boot_key.read(directory.suffix[1:])) == (False, None)
 
 

@@ -18,7 +18,7 @@ from runbook.stores.sidecar import SUFFIX, StoredBundle
 from runbook.stores.upload import rfc3339
 from runbook.triage.own_snapshots import RunbookStore
 from tests.support.memory_store import SHA256, MemoryStore
-from tests.support.mock_store import error, serving
+from tests.support.mock_store import error, running_mock_store
 from tests.support.store import NOW
 from tests.support.waits import set_waits
 
@@ -52,7 +52,7 @@ def test_the_shortcut_has_the_same_answer(seed):
 
 @pytest.fixture
 def mock(monkeypatch, tmp_path):
-    with serving(monkeypatch, tmp_path) as store:
+    with running_mock_store(monkeypatch, tmp_path) as store:
         yield store
 
 

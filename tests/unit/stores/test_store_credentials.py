@@ -18,7 +18,7 @@ from runbook.model.plan import StoreLocation
 from runbook.stores.base import StoreTrouble
 from runbook.stores.objects import ObjectStorage
 from runbook.stores.providers import aws, aws_profile, azure
-from tests.support.mock_store import ACCOUNT, Answer, error, serving
+from tests.support.mock_store import ACCOUNT, Answer, error, running_mock_store
 
 KEYS = "aws_access_key_id = base\naws_secret_access_key = SECRET\n"
 ROLE = "role_arn = arn:aws:iam::111122223333:role/backup\nsource_profile = backup\n"
@@ -33,7 +33,7 @@ ASSUMED = (
 
 @pytest.fixture
 def mock(monkeypatch, tmp_path):
-    with serving(monkeypatch, tmp_path) as store:
+    with running_mock_store(monkeypatch, tmp_path) as store:
         for service in ("STS", "SSO", "SSO_OIDC"):
             monkeypatch.setenv(f"AWS_ENDPOINT_URL_{service}", store.endpoint)
         yield store
@@ -54,7 +54,7 @@ def secure(monkeypatch, tmp_path):
     )
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "ca.pem", tmp_path / "key")
-    with serving(monkeypatch, tmp_path, tls) as store:
+    with running_mock_store(monkeypatch, tmp_path, tls) as store:
         yield store
 
 

@@ -13,7 +13,7 @@ from runbook.stores.base import AlreadyThere, StoreTrouble
 from runbook.stores.providers import aws
 from runbook.stores.sidecar import SUFFIX
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
-from tests.support.mock_store import RESET, Answer, error, impatient, serving, tag
+from tests.support.mock_store import RESET, Answer, disable_retries, error, running_mock_store, tag
 from tests.support.snapshot_file import keyspace, snapshot
 
 NOW = datetime(2026, 4, 9, 14, 0, tzinfo=UTC)
@@ -25,7 +25,7 @@ SIZES = pytest.mark.parametrize("size", [100, PART + 1, 40 * PART], ids=["one re
 @pytest.fixture
 def mock(monkeypatch, tmp_path):
     monkeypatch.setattr(objects, "PART_BYTES", PART)
-    with serving(monkeypatch, tmp_path) as store:
+    with running_mock_store(monkeypatch, tmp_path) as store:
         yield store
 
 
@@ -174,7 +174,7 @@ def test_the_answer_to_the_last_request_of_an_upload_is_lost(mock, fault):
 @pytest.mark.parametrize("done", [False, True], ids=["request lost", "answer lost"])
 @pytest.mark.parametrize("number", range(1, 6), ids=["size", "list", "look", "sidecar", "its size"])
 def test_no_failing_request_deletes_an_uploaded_snapshot(mock, monkeypatch, number, done, lasting, fault):
-    impatient(monkeypatch)
+    disable_retries(monkeypatch)
     later = []
 
     def failing(request):

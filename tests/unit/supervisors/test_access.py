@@ -18,7 +18,7 @@ from runbook.supervisors.static_pods.pod_manifest import parse_manifest
 from runbook.supervisors.systemd.account import account_of
 from runbook.survey import service_access
 from runbook.survey.service_view import ServiceView
-from tests.support.healthy_facts import healthy
+from tests.support.healthy_facts import healthy_facts
 from tests.support.units import DEBIAN, FakeUnit
 
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
@@ -95,7 +95,7 @@ def test_one_command_line_mends_what_keeps_etcd_out(host, fault):
     assert host.access().denials == ()
     host.sh(fault)
     assert not host.etcd_starts()
-    facts = healthy(1)
+    facts = healthy_facts(1)
     (machine,) = facts.hosts
     machine = replace(machine, place=replace(machine.place, ssh=replace(machine.place.ssh, transport="local")))
     view = ServiceView(facts, machine, machine.services, Service("etcd", access=host.access()))

@@ -16,7 +16,7 @@ from runbook.supervisors.systemd import state
 from runbook.survey.collecting import Visit
 from runbook.survey.collectors import disks, kubelet
 from runbook.survey.facts.machine import DirectoryUse
-from tests.support.healthy_cluster import PLAN, RUN_INPUTS, framed
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, manifests_output
 
 
 @pytest.fixture
@@ -166,7 +166,7 @@ spec:
 
 def described(text):
     return manifests.service_from_manifest(
-        "kube-scheduler", "/m", manifest_files.parse_files(framed({"kube-scheduler.yaml": text}))
+        "kube-scheduler", "/m", manifest_files.parse_files(manifests_output({"kube-scheduler.yaml": text}))
     )
 
 

@@ -176,7 +176,7 @@ def _member(m, alone):
 
 @functools.cache
 def _host(m):
-    h = healthy_facts.collected(m.node).hosts[0]
+    h = healthy_facts.collect_facts(m.node).hosts[0]
     flawed = (*m.expired, *m.premature, *m.lost_files)
     files = (file for file in h.certificates.files if file.path.endswith(flawed) or file.key.endswith(flawed))
     disks = tuple(replace(disk, free=5 << 20) if m.full else disk for disk in h.disks.disks)

@@ -21,7 +21,7 @@ from runbook.survey import saved
 from runbook.survey.discovering import data
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import examine, membership
-from tests.support.discovered_hosts import IPS, Machines, cluster, edited, places
+from tests.support.discovered_hosts import IPS, Machines, cluster, places, with_edited_manifest
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, FakeHosts, not_ok, plain_argv
 
 pytestmark = pytest.mark.slow
@@ -72,7 +72,7 @@ def test_answers_from_before_a_long_prompt_do_not_count(monkeypatch):
 
 
 def test_the_settings_are_not_saved(monkeypatch):
-    files = edited("m1", "etcd.yaml", ("--name=m1", "--name=m1\n    - --odd=hunter2"))
+    files = with_edited_manifest("m1", "etcd.yaml", ("--name=m1", "--name=m1\n    - --odd=hunter2"))
     facts, _ = triage(monkeypatch, m1={"files": files})
     assert facts.hosts[0].setup.member.flag("odd") == "hunter2"
     assert "hunter2" not in saved.serialize(facts)
@@ -80,7 +80,7 @@ def test_the_settings_are_not_saved(monkeypatch):
 
 @pytest.mark.parametrize("change", [("10.0.1.11:2380", "10.0.1.10:2380"), ("--name=m2", "--name=m/2")])
 def test_values_that_no_plan_may_have_are_refused(change):
-    machines = cluster(m2={"files": edited("m2", "etcd.yaml", change)})
+    machines = cluster(m2={"files": with_edited_manifest("m2", "etcd.yaml", change)})
     answers = surveying.survey(Machines({machine.ip: machine for machine in machines}), places(machines))
     with pytest.raises(Refused) as refused:
         init.draft_hosts(ASKED, answers, SnapshotCandidate())

@@ -21,23 +21,26 @@ from runbook.triage.repair_plans import render_plan
 from runbook.triage.run import replay
 from tests.support import members as real
 from tests.support.golden import golden
-from tests.support.split_histories import split
+from tests.support.split_histories import split_cluster
 from tests.unit.triage.sketches import changed, cluster, facts_of, situation
 
 
 @pytest.mark.parametrize(
     ("c", "entries"),
     [
-        (split("up up up", "m1 m2", "m3"), "fence m3, replace m3"),
-        (split("up up up", "m2 m3", "m1"), "fence m1, replace m1"),
-        (split("up up up", "m3", "m1 m2", knows="m3"), "fence m1, fence m2, add m1, add m2"),
-        (split("up stopped fenced", "m1", "m2", "m3", knows="m1"), "fence m2, fence m3, add m2, add m3"),
-        (split("up up wiped", "m1", "m2", knows="m1"), "fence m2, add m2, add m3"),
-        (split("forced removed", "m1", "m2", knows="m1"), "fence m2, restart m1, add m2"),
-        (split("up up up stopped up", "m1 m2 m3 m4", "m5"), "fence m5, restart m4, replace m5"),
-        (split("no-api up", "m1", "m2", knows="m1"), "fence m2, restart m1, add m2"),
-        (split("up up expired", "m1 m2", "m3"), "fence m3, renew the certificates of m3, replace m3"),
-        (split("up up up up up", "m1 m2 m3", "m4 m5"), "fence m4, fence m5, remove m4, remove m5, add m4, add m5"),
+        (split_cluster("up up up", "m1 m2", "m3"), "fence m3, replace m3"),
+        (split_cluster("up up up", "m2 m3", "m1"), "fence m1, replace m1"),
+        (split_cluster("up up up", "m3", "m1 m2", knows="m3"), "fence m1, fence m2, add m1, add m2"),
+        (split_cluster("up stopped fenced", "m1", "m2", "m3", knows="m1"), "fence m2, fence m3, add m2, add m3"),
+        (split_cluster("up up wiped", "m1", "m2", knows="m1"), "fence m2, add m2, add m3"),
+        (split_cluster("forced removed", "m1", "m2", knows="m1"), "fence m2, restart m1, add m2"),
+        (split_cluster("up up up stopped up", "m1 m2 m3 m4", "m5"), "fence m5, restart m4, replace m5"),
+        (split_cluster("no-api up", "m1", "m2", knows="m1"), "fence m2, restart m1, add m2"),
+        (split_cluster("up up expired", "m1 m2", "m3"), "fence m3, renew the certificates of m3, replace m3"),
+        (
+            split_cluster("up up up up up", "m1 m2 m3", "m4 m5"),
+            "fence m4, fence m5, remove m4, remove m5, add m4, add m5",
+        ),
     ],
 )
 def test_a_history_with_a_quorum_fences_and_replaces_the_others(c, entries):
@@ -53,13 +56,13 @@ def test_a_history_with_a_quorum_fences_and_replaces_the_others(c, entries):
 @pytest.mark.parametrize(
     "c",
     [
-        replace(split("waits stopped up", "m1 m2", "m3"), rivals=()),
-        split("up up up", "m1 m2", "m3", alarms=("NOSPACE",)),
-        split("up up up", "m1 m2", "m3", unconfigured=True),
-        split("hash-1 hash-2 up", "m1 m2", "m3"),
-        split("up up", "m1", "m2", knows="m1", roster=(MemberListEntry(1, "m1", ("http://localhost:2380",)),)),
-        split("up up up silent up", "m1 m2 m3", "m5"),
-        split("up up learner up", "m1 m2 m3", "m4"),
+        replace(split_cluster("waits stopped up", "m1 m2", "m3"), rivals=()),
+        split_cluster("up up up", "m1 m2", "m3", alarms=("NOSPACE",)),
+        split_cluster("up up up", "m1 m2", "m3", unconfigured=True),
+        split_cluster("hash-1 hash-2 up", "m1 m2", "m3"),
+        split_cluster("up up", "m1", "m2", knows="m1", roster=(MemberListEntry(1, "m1", ("http://localhost:2380",)),)),
+        split_cluster("up up up silent up", "m1 m2 m3", "m5"),
+        split_cluster("up up learner up", "m1 m2 m3", "m4"),
     ],
 )
 def test_a_history_that_cannot_take_members_is_restored(c):
@@ -68,17 +71,17 @@ def test_a_history_that_cannot_take_members_is_restored(c):
 
 
 def test_no_plan_is_offered_that_would_fail():
-    full = list_choices(situation(split(changed(cluster("up up up"), 2, full=True), "m1 m2", "m3")))[0]
+    full = list_choices(situation(split_cluster(changed(cluster("up up up"), 2, full=True), "m1 m2", "m3")))[0]
     assert full.work.by_hand
     assert not full.work.repairs
     cluster_facts = replace(
-        split("killed killed", "m1", "m2"), rivals=(CompetingHistory(("m1",), unread="no database"),)
+        split_cluster("killed killed", "m1", "m2"), rivals=(CompetingHistory(("m1",), unread="no database"),)
     )
     assert [way.way.open for way in list_choices(situation(cluster_facts))] == [False, True]
 
 
 def test_a_host_that_the_plan_cannot_stop_is_named():
-    cluster_facts = replace(split("up up", "m1", "m2", knows="m1"), silent_hosts=("cp3",))
+    cluster_facts = replace(split_cluster("up up", "m1", "m2", knows="m1"), silent_hosts=("cp3",))
     assert "cp3" in list_choices(situation(cluster_facts))[0].work.by_hand[-1]
 
 
@@ -88,7 +91,7 @@ def test_the_choice_is_journalled_and_changes_no_other_plans_digest():
 
 
 def test_saved_facts_show_the_histories(tmp_path):
-    cluster_facts = split("up up stopped", "m1 m2", "m3")
+    cluster_facts = split_cluster("up up stopped", "m1 m2", "m3")
     many = ObjectSample(12, (("pods", 12),), tuple(f"pods/shop/{number}" for number in range(12)))
     one, then = ObjectSample(1, (("secrets", 1),), ("secrets/shop/key",)), "2026-04-06T02:00:00Z"
     first = replace(cluster_facts.rivals[0], revision=900, last_write="2026-04-09T12:00:00Z", age_seconds=3, only=many)
@@ -155,6 +158,6 @@ def test_a_forced_cluster_grows_only_if_its_log_has_all_writes(ends_with_a_write
             disks[0].read_log()
             is_cut = not any(b"/last" in data for _, data in disks[0].entries.between(0, disks[0].entries.last))
             (found,) = compare_histories(cluster("up", histories=(("m1",),)), disks, "/registry")
-    cluster_facts = split("forced stopped", "m1", "m2", knows="m1")
+    cluster_facts = split_cluster("forced stopped", "m1", "m2", knows="m1")
     cluster_facts = replace(cluster_facts, rivals=(replace(found, if_chosen=cluster_facts.rivals[0].if_chosen),))
     assert list_choices(situation(cluster_facts))[0].way.id is (Cure.SURVIVOR if is_cut else Cure.REPLACE)

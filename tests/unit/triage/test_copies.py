@@ -36,7 +36,7 @@ from runbook.triage.ways.restoring import find_source
 from tests.support import cluster_data
 from tests.support.cron_backups import write
 from tests.support.local_copies import host, listing, with_copies
-from tests.support.objects import answer, typed
+from tests.support.objects import run_command, run_for_json
 from tests.support.snapshot_file import keyspace, revision, snapshot
 from tests.unit.triage.sketches import cluster, facts_of
 
@@ -52,7 +52,7 @@ def stamp(hours, form="%Y-%m-%d_%H%M%S"):
 def taken(hours, keys=None, bump=0, members=None, restored_at=None):
     """A snapshot from so many hours ago. The cluster changes one object in each hour."""
     lease = json.dumps({"spec": {"renewTime": stamp(hours, "%Y-%m-%dT%H:%M:%S.000000Z")}}, separators=(",", ":"))
-    rows = [(2 + number, *pair) for number, pair in enumerate((keys or cluster_data.real()).items())]
+    rows = [(2 + number, *pair) for number, pair in enumerate((keys or cluster_data.real_cluster_keys()).items())]
     last = bump + 9000 - 2 * hours
     rows += [(last - 1, b"/registry/configmaps/a/hour", b"{}"), (last, b"/registry/leases/a/b", lease.encode())]
     meta = dict.fromkeys((b"scheduledCompactRev", b"finishedCompactRev"), revision(last - 1))
@@ -109,7 +109,7 @@ def test_an_old_file_with_a_late_date_does_not_win(tmp_path, decoy, count):
 @pytest.mark.parametrize("count", [3, 14])
 def test_rotated_files_that_were_copied(tmp_path, count):
     write(tmp_path / "b", {f"etcd.db.{number}.gz": gzip.compress(taken(number)) for number in range(1, count)})
-    assert answer("verify", tmp_path / "b")["revision"] == 8998
+    assert run_for_json("verify", tmp_path / "b")["revision"] == 8998
 
 
 @pytest.mark.parametrize("was_copied", [False, True])
@@ -124,10 +124,10 @@ def test_of_2000_backups_in_order_at_most_two_travel(tmp_path, downloads, was_co
 
 @pytest.mark.parametrize("hours", [1, 70])
 def test_backups_of_the_empty_cluster_hide_nothing(tmp_path, hours):
-    empty = cluster_data.empty(created=NOW - hours * HOUR + 60) | cluster_data.objects("deployments", 1)
+    empty = cluster_data.empty_cluster_keys(created=NOW - hours * HOUR + 60) | cluster_data.objects("deployments", 1)
     nightly(tmp_path / "m1" / USUAL, hours + 3, lambda age: taken(age, empty if age < hours else None))
     assert triage(tmp_path).ways[0].source.endswith(f"{stamp(hours)}.db")
-    assert answer("verify", tmp_path / "m1" / USUAL)["revision"] == 9000 - 2 * hours
+    assert run_for_json("verify", tmp_path / "m1" / USUAL)["revision"] == 9000 - 2 * hours
 
 
 @pytest.mark.parametrize(
@@ -151,7 +151,7 @@ def test_a_runs_snapshot_counts_unless_it_is_empty_damaged_or_older(tmp_path):
         return triage(tmp_path, snapshot=tmp_path / "given.db").ways[0].source
 
     assert source(taken(1)) == f"host://{kept}"
-    for worse in (taken(2), taken(1, cluster_data.empty()), taken(1)[:-32] + bytes(32)):
+    for worse in (taken(2), taken(1, cluster_data.empty_cluster_keys()), taken(1)[:-32] + bytes(32)):
         assert source(worse) == f"file://{tmp_path}/given.db"
 
 
@@ -167,7 +167,7 @@ def test_a_restore_does_not_hide_the_backups_from_before_it(tmp_path):
 
 
 def test_a_cluster_that_was_built_anew_does_not_hide_the_former_one(tmp_path):
-    anew = cluster_data.real(cluster_data.OTHER_UID, NOW - 2 * HOUR - 60)
+    anew = cluster_data.real_cluster_keys(cluster_data.OTHER_UID, NOW - 2 * HOUR - 60)
     nightly(tmp_path / "m1" / USUAL, 12, lambda hours: taken(hours, anew if hours < 3 else None))
     report = triage(tmp_path)
     assert (report.ways[0].id, [option.copy.revision for option in report.newer_options[:2]]) == (
@@ -185,9 +185,9 @@ def test_of_a_series_that_is_withheld_only_the_best_is_named(tmp_path, downloads
 
 
 def test_a_digit_does_not_make_a_folder_a_date(tmp_path):
-    other = taken(0, cluster_data.real(cluster_data.OTHER_UID))
+    other = taken(0, cluster_data.real_cluster_keys(cluster_data.OTHER_UID))
     write(tmp_path / "b", {"k8s-prod/2026-01-01/etcd.db": taken(1), "k8s-test/2026-01-01/etcd.db": other})
-    assert "several clusters" in answer("verify", tmp_path / "b", code=3)["message"]
+    assert "several clusters" in run_for_json("verify", tmp_path / "b", code=3)["message"]
 
 
 def test_a_folder_that_cannot_be_listed_does_not_block_a_snapshot_of_runbook(tmp_path, monkeypatch):
@@ -195,9 +195,9 @@ def test_a_folder_that_cannot_be_listed_does_not_block_a_snapshot_of_runbook(tmp
         raise StoreTrouble("permission denied", "")
 
     write(tmp_path, {"own.db": taken(1), "b/2026-12-01/dump": b""})
-    answer("push", tmp_path / "own.db", tmp_path / "b", "--name", "prod")
+    run_for_json("push", tmp_path / "own.db", tmp_path / "b", "--name", "prod")
     monkeypatch.setattr(LocalStore, "tree", denied)
-    assert "2026-12-01/" in typed("verify", tmp_path / "b").stderr
+    assert "2026-12-01/" in run_command("verify", tmp_path / "b").stderr
 
 
 def test_no_limit_of_the_search_is_silent(tmp_path):
@@ -233,16 +233,16 @@ def test_newer_data_that_only_a_person_may_choose_is_named_everywhere(tmp_path, 
 @pytest.mark.parametrize("named", ["", USUAL, "var/backups"])
 def test_a_snapshot_of_runbook_competes_with_the_files_beside_it(tmp_path, own, cron, named):
     store = write(tmp_path / "m1" / USUAL, {"etcd.db": taken(cron)})
-    answer("push", write(tmp_path, {"own.db": taken(own)}) / "own.db", store, "--name", "prod")
+    run_for_json("push", write(tmp_path, {"own.db": taken(own)}) / "own.db", store, "--name", "prod")
     hosts = [host(tmp_path / "none")] if named else []
     report = triage(tmp_path, *hosts, snapshot=named and tmp_path / "m1" / named)
     assert report.situation.cluster.copy_of(report.ways[0].source).revision == 8998
-    assert answer("verify", store)["revision"] == 8998
+    assert run_for_json("verify", store)["revision"] == 8998
 
 
 @pytest.mark.parametrize(("restored", "most"), [(37, 10), (100, 2)])
 def test_the_last_backup_before_a_restore_is_found_in_a_long_series(tmp_path, downloads, restored, most):
-    lost = cluster_data.real() | {b"/registry/secrets/a/lost": b"{}"}
+    lost = cluster_data.real_cluster_keys() | {b"/registry/secrets/a/lost": b"{}"}
     nightly(tmp_path / "b", 100, lambda hours: taken(hours, bump=10**9) if hours < restored else taken(hours, lost))
     newer = [option.copy.revision for option in triage(tmp_path, snapshot=tmp_path / "b").newer_options]
     assert newer[:1] == ([9000 - 2 * restored] if restored < 100 else [])
@@ -252,7 +252,7 @@ def test_the_last_backup_before_a_restore_is_found_in_a_long_series(tmp_path, do
 def test_a_strangers_file_beside_a_store_does_not_taint_it(tmp_path):
     store = write(tmp_path / "m1" / USUAL, {"app/dump.sql": b"select", "etcd.db": taken(5)})
     (store / "app").chmod(0o777)
-    answer("push", write(tmp_path, {"own.db": taken(1)}) / "own.db", store, "--name", "prod")
+    run_for_json("push", write(tmp_path, {"own.db": taken(1)}) / "own.db", store, "--name", "prod")
     report = triage(tmp_path)
     assert report.situation.cluster.copy_of(report.ways[0].source).revision == 8998
 
@@ -265,16 +265,16 @@ def test_a_time_chooses_by_content(tmp_path, form):
         name = f"etcd.db.{hours}" if form == "copied" else f"etcd-{stamp(hours + zone)}.db"
         write(store, {name: taken(hours)})
     if form == "saved-later":
-        answer("push", write(tmp_path, {"own.db": taken(0)}) / "own.db", store, "--name", "prod")
+        run_for_json("push", write(tmp_path, {"own.db": taken(0)}) / "own.db", store, "--name", "prod")
     url = f"file://{store}?at={stamp(4, '%Y-%m-%dT%H:%M:%SZ')}"
-    assert answer("verify", url)["revision"] == 8990
+    assert run_for_json("verify", url)["revision"] == 8990
     assert triage(tmp_path, snapshot=url).situation.cluster.snapshot.revision == 8990
 
 
 @pytest.mark.parametrize("own", [1, 3, 9])
 def test_the_best_backup_before_a_deletion_is_of_any_tool(tmp_path, own):
     store = write(tmp_path / "b", {f"etcd-{stamp(hours)}.db": taken(hours) for hours in (7, 5, 0)})
-    answer("push", write(tmp_path, {"own.db": taken(own)}) / "own.db", store, "--name", "prod")
+    run_for_json("push", write(tmp_path, {"own.db": taken(own)}) / "own.db", store, "--name", "prod")
     assert earlier_backups.find_before(LocalStore(store), 8996, "", WantedCluster()).revision == (
         8994 if own == 3 else 8990
     )
@@ -283,15 +283,15 @@ def test_the_best_backup_before_a_deletion_is_of_any_tool(tmp_path, own):
 def test_only_newer_deltas_of_another_tool_are_named(tmp_path):
     older, newer = f"Incr-00008001-00008990-{NOW - 9000}", f"Incr-00008999-00009050-{NOW}.gz"
     write(tmp_path / "b/v2", {f"Full-00000000-00008998-{NOW - HOUR}": taken(1), older: b"[]", newer: b"[]"})
-    assert newer in typed("list", tmp_path / "b").output
+    assert newer in run_command("list", tmp_path / "b").output
     warned = triage(tmp_path, snapshot=tmp_path / "b").situation.cluster.snapshot.damage
-    for text in (warned, typed("verify", tmp_path / "b").output):
+    for text in (warned, run_command("verify", tmp_path / "b").output):
         assert (newer in text, older in text) == (True, False)
 
 
 def test_a_point_in_time_before_all_snapshots_of_runbook_begins_at_another_tools_backup(tmp_path):
     store = write(tmp_path / "b", {"etcd.db": taken(5)})
-    answer("push", write(tmp_path, {"own.db": taken(1)}) / "own.db", store, "--name", "prod")
+    run_for_json("push", write(tmp_path, {"own.db": taken(1)}) / "own.db", store, "--name", "prod")
     for until, revisions in (("8995", [8990]), ("before-delete:namespace/shop", [8998, 8990])):
         assert [base.sidecar.revision for base in find_bases_of_any_tool(LocalStore(store), "prod", until)] == revisions
 
@@ -299,7 +299,7 @@ def test_a_point_in_time_before_all_snapshots_of_runbook_begins_at_another_tools
 def test_an_undelete_goes_back_to_the_last_backup_with_the_object(tmp_path):
     key = b"/registry/configmaps/a/gone"
     gone = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "gone", "namespace": "a"}}
-    with_it = cluster_data.real() | {key: json.dumps(gone).encode()}
+    with_it = cluster_data.real_cluster_keys() | {key: json.dumps(gone).encode()}
     nightly(tmp_path / "b", 4, lambda hours: taken(hours, with_it if hours > 1 else None))
     url = f"file://{tmp_path}/b?latest=verified"
     reader = SimpleNamespace(object=Index.object, current=lambda _: {})
@@ -327,7 +327,7 @@ def test_a_newer_snapshot_without_its_metadata_file_is_named(tmp_path):
     store = tmp_path / "b"
     store.mkdir()
     for hours in (5, 1):
-        answer("push", write(tmp_path, {f"{hours}.db": taken(hours)}) / f"{hours}.db", store, "--name", "prod")
+        run_for_json("push", write(tmp_path, {f"{hours}.db": taken(hours)}) / f"{hours}.db", store, "--name", "prod")
     metadata = max(store.glob("prod*.json"))
     metadata.unlink()
     assert metadata.stem in triage(tmp_path, snapshot=store).situation.cluster.snapshot.damage
@@ -347,13 +347,13 @@ def test_a_clones_writes_are_not_offered_as_the_clusters_own(tmp_path):
 def test_without_hosts_the_latest_backup_warns_that_it_may_be_a_clones(tmp_path):
     write(tmp_path / "b/prod", {"etcd.db": taken(3, members=members_at("prod"), restored_at=0)})
     write(tmp_path / "b/staging", {"etcd.db": taken(1, bump=50, members=members_at("staging"), restored_at=9000)})
-    assert "prod/etcd.db" in typed("verify", tmp_path / "b").output
+    assert "prod/etcd.db" in run_command("verify", tmp_path / "b").output
 
 
 def test_every_fork_has_a_way_to_restore_it(tmp_path):
     for hours, name in enumerate("abcdefgh"):
         own_write = {f"/registry/secrets/a/{name}".encode(): b"{}"}
-        write(tmp_path / "m1/backup" / name, {"etcd.db": taken(hours, cluster_data.real() | own_write)})
+        write(tmp_path / "m1/backup" / name, {"etcd.db": taken(hours, cluster_data.real_cluster_keys() | own_write)})
     report = triage(tmp_path, snapshot=tmp_path / "m1/backup/a/etcd.db")
     assert len(report.newer_options) == 7
     assert all(newer.way and "/a/etcd.db" in str(newer.copy.lacks) for newer in report.newer_options)
@@ -362,12 +362,12 @@ def test_every_fork_has_a_way_to_restore_it(tmp_path):
 def test_the_last_snapshot_before_a_restore_is_found_although_the_revisions_never_fell(tmp_path):
     store = tmp_path / "b"
     store.mkdir()
-    lost = cluster_data.real() | {b"/registry/secrets/a/lost": b"{}"}
+    lost = cluster_data.real_cluster_keys() | {b"/registry/secrets/a/lost": b"{}"}
     for hours in reversed(range(12)):
         content = taken(hours, restored_at=8981) if hours < 4 else taken(hours, lost, restored_at=0)
-        answer("push", write(tmp_path, {f"{hours}.db": content}) / f"{hours}.db", store, "--name", "prod")
+        run_for_json("push", write(tmp_path, {f"{hours}.db": content}) / f"{hours}.db", store, "--name", "prod")
     assert triage(tmp_path, snapshot=store).newer_options[0].copy.revision == 8992
-    answer("push", write(tmp_path, {"new.db": taken(0, bump=10**9)}) / "new.db", store, "--name", "prod")
+    run_for_json("push", write(tmp_path, {"new.db": taken(0, bump=10**9)}) / "new.db", store, "--name", "prod")
     assert 8992 in [copy.revision for copy in triage(tmp_path, snapshot=store).situation.cluster.copies]
 
 
@@ -382,21 +382,21 @@ def test_a_later_file_that_cannot_be_fetched_does_not_block_a_time(tmp_path, mon
 
     monkeypatch.setattr(LocalStore, "read", archived)
     url = f"file://{tmp_path}/b?at={stamp(1.5, '%Y-%m-%dT%H:%M:%SZ')}"
-    assert answer("verify", url)["revision"] == 8996
-    assert stamp(1) in typed("verify", url).output
+    assert run_for_json("verify", url)["revision"] == 8996
+    assert stamp(1) in run_command("verify", url).output
 
 
 def test_a_time_finds_copied_files_beside_a_later_one(tmp_path):
     for hours in range(13):
         file = write(tmp_path / "b", {f"etcd-{hours}.db": taken(hours)}) / f"etcd-{hours}.db"
         os.utime(file, (NOW - HOUR + hours if hours else NOW,) * 2)
-    assert answer("verify", f"file://{tmp_path}/b?at={stamp(4.5, '%Y-%m-%dT%H:%M:%SZ')}")["revision"] == 8990
+    assert run_for_json("verify", f"file://{tmp_path}/b?at={stamp(4.5, '%Y-%m-%dT%H:%M:%SZ')}")["revision"] == 8990
 
 
 def test_backups_of_the_empty_cluster_do_not_vouch_for_the_names_before_them(tmp_path):
     write(tmp_path / "m1/root/etcd-backup", {"etcd.db": taken(9)})
     for hours in range(50):  # they were copied, and their names are in local time
-        content = taken(hours, cluster_data.empty() if hours < 4 else None)
+        content = taken(hours, cluster_data.empty_cluster_keys() if hours < 4 else None)
         write(tmp_path / "m1" / USUAL, {f"etcd-{stamp(hours + 8)}.db": content})
     assert triage(tmp_path).situation.cluster.snapshot.revision == 8992
 
@@ -413,7 +413,7 @@ def test_leases_from_before_a_restore_do_not_date_its_first_backup(tmp_path):
 def test_backups_among_which_a_person_chooses_are_not_called_skipped(tmp_path):
     for hours, name in enumerate("ab"):
         own_write = {f"/registry/secrets/a/{name}".encode(): b"{}"}
-        write(tmp_path / "m1/backup" / name, {"etcd.db": taken(hours, cluster_data.real() | own_write)})
+        write(tmp_path / "m1/backup" / name, {"etcd.db": taken(hours, cluster_data.real_cluster_keys() | own_write)})
     facts = triage(tmp_path).situation.cluster
     assert len(facts.undecided) == 2
     assert "skipped" not in facts.snapshot.damage
@@ -458,10 +458,10 @@ def test_an_unknown_revision_is_saved_as_zero_and_read_as_unknown(tmp_path):
 
 
 def test_a_history_that_a_restore_gave_up_is_not_newer_but_counts_for_the_bump(tmp_path):
-    lost = cluster_data.real() | {b"/registry/secrets/a/lost": b"{}"}
+    lost = cluster_data.real_cluster_keys() | {b"/registry/secrets/a/lost": b"{}"}
     write(tmp_path / "b", {"before.db": taken(2, lost), "after.db": taken(1, bump=10**9)})
     report = triage(tmp_path, snapshot=tmp_path / "b")
     source = find_source(report.situation.cluster, report.ways[0])
     assert (source.newer_copies, source.other_revisions) == ((), (8996,))
     assert ("a restore gave up" in verdict(report), "ewer" in verdict(report)) == (True, False)
-    assert "before.db" not in typed("verify", tmp_path / "b").output
+    assert "before.db" not in run_command("verify", tmp_path / "b").output

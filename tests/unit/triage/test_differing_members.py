@@ -14,7 +14,7 @@ from runbook.triage import history_contents
 from runbook.triage.choices import list_choices
 from tests.support import members as real
 from tests.support.final_count import count
-from tests.support.real_member_triage import CONFIG, judged, stop
+from tests.support.real_member_triage import CONFIG, judge_members, stop
 from tests.unit.triage.sketches import decide, situation
 
 pytestmark = pytest.mark.slow
@@ -81,13 +81,13 @@ def source_of_a_rollback(members) -> str:
 def test_a_member_that_lacks_objects_is_outvoted_whatever_was_compacted(backups, taken, wrong, loses):
     with restored(backups, taken) as members:
         compact_and_stop(members)
-    cluster_facts = judged(members, "up up up", m1=True, m2=True, m3=True)
+    cluster_facts = judge_members(members, "up up up", m1=True, m2=True, m3=True)
     assert [member.data for member in cluster_facts.members] == [
         "corrupt" if member.name == wrong else "intact" for member in members
     ]
     way = decide(cluster_facts)[0]
     assert (way.id, bool(way.losses), way.loses != "nothing") == (Cure.REPLACE, loses, loses)
-    notes = real.noted(real.recover(members))
+    notes = real.notes_by_id(real.recover(members))
     assert (notes["database-unused"]["name"], "passed-over" in notes) == (wrong, loses)
     assert source_of_a_rollback(members) != wrong
 
@@ -96,7 +96,7 @@ def test_a_member_that_lacks_objects_is_outvoted_whatever_was_compacted(backups,
 def test_a_majority_does_not_outvote_the_only_complete_member(backups, taken):
     with restored(backups, taken) as members:
         compact_and_stop(members)
-    cluster_facts = judged(members, "up up up", m1=True, m2=True, m3=True)
+    cluster_facts = judge_members(members, "up up up", m1=True, m2=True, m3=True)
     assert (decide(cluster_facts)[0].id, cluster_facts.histories, cluster_facts.broken_members) == (
         Cure.INVESTIGATE,
         (("m3",), ("m1", "m2")),
@@ -113,10 +113,10 @@ def test_a_majority_does_not_outvote_the_only_complete_member(backups, taken):
         with pytest.raises(Refused) as refused:
             choose(members)
         assert refused.value.reference == "members-disagree"
-    assert real.noted(real.recover(members, member="m3")).keys() >= {"database-differs"}
+    assert real.notes_by_id(real.recover(members, member="m3")).keys() >= {"database-differs"}
     assert count(members, members[0].box.directory / "built.db").why
     shutil.rmtree(members[1].data)
-    assert set(judged(members, "up killed up", m1=True, m3=True).histories) == {("m1",), ("m3",)}
+    assert set(judge_members(members, "up killed up", m1=True, m3=True).histories) == {("m1",), ("m3",)}
 
 
 @pytest.mark.parametrize(("taken", "data"), [("new new new", "intact"), ("new new old", "corrupt")])
@@ -127,7 +127,7 @@ def test_a_member_that_was_down_during_a_compaction_is_compared_through_the_log(
         for _ in range(10):  # entries without a revision, which hide the difference
             members[0].delete("/nothing")
         compact_and_stop(members[:2])
-    assert [member.data for member in judged(members, "up up killed", m1=True, m2=True).members] == [
+    assert [member.data for member in judge_members(members, "up up killed", m1=True, m2=True).members] == [
         "intact",
         "intact",
         data,
@@ -141,7 +141,7 @@ def test_a_log_and_a_database_of_different_members_are_no_removal(backups):
         restore(member, [member], files["new"])
     shutil.rmtree(m.data / "member/wal")
     shutil.move(other.data / "member/wal", m.data / "member/wal")
-    cluster_facts = judged([m], "killed")
+    cluster_facts = judge_members([m], "killed")
     assert (cluster_facts.members[0].data, cluster_facts.members[0].fault) == ("damaged", "members-mismatch")
     assert (decide(cluster_facts)[0].id, cluster_facts.complete, real.recover([m]).complete) == (
         Cure.SURVIVOR,

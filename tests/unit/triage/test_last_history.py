@@ -15,7 +15,7 @@ from runbook.triage.last_history import with_last_history
 from runbook.triage.member_data import judge_disks
 from runbook.triage.run import replay
 from tests.support.passed_over_disks import WIPED, Host, disks_of
-from tests.support.split_histories import split
+from tests.support.split_histories import split_cluster
 from tests.unit.triage.sketches import changed, cluster, decide, facts_of, situation
 
 FORCED = Host("forced", 0, 40, 3, removed=(2, 3))
@@ -70,7 +70,8 @@ def test_two_usable_histories_stay_a_choice(tmp_path):
 def test_with_a_quorum_the_others_join_it():
     cluster_facts = changed(cluster("forced wiped killed"), 2, data=MemberDataState.DAMAGED)
     cluster_facts = replace(
-        split(cluster_facts, "m1", "m3", knows="m1"), last_history=LastHistory(("m1",), "m3 has no usable database")
+        split_cluster(cluster_facts, "m1", "m3", knows="m1"),
+        last_history=LastHistory(("m1",), "m3 has no usable database"),
     )
     assert decide(cluster_facts)[0].id is Cure.REPLACE
     assert list(map(str, find_only_choice(situation(cluster_facts)).work.repairs)) == [

@@ -14,8 +14,8 @@ from runbook.survey import saved
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.etcd import MemberDataState
 from runbook.triage import plan_checks, run
-from tests.support.discovered_hosts import edited
-from tests.support.healthy_cluster import DB, PLAN, FakeClock, FakeHosts, change_answer, fixed_answer, framed
+from tests.support.discovered_hosts import with_edited_manifest
+from tests.support.healthy_cluster import DB, PLAN, FakeClock, FakeHosts, change_answer, fixed_answer, manifests_output
 from tests.support.live_triage import BACKUP, PLANS, live  # noqa: F401
 from tests.support.triage_reports import check_report
 from tests.unit.triage import sketches
@@ -62,11 +62,11 @@ def test_a_running_member_outside_the_plan_is_found_without_the_snapshot(monkeyp
 
 def test_a_lost_encryption_configuration_is_found_without_the_snapshot(monkeypatch):
     flag = "- --encryption-provider-config=/etc/kubernetes/pki/keys.yaml\n    - --secure-port"
-    files = edited("m2", "kube-apiserver.yaml", ("- --secure-port", flag))
+    files = with_edited_manifest("m2", "kube-apiserver.yaml", ("- --secure-port", flag))
     finding, _ = blockers(
         monkeypatch,
         "host://m1/etcd.db",
-        changes=[change_answer(manifest_files.READ_SCRIPT, fixed_answer(framed(files)))],
+        changes=[change_answer(manifest_files.READ_SCRIPT, fixed_answer(manifests_output(files)))],
     )
     assert [(one.id, one.host) for one in finding] == [("encryption", "m2")]
 

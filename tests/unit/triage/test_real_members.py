@@ -26,9 +26,9 @@ from runbook.triage.report import TriageReport
 from runbook.triage.ways.replace_member import find_members_to_replace
 from tests.lab.conftest import eventually
 from tests.support import members as real
-from tests.support.built_snapshots import built
+from tests.support.built_snapshots import read_built_keys
 from tests.support.forced_survivor import force_the_third, overtake_the_third
-from tests.support.real_member_triage import CONFIG, judged, stop
+from tests.support.real_member_triage import CONFIG, judge_members, stop
 from tests.support.series import EVERY
 from tests.unit.triage.sketches import cluster, decide, situation
 
@@ -59,11 +59,11 @@ def test_etcds_own_fatal_messages_are_known(series: str) -> None:
         whole = database.read_bytes()
         database.write_bytes(b"x" * len(whole))
         assert cause(members) == "database-damaged"
-        assert judged([members], "killed").members[0].data is MemberDataState.DAMAGED
+        assert judge_members([members], "killed").members[0].data is MemberDataState.DAMAGED
         if series == "3.5":
             database.write_bytes(early)
             assert cause(members) == "database-damaged"
-            cluster_facts = judged([members], "killed")
+            cluster_facts = judge_members([members], "killed")
             assert (cluster_facts.members[0].fault, decide(cluster_facts)[0].id) == (
                 "database-behind-snap-file",
                 Cure.SURVIVOR,
@@ -83,16 +83,18 @@ def test_a_wrong_value_below_the_compaction_is_outvoted_also_by_a_stopped_member
         for member in members:
             member.wait()
         stop(*members)
-        assert {member.data for member in judged(members, "killed killed killed").members} == {MemberDataState.INTACT}
+        assert {member.data for member in judge_members(members, "killed killed killed").members} == {
+            MemberDataState.INTACT
+        }
         database = members[2].data / "member/snap/db"
         database.write_bytes(database.read_bytes().replace(b"GOODVALUE", b"EVILVALUE"))
-        cluster_facts = judged(members, "killed up up", m2=True, m3=True)
+        cluster_facts = judge_members(members, "killed up up", m2=True, m3=True)
         assert (
             decide(cluster_facts)[0].id,
             [member.name for member in find_members_to_replace(situation(cluster_facts))],
         ) == (Cure.REPLACE, ["m3"])
         shutil.rmtree(members[0].data)
-        cluster_facts = judged(
+        cluster_facts = judge_members(
             members, "killed up up", m2=True
         )  # without a third database, the log shows which one is wrong
         assert (decide(cluster_facts)[0].id, [member.data for member in cluster_facts.members[1:]]) == (
@@ -109,14 +111,14 @@ def test_a_copy_of_another_members_data_is_never_started_and_makes_no_majority()
         stop(*members)
         shutil.rmtree(members[1].data)
         shutil.copytree(members[0].data, members[1].data)
-        cluster_facts = judged(members, "up killed up", m1=True, m3=True)
+        cluster_facts = judge_members(members, "up killed up", m1=True, m3=True)
         assert [member.fault for member in cluster_facts.members] == ["", COPIED, ""]
         assert (
             decide(cluster_facts)[0].id,
             [member.name for member in find_members_to_replace(situation(cluster_facts))],
         ) == (Cure.REPLACE, ["m2"])
         shutil.rmtree(members[0].data)
-        cluster_facts = judged(members, "killed killed killed")
+        cluster_facts = judge_members(members, "killed killed killed")
         assert (decide(cluster_facts)[0].id, cluster_facts.complete) == (Cure.SURVIVOR, False)
 
 
@@ -124,16 +126,16 @@ def test_a_cluster_is_empty_only_if_it_never_had_kubeadms_config_map() -> None:
     with real.cluster(1) as (members,):
         members.put("/registry/namespaces/kube-system")
         members.snapshot()
-        assert judged([members], "up", m1=False).members[0].data is MemberDataState.EMPTY
-        assert judged([members], "killed").members[0].data is MemberDataState.EMPTY
+        assert judge_members([members], "up", m1=False).members[0].data is MemberDataState.EMPTY
+        assert judge_members([members], "killed").members[0].data is MemberDataState.EMPTY
         members.put(CONFIG)
         members.delete(CONFIG)
         stop(members)
-        first, second, *_ = decide(judged([members], "up", m1=False))
+        first, second, *_ = decide(judge_members([members], "up", m1=False))
         assert first.id is Cure.UNDELETE
         assert second.source == f"member://freshest?until=before-delete:{CONFIG}"
         shutil.rmtree(members.data / "member/wal")
-        cluster_facts = judged([members], "killed")
+        cluster_facts = judge_members([members], "killed")
         assert (cluster_facts.members[0].fault, decide(cluster_facts)[0].id, cluster_facts.other_source.revision) == (
             "no-log",
             Cure.SURVIVOR,
@@ -153,7 +155,7 @@ def test_a_member_whose_data_was_emptied_is_empty_and_not_damaged(series: str) -
         assert wiped.process.wait(60)  # the others know it as a member that has started before
         assert (wiped.data / "member/snap/db").stat().st_size
         stop(*members[:2])
-        cluster_facts = judged(members, "up up killed")
+        cluster_facts = judge_members(members, "up up killed")
         assert (cluster_facts.members[2].data, cluster_facts.members[2].fault, decide(cluster_facts)[0].id) == (
             MemberDataState.MISSING,
             EMPTIED,
@@ -163,7 +165,7 @@ def test_a_member_whose_data_was_emptied_is_empty_and_not_damaged(series: str) -
         assert text.splitlines()[3].split()[-2] == "empty"
         assert MemberDataState.DAMAGED not in text
         (wiped.data / "member/snap/db").write_bytes(b"x" * 20_000)
-        assert judged(members, "up up killed").members[2].data is MemberDataState.DAMAGED
+        assert judge_members(members, "up up killed").members[2].data is MemberDataState.DAMAGED
 
 
 @pytest.mark.parametrize("series", EVERY)
@@ -186,7 +188,7 @@ def test_a_restart_helps_the_last_member_only_if_its_log_has_the_commit_of_the_r
             file.seek(log.end.offset)
             file.write(records.encode_record(records.STATE, state, log.end.crc)[0])
 
-        first = decide(judged(members, "killed killed"))[0]
+        first = decide(judge_members(members, "killed killed"))[0]
 
         left.box.log_path(left.name).write_text("")
         left.start(members)
@@ -211,7 +213,7 @@ def test_a_member_that_etcd_refused_to_add_is_not_awaited() -> None:
         with real.disks_of([members]) as (disk,):
             disk.read_log()
             assert len(disk.log.committed_members.voters) == 2  # the refused change is in the log
-        assert decide(judged([members], "killed"))[0].id is Cure.RESTART
+        assert decide(judge_members([members], "killed"))[0].id is Cure.RESTART
         members.start([members])
         members.wait()
 
@@ -228,7 +230,7 @@ def test_databases_without_a_log_are_preferred_to_the_log_of_a_member_that_fell_
         stop(*members[1:])
         for member in members[1:]:
             shutil.rmtree(member.data / "member/wal")
-        cluster_facts = judged(members, "killed killed killed")
+        cluster_facts = judge_members(members, "killed killed killed")
         way = decide(cluster_facts)[0]
         assert (way.id, way.source, way.losses[0].revision) == (Cure.SURVIVOR, "member://freshest", revision)
         assert way.losses[1].id == "passed-over"
@@ -307,7 +309,9 @@ def test_a_database_without_its_log_is_not_taken_for_a_cluster_that_was_built_an
         fill(members[:2], "new-uid", new)
         with pytest.raises(Refused) as caught:
             real.recover(members)
-        cluster_facts = judged(members, states, setup, **dict.fromkeys(("m1", "m2") * states.startswith("up"), True))
+        cluster_facts = judge_members(
+            members, states, setup, **dict.fromkeys(("m1", "m2") * states.startswith("up"), True)
+        )
     assert caught.value.reference == "members-disagree"
     assert [set(history) for history in cluster_facts.histories] == [{"m1", "m2"}, {"m3"}]
     assert [way.id for way in decide(cluster_facts) if way.open] == [Cure.INVESTIGATE]
@@ -325,11 +329,11 @@ def test_a_database_beside_a_new_log_is_not_empty() -> None:
         lease = real.b64("/registry/masterleases/a")
         eventually("a write", lambda: "header" in members.call("kv/put", key=lease, value=lease))
         stop(members)
-        cluster_facts = judged([members], "killed")
+        cluster_facts = judge_members([members], "killed")
         assert (cluster_facts.members[0].data, decide(cluster_facts)[0].id) == (MemberDataState.INTACT, Cure.RESTART)
         with (members.data / "member/snap/db").open("r+b") as database:
             database.write(bytes(8192))
-        assert judged([members], "killed").members[0].data is MemberDataState.DAMAGED
+        assert judge_members([members], "killed").members[0].data is MemberDataState.DAMAGED
 
 
 @pytest.mark.parametrize("series", EVERY)
@@ -345,7 +349,7 @@ def test_a_log_lacks_writes_if_a_real_newcomer_gets_other_data(series: str, late
         for number in range(later):
             members.put(f"/later/{number}")
         stop(members)
-        foreseen = judged([members], "up").log_lacks_writes
+        foreseen = judge_members([members], "up").log_lacks_writes
         members.start([members])
         members.wait()
         new = real.Member(members.box, members.program, "m2")
@@ -370,13 +374,13 @@ def test_triage_restore_and_rollback_agree_on_a_forced_survivor_with_a_damaged_l
             log.seek(fork.offset)
             log.write(b"x" * 64)
 
-        assert real.noted(real.recover(members))["passed-over"] == {"names": ["m3"]}
-        assert judged(members, "killed killed killed").passed_over.names == ("m3",)
+        assert real.notes_by_id(real.recover(members))["passed-over"] == {"names": ["m3"]}
+        assert judge_members(members, "killed killed killed").passed_over.names == ("m3",)
         assert left_by_a_rollback() == ["m3"]
 
         for member in members[:2]:
             (member.data / "member/snap/db").unlink()
-        assert judged(members, "killed killed killed").histories[0] == ("m3",)
+        assert judge_members(members, "killed killed killed").histories[0] == ("m3",)
         for operation in (lambda: real.recover(members), left_by_a_rollback):
             with pytest.raises(Refused) as refused:
                 operation()
@@ -391,6 +395,6 @@ def test_of_two_databases_without_a_log_only_the_forced_one_is_named() -> None:
         for member in members[1:]:
             shutil.rmtree(member.data / "member/wal")
 
-        assert real.noted(real.recover(members))["passed-over"] == {"names": ["m3"]}
-        assert built(members) == {"/late"}
-        assert judged(members, "killed killed killed").passed_over.names == ("m3",)
+        assert real.notes_by_id(real.recover(members))["passed-over"] == {"names": ["m3"]}
+        assert read_built_keys(members) == {"/late"}
+        assert judge_members(members, "killed killed killed").passed_over.names == ("m3",)

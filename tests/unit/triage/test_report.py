@@ -11,7 +11,7 @@ from runbook.survey import saved
 from runbook.survey.analyzing import Analyzer
 from runbook.survey.subjects import analyzers, catalogue
 from runbook.triage import situation
-from tests.support.healthy_facts import healthy
+from tests.support.healthy_facts import healthy_facts
 from tests.support.survey_cases import facts_of
 from tests.support.triage_reports import TERMINAL, check_report, last_screen
 from tests.unit.triage.sketches import STATES, changed, cluster, report
@@ -94,8 +94,8 @@ def test_exit_codes(triage, case, code):
 
 
 def test_saved_facts_are_read_as_they_were(tmp_path):
-    (file := tmp_path / "facts.json").write_text(saved.serialize(healthy()))
-    assert saved.read(file) == healthy()
+    (file := tmp_path / "facts.json").write_text(saved.serialize(healthy_facts()))
+    assert saved.read(file) == healthy_facts()
 
 
 @pytest.mark.parametrize(
@@ -112,19 +112,19 @@ def test_saved_facts_are_read_as_they_were(tmp_path):
     ],
 )
 def test_a_bad_file(triage, old, new, reference):
-    triage_result = triage(saved.serialize(healthy(1)).replace(old, new, 1))
+    triage_result = triage(saved.serialize(healthy_facts(1)).replace(old, new, 1))
     assert (triage_result["exit_code"], triage_result["reference"]) == (2, reference)
 
 
 def test_what_only_a_later_release_knows_is_never_called_damage_or_skipped_in_silence(triage):
-    later = json.loads(saved.serialize(healthy(1))) | {"runbook": "9.0.0"}
+    later = json.loads(saved.serialize(healthy_facts(1))) | {"runbook": "9.0.0"}
     later["facts"]["hosts"][0]["firmware"] = {}
     assert [one["id"] for one in triage(json.dumps(later))["not_checked"]] == ["unknown-facts"]
     assert triage(json.dumps(later).replace('"intact"', '"fine"'))["reference"] == "facts-later-release"
 
 
 def test_facts_without_the_disks_are_judged_too(triage):
-    triage_result = triage(saved.serialize(replace(healthy(), etcd=None)))
+    triage_result = triage(saved.serialize(replace(healthy_facts(), etcd=None)))
     assert (triage_result["recommended"], {m["data"] for m in triage_result["members"]}) == ("nothing", {"unknown"})
 
 

@@ -21,7 +21,7 @@ from tests.support.cluster_data import CONFIG, NAMESPACE, UID, namespace_json
 from tests.support.following import Site
 from tests.support.local_copies import with_copies
 from tests.support.members import CopiedDisk, cluster
-from tests.support.objects import answer
+from tests.support.objects import run_for_json
 from tests.support.store import PUBLIC
 from tests.unit.triage import sketches
 
@@ -106,7 +106,7 @@ def deliver(site, file, how):
         del site.keys["require"], site.keys["signedBy"]  # or else no such file counts
         return shutil.copyfile(file, site.shelf.path / "etcd.db").name
     before = set(site.files(".age"))
-    answer("push", str(file), str(site.backup().file))
+    run_for_json("push", str(file), str(site.backup().file))
     (pushed,) = set(site.files(".age")) - before
     return pushed.name
 

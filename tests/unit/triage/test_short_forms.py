@@ -17,7 +17,7 @@ from runbook.triage.newer_copies import NewerOption
 from runbook.triage.run import replay
 from runbook.triage.verdict import Brevity, VerdictScreen
 from runbook.triage.way import advise_stopping_etcd, by_hand
-from tests.support.healthy_facts import healthy
+from tests.support.healthy_facts import healthy_facts
 from tests.support.triage_reports import TERMINAL, check_report, last_screen
 from tests.unit.triage.sketches import API, ASIDE, NEEDED, changed, cluster, facts_of, report, situation, work_of
 
@@ -47,7 +47,7 @@ def test_the_first_certificate_to_expire_is_shown_in_twelve_lines():
         files = (replace(file, not_after=end) if file.path.endswith("peer.crt") else file for file in own.files)
         return replace(host, certificates=replace(own, files=tuple(files)))
 
-    facts = healthy()
+    facts = healthy_facts()
     history = replay(replace(facts, hosts=tuple(map(expiring, facts.hosts, (28, 1, 9)))), Path("facts.json"))
     risks = {problem.host: problem.evidence for problem in history.situation.analysis.roots}
     assert f"{risks['m2']} (with other figures also on m1, m3)" in last_screen(history)

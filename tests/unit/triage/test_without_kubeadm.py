@@ -16,7 +16,7 @@ from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import deletions, member_data
 from runbook.triage.way import Way
 from tests.support import written_disks
-from tests.support.written_disks import Kept, member, wiped
+from tests.support.written_disks import KeptEntries, member, wiped
 from tests.unit.triage.sketches import cluster, decide, work_of
 
 
@@ -85,7 +85,7 @@ def test_a_member_that_started_alone_is_replaced() -> None:
 def test_a_majority_never_overrules_a_disk_that_may_be_the_real_cluster(left: str, configured: bool) -> None:
     old = member(3, 50_000, first=49_900)
     last = {
-        "database": replace(old, log=None, entries=Kept()),
+        "database": replace(old, log=None, entries=KeptEntries()),
         "log": replace(old, database=Position()),
         "lower revision": member(3, 800, configured=True),
     }[left]
@@ -99,7 +99,7 @@ def test_a_majority_never_overrules_a_disk_that_may_be_the_real_cluster(left: st
 
 def test_a_member_that_has_only_lost_its_log_is_replaced() -> None:
     *others, last = new(1, 2, 3, configured=True)
-    assert way("up up killed", *others, replace(last, log=None, entries=Kept())).id is Cure.REPLACE
+    assert way("up up killed", *others, replace(last, log=None, entries=KeptEntries())).id is Cure.REPLACE
 
 
 @pytest.mark.parametrize(

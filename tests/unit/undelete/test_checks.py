@@ -13,7 +13,7 @@ from runbook.procedures.registry import procedure_for_plan
 from runbook.undelete import parcel
 from runbook.view.preview.repair import format_prompt
 from tests.support import repair_plans
-from tests.support.deleted_shop import BOOK, CLAIM, DONE, DYING, PLAN, SHOP, WEB, packed, thing, volume
+from tests.support.deleted_shop import BOOK, CLAIM, DONE, DYING, PLAN, SHOP, WEB, make_object, pack_parcel, volume
 from tests.support.golden import golden
 
 
@@ -29,20 +29,20 @@ def judged(made, *live, plan=PLAN, unserved=""):
 
 
 def test_the_question():
-    made = packed(
+    made = pack_parcel(
         SHOP,
         WEB,
         BOOK,
         CLAIM,
         DONE,
         volume("Delete"),
-        thing("Job", "import"),
-        thing("Pod", "a", owner=thing("ReplicaSet", "web")),
+        make_object("Job", "import"),
+        make_object("Pod", "a", owner=make_object("ReplicaSet", "web")),
     )
-    held = thing("Book", "main", {**DYING, "finalizers": ["example.com/drop"]})
+    held = make_object("Book", "main", {**DYING, "finalizers": ["example.com/drop"]})
     golden(
         format_prompt(
-            PLAN, RunInputs(), procedure_for_plan(PLAN), judged(made, thing("Namespace", "shop", DYING), held)
+            PLAN, RunInputs(), procedure_for_plan(PLAN), judged(made, make_object("Namespace", "shop", DYING), held)
         )
     )
 
@@ -50,7 +50,7 @@ def test_the_question():
 @pytest.mark.parametrize(("live", "unserved"), [([], ""), ([SHOP], "Book.example.com")])
 def test_a_missing_namespace_or_definition_blocks_unless_the_plan_is_partial(live, unserved):
     for plan, blocks in ((PLAN, True), (repair_plans.plan("undelete: book/shop/main, partial: true"), False)):
-        found = judged(packed(BOOK), *live, plan=plan, unserved=unserved)
+        found = judged(pack_parcel(BOOK), *live, plan=plan, unserved=unserved)
         assert any(one.severity == "blocks" for one in found) == blocks
 
 
@@ -58,7 +58,7 @@ def test_a_missing_namespace_or_definition_blocks_unless_the_plan_is_partial(liv
     ("had", "wants", "has", "severity"), [(2, 2, 1, "blocks"), (2, 2, 2, "ok"), (1, 2, 1, "ok"), (3, 1, 1, "ok")]
 )
 def test_a_workload_must_be_as_available_as_it_was(had, wants, has, severity):
-    (item,) = parcel.read_items(packed({**WEB, "status": {"availableReplicas": had}}))
+    (item,) = parcel.read_items(pack_parcel({**WEB, "status": {"availableReplicas": had}}))
     now = {**WEB, "spec": {"replicas": wants}, "status": {"observedGeneration": 1, "availableReplicas": has}}
     said = f"item\t{json.dumps(vars(item))}\ncreated\t{item.script_name}\t{item.uid}\nwhole\t{json.dumps(now)}\n"
     assert [one.severity for one in UndeletedWork().judge(PLAN, RunInputs(), {"m1": (Result(0, said),)})] == [severity]

@@ -21,13 +21,13 @@ from runbook.planfile import load as planfile
 from runbook.undelete.cluster_objects import undelete_entries
 from runbook.undelete.history import DeletionHistory
 from tests.support import repair_plans
-from tests.support.deleted_shop import SHOP, thing
+from tests.support.deleted_shop import SHOP, make_object
 from tests.support.snapshot_file import keyspace, snapshot
 
 
 @pytest.fixture(autouse=True)
 def without_a_run(world, monkeypatch):
-    world.put(SHOP, thing("Secret", "db", data={"password": "b2xk"}))
+    world.put(SHOP, make_object("Secret", "db", data={"password": "b2xk"}))
     world.delete(SHOP)
 
     def checked(plan, _, **options):
@@ -66,7 +66,7 @@ def test_a_typo_leads_to_the_nearest_name_and_to_a_question(tmp_path, monkeypatc
 
 @pytest.mark.parametrize(("password", "stays"), [("b2xk", False), ("bmV3", True)])
 def test_objects_that_exist_need_no_run_and_keep_the_copy_if_they_differ(world, tmp_path, password, stays):
-    world.put(thing("Namespace", "shop"), thing("Secret", "db", data={"password": password}))
+    world.put(make_object("Namespace", "shop"), make_object("Secret", "db", data={"password": password}))
     done, result = undelete("ns/shop", "--yes")
     assert (done.exit_code, result["event"], result["exit_code"]) == (0, "result", 0)
     assert [str(copy) in done.stdout for copy in tmp_path.glob("deleted/*")] == ([True] if stays else [])
@@ -102,10 +102,10 @@ PLANNED, ON_HOST = "file:///srv/planned.db", "host://m1/var/backups/etcd.db"
 @pytest.fixture
 def team_plan(world, tmp_path, monkeypatch):
     """The namespace blog is in two backups, of which the host's is newer. etcd has forgotten its deletion."""
-    blog = thing("Namespace", "blog")
+    blog = make_object("Namespace", "blog")
     world.put(blog)
     world.backups[PLANNED] = world.database()
-    world.put(thing("Secret", "late", {"namespace": "blog"}))
+    world.put(make_object("Secret", "late", {"namespace": "blog"}))
     world.backups[ON_HOST] = world.database()
     world.delete(blog)
     world.compact()
@@ -125,7 +125,7 @@ def with_plan(path, *words):
 
 
 def test_after_a_compaction_the_newest_backup_with_the_object_is_taken(world, team_plan):
-    world.put(news := thing("Namespace", "news"))
+    world.put(news := make_object("Namespace", "news"))
     world.delete(news)
     result, sources = with_plan(team_plan, "ns/blog", "ns/news")
     assert (result["reference"], sources) == ("no-terminal", [ON_HOST, ""])
@@ -134,7 +134,7 @@ def test_after_a_compaction_the_newest_backup_with_the_object_is_taken(world, te
 
 def test_a_backup_of_another_cluster_is_not_taken(world, team_plan):
     own = world.live[b"/registry/namespaces/kube-system"]
-    world.put(thing("Namespace", "kube-system"), blog := thing("Namespace", "blog"))
+    world.put(make_object("Namespace", "kube-system"), blog := make_object("Namespace", "blog"))
     world.backups[ON_HOST] = world.database()
     world.put(own)
     world.delete(blog)
@@ -143,7 +143,7 @@ def test_a_backup_of_another_cluster_is_not_taken(world, team_plan):
 
 
 def test_a_namespace_that_exists_is_not_filled_from_a_backup_unasked(world, team_plan):
-    world.put(thing("Namespace", "blog"))
+    world.put(make_object("Namespace", "blog"))
     result, sources = with_plan(team_plan, "ns/blog", "--yes")
     assert (result["exit_code"], sources) == (3, [])
     assert result["next"] == [f"runbook undelete ns/blog --plan {team_plan} --snapshot {PLANNED}"]

@@ -10,15 +10,27 @@ from runbook.operate.undelete import deleted_copies
 from runbook.undelete import parcel
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.view.report.aftercare import undelete_doubts
-from tests.support.deleted_shop import BOOK, CLAIM, PLAN, SHOP, WEB, dying, key, names, packed, thing, volume
+from tests.support.deleted_shop import (
+    BOOK,
+    CLAIM,
+    PLAN,
+    SHOP,
+    WEB,
+    item_names,
+    key,
+    make_object,
+    pack_parcel,
+    terminating,
+    volume,
+)
 from tests.unit.undelete.world import now
 
 
 def secret(password, **meta):
-    return thing("Secret", "db", meta, data={"password": password})
+    return make_object("Secret", "db", meta, data={"password": password})
 
 
-OLD, SETTINGS = secret("old"), thing("ConfigMap", "settings")
+OLD, SETTINGS = secret("old"), make_object("ConfigMap", "settings")
 
 
 @pytest.fixture
@@ -36,7 +48,7 @@ def password(world):
 def test_the_saved_claim_wins_over_the_one_that_was_made_anew(world, compacts):
     world.put(SHOP, volume(), CLAIM)
     world.delete(CLAIM)
-    world.put(empty := thing("PersistentVolumeClaim", "data", spec={"volumeName": "empty"}))
+    world.put(empty := make_object("PersistentVolumeClaim", "data", spec={"volumeName": "empty"}))
     assert "volumes-passed-over" in world.undelete("pvc/shop/data")
     if compacts:
         world.compact()
@@ -48,7 +60,7 @@ def test_the_saved_claim_wins_over_the_one_that_was_made_anew(world, compacts):
 
 
 def test_of_two_deletions_both_are_saved_and_the_advice_takes_the_other(lost):
-    lost.put(thing("Namespace", "shop"), secret("new"))
+    lost.put(make_object("Namespace", "shop"), secret("new"))
     lost.delete(SHOP)
     lost.save("ns/shop")
     lost.compact()
@@ -61,7 +73,7 @@ def test_of_two_deletions_both_are_saved_and_the_advice_takes_the_other(lost):
 
 def test_a_password_that_is_not_back_is_named_and_outlasts_finish(lost):
     lost.save("ns/shop")
-    lost.put(thing("Namespace", "shop"), secret("new"))
+    lost.put(make_object("Namespace", "shop"), secret("new"))
     lost.compact()
     assert lost.undelete("ns/shop")["differing"].data["names"] == lost.not_back == ["secret/shop/db"]
     (copy,) = KeptCopy.list_all()
@@ -91,7 +103,7 @@ def test_the_volume_is_saved_before_anybody_names_it(world):
 
 
 def test_one_object_saves_its_whole_deletion_and_brings_only_itself(lost):
-    lost.put(thing("Namespace", "shop"))
+    lost.put(make_object("Namespace", "shop"))
     lost.undelete("secret/shop/db")
     assert key(SETTINGS) not in lost.live
     assert "configmap/shop/settings" in lost.finish()
@@ -101,12 +113,12 @@ def test_one_object_saves_its_whole_deletion_and_brings_only_itself(lost):
 
 
 def test_a_dependent_saves_its_owner(world):
-    world.put(SHOP, BOOK, owned := thing("Secret", "db", owner=BOOK))
+    world.put(SHOP, BOOK, owned := make_object("Secret", "db", owner=BOOK))
     world.delete(BOOK, owned)
     world.save("secret/shop/db")
     world.compact()
     world.save("book/shop/main")
-    assert names(world.plan.deleted_objects) == ["db", "main"]
+    assert item_names(world.plan.deleted_objects) == ["db", "main"]
 
 
 def test_a_typo_does_not_keep_the_other_names_from_being_saved(lost):
@@ -118,7 +130,7 @@ def test_a_typo_does_not_keep_the_other_names_from_being_saved(lost):
 
 
 def test_what_cannot_be_read_is_saved_named_and_kept(world):
-    world.put(SHOP, SETTINGS, thing("Secret", "db", stored=b"k8s:enc:aescbc:v1:gone:x"))
+    world.put(SHOP, SETTINGS, make_object("Secret", "db", stored=b"k8s:enc:aescbc:v1:gone:x"))
     world.delete(SHOP)
     with pytest.raises(Refused):
         world.save("ns/shop")
@@ -147,7 +159,7 @@ def test_after_a_rollback_the_first_copy_is_taken_again(lost, compacts):
 def test_only_what_was_created_after_a_rollback_wins_over_the_copy(lost, created, taken):
     lost.undelete("ns/shop")
     lost.rollback()
-    lost.put(thing("Namespace", "shop", {"creationTimestamp": created and now(created)}), secret("new"))
+    lost.put(make_object("Namespace", "shop", {"creationTimestamp": created and now(created)}), secret("new"))
     lost.delete(SHOP)
     lost.undelete("ns/shop")
     assert password(lost) == taken
@@ -179,10 +191,10 @@ def test_finish_asks_the_cluster_before_it_removes_the_copy(lost, meanwhile, sta
 def test_a_resumed_run_takes_the_deletion_that_was_agreed(lost):
     lost.save("ns/shop")
     agreed = deleted_copies.copies_by_entry(lost.findings)
-    lost.put(thing("Namespace", "shop"))
+    lost.put(make_object("Namespace", "shop"))
     lost.delete(SHOP)
     lost.save("ns/shop", approved_copies=agreed)
-    assert "db" in names(lost.plan.deleted_objects)
+    assert "db" in item_names(lost.plan.deleted_objects)
     agreed["ns/shop"].remove()
     with pytest.raises(Refused) as refusal:
         lost.save("ns/shop", approved_copies=agreed)
@@ -215,7 +227,7 @@ def test_a_copy_that_is_a_parcel_is_found_by_its_objects(world, typed):
     world.put(SHOP, OLD, WEB)
     world.delete(SHOP)
     world.compact()
-    KeptCopy.for_plan(PLAN).write(packed(SHOP, OLD, WEB), b"key")
+    KeptCopy.for_plan(PLAN).write(pack_parcel(SHOP, OLD, WEB), b"key")
     world.undelete(typed)
     world.finish()
     assert (password(world), key(WEB) in world.live, KeptCopy.list_all()) == ("old", True, [])
@@ -223,19 +235,19 @@ def test_a_copy_that_is_a_parcel_is_found_by_its_objects(world, typed):
 
 @pytest.mark.parametrize("is_foreign", [False, True])
 def test_a_backup_shows_its_age_and_whether_it_is_of_another_cluster(world, is_foreign):
-    lease = thing("Lease", "a", {"namespace": "kube-system"}, spec={"renewTime": "2026-04-09T14:00:00.000000Z"})
+    lease = make_object("Lease", "a", {"namespace": "kube-system"}, spec={"renewTime": "2026-04-09T14:00:00.000000Z"})
     world.put(SHOP, lease)
     world.backups["/backup.db"] = world.database()
     world.delete(SHOP)
     if is_foreign:
-        world.put(thing("Namespace", "kube-system"))
+        world.put(make_object("Namespace", "kube-system"))
     found = world.undelete("ns/shop, from: /backup.db")
     assert "2026-04-09 14:00" in found["source"].saw
     assert ("other-cluster" in found, bool(undelete_doubts(world.past))) == (is_foreign, is_foreign)
 
 
 def test_a_dependent_that_the_garbage_collector_has_yet_to_delete_is_not_back(world):
-    world.put(SHOP, BOOK, thing("Secret", "db", owner=BOOK))
+    world.put(SHOP, BOOK, make_object("Secret", "db", owner=BOOK))
     world.delete(BOOK)
     world.undelete("book/shop/main")
     world.finish()
@@ -244,10 +256,10 @@ def test_a_dependent_that_the_garbage_collector_has_yet_to_delete_is_not_back(wo
 
 @pytest.mark.parametrize("anew", [False, True])
 def test_a_held_back_version_keeps_the_copy_until_it_is_back(world, anew):
-    world.put(SHOP, {**WEB, "status": {"replicas": 1}}, old := thing("ReplicaSet", "old", owner=WEB))
+    world.put(SHOP, {**WEB, "status": {"replicas": 1}}, old := make_object("ReplicaSet", "old", owner=WEB))
     world.delete(WEB, old)
     if anew:
-        world.put(thing("Deployment", "web"))
+        world.put(make_object("Deployment", "web"))
     assert ("rollouts-lost" in world.undelete("deploy/shop/web")) == anew
     world.finish()
     assert bool(KeptCopy.list_all()) == anew
@@ -266,7 +278,7 @@ def test_what_was_saved_from_a_backup_wins_over_what_was_made_anew(world):
 
 
 def test_a_finished_run_does_not_capture_the_next_accident(lost):
-    lost.put(thing("Namespace", "shop"), secret("new"))
+    lost.put(make_object("Namespace", "shop"), secret("new"))
     lost.undelete("ns/shop")
     lost.finish()
     lost.delete(SHOP)
@@ -275,7 +287,7 @@ def test_a_finished_run_does_not_capture_the_next_accident(lost):
 
 
 def test_the_deletion_itself_wins_over_a_parcel_of_it(lost):
-    KeptCopy.for_plan(PLAN).write(packed(SHOP), b"key")
+    KeptCopy.for_plan(PLAN).write(pack_parcel(SHOP), b"key")
     lost.undelete("namespace/shop")
     assert password(lost) == "old"
 
@@ -298,8 +310,11 @@ SEVERAL = ("deploy/shop/web", "book/shop/main", "cm/shop/settings")
 @pytest.fixture
 def several(world):
     """One kubectl has deleted three names. The second owns the first, which was not gone yet."""
-    web, owned = thing("Deployment", "web", owner=BOOK), {**thing("Secret", "db", owner=BOOK), "data": OLD["data"]}
-    world.put(SHOP, BOOK, web, owned, SETTINGS, dying(web))
+    web, owned = (
+        make_object("Deployment", "web", owner=BOOK),
+        {**make_object("Secret", "db", owner=BOOK), "data": OLD["data"]},
+    )
+    world.put(SHOP, BOOK, web, owned, SETTINGS, terminating(web))
     world.delete(BOOK, SETTINGS, web, owned)
     return world
 
@@ -330,8 +345,10 @@ def test_several_copies_share_each_sentence(several):
 
 
 def test_a_limit_waits_for_a_claim_that_was_named_beside_it(world):
-    claim = thing("PersistentVolumeClaim", "data", spec={"resources": {"requests": {"storage": "1Gi"}}})
-    limit = thing("LimitRange", "max", spec={"limits": [{"type": "PersistentVolumeClaim", "max": {"storage": "1Mi"}}]})
+    claim = make_object("PersistentVolumeClaim", "data", spec={"resources": {"requests": {"storage": "1Gi"}}})
+    limit = make_object(
+        "LimitRange", "max", spec={"limits": [{"type": "PersistentVolumeClaim", "max": {"storage": "1Mi"}}]}
+    )
     world.put(SHOP, claim, limit)
     world.delete(claim, limit)
     world.save("pvc/shop/data", "limitrange/shop/max")

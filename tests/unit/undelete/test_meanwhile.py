@@ -4,16 +4,16 @@ import pytest
 
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.view.report.aftercare import undelete_doubts
-from tests.support.deleted_shop import BOOK, CLAIM, SHOP, dying, key, names, thing, volume
+from tests.support.deleted_shop import BOOK, CLAIM, SHOP, item_names, key, make_object, terminating, volume
 
-OLD = thing("Secret", "db", owner=BOOK, data={"password": "old"})
+OLD = make_object("Secret", "db", owner=BOOK, data={"password": "old"})
 ROTATED = {**OLD, "data": {"password": "rotated"}}
-DB = thing("StatefulSet", "db", owner=BOOK, spec={"replicas": 3})
+DB = make_object("StatefulSet", "db", owner=BOOK, spec={"replicas": 3})
 
 
 @pytest.fixture
 def held(world):
-    world.put(SHOP, BOOK, OLD, DB, dying(BOOK))
+    world.put(SHOP, BOOK, OLD, DB, terminating(BOOK))
     return world
 
 
@@ -49,7 +49,7 @@ def test_a_second_command_saves_what_was_written_since_the_first(held):
 
 
 def test_an_operators_teardown_is_saved_and_does_not_return(held):
-    held.put({**DB, "spec": {"replicas": 0}}, last := thing("Book", "last", owner=BOOK))
+    held.put({**DB, "spec": {"replicas": 0}}, last := make_object("Book", "last", owner=BOOK))
     held.delete(BOOK, OLD, DB, last)
     found = held.undelete("book/shop/main")
     assert (held.live[key(DB)]["spec"], key(last) in held.live) == (DB["spec"], False)
@@ -58,24 +58,29 @@ def test_an_operators_teardown_is_saved_and_does_not_return(held):
 
 def test_a_secret_that_was_made_anew_does_not_replace_the_first(held):
     held.delete(OLD)
-    held.put(thing("Secret", "db", owner=BOOK, data={"password": "new"}))
+    held.put(make_object("Secret", "db", owner=BOOK, data={"password": "new"}))
     held.delete(BOOK, OLD, DB)
     found = held.undelete("book/shop/main")
     assert (held.live[key(OLD)]["data"], aside(found, OLD)["data"]) == (OLD["data"], {"password": "new"})
 
 
 def test_a_new_claim_returns_with_its_volume_but_nothing_of_the_next_namespace(world):
-    team = thing("Tenant", "team")
-    world.put(team, thing("Namespace", "shop", owner=team), dying(team), volume(), CLAIM)
+    team = make_object("Tenant", "team")
+    world.put(team, make_object("Namespace", "shop", owner=team), terminating(team), volume(), CLAIM)
     world.delete(team, SHOP, volume())
-    world.put(SHOP, thing("Secret", "next"))
+    world.put(SHOP, make_object("Secret", "next"))
     assert world.save("tenant/team")["meanwhile"].data["names"] == ["persistentvolumeclaims/shop/data"]
     world.compact()
     world.save("tenant/team", "pv/disk")
-    assert set(names(world.plan.deleted_objects)) == {"team", "shop", "data", "disk"}
+    assert set(item_names(world.plan.deleted_objects)) == {"team", "shop", "data", "disk"}
 
 
 def test_a_status_a_mark_and_a_strangers_write_are_not_named(held):
-    held.put({**DB, "status": {"replicas": 1}}, dying(OLD), thing("Secret", "theirs"), thing("Pod", "a", owner=DB))
+    held.put(
+        {**DB, "status": {"replicas": 1}},
+        terminating(OLD),
+        make_object("Secret", "theirs"),
+        make_object("Pod", "a", owner=DB),
+    )
     held.delete(BOOK, OLD, DB)
     assert ("meanwhile" in held.save("book/shop/main"), len(KeptCopy.list_all())) == (False, 1)

@@ -7,12 +7,12 @@ import pytest
 from runbook.base.errors import NotFound
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.view.report.aftercare import _undelete_tasks
-from tests.support.deleted_shop import SHOP, WEB, key, thing
+from tests.support.deleted_shop import SHOP, WEB, key, make_object
 
-PASSWORD = thing("Secret", "db", data={"password": "old"})
+PASSWORD = make_object("Secret", "db", data={"password": "old"})
 LABELS = {"owner": "helm", "name": "web", "version": "2", "status": "uninstalling"}
-RECORD = thing("Secret", "sh.helm.release.v1.web.v2", {"labels": LABELS})
-SETTINGS = thing("ConfigMap", "settings")
+RECORD = make_object("Secret", "sh.helm.release.v1.web.v2", {"labels": LABELS})
+SETTINGS = make_object("ConfigMap", "settings")
 RELEASE = (SETTINGS, PASSWORD, RECORD)
 
 
@@ -74,7 +74,7 @@ def test_a_namespace_that_exists_leads_to_what_it_has_lost(uninstalled, declined
 
 
 def test_each_object_has_its_own_moment_and_its_dependents(world):
-    dependent = thing("ConfigMap", "made", owned_by(PASSWORD))
+    dependent = make_object("ConfigMap", "made", owned_by(PASSWORD))
     world.put(SHOP, SETTINGS, RECORD)
     world.delete(SETTINGS, RECORD)
     world.put(PASSWORD, dependent, PASSWORD | {"data": {"password": "changed"}})
@@ -87,15 +87,15 @@ def test_each_object_has_its_own_moment_and_its_dependents(world):
 
 
 def test_daily_work_and_other_namespaces_are_no_part_of_the_accident(world):
-    others = (thing("Pod", "web-1", owned_by(WEB)), thing("Secret", "db", {"namespace": "blog"}), PASSWORD)
+    others = (make_object("Pod", "web-1", owned_by(WEB)), make_object("Secret", "db", {"namespace": "blog"}), PASSWORD)
     world.put(SHOP, WEB, SETTINGS, *others)
     world.delete(SETTINGS, *others)
-    world.put(thing("Secret", "db", data=PASSWORD["data"]))
+    world.put(make_object("Secret", "db", data=PASSWORD["data"]))
     assert "also-deleted" not in world.save("cm/shop/settings")
 
 
 def test_a_password_that_a_new_installation_has_replaced_is_saved(uninstalled):
-    uninstalled.put(thing("Secret", "db", data={"password": "new"}))
+    uninstalled.put(make_object("Secret", "db", data={"password": "new"}))
     assert "secrets/shop/db" in uninstalled.save("cm/shop/settings")["also-deleted"].data["names"]
 
 

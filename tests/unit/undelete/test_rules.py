@@ -27,23 +27,33 @@ from tests.support.deleted_shop import (
     PLAN,
     SHOP,
     WEB,
-    dying,
-    names,
-    packed,
+    item_names,
+    make_object,
+    pack_parcel,
     patches,
     seen,
-    thing,
+    terminating,
     volume,
 )
 from tests.support.golden import golden
 
 
 def test_a_namespace_comes_in_order_and_names_what_is_left_out():
-    left = (DONE, thing("Pod", "web-1", owner=thing("ReplicaSet", "web")), thing("Secret", "going", DYING))
-    made = packed(
-        SHOP, WEB, BOOK, CLAIM, thing("LimitRange", "small"), thing("Secret", "far", {"namespace": "b"}), *left
+    left = (
+        DONE,
+        make_object("Pod", "web-1", owner=make_object("ReplicaSet", "web")),
+        make_object("Secret", "going", DYING),
     )
-    assert names(made) == ["shop", "data", "small", "main", "web"]
+    made = pack_parcel(
+        SHOP,
+        WEB,
+        BOOK,
+        CLAIM,
+        make_object("LimitRange", "small"),
+        make_object("Secret", "far", {"namespace": "b"}),
+        *left,
+    )
+    assert item_names(made) == ["shop", "data", "small", "main", "web"]
     assert {note.id: note.names for note in parcel.read_notes(made)} == {
         "finished": ["jobs/shop/done"],
         "controlled": ["pods/shop/web-1"],
@@ -52,15 +62,19 @@ def test_a_namespace_comes_in_order_and_names_what_is_left_out():
 
 
 def test_one_object_brings_its_dependents_and_nothing_else():
-    part = thing("Book", "part", owner=BOOK)
-    mentions = thing("ConfigMap", "mentions", data={"uid": BOOK["metadata"]["uid"]})
-    assert names(packed(BOOK, part, thing("Secret", "db", owner=part), mentions, SHOP)) == ["db", "main", "part"]
-    assert names(packed(DONE)) == []
+    part = make_object("Book", "part", owner=BOOK)
+    mentions = make_object("ConfigMap", "mentions", data={"uid": BOOK["metadata"]["uid"]})
+    assert item_names(pack_parcel(BOOK, part, make_object("Secret", "db", owner=part), mentions, SHOP)) == [
+        "db",
+        "main",
+        "part",
+    ]
+    assert item_names(pack_parcel(DONE)) == []
 
 
 def test_an_old_token_is_dropped():
-    secret = thing("Secret", "ci", type="kubernetes.io/service-account-token", data={"token": "b2xk"})
-    assert b"b2xk" not in gzip.decompress(packed(secret))
+    secret = make_object("Secret", "ci", type="kubernetes.io/service-account-token", data={"token": "b2xk"})
+    assert b"b2xk" not in gzip.decompress(pack_parcel(secret))
 
 
 @pytest.mark.parametrize("version", ["2", "1", None])
@@ -69,22 +83,22 @@ def test_with_kms_the_api_server_must_have_that_very_version(version):
         if cluster_objects.LOOK in command.argv:
             return Result(0, "served\tSecret\tsecrets\tv1\ttrue\n")
         assert command.argv[-1].endswith("/shop/secrets?limit=25&resourceVersion=2&resourceVersionMatch=Exact")
-        items = [thing("Secret", "db", {"resourceVersion": version})]
+        items = [make_object("Secret", "db", {"resourceVersion": version})]
         return Result(
             0 if version else 1, json.dumps({"apiVersion": "v1", "kind": "SecretList", "metadata": {}, "items": items})
         )
 
     read, secret = (
         ObjectReader(ask, cluster_objects.host_of(PLAN, RunInputs())).object,
-        thing("Secret", "db", stored=b"k8s:enc:kms:v2:a:x"),
+        make_object("Secret", "db", stored=b"k8s:enc:kms:v2:a:x"),
     )
     if version == "2":
-        assert names(packed(SHOP, secret, read=read)) == ["shop", "db"]
+        assert item_names(pack_parcel(SHOP, secret, read=read)) == ["shop", "db"]
         return
     with pytest.raises(Refused) as refusal:
-        packed(SHOP, secret, read=read)
+        pack_parcel(SHOP, secret, read=read)
     assert refusal.value.reference == "undelete-unreadable"
-    assert [note.id for note in parcel.read_notes(packed(SHOP, secret, read=read, partial=True))] == ["unreadable"]
+    assert [note.id for note in parcel.read_notes(pack_parcel(SHOP, secret, read=read, partial=True))] == ["unreadable"]
 
 
 @pytest.mark.parametrize(
@@ -95,20 +109,20 @@ def test_with_kms_the_api_server_must_have_that_very_version(version):
         ("Delete", [volume("Delete", uid=CLAIM["metadata"]["uid"]), CLAIM], VolumeFate.FINE, False),
         (
             "Delete",
-            [volume("Delete", uid=CLAIM["metadata"]["uid"]), CLAIM, thing("Namespace", "shop", DYING)],
+            [volume("Delete", uid=CLAIM["metadata"]["uid"]), CLAIM, make_object("Namespace", "shop", DYING)],
             VolumeFate.WAITS,
             True,
         ),
         ("Delete", [volume("Delete", name="other")], VolumeFate.TAKEN, False),
         ("Delete", [volume("Delete"), {**CLAIM, "spec": {"volumeName": "new"}}], VolumeFate.PASSED_OVER, True),
-        ("Delete", [dying(volume("Delete"))], VolumeFate.DYING, True),
-        ("Delete", [dying(volume("Delete", name="other"))], VolumeFate.DYING, False),
+        ("Delete", [terminating(volume("Delete"))], VolumeFate.DYING, True),
+        ("Delete", [terminating(volume("Delete", name="other"))], VolumeFate.DYING, False),
         ("Delete", [], VolumeFate.DELETED, False),
         ("Retain", [], VolumeFate.FORGOTTEN, False),
     ],
 )
 def test_the_fate_of_a_volume(policy, live, fate, retained):
-    now = seen(packed(CLAIM, volume(policy)), *live)
+    now = seen(pack_parcel(CLAIM, volume(policy)), *live)
     assert [found for _, found in volumes.fates(now)] == [fate]
     assert (bool(patches(work.retain_changes(now))), bool(patches(work.free_changes(now)))) == (
         retained,
@@ -118,13 +132,13 @@ def test_the_fate_of_a_volume(policy, live, fate, retained):
 
 
 def with_its_volume(policy, *live):
-    now = seen(packed(CLAIM, volume(policy)), *live)
-    now.items += parcel.read_items(packed(volume(policy)))
+    now = seen(pack_parcel(CLAIM, volume(policy)), *live)
+    now.items += parcel.read_items(pack_parcel(volume(policy)))
     return now
 
 
 def test_a_volume_that_comes_back_is_retained_while_its_deletion_is_under_way():
-    now = with_its_volume("Delete", dying(volume("Delete")))
+    now = with_its_volume("Delete", terminating(volume("Delete")))
     assert patches(work.retain_changes(now)) == [{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}]
     assert not volumes.find_emptied(now)
 
@@ -136,23 +150,27 @@ def test_a_volume_that_comes_back_without_its_data_is_named():
 
 @pytest.mark.parametrize(("made_at", "refused"), [("13:00:00", True), ("13:59:59", False), ("14:00:01", False)])
 def test_the_undo_spares_orphans_that_the_new_owner_has_adopted(made_at, refused):
-    web = thing("Deployment", "web", {"creationTimestamp": "2026-04-09T14:00:00Z"})
-    pod = thing("Pod", "a", {"creationTimestamp": f"2026-04-09T{made_at}Z"}, web)
-    assert bool(undoing.describe_objection(seen(packed(WEB), pod, own=[web]))) == refused
+    web = make_object("Deployment", "web", {"creationTimestamp": "2026-04-09T14:00:00Z"})
+    pod = make_object("Pod", "a", {"creationTimestamp": f"2026-04-09T{made_at}Z"}, web)
+    assert bool(undoing.describe_objection(seen(pack_parcel(WEB), pod, own=[web]))) == refused
 
 
 def test_only_own_objects_are_linked_and_only_to_owners_that_stay():
-    made, secret, new = packed(BOOK, thing("Secret", "db", owner=BOOK)), thing("Secret", "db"), thing("Book", "main")
+    made, secret, new = (
+        pack_parcel(BOOK, make_object("Secret", "db", owner=BOOK)),
+        make_object("Secret", "db"),
+        make_object("Book", "main"),
+    )
     (patch,) = patches(work.owner_changes(seen(made, new, own=[secret])))
     assert [one["uid"] for one in patch["metadata"]["ownerReferences"]] == [new["metadata"]["uid"]]
     assert not patches(work.owner_changes(seen(made, new, secret)))
-    assert not patches(work.owner_changes(seen(made, thing("Book", "main", DYING), own=[secret])))
-    assert not patches(work.owner_changes(seen(made, new, own=[thing("Secret", "db", owner=WEB)])))
+    assert not patches(work.owner_changes(seen(made, make_object("Book", "main", DYING), own=[secret])))
+    assert not patches(work.owner_changes(seen(made, new, own=[make_object("Secret", "db", owner=WEB)])))
 
 
 def test_the_default_account_only_gains():
-    old = thing("ServiceAccount", "default", automountServiceAccountToken=False, imagePullSecrets=[{"name": "a"}])
-    new = thing(
+    old = make_object("ServiceAccount", "default", automountServiceAccountToken=False, imagePullSecrets=[{"name": "a"}])
+    new = make_object(
         "ServiceAccount",
         "default",
         {"resourceVersion": "9"},
@@ -160,27 +178,31 @@ def test_the_default_account_only_gains():
         imagePullSecrets=[{"name": "b"}],
     )
     gained = {"imagePullSecrets": [{"name": "b"}, {"name": "a"}], "metadata": {"resourceVersion": "9"}}
-    assert patches(work.service_account_changes(seen(packed(old), new))) == [gained]
+    assert patches(work.service_account_changes(seen(pack_parcel(old), new))) == [gained]
 
 
 @pytest.mark.parametrize(
     ("own", "other", "named"),
     [
         ([SHOP, CLAIM], volume("Delete", uid=CLAIM["metadata"]["uid"]), "disk"),
-        ([SHOP], thing("ConfigMap", "theirs"), "theirs"),
-        ([SHOP], thing("Deployment", "web"), "web"),
-        ([BOOK], thing("Secret", "generated", owner=BOOK), "generated"),
-        ([WEB], thing("Pod", "a", {"finalizers": ["example.com/drop"]}, WEB), "example.com/drop"),
+        ([SHOP], make_object("ConfigMap", "theirs"), "theirs"),
+        ([SHOP], make_object("Deployment", "web"), "web"),
+        ([BOOK], make_object("Secret", "generated", owner=BOOK), "generated"),
+        ([WEB], make_object("Pod", "a", {"finalizers": ["example.com/drop"]}, WEB), "example.com/drop"),
     ],
 )
 def test_the_undo_refuses(own, other, named):
     with pytest.raises(ParseError, match=named):
-        list(undoing.delete_changes(seen(packed(SHOP, WEB, BOOK, CLAIM), other, own=own)))
+        list(undoing.delete_changes(seen(pack_parcel(SHOP, WEB, BOOK, CLAIM), other, own=own)))
 
 
 def test_the_undo_deletes_by_uid_and_accepts_what_controllers_make():
-    made = packed(SHOP, WEB, CLAIM)
-    derived = (thing("Pod", "a", owner=WEB), thing("ServiceAccount", "default"), volume(uid=CLAIM["metadata"]["uid"]))
+    made = pack_parcel(SHOP, WEB, CLAIM)
+    derived = (
+        make_object("Pod", "a", owner=WEB),
+        make_object("ServiceAccount", "default"),
+        volume(uid=CLAIM["metadata"]["uid"]),
+    )
     (change,) = undoing.delete_changes(seen(made, *derived, own=[SHOP, WEB, CLAIM]))
     _, path, options = change.line.split("\t")
     assert (path, json.loads(options)["preconditions"]) == ("/api/v1/namespaces/shop", {"uid": SHOP["metadata"]["uid"]})
@@ -189,7 +211,7 @@ def test_the_undo_deletes_by_uid_and_accepts_what_controllers_make():
 
 def test_the_kept_copy_needs_the_hosts_secret(tmp_path, monkeypatch):
     monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path))
-    copy, made = KeptCopy(tmp_path / "deleted/a.sealed"), packed(SHOP)
+    copy, made = KeptCopy(tmp_path / "deleted/a.sealed"), pack_parcel(SHOP)
     copy.write(made, b"one")
     assert (copy.read(b"one"), copy.read(b"another")) == (made, b"")
     assert made not in copy.path.read_bytes()
@@ -219,17 +241,18 @@ def test_the_preview_needs_no_object():
 
 
 def test_the_undo_of_a_namespace_looks_for_dependents_everywhere():
-    calls = [line.split("\t") for line in scopes.lines(scopes.Purpose.UNDO, parcel.read_items(packed(SHOP)))]
+    calls = [line.split("\t") for line in scopes.lines(scopes.Purpose.UNDO, parcel.read_items(pack_parcel(SHOP)))]
     assert ["optional", scopes.ALL, ""] in calls
     assert "far" in undoing.describe_objection(
-        seen(packed(SHOP), thing("Secret", "far", {"namespace": "b"}, SHOP), own=[SHOP])
+        seen(pack_parcel(SHOP), make_object("Secret", "far", {"namespace": "b"}, SHOP), own=[SHOP])
     )
 
 
 @pytest.mark.parametrize(("spec", "refused"), [({"leaseDurationSeconds": 15}, False), ({"holderIdentity": "a"}, True)])
 def test_the_undo_spares_a_lease_that_never_expires(spec, refused):
     assert (
-        bool(undoing.describe_objection(seen(packed(SHOP), thing("Lease", "lock", spec=spec), own=[SHOP]))) == refused
+        bool(undoing.describe_objection(seen(pack_parcel(SHOP), make_object("Lease", "lock", spec=spec), own=[SHOP])))
+        == refused
     )
 
 

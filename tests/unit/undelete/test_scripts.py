@@ -10,7 +10,7 @@ import pytest
 
 from runbook.undelete import cluster_objects, parcel, undoing
 from runbook.undelete.work import creation_list
-from tests.support.deleted_shop import SHOP, WEB, names, packed, seen, thing
+from tests.support.deleted_shop import SHOP, WEB, item_names, make_object, pack_parcel, seen
 from tests.support.held_back_objects import held_back
 
 CORE, APPS = "namespaces ns v1 false Namespace", "deployments deploy apps/v1 true Deployment"
@@ -103,7 +103,7 @@ def test_objects_of_many_shapes_get_their_managers_from_one_kubectl(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize(("refused", "left_out"), [("nothing", set()), ("db-0", {"db-0", "db"})])
 def test_a_partial_run_starts_no_workload_without_its_held_back_pods(tmp_path, refused, left_out):
-    made = packed(SHOP, WEB, *held_back())
+    made = pack_parcel(SHOP, WEB, *held_back())
     (tmp_path / "objects.gz").write_bytes(made)
     (tmp_path / "list").write_text(creation_list(seen(made), partial=True))
     answers = (
@@ -114,7 +114,7 @@ def test_a_partial_run_starts_no_workload_without_its_held_back_pods(tmp_path, r
     clock = 'sleep() { :; }; cut() { [ "$5" != /proc/uptime ] || { seq 9 >>t; wc -l <t; return; }; command cut "$@"; }'
     assert run(clock + cluster_objects.CREATE, tmp_path, "list", "0", "sh", "-c", fake).returncode == 0
     created = {word.rpartition("/")[2] for word in (tmp_path / "created").read_text().split()}
-    assert set(names(made)) - created == left_out
+    assert set(item_names(made)) - created == left_out
 
 
 @pytest.mark.parametrize(("reason", "code"), [("NotFound", 0), ("Conflict", 1), ("Forbidden", 1)])
@@ -129,7 +129,7 @@ def test_an_object_that_the_garbage_collector_has_taken_is_no_refusal(tmp_path, 
 
 def test_the_undo_takes_no_held_back_pod_from_a_controller_that_would_replace_it(tmp_path):
     objects = held_back()
-    changes = undoing.delete_changes(seen(packed(SHOP, *objects), own=objects))
+    changes = undoing.delete_changes(seen(pack_parcel(SHOP, *objects), own=objects))
     (work := tmp_path / "list").write_text("".join(one.line for one in changes))
     fake = f'case $2 in */db) sleep 0.1 ;; esac; echo "${{2##*/}}" >>{tmp_path}/order'
     assert run(cluster_objects.CHANGE, work, "sh", "-c", fake).returncode == 0
@@ -139,8 +139,8 @@ def test_the_undo_takes_no_held_back_pod_from_a_controller_that_would_replace_it
 
 @pytest.mark.parametrize("fate", ["cut", "cut and resumed", "cut and torn", "emptied", "removed", "overtaken"])
 def test_the_undo_names_an_object_whose_record_may_be_lost(tmp_path, fate):
-    made = packed(WEB)
-    (item,), new = parcel.read_items(made), thing("Deployment", "web")
+    made = pack_parcel(WEB)
+    (item,), new = parcel.read_items(made), make_object("Deployment", "web")
     (tmp_path / "objects.gz").write_bytes(made)
     (tmp_path / "rest.work").write_text(creation_list(seen(made), partial=False))
     (record := tmp_path / "created").write_text("earlier\tuid\n")

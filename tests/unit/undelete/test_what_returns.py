@@ -9,15 +9,28 @@ from runbook.model.step import Result, RunInputs
 from runbook.undelete import cluster_objects, managers, parcel, source_comparison, work
 from runbook.undelete.reading import ObjectReader
 from runbook.view.report.aftercare import undelete_shortfalls
-from tests.support.deleted_shop import BOOK, CLAIM, PLAN, SHOP, WEB, dying, key, names, packed, patches, seen, thing
+from tests.support.deleted_shop import (
+    BOOK,
+    CLAIM,
+    PLAN,
+    SHOP,
+    WEB,
+    item_names,
+    key,
+    make_object,
+    pack_parcel,
+    patches,
+    seen,
+    terminating,
+)
 from tests.support.held_back_objects import HASH, READY, held_back, pod
 
-TENANT = thing("Tenant", "team")
+TENANT = make_object("Tenant", "team")
 
 
 def definition(*versions, owner=None, **spec):
     spec |= {"group": "example.com", "names": {"kind": "Book"}, "versions": versions}
-    return thing("CustomResourceDefinition", "books.example.com", owner=owner, spec=spec)
+    return make_object("CustomResourceDefinition", "books.example.com", owner=owner, spec=spec)
 
 
 def order(made, *live):
@@ -33,36 +46,36 @@ def body_of(made, name):
 
 
 def test_owners_and_content_are_followed_until_nothing_is_added():
-    shop = thing("Namespace", "shop", owner=TENANT)
-    far = thing("Book", "far", {"namespace": "b"})
-    chain = (definition(owner=shop), far, thing("Secret", "db", {"namespace": "b"}, far))
-    made = packed(TENANT, shop, CLAIM, *chain, thing("Secret", "theirs", {"namespace": "b"}))
-    assert set(names(made)) == {"team", "shop", "data", "books.example.com", "far", "db"}
+    shop = make_object("Namespace", "shop", owner=TENANT)
+    far = make_object("Book", "far", {"namespace": "b"})
+    chain = (definition(owner=shop), far, make_object("Secret", "db", {"namespace": "b"}, far))
+    made = pack_parcel(TENANT, shop, CLAIM, *chain, make_object("Secret", "theirs", {"namespace": "b"}))
+    assert set(item_names(made)) == {"team", "shop", "data", "books.example.com", "far", "db"}
 
 
 @pytest.mark.parametrize("why", ["orphaned", "second owner"])
 def test_what_has_outlived_its_owner_is_another_deletion(world, why):
-    shop, other = thing("Namespace", "shop", owner=TENANT), thing("Tenant", "other")
+    shop, other = make_object("Namespace", "shop", owner=TENANT), make_object("Tenant", "other")
     if why == "second owner":
-        shop["metadata"]["ownerReferences"] += thing("Pod", "", owner=other)["metadata"]["ownerReferences"]
+        shop["metadata"]["ownerReferences"] += make_object("Pod", "", owner=other)["metadata"]["ownerReferences"]
     world.put(TENANT, other, shop, WEB)
     world.delete(TENANT, WEB)
     if why == "orphaned":
         world.put({**shop, "metadata": {**shop["metadata"], "ownerReferences": []}})
         world.delete(shop)
     assert world.save("tenant/team")["spared"].data["names"] == ["namespaces/shop"]
-    assert names(world.plan.deleted_objects) == ["team"]
+    assert item_names(world.plan.deleted_objects) == ["team"]
 
 
 def test_a_deployment_finds_its_replica_sets_unless_somebody_has_made_it_anew():
-    old = thing("ReplicaSet", "web-old", owner=WEB, spec={"replicas": 2})
-    made = packed(WEB, old, pod("web-old-a", old))
-    assert (order(made), order(made, thing("Deployment", "web"))) == (["web-old", "web"], [])
+    old = make_object("ReplicaSet", "web-old", owner=WEB, spec={"replicas": 2})
+    made = pack_parcel(WEB, old, pod("web-old-a", old))
+    assert (order(made), order(made, make_object("Deployment", "web"))) == (["web-old", "web"], [])
 
 
 def test_held_back_pods_and_their_revision_come_before_the_stateful_set():
     db, *parts = held_back()
-    made = packed(db, *parts)
+    made = pack_parcel(db, *parts)
     assert order(made) == ["old", "db-0", "db-2", "db-1", "db"]
     absent = body_of(made, "db-1")["spec"]
     assert absent["containers"] == [{"image": "old"}]
@@ -84,34 +97,37 @@ def test_a_rollout_is_named_before_the_prompt_and_if_it_has_gone_on(world):
 
 @pytest.mark.parametrize(("first", "created"), [(READY, ["db"]), ({}, ["db-0", "db-1", "db"])])
 def test_a_stateful_set_makes_its_own_pods_unless_a_broken_one_is_in_the_way(first, created):
-    db = thing("StatefulSet", "db", status={"updateRevision": "a"})
-    assert order(packed(db, pod("db-0", db, "a", first), pod("db-1", db, "a"))) == created
+    db = make_object("StatefulSet", "db", status={"updateRevision": "a"})
+    assert order(pack_parcel(db, pod("db-0", db, "a", first), pod("db-1", db, "a"))) == created
 
 
 @pytest.mark.parametrize(("version", "between"), [("new", []), ("old", ["agent-a", "ready"])])
 def test_a_daemon_set_sees_its_old_pods_only_when_they_are_ready(version, between):
-    agent = thing("DaemonSet", "agent")
-    newest = thing("ControllerRevision", "new", {"labels": {HASH: "new"}}, agent, revision=2)
-    assert order(packed(agent, newest, pod("agent-a", agent, version))) == ["new", *between, "agent"]
+    agent = make_object("DaemonSet", "agent")
+    newest = make_object("ControllerRevision", "new", {"labels": {HASH: "new"}}, agent, revision=2)
+    assert order(pack_parcel(agent, newest, pod("agent-a", agent, version))) == ["new", *between, "agent"]
 
 
 def test_a_daemon_sets_second_pod_on_a_node_stays_younger_than_the_one_that_serves():
-    agent = thing("DaemonSet", "agent")
-    newest = thing("ControllerRevision", "new", {"labels": {HASH: "new"}}, agent, revision=2)
+    agent = make_object("DaemonSet", "agent")
+    newest = make_object("ControllerRevision", "new", {"labels": {HASH: "new"}}, agent, revision=2)
     places = (("a", "new"), ("a", "old"), ("b", "new"))
     pods = (pod(f"{node}-{version}", agent, version) | {"spec": {"nodeName": node}} for node, version in places)
-    assert order(packed(agent, newest, *pods)) == ["new", "a-old", "b-new", "ready", "agent"]
+    assert order(pack_parcel(agent, newest, *pods)) == ["new", "a-old", "b-new", "ready", "agent"]
 
 
 @pytest.mark.parametrize(("image", "created"), [("new", ["bare"]), ("old", ["a", "bare"])])
 def test_a_bare_replica_set_keeps_the_pods_of_its_former_template(image, created):
-    bare = thing("ReplicaSet", "bare", spec={"template": {"spec": {"containers": [{"image": "new"}]}}})
-    assert order(packed(bare, thing("Pod", "a", owner=bare, spec={"containers": [{"image": image}]}))) == created
+    bare = make_object("ReplicaSet", "bare", spec={"template": {"spec": {"containers": [{"image": "new"}]}}})
+    assert (
+        order(pack_parcel(bare, make_object("Pod", "a", owner=bare, spec={"containers": [{"image": image}]})))
+        == created
+    )
 
 
 def test_a_cron_jobs_running_job_is_named_created_and_active_again(world):
-    billing = thing("CronJob", "billing")
-    world.put(SHOP, billing, job := thing("Job", "now", owner=billing))
+    billing = make_object("CronJob", "billing")
+    world.put(SHOP, billing, job := make_object("Job", "now", owner=billing))
     world.delete(SHOP)
     assert "job.batch/shop/now" in world.save("ns/shop")["jobs"].saw
     (patch,) = patches(work.status_changes(seen(world.plan.deleted_objects, own=[billing, job])))
@@ -120,8 +136,8 @@ def test_a_cron_jobs_running_job_is_named_created_and_active_again(world):
 
 
 def test_an_operators_objects_come_back_and_its_missing_pods_are_named(world):
-    service = thing("Service", "pg", owner=BOOK, spec={"type": "LoadBalancer"})
-    world.put(SHOP, BOOK, service, db := thing("StatefulSet", "pg", owner=BOOK), pod("worker", BOOK))
+    service = make_object("Service", "pg", owner=BOOK, spec={"type": "LoadBalancer"})
+    world.put(SHOP, BOOK, service, db := make_object("StatefulSet", "pg", owner=BOOK), pod("worker", BOOK))
     world.delete(SHOP)
     assert {"balancers", "operated"} <= world.undelete("ns/shop").keys()
     assert {key(service), key(db)} <= world.live.keys()
@@ -130,34 +146,34 @@ def test_an_operators_objects_come_back_and_its_missing_pods_are_named(world):
 
 
 def test_a_new_pod_stands_in_for_one_old_pod_of_the_same_controller():
-    old, new = thing("ReplicaSet", "old"), thing("ReplicaSet", "new")
-    now = seen(packed(SHOP), pod("x", old), pod("y", new))
-    now.expected = [item for name in "ab" for item in parcel.read_items(packed(pod(name, old)))]
+    old, new = make_object("ReplicaSet", "old"), make_object("ReplicaSet", "new")
+    now = seen(pack_parcel(SHOP), pod("x", old), pod("y", new))
+    now.expected = [item for name in "ab" for item in parcel.read_items(pack_parcel(pod(name, old)))]
     assert [item.id.name for item in source_comparison.find_not_recreated(now)] == ["b"]
 
 
 def test_the_claim_of_an_ephemeral_volume_is_left_to_its_pod():
-    bare = thing("Pod", "a")
-    assert names(packed(bare, thing("PersistentVolumeClaim", "a-scratch", owner=bare))) == ["a"]
+    bare = make_object("Pod", "a")
+    assert item_names(pack_parcel(bare, make_object("PersistentVolumeClaim", "a-scratch", owner=bare))) == ["a"]
 
 
 @pytest.mark.parametrize(("hour", "then"), [(13, ["limits", "web"]), (15, ["a", "limits", "web"])])
 def test_a_limit_range_comes_after_what_it_may_refuse(hour, then):
-    web = thing("ReplicaSet", "web")
-    limits = thing(
+    web = make_object("ReplicaSet", "web")
+    limits = make_object(
         "LimitRange",
         "limits",
         {"creationTimestamp": f"2026-04-09T{hour}:00:00Z"},
         spec={"limits": [{"type": "Container"}]},
     )
-    made = packed(SHOP, CLAIM, web, limits, pod("a", web, creationTimestamp="2026-04-09T14:00:00Z"))
+    made = pack_parcel(SHOP, CLAIM, web, limits, pod("a", web, creationTimestamp="2026-04-09T14:00:00Z"))
     assert order(made) == ["shop", "data", *then]
 
 
 @pytest.mark.parametrize(("field", "node"), [("f:nodeName", "m1"), ("f:containers", None)])
 def test_a_pod_keeps_only_the_node_that_its_author_has_set(field, node):
-    bare = thing("Pod", "a", {"managedFields": [{"fieldsV1": {"f:spec": {field: {}}}}]}, spec={"nodeName": "m1"})
-    assert body_of(packed(bare), "a")["spec"].get("nodeName") == node
+    bare = make_object("Pod", "a", {"managedFields": [{"fieldsV1": {"f:spec": {field: {}}}}]}, spec={"nodeName": "m1"})
+    assert body_of(pack_parcel(bare), "a")["spec"].get("nodeName") == node
 
 
 def test_the_field_managers_come_back_with_the_new_owner_and_spare_a_later_apply():
@@ -165,8 +181,11 @@ def test_the_field_managers_come_back_with_the_new_owner_and_spare_a_later_apply
         fields = {"f:ownerReferences": {"k:" + parcel.compact_json({"uid": owner["metadata"]["uid"]}): {}}}
         return {"manager": manager, "operation": operation, "fieldsV1": {"f:metadata": fields}}
 
-    made, new = packed(thing("Secret", "db", {"managedFields": [entry("helm")]}, BOOK)), thing("Book", "main")
-    live = thing("Secret", "db", owner=new)
+    made, new = (
+        pack_parcel(make_object("Secret", "db", {"managedFields": [entry("helm")]}, BOOK)),
+        make_object("Book", "main"),
+    )
+    live = make_object("Secret", "db", owner=new)
     for is_own in (True, False):
         now = seen(made, live, own=[live] if is_own else [])
         now.managers = dict(rest.split("\t") for _, rest in parcel.read_requests(made, "fields"))
@@ -176,8 +195,10 @@ def test_the_field_managers_come_back_with_the_new_owner_and_spare_a_later_apply
 
 
 def test_an_api_service_that_holds_the_deletion_is_named():
-    own, other = (thing("APIService", f"v1.{name}", spec={"service": {"namespace": name}}) for name in ("shop", "b"))
-    now = seen(packed(SHOP), dying(SHOP), own, other)
+    own, other = (
+        make_object("APIService", f"v1.{name}", spec={"service": {"namespace": name}}) for name in ("shop", "b")
+    )
+    now = seen(pack_parcel(SHOP), terminating(SHOP), own, other)
     for said in (work.describe_pending_deletions(now), work.describe_setting_aside(now, "admin.conf")):
         assert ("apiservice/v1.shop" in said, "v1.b" in said) == (True, False)
 
@@ -188,7 +209,7 @@ def test_an_api_service_that_holds_the_deletion_is_named():
 )
 def test_a_version_that_is_no_longer_served_is_converted(world, remembers, strategy, version):
     world.put({**BOOK, "apiVersion": "example.com/v1beta1"})
-    converted = thing("Book", "main", {"resourceVersion": str(world.writes[-1][0])})
+    converted = make_object("Book", "main", {"resourceVersion": str(world.writes[-1][0])})
     world.kinds["Book.example.com"] = "example.com/v1"
     world.put(definition({"name": "v1beta1"}, {"name": "v1", "served": True}, conversion={"strategy": strategy}))
 
@@ -208,46 +229,52 @@ def test_a_version_that_is_no_longer_served_is_converted(world, remembers, strat
 )
 def test_a_limit_range_that_a_claim_exceeds_waits_for_its_binding(bound, size, refuses):
     claim = {**CLAIM, "spec": {"volumeName": "disk", "resources": {"requests": {"storage": "1Gi"}}}}
-    limits = thing(
+    limits = make_object(
         "LimitRange", "limits", spec={"limits": [{"type": "PersistentVolumeClaim", bound: {"storage": size}}]}
     )
-    assert order(packed(SHOP, claim, limits, WEB))[2:] == (["web", "bound", "limits"] if refuses else ["limits", "web"])
+    assert order(pack_parcel(SHOP, claim, limits, WEB))[2:] == (
+        ["web", "bound", "limits"] if refuses else ["limits", "web"]
+    )
 
 
 @pytest.mark.parametrize(("own", "sent"), [({"app": "a", "controller-uid": "1"}, None), ({"app": "a"}, {"app": "a"})])
 def test_a_job_that_had_the_labels_of_its_pods_gets_them_from_the_api_server_again(own, sent):
     spec = {"template": {"metadata": {"labels": {"app": "a", "controller-uid": "1"}}}}
-    assert body_of(packed(thing("Job", "a", {"labels": own}, spec=spec)), "a")["metadata"].get("labels") == sent
+    assert (
+        body_of(pack_parcel(make_object("Job", "a", {"labels": own}, spec=spec)), "a")["metadata"].get("labels") == sent
+    )
 
 
 @pytest.mark.parametrize(("start", "created"), [(0, ["db-0", "db-1", "db"]), (1, ["db-0", "db-1", "db-2", "db"])])
 def test_a_pod_that_was_scaled_away_does_not_return(start, created):
-    db = thing("StatefulSet", "db", spec={"replicas": 2, "ordinals": {"start": start}})
-    assert order(packed(db, pod("db-0", db), pod("db-1", db, status={}), dying(pod("db-2", db)))) == created
+    db = make_object("StatefulSet", "db", spec={"replicas": 2, "ordinals": {"start": start}})
+    assert order(pack_parcel(db, pod("db-0", db), pod("db-1", db, status={}), terminating(pod("db-2", db)))) == created
 
 
 def test_a_half_gone_entry_revives_only_its_own_terminating_objects(world):
-    blog, unwanted = thing("Namespace", "blog"), thing("Secret", "unwanted", {"namespace": "blog"})
-    world.put(SHOP, dying(BOOK), dying(thing("Secret", "db", owner=BOOK)), blog, dying(unwanted))
+    blog, unwanted = make_object("Namespace", "blog"), make_object("Secret", "unwanted", {"namespace": "blog"})
+    world.put(
+        SHOP, terminating(BOOK), terminating(make_object("Secret", "db", owner=BOOK)), blog, terminating(unwanted)
+    )
     world.backups["/backup.db"] = world.database()
     world.save("book/shop/main, from: /backup.db", "ns/blog, from: /backup.db")
-    assert set(names(world.plan.deleted_objects)) == {"main", "db", "blog"}
+    assert set(item_names(world.plan.deleted_objects)) == {"main", "db", "blog"}
 
 
 def test_a_dependent_that_the_garbage_collector_has_not_reached_gets_the_new_owner():
-    secret, new = thing("Secret", "db", owner=BOOK), thing("Book", "main")
-    made = packed(BOOK, secret)
-    linked = thing("Secret", "db", {"uid": secret["metadata"]["uid"]}, new)
+    secret, new = make_object("Secret", "db", owner=BOOK), make_object("Book", "main")
+    made = pack_parcel(BOOK, secret)
+    linked = make_object("Secret", "db", {"uid": secret["metadata"]["uid"]}, new)
     wanted = {name: linked["metadata"][name] for name in ("uid", "ownerReferences")}
     assert patches(work.owner_changes(seen(made, secret, own=[new]))) == [{"metadata": wanted}]
-    orphaned = thing("Secret", "db", {"uid": secret["metadata"]["uid"]})
-    for other in (linked, orphaned, dying(secret), thing("Secret", "db", owner=BOOK)):
+    orphaned = make_object("Secret", "db", {"uid": secret["metadata"]["uid"]})
+    for other in (linked, orphaned, terminating(secret), make_object("Secret", "db", owner=BOOK)):
         assert not patches(work.owner_changes(seen(made, other, own=[new])))
     assert not patches(work.owner_changes(seen(made, secret, BOOK)))
 
 
 def test_a_dependent_is_doomed_too_if_somebody_else_has_made_its_owner_anew(world):
-    world.put(SHOP, BOOK, thing("Secret", "db", owner=BOOK))
+    world.put(SHOP, BOOK, make_object("Secret", "db", owner=BOOK))
     world.delete(BOOK)
-    world.put(thing("Book", "main"))
+    world.put(make_object("Book", "main"))
     assert world.save("book/shop/main")["differing"].data["names"] == ["secret/shop/db"]

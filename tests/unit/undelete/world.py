@@ -24,7 +24,7 @@ from runbook.undelete import cluster_objects, parcel, work
 from runbook.undelete.history import DeletionHistory
 from runbook.undelete.item import id_of
 from tests.support import repair_plans
-from tests.support.deleted_shop import dying, key, thing
+from tests.support.deleted_shop import key, make_object, terminating
 from tests.support.snapshot_file import keyspace, revision
 
 AHEAD = 400 * 86400
@@ -39,7 +39,7 @@ class World:
     def __init__(self, monkeypatch, held):
         self.writes, self.live, self.kinds, self.compacted, self.backups = [], {}, {}, 0, {}
         self.held, self.secret, self.answers = held, b"key", True
-        self.put(thing("Namespace", "kube-system"))
+        self.put(make_object("Namespace", "kube-system"))
         monkeypatch.setattr(deleted_objects, "find_missing_login_files", lambda _: [])
         monkeypatch.setattr(deleted_objects, "connect", lambda *_: io.StringIO())
         monkeypatch.setattr(deleted_objects, "_read_keys_and_secret", lambda *_: ([], self.secret))
@@ -56,13 +56,13 @@ class World:
     def delete(self, *objects):
         for one in objects:
             if one["kind"] == "Namespace":
-                self.put(dying(self.live[key(one)]))
+                self.put(terminating(self.live[key(one)]))
                 self.delete(*(it for it in self.live.values() if id_of(it).namespace == id_of(one).name))
             del self.live[key(one)]
             self.writes.append((len(self.writes) + 2, key(one), None))
 
     def compact(self):
-        self.put(thing("ConfigMap", "later", {"namespace": "kube-system"}))
+        self.put(make_object("ConfigMap", "later", {"namespace": "kube-system"}))
         self.compacted = self.writes[-1][0]
 
     def database(self):

@@ -24,25 +24,25 @@ from tests.support import lifelike
 from tests.support.examples import examples
 from tests.support.golden import golden
 from tests.support.page_site import ENGINE
-from tests.support.report_pages import SOME, skeleton, told
+from tests.support.report_pages import SOME, journal_with_text, skeleton
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")
-def runs() -> Iterator[dict[str, lifelike.Told]]:
+def runs() -> Iterator[dict[str, lifelike.ReportedRun]]:
     with pytest.MonkeyPatch.context() as patch:
         lifelike.checked(patch)
         yield {name: make() for name, make in lifelike.ALL.items()}
 
 
-def at(run: lifelike.Told, step: str, to: str, *, working: bool = True) -> PageContent:
+def at(run: lifelike.ReportedRun, step: str, to: str, *, working: bool = True) -> PageContent:
     """The page as soon as a step is in this state."""
     end = next(i for i, line in enumerate(run.lines, 1) if line.get("step") == step and line.get("to") == to)
     return build_content(replay(run.lines[:end]), ENGINE if working else None, run.plan)
 
 
-def ended(run: lifelike.Told) -> PageContent:
+def ended(run: lifelike.ReportedRun) -> PageContent:
     return build_content(replay(run.lines), None, run.plan)
 
 
@@ -63,14 +63,14 @@ def items(found: PageContent, part: str) -> list[board.Item]:
     ],
 )
 def test_the_page_ends_with_the_run_but_waits_for_a_halted_one(
-    runs: dict[str, lifelike.Told], run: str, mood: str, over: bool
+    runs: dict[str, lifelike.ReportedRun], run: str, mood: str, over: bool
 ) -> None:
     found = ended(runs[run])
     assert (str(found.parts["mood"]).split()[0], found.over) == (mood, over)
     assert ("http-equiv" in render_page(found)[0]) is not over, "without a script, the page is reloaded"
 
 
-def test_while_a_run_works_there_is_a_current_step_and_nothing_to_type(runs: dict[str, lifelike.Told]) -> None:
+def test_while_a_run_works_there_is_a_current_step_and_nothing_to_type(runs: dict[str, lifelike.ReportedRun]) -> None:
     found = at(runs["plain"], "StartEtcd", "ACTING")
     assert found.parts["now"] == StartEtcd().name()
     assert found.parts["mood"] == "open down"
@@ -79,21 +79,21 @@ def test_while_a_run_works_there_is_a_current_step_and_nothing_to_type(runs: dic
     assert not found.over
 
 
-def test_the_outage_is_on_the_page_while_it_lasts(runs: dict[str, lifelike.Told]) -> None:
+def test_the_outage_is_on_the_page_while_it_lasts(runs: dict[str, lifelike.ReportedRun]) -> None:
     before, during = at(runs["plain"], "CheckPrepared", "DONE"), at(runs["plain"], "StartEtcd", "ACTING")
     assert before.parts["outage"] == "None"
     assert "since 14:03:00 UTC" in str(during.parts["outage-times"])
     assert ended(runs["plain"]).parts["outage"] == "14.2 s"
 
 
-def test_a_run_whose_process_has_died_is_not_called_in_progress(runs: dict[str, lifelike.Told]) -> None:
+def test_a_run_whose_process_has_died_is_not_called_in_progress(runs: dict[str, lifelike.ReportedRun]) -> None:
     found = at(runs["plain"], "StartEtcd", "ACTING", working=False)
     assert found.parts["mood"] == "bad down"
     assert not found.over
     assert any(command.startswith("runbook resume") for _, command, _ in items(found, "next"))
 
 
-def test_the_hosts_of_a_step_are_named_only_if_they_differ(runs: dict[str, lifelike.Told]) -> None:
+def test_the_hosts_of_a_step_are_named_only_if_they_differ(runs: dict[str, lifelike.ReportedRun]) -> None:
     steps = items(ended(runs["halted"]), "steps")
     assert {hosts for kind, *_, hosts in steps if kind == "good"} == {""}
     (unknown,) = [hosts for kind, *_, hosts in steps if kind == "bad"]
@@ -101,7 +101,7 @@ def test_the_hosts_of_a_step_are_named_only_if_they_differ(runs: dict[str, lifel
     assert "m1" in unknown
 
 
-def test_what_is_lost(runs: dict[str, lifelike.Told]) -> None:
+def test_what_is_lost(runs: dict[str, lifelike.ReportedRun]) -> None:
     during, after = at(runs["plain"], "StartEtcd", "ACTING"), ended(runs["plain"])
     assert "2026-04-09 07:51:20 UTC" in str(after.parts["lost-since"])
     assert len(items(after, "loss")) == 2
@@ -116,12 +116,12 @@ def test_what_is_lost(runs: dict[str, lifelike.Told]) -> None:
     )
 
 
-def test_the_findings_are_those_of_the_last_checks(runs: dict[str, lifelike.Told]) -> None:
+def test_the_findings_are_those_of_the_last_checks(runs: dict[str, lifelike.ReportedRun]) -> None:
     assert [where for _, where, *_ in items(ended(runs["plain"]), "findings")] == ["m2"]
     assert [kind for kind, *_ in items(ended(runs["refused"]), "findings")] == ["bad", "open"]
 
 
-def test_after_the_restore_the_work_by_hand_comes_first(runs: dict[str, lifelike.Told]) -> None:
+def test_after_the_restore_the_work_by_hand_comes_first(runs: dict[str, lifelike.ReportedRun]) -> None:
     commands = [command for _, command, _ in items(ended(runs["plain"]), "next")]
     assert "kube-proxy" in commands[0]
     assert any(command.startswith("runbook finish") for command in commands)
@@ -142,7 +142,7 @@ def test_each_state_of_a_step_has_a_sign_and_each_mark_a_word() -> None:
     assert set(board.MARK_WORDS) == set(Mark) - {Mark.NONE}
 
 
-def test_every_moment_of_every_run_has_a_page(runs: dict[str, lifelike.Told]) -> None:
+def test_every_moment_of_every_run_has_a_page(runs: dict[str, lifelike.ReportedRun]) -> None:
     for run in runs.values():
         for end in range(1, len(run.lines), 23):
             for plan in (run.plan, None):
@@ -155,13 +155,13 @@ def test_every_moment_of_every_run_has_a_page(runs: dict[str, lifelike.Told]) ->
 def test_no_text_becomes_an_element_or_an_attribute(text: str) -> None:
     text = f"x{text}y"
     plain = "z" * len(printable(text))
-    hostile, harmless = (build_content(replay(told(value)), ENGINE) for value in (text, plain))
+    hostile, harmless = (build_content(replay(journal_with_text(value)), ENGINE) for value in (text, plain))
     parsed, expected = (LexborHTMLParser(render_page(found)[0]) for found in (hostile, harmless))
     assert skeleton(parsed.root) == skeleton(expected.root)
     assert [node.text() for node in parsed.css("#plan")] == [printable(text)]
 
 
-def test_a_silent_host_is_named(runs: dict[str, lifelike.Told]) -> None:
+def test_a_silent_host_is_named(runs: dict[str, lifelike.ReportedRun]) -> None:
     run = runs["plain"]
     end = next(i for i, line in enumerate(run.lines, 1) if line.get("step") == "StartApiServers")
     engine = replace(ENGINE, silent={"m3": (datetime.now(UTC) - timedelta(seconds=12)).isoformat()})
@@ -170,6 +170,6 @@ def test_a_silent_host_is_named(runs: dict[str, lifelike.Told]) -> None:
     assert "m1" not in now_for
 
 
-def test_a_skipped_step_has_no_tick(runs: dict[str, lifelike.Told]) -> None:
+def test_a_skipped_step_has_no_tick(runs: dict[str, lifelike.ReportedRun]) -> None:
     (step,) = [item for item in items(ended(runs["plain"]), "steps") if item[2] == RestartWorkerKubelets().name()]
     assert step[:2] == ("", str(Mark.ABSENT))

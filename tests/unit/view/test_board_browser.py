@@ -16,9 +16,9 @@ from runbook.runs.journal import scan
 from runbook.view.report.html import TITLES
 from runbook.view.status_page.content import OVER
 from tests.support import lifelike
-from tests.support.journal_chain import a_key, chained
+from tests.support.journal_chain import append_chained, make_key
 from tests.support.page_site import Site
-from tests.support.report_pages import SOME, told
+from tests.support.report_pages import SOME, journal_with_text
 from tests.support.waits import set_waits
 
 CHROMIUM, DRIVER = shutil.which("chromium") or "", shutil.which("chromedriver") or ""
@@ -33,14 +33,14 @@ SCRIPTS = "profile.managed_default_content_settings.javascript"
 
 
 @pytest.fixture(scope="module")
-def run() -> Iterator[lifelike.Told]:
+def run() -> Iterator[lifelike.ReportedRun]:
     with pytest.MonkeyPatch.context() as patch:
         lifelike.checked(patch)
-        yield lifelike.undisturbed()
+        yield lifelike.undisturbed_run()
 
 
 @pytest.fixture
-def site(tmp_path: Path, run: lifelike.Told, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+def site(tmp_path: Path, run: lifelike.ReportedRun, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
     """A run in its outage."""
     set_waits(monkeypatch, board_poll=0.1)
     site = Site(tmp_path, run.lines, run.plan)
@@ -158,8 +158,11 @@ def test_the_page_fits_and_has_the_colours_of_the_device(
 
 def test_no_text_becomes_an_element_in_the_browser(tmp_path: Path, open_page: Open) -> None:
     hostile = "".join(SOME) + "<img src=x onerror=alert(1)>"
-    plain = ({name: value for name, value in line.items() if name not in ("seq", "prev")} for line in told(hostile))
-    site = Site(tmp_path, scan(chained(a_key(), *plain))[0])
+    plain = (
+        {name: value for name, value in line.items() if name not in ("seq", "prev")}
+        for line in journal_with_text(hostile)
+    )
+    site = Site(tmp_path, scan(append_chained(make_key(), *plain))[0])
     site.grow(1)
     with site.up():
         browser = open_page(site)

@@ -27,14 +27,14 @@ SECRET = "prod-eu1"
 
 
 @pytest.fixture(scope="module")
-def told() -> Iterator[lifelike.Told]:
+def told() -> Iterator[lifelike.ReportedRun]:
     with pytest.MonkeyPatch.context() as patch:
         lifelike.checked(patch)
-        yield lifelike.undisturbed()
+        yield lifelike.undisturbed_run()
 
 
 @pytest.fixture
-def still(tmp_path: Path, told: lifelike.Told, monkeypatch: pytest.MonkeyPatch) -> Site:
+def still(tmp_path: Path, told: lifelike.ReportedRun, monkeypatch: pytest.MonkeyPatch) -> Site:
     """A site that is not up yet; its run is half done."""
     set_waits(monkeypatch, board_poll=0.02)
     site = Site(tmp_path, told.lines, told.plan)

@@ -18,8 +18,8 @@ from runbook.view.status_page import content, server
 from tests.support import healthy_cluster
 from tests.support.golden import golden
 from tests.support.journal_lines import HEADER, line, step
-from tests.support.journalled_findings import journalled
-from tests.support.repair_journals import at
+from tests.support.journalled_findings import finding_line
+from tests.support.repair_journals import history_at
 from tests.support.repair_plans import plan
 from tests.support.repair_quorum import quorum_findings, serving, status
 
@@ -29,8 +29,10 @@ def replacing_m2(state, up=(1, 3), more=()):
     answers = dict.fromkeys(whole, (Result(1),))
     answers |= {f"m{n}": (*whole[f"m{n}"][:4], status(*up), *whole[f"m{n}"][5:]) for n in up}
     found = [*quorum_findings(plan("replace: m2"), answers), *more]
-    first, *rest = at("replace: m2", "VerifyRepair" if state == "complete" else "RemoveMember-1", state, "DONE").lines
-    return replay([first, *map(journalled, found), *rest])
+    first, *rest = history_at(
+        "replace: m2", "VerifyRepair" if state == "complete" else "RemoveMember-1", state, "DONE"
+    ).lines
+    return replay([first, *map(finding_line, found), *rest])
 
 
 def test_a_repairs_reports_say_what_was_broken():
@@ -72,7 +74,7 @@ def test_a_lost_connection_is_told_once():
 
 def test_a_damaged_disk_gets_no_tick_in_a_run():
     disk = Finding("WhatIsLost", "", Severity.OK, "m2: database has no bucket", data={"usable": False})
-    lines = [line("run", 0, **HEADER), journalled(disk), step(1, "Preflight", "DONE")]
+    lines = [line("run", 0, **HEADER), finding_line(disk), step(1, "Preflight", "DONE")]
     assert f"- {disk.saw}" in [one["text"] for one in document.build_timeline(lines, replay(lines))]
 
 
@@ -88,7 +90,7 @@ def test_many_dead_workers_share_a_warning(count, warnings):
 
 
 def test_no_old_data_is_called_kept():
-    bare = [journalled(Finding("DataDirectory", h, Severity.WARNS, "", data=NO_OLD_DATA)) for h in HEADER["nodes"]]
+    bare = [finding_line(Finding("DataDirectory", h, Severity.WARNS, "", data=NO_OLD_DATA)) for h in HEADER["nodes"]]
     swapped = line("step", 9, step="SwapData", to="DONE", trigger="proceed", saw={"m1": "yes"}, **{"from": "ACTING"})
     lines = [line("run", 0, **HEADER), *bare, swapped]
     golden(host_facts.gather_facts(lines, replay(lines))["m1"])
@@ -97,7 +99,7 @@ def test_no_old_data_is_called_kept():
 @pytest.mark.parametrize("state", ["complete", "unverified"])
 @pytest.mark.parametrize("events", [(), ("finishing",), ("finishing", "closed")])
 def test_finish_does_not_claim_to_remove_old_data_that_never_was(state, events):
-    bare = [journalled(Finding("DataDirectory", h, Severity.WARNS, "", data=NO_OLD_DATA)) for h in HEADER["nodes"]]
+    bare = [finding_line(Finding("DataDirectory", h, Severity.WARNS, "", data=NO_OLD_DATA)) for h in HEADER["nodes"]]
     lines = [line("run", 0, **HEADER), *bare, step(1, "StopApiServers", "DONE"), step(2, "StartApiServers", "DONE")]
     lines.append(line("state", 3, to=state, **{"from": "verifying"}))
     history = replay([*lines, *(line(event, 4) for event in events)])
@@ -107,7 +109,7 @@ def test_finish_does_not_claim_to_remove_old_data_that_never_was(state, events):
 
 
 def test_one_host_with_old_data_is_a_way_back():
-    bare = [journalled(Finding("DataDirectory", h, Severity.WARNS, "", data=NO_OLD_DATA)) for h in HEADER["nodes"]]
+    bare = [finding_line(Finding("DataDirectory", h, Severity.WARNS, "", data=NO_OLD_DATA)) for h in HEADER["nodes"]]
     assert had_no_data(replay([line("run", 0, **HEADER), *bare]))
     assert not had_no_data(replay([line("run", 0, **HEADER), *bare[1:]]))
 
@@ -115,7 +117,7 @@ def test_one_host_with_old_data_is_a_way_back():
 @pytest.mark.parametrize("state", ["complete", "unverified", "halted"])
 @pytest.mark.parametrize("data", [{"salvaged": True}, {"no_way_back": True}, {}])
 def test_an_impossible_rollback_is_not_offered(state, data):
-    found = journalled(Finding("WayBack", "", Severity.WARNS, "", data=data))
+    found = finding_line(Finding("WayBack", "", Severity.WARNS, "", data=data))
     moved = line("state", 2, to=state, **{"from": "verifying"})
     started = [step(1, "StartApiServers", to) for to in ("ACTING", "DONE")]
     verbs = {
@@ -130,8 +132,8 @@ def test_nothing_is_advised_for_an_impossible_rollback(check, by, data):
     first = Finding(by, "", Severity.WARNS, "old data", data=data)
     advice = Finding(check, "m1", Severity.WARNS, "no etcd program", "install it")
     assert findings.problems_to_read([first, advice]) == ([first] if data else [first, advice])
-    lines = [line("run", 0, **HEADER), journalled(first), step(1, "Preflight", "DONE")]
-    lines += [{**journalled(advice), "step": "CheckWayBack"}, step(2, "CheckWayBack", "DONE")]
+    lines = [line("run", 0, **HEADER), finding_line(first), step(1, "Preflight", "DONE")]
+    lines += [{**finding_line(advice), "step": "CheckWayBack"}, step(2, "CheckWayBack", "DONE")]
     history = replay(lines)
     for shown in (
         str(document.build_timeline(lines, history)),

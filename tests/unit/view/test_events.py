@@ -15,7 +15,7 @@ from runbook.model.run_status import RUN_STATES
 from runbook.model.states import STEP_STATES
 from runbook.runs import journal_schema
 from tests.fake.responder import FakeResponder
-from tests.support.events import faults
+from tests.support.events import schema_violations
 from tools.event_reference import fields, kinds, part, schema, signatures
 
 ROOT = Path(__file__).parents[3]
@@ -68,9 +68,9 @@ def test_a_program_that_uses_the_schema_notices_faults(change: dict[str, Any], g
 
 def test_each_required_field_is_required() -> None:
     for field in ("at", "event", "message", "run", "plan", "hosts", "steps"):
-        assert faults({key: value for key, value in START.items() if key != field})
-    assert faults({**START, "undescribed": 1})
-    assert not faults(START)
+        assert schema_violations({key: value for key, value in START.items() if key != field})
+    assert schema_violations({**START, "undescribed": 1})
+    assert not schema_violations(START)
 
 
 def test_the_schema_is_printed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -37,7 +37,7 @@ from tests.fake.hosts import FakeHosts, FaultInjector
 from tests.fake.sessions import PROCEDURE, RUN, Simulation, plan
 from tests.support.golden import golden
 from tests.support.patching import everywhere
-from tests.support.steady import lines_with, steady_golden, unclocked
+from tests.support.steady import lines_with, steady_golden, without_clocks
 
 pytestmark = pytest.mark.slow
 
@@ -177,7 +177,7 @@ def test_failures_findings_and_late_hosts_are_told() -> None:
     ]
     text = plain(lines)
     assert explanation.CLOSED in text
-    golden(*unclocked(text).splitlines()[1:-1])
+    golden(*without_clocks(text).splitlines()[1:-1])
 
 
 def test_a_long_silence_is_broken_by_what_is_waited_for() -> None:
@@ -195,7 +195,7 @@ def test_a_long_silence_is_broken_by_what_is_waited_for() -> None:
         assert re.search(r"\[ 9/15\] … 42 s, .* m2: ", out.getvalue())
         view(line("end", step="SwapData", host="m2", key="k.0", code=0))
         view.tick(began + timedelta(seconds=60))
-        golden(unclocked(out.getvalue()[said:]))
+        golden(without_clocks(out.getvalue()[said:]))
     finally:
         view.stop(None, replay([]))
 
@@ -226,7 +226,7 @@ def test_a_wait_says_what_is_lacking() -> None:
         assert re.search(r"42 s, .* m2: .* 2379; .* m3\n", said)
         view.answered("m2", ss.command, Result(0, "LISTEN 0 4096 *:2379 *:*"))
         view.answered("m3", ss.command, Result(0, ""))
-        golden(unclocked(said + ended(view, out, began, 84)))
+        golden(without_clocks(said + ended(view, out, began, 84)))
         view(step("DONE", step="StartEtcd"))
         assert ended(view, out, began, 126) == ""
     finally:
@@ -248,7 +248,7 @@ def test_a_stop_says_why_it_waits() -> None:
         said = ended(view, out, began, 42)
         assert f" m1, m2, m3: {gone}" in said
         view(line("end", step="StopApiServers", host="m1", key="k.0", code=0))
-        golden(unclocked(said + ended(view, out, began, 84)))
+        golden(without_clocks(said + ended(view, out, began, 84)))
     finally:
         view.stop(None, replay([]))
 
@@ -272,7 +272,7 @@ def test_a_host_that_stops_answering_is_named_at_once(monkeypatch: pytest.Monkey
     view.report_connections(datetime.now(UTC))
     silence["m3"] = 0.1
     view.report_connections(datetime.now(UTC))
-    golden(lines_with(unclocked(out.getvalue()), "  ? m3 ", "  m3: "))
+    golden(lines_with(without_clocks(out.getvalue()), "  ? m3 ", "  m3: "))
     view.stop(None, replay([]))
 
 
@@ -302,7 +302,7 @@ def test_a_wait_to_begin_says_what_is_lacking() -> None:
         view.answered("m1", ready.questions[-1].command, Result(1, err="NotFound"))
         said = ended(view, out, datetime.now(UTC), 42)
         assert "m1: NotFound" in said
-        golden(unclocked(said))
+        golden(without_clocks(said))
     finally:
         view.stop(None, replay([]))
 
@@ -642,7 +642,7 @@ def test_in_a_pipe_every_wait_is_one_short_line_that_names_its_reason(one: Any) 
     for text in said:
         assert (text.count("\n"), len(text) <= 120, "\x1b" in text, "sh -c" in text) == (1, True, False, False), text
         assert isinstance(row.step, CheckStep) or re.search(r"(ip-10-0-1-0|w1)\b.*: \S+", text)
-    golden(*dict.fromkeys(unclocked(text).strip() for text in said))
+    golden(*dict.fromkeys(without_clocks(text).strip() for text in said))
 
 
 @pytest.mark.parametrize("detail", [{"said": "no etcd server"}, {"cause": "no etcd server"}])

@@ -8,11 +8,11 @@ from runbook.view.report import loss_text
 from runbook.view.report.data_loss import find_run_loss
 from runbook.view.status_page import content
 from tests.support.journal_lines import HEADER, line
-from tests.support.repair_journals import at
+from tests.support.repair_journals import history_at
 
 
 def said(entries, last):
-    history = at(entries, last, to="DONE")
+    history = history_at(entries, last, to="DONE")
     found = find_run_loss(history)
     return loss_text.loss_headline(found), loss_text.describe_loss(found), content._describe_loss(found)
 

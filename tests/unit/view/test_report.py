@@ -19,7 +19,7 @@ from runbook.view.report import document as report
 from runbook.view.report.attempts import Attempt, read_activity
 from runbook.view.report.markdown import code, escape, table
 from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import RUN, Simulation, after, plan
+from tests.fake.sessions import RUN, Simulation, plan, state_after_step
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with, steady_golden
@@ -105,7 +105,7 @@ def test_an_undisturbed_run() -> None:
     assert all(escape(what) in text for what in NEVER_RESTORED)
     hosts = {row[0]: row[1:] for row in rows_of(text, "Hosts")}
     assert set(hosts) == {"m1", "m2", "m3"}
-    assert hosts["m1"][0] == escape(after("VerifyCluster"))
+    assert hosts["m1"][0] == escape(state_after_step("VerifyCluster"))
     assert int(hosts["m1"][1]) > 10
     assert hosts["m1"][2] == "0"
     assert "## Failures" not in text

@@ -23,7 +23,7 @@ from runbook.view.report import chart, document, html
 from tests.support import lifelike
 from tests.support.examples import examples
 from tests.support.golden import golden
-from tests.support.report_pages import SOME, skeleton, told
+from tests.support.report_pages import SOME, journal_with_text, skeleton
 
 OUTSIDE = ("script", "link", "img", "iframe", "object", "embed", "form", "base", "a", "style[src]", "[href]", "[src]")
 
@@ -110,7 +110,7 @@ def test_the_evidence_is_on_the_page(runs: dict[str, dict[str, Any]]) -> None:
 @pytest.mark.slow
 def test_the_head_of_the_chain_is_what_the_next_line_would_name(monkeypatch: pytest.MonkeyPatch) -> None:
     lifelike.checked(monkeypatch)
-    whole = lifelike.told(lifelike.halted()).lines
+    whole = lifelike.to_reported_run(lifelike.halted_run()).lines
     for number in (1, 2, len(whole) - 1):
         earlier_lines = whole[:number]
         assert document.document(earlier_lines, replay(earlier_lines))["journal"] == {
@@ -208,7 +208,7 @@ def test_a_journal_without_a_line_has_a_page() -> None:
 def test_no_text_becomes_an_element_or_an_attribute(text: str) -> None:
     text = f"x{text}y"
     plain = "z" * len(printable(text))
-    hostile, harmless = (told(value) for value in (text, plain))
+    hostile, harmless = (journal_with_text(value) for value in (text, plain))
     page, expected = (parsed(document.gather_contents(lines, replay(lines))) for lines in (hostile, harmless))
     assert skeleton(page.root) == skeleton(expected.root)
     assert [node.text() for node in page.css("h1 span")] == [printable(text)]

@@ -19,7 +19,7 @@ from runbook.view.progress.activity import SAFE
 from runbook.view.progress.live import LiveView
 from tests.fake.sessions import RUN
 from tests.support import screens
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 
 pytestmark = pytest.mark.slow
 
@@ -50,7 +50,7 @@ def clock(lines: list[str]) -> str:
 
 @pytest.mark.parametrize(("name", "size"), EVERY, ids=IDS)
 def test_clock_and_current_step_are_there_at_any_size(name: str, size: tuple[int, int]) -> None:
-    lines, scrolled = screens.seen(name, *size)
+    lines, scrolled = screens.draw_named_scene(name, *size)
     assert "…" not in clock(lines)
     assert clock(lines).startswith("ended") or any("▶" in line or "·" in line for line in lines)
     assert "..." not in [line.strip() for line in lines], "rich has cut the drawing"
@@ -59,13 +59,13 @@ def test_clock_and_current_step_are_there_at_any_size(name: str, size: tuple[int
 
 @pytest.mark.parametrize("size", screens.SIZES)
 def test_the_outage_clock_comes_first_and_names_the_wait(size: tuple[int, int]) -> None:
-    assert re.match(r"OUTAGE [\w. ]+ · \D+ m2, m3: etcd ", clock(screens.seen("outage", *size)[0]))
-    silent = clock(screens.seen("unreachable", *size)[0])
+    assert re.match(r"OUTAGE [\w. ]+ · \D+ m2, m3: etcd ", clock(screens.draw_named_scene("outage", *size)[0]))
+    silent = clock(screens.draw_named_scene("unreachable", *size)[0])
     assert re.search(rf"· m3 .*\(22 s\).* 60 s.*{SAFE}$", silent)
 
 
 def test_every_message_is_in_the_scrollback_once() -> None:
-    lines, scrolled = screens.seen("complete", 100, 14)
+    lines, scrolled = screens.draw_named_scene("complete", 100, 14)
     said = [line for line in [*scrolled, *lines] if line.startswith("+")]
     numbers = [int(line.partition("[")[2][:2]) for line in said if "/15]" in line]
     assert numbers == sorted(numbers)
@@ -78,12 +78,12 @@ def test_no_message_is_lost_while_another_thread_draws(monkeypatch: pytest.Monke
     def messages(lines: list[str]) -> list[str]:
         return [line for line in lines if line.startswith(("+", "         "))]
 
-    lines, scrolled = screens.seen("undoing", 80, 24)
+    lines, scrolled = screens.draw_named_scene("undoing", 80, 24)
     quiet = messages([*scrolled, *lines])
     monkeypatch.setattr(screens, "PER_SECOND", 1000.0)
     heights = itertools.cycle([0, 3, 1, 2])  # of the drawing: wrong ones would erase messages, or leave old lines
     monkeypatch.setattr(LiveView, "_below", lambda *_: [Text("below")] * next(heights))
-    lines, scrolled = screens.drawn(screens.SCENES["undoing"](), 80, 24)
+    lines, scrolled = screens.draw_scene(screens.SCENES["undoing"](), 80, 24)
     assert messages([*scrolled, *lines]) == quiet
 
 
@@ -107,7 +107,7 @@ process.exit_now(0)
 def shown_by(master: int, wanted: str) -> str:
     """What the terminal shows, until the text is there."""
     text = ""
-    until = time.monotonic() + patient(20)
+    until = time.monotonic() + scale_seconds(20)
     while wanted not in text:
         assert time.monotonic() < until, text
         text += os.read(master, 4096).decode()
@@ -128,7 +128,7 @@ def test_keys_are_heard_and_not_echoed_and_the_terminal_is_given_back(how: str, 
         os.write(master, b"a?")
         assert shown_by(master, "<?>").split() == ["<a>", "<?>"]
         (tmp_path / "go").touch()
-        assert process.wait(patient(20)) == 0
+        assert process.wait(scale_seconds(20)) == 0
         modes = termios.tcgetattr(slave)[3]
         assert modes & termios.ECHO
         assert modes & termios.ICANON
@@ -146,7 +146,7 @@ def test_ctrl_c_still_interrupts() -> None:
     try:
         shown_by(master, "reads True")
         os.write(master, b"\x03")
-        assert process.wait(patient(10)) in (1, 130, -signal.SIGINT)
+        assert process.wait(scale_seconds(10)) in (1, 130, -signal.SIGINT)
     finally:
         process.kill()
         process.wait()

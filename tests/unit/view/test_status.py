@@ -22,7 +22,7 @@ from runbook.runs.directory import EngineProcess
 from runbook.runs.journal import Line
 from runbook.view import run_list, status
 from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import RUN, Simulation, after, plan
+from tests.fake.sessions import RUN, Simulation, plan, state_after_step
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with, steady_golden
@@ -84,7 +84,7 @@ def test_a_run_that_is_complete() -> None:
     assert made["outage_seconds"] > 0
     assert not made["outage_running"]
     assert made["absent"] == []
-    assert made["hosts"]["m1"] == after("VerifyCluster")
+    assert made["hosts"]["m1"] == state_after_step("VerifyCluster")
     assert made["hosts"]["w1"] == host_facts.UNTOUCHED
     assert made["next"][1] == f"runbook finish {RUN}"
 
@@ -131,7 +131,7 @@ def test_a_rolled_back_run() -> None:
 def test_what_is_true_follows_step_by_step() -> None:
     lines = [line("run", **HEADER), step("SwapData", "ACTING", {"m1": "yes", "m2": "ready", "m3": "ready"})]
     said = document(lines)["hosts"]
-    assert said["m1"] == after("SwapData")
+    assert said["m1"] == state_after_step("SwapData")
     assert said["m2"] == host_facts.UNTOUCHED
     lines.append(line("begin", step="SwapData", host="m2", key="k"))
     golden(document(lines)["hosts"]["m2"])
@@ -144,9 +144,9 @@ def test_what_is_true_follows_step_by_step() -> None:
     assert host_facts.UNTOUCHED in said["m2"]
     assert said["m2"].startswith(worded("SwapData"))
     assert said["m2"].endswith("; Swap the data: full")
-    assert said["m3"] == after("SwapData")
+    assert said["m3"] == state_after_step("SwapData")
     lines.append(step("SwapData", "UNDONE", {"m1": "yes", "m2": "yes", "m3": "yes"}))
-    assert document(lines)["hosts"]["m1"] == after("StopEtcd")
+    assert document(lines)["hosts"]["m1"] == state_after_step("StopEtcd")
     lines.append(line("closed"))
     assert document(lines)["hosts"]["m1"] == host_facts.REMOVED
 
@@ -223,8 +223,8 @@ def test_what_was_last_seen_has_its_time() -> None:
     }
     assert made["silent"] == ["m2"]
     text = shown(lines)
-    assert " 2026-04-09 14:04:00 UTC: " + after("SwapData") in text
-    assert f" 2026-04-09 14:01:00 UTC: {after('StopEtcd')}; Swap the data: no answer" in text
+    assert " 2026-04-09 14:04:00 UTC: " + state_after_step("SwapData") in text
+    assert f" 2026-04-09 14:01:00 UTC: {state_after_step('StopEtcd')}; Swap the data: no answer" in text
     assert re.search(f"^on w1 +{host_facts.UNTOUCHED}$", text, re.MULTILINE)
 
 
@@ -327,7 +327,7 @@ def test_what_was_begun_and_not_proven_is_told_with_what_is_known() -> None:
         step("StartEtcd", "FAILED", {"m1": "no: no quorum", "m2": "no: no quorum"}),
     ]
     facts_ = document(lines)["hosts"]
-    swapped = after("SwapData")
+    swapped = state_after_step("SwapData")
     assert swapped in facts_["m1"]
     assert facts_["m1"].startswith(worded("StartEtcd"))
     golden(facts_["m1"])

@@ -27,7 +27,7 @@ from runbook.view.status_page.content import build_content
 from tests.support.golden import golden
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS
 from tests.support.journal_lines import HEADER, line, step
-from tests.support.journalled_findings import journalled
+from tests.support.journalled_findings import finding_line
 from tests.support.snapshot_file import keyspace, snapshot
 
 TAKEN = datetime(2026, 4, 9, 14, tzinfo=UTC)
@@ -79,7 +79,7 @@ def checked(plan, m1=CLOSED, m2=CLOSED):
 def run(found, final, state="complete"):
     steps = [step(1, name, to) for name in ("SwapData", "StartApiServers") for to in ("ACTING", "DONE")]
     end = [*([line("loss", 2, **final)] if final else []), line("state", 3, to=state, **{"from": "outage"})]
-    return replay([line("run", 0, **HEADER), *map(journalled, found), *steps, *end])
+    return replay([line("run", 0, **HEADER), *map(finding_line, found), *steps, *end])
 
 
 def stated(history):
@@ -159,7 +159,7 @@ def test_a_newer_copy_is_named_on_every_screen(plan, member, final):
 
 
 def waiting_run(found, *later, **header):
-    return replay([line("run", 0, **HEADER | header), *map(journalled, found), step(1, "Lock", "ACTING"), *later])
+    return replay([line("run", 0, **HEADER | header), *map(finding_line, found), step(1, "Lock", "ACTING"), *later])
 
 
 def every_format(history):
@@ -187,7 +187,7 @@ def test_the_confirmed_summary_is_not_that_of_a_later_look_until_somebody_accept
     accepted, seen = (stakes_of_plan(plan, RUN_INPUTS, found).to_stored() for found in (first, later))
 
     def you_lose(accepted_later):
-        look = [*map(journalled, later), line("stakes", 2, stakes=seen, accepted=accepted_later)]
+        look = [*map(finding_line, later), line("stakes", 2, stakes=seen, accepted=accepted_later)]
         return find_confirmed_summary(waiting_run(first, *look, stakes=accepted)).rows[3].text
 
     assert you_lose(accepted).startswith("5 objects")

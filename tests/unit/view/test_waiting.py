@@ -17,7 +17,7 @@ from runbook.model.finding import Finding
 from runbook.view.progress import waiting
 from tests.fake.responder import FakeResponder
 from tests.support.patching import everywhere
-from tests.support.patience import patient
+from tests.support.patience import scale_seconds
 from tests.support.waits import set_waits
 
 
@@ -88,7 +88,7 @@ def test_a_stream_that_is_gone_stops_nothing(quick: pytest.MonkeyPatch) -> None:
     others = set(threading.enumerate())
     with waiting.printing_notices(Gone()):
         started = set(threading.enumerate()) - others
-        assert tried.wait(patient(30))
+        assert tried.wait(scale_seconds(30))
     for thread in started:
         thread.join()
     assert failures == []

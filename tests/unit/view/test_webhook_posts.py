@@ -17,10 +17,10 @@ from runbook.view.notify import notifier, posting
 from runbook.view.notify.events import Notification
 from runbook.view.notify.posting import PostResult, post
 from tests.support.waits import set_waits
-from tests.support.webhook_server import SECRET, Hook, accepting, dripping, endless, refusing, serving, silent
+from tests.support.webhook_server import SECRET, WebhookServer, accepting, dripping, endless, refusing, serving, silent
 
 BODY = b'{"event": "complete"}'
-Serve = Callable[[Callable[[BaseHTTPRequestHandler], None]], Hook]
+Serve = Callable[[Callable[[BaseHTTPRequestHandler], None]], WebhookServer]
 
 
 @pytest.fixture(autouse=True)
@@ -37,18 +37,18 @@ def ca(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 @pytest.fixture
-def hook(ca: Path) -> Iterator[Hook]:
+def hook(ca: Path) -> Iterator[WebhookServer]:
     with serving(accepting, ca) as served:
         yield served
 
 
-def test_an_event_is_posted_over_tls(hook: Hook) -> None:
+def test_an_event_is_posted_over_tls(hook: WebhookServer) -> None:
     assert post(hook.url, BODY) == PostResult(None)
     assert hook.posts == [{"event": "complete"}]
     assert hook.paths == [f"POST {SECRET}"]
 
 
-def test_an_unknown_ca_is_not_trusted(hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unknown_ca_is_not_trusted(hook: WebhookServer, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("SSL_CERT_FILE")
     assert post(hook.url, BODY) == PostResult(Fault.UNTRUSTED)
     assert hook.paths == []
@@ -175,7 +175,7 @@ def delivered(webhook: Webhook, event: str) -> PostResult:
     return delivery.answer
 
 
-def test_headers_are_sent_and_replace_ours(hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_headers_are_sent_and_replace_ours(hook: WebhookServer, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOOK", hook.url)
     monkeypatch.setenv("HEADERS", "Authorization: Bearer token\ncontent-type: application/json; charset=utf-8")
     assert delivered(Webhook(SecretFrom("HOOK"), headers_from=SecretFrom("HEADERS")), "halted") == PostResult(None)
@@ -183,14 +183,14 @@ def test_headers_are_sent_and_replace_ours(hook: Hook, monkeypatch: pytest.Monke
     assert (got["authorization"], got["content-type"]) == ("Bearer token", "application/json; charset=utf-8")
 
 
-def test_nothing_is_posted_without_the_headers(hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_nothing_is_posted_without_the_headers(hook: WebhookServer, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOOK", hook.url)
     monkeypatch.delenv("HEADERS", raising=False)
     answer = delivered(Webhook(SecretFrom("HOOK"), headers_from=SecretFrom("HEADERS")), "halted")
     assert (answer, hook.paths) == (PostResult(Fault.SECRET_MISSING), [])
 
 
-def test_a_pager_gets_one_alert_for_a_run_and_its_end(hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_pager_gets_one_alert_for_a_run_and_its_end(hook: WebhookServer, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOOK", hook.url)
     monkeypatch.setenv("KEY", "R0123")
     pager = Webhook(SecretFrom("HOOK"), form="pagerduty", routing_key_from=SecretFrom("KEY"))

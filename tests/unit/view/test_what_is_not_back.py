@@ -8,14 +8,14 @@ from runbook.procedures.replay import replay
 from runbook.runs.run_history import RECOVERED
 from runbook.view.report import aftercare
 from tests.support.journal_lines import HEADER, line
-from tests.support.journalled_findings import journalled
-from tests.support.repair_journals import at
+from tests.support.journalled_findings import finding_line
+from tests.support.repair_journals import history_at
 
 
 @pytest.mark.parametrize("missing", [[], ["pod/shop/a"]])
 def test_an_undelete_is_verified_only_with_all_its_objects(missing):
-    *before, done, ended = at("undelete: ns/shop", "VerifyUndelete", "complete", "DONE").lines
-    found = journalled(Finding("UndeletedWork", "", Severity.WARNS, "pod/shop/a", data={"not_back": missing}))
+    *before, done, ended = history_at("undelete: ns/shop", "VerifyUndelete", "complete", "DONE").lines
+    found = finding_line(Finding("UndeletedWork", "", Severity.WARNS, "pod/shop/a", data={"not_back": missing}))
     history = replay([*before, found | {"step": "VerifyUndelete"}, done, ended])
     assert ("verified" in explanation.describe_meaning(history)) == (not missing)
     assert ("pod/shop/a" in "".join(aftercare.format_loss(history, None))) == bool(missing)
@@ -26,7 +26,7 @@ def test_a_salvage_ends_with_its_placeholders_and_kubeadms_commands():
         {"id": "kubeadm", "saw": "cluster-info", "do": "", "data": {"tasks": [{"why": "", "command": "kubeadm init"}]}},
         {"id": "placeholder", "saw": "nodes/m1", "do": "", "data": {}},
     ]
-    found = journalled(Finding("WayBack", "", Severity.WARNS, "", data={"salvaged": True}))
+    found = finding_line(Finding("WayBack", "", Severity.WARNS, "", data={"salvaged": True}))
     ended = line("state", 2, to="unverified", **{"from": "verifying"})
     history = replay([line("run", 0, **HEADER, **{RECOVERED: {"notes": notes}}), found, ended])
     assert [one.strip() for one in aftercare.format_loss(history, None)[-2:]] == ["cluster-info", "nodes/m1"]

@@ -28,9 +28,9 @@ from runbook.view.objects import format_differences
 from tests.support.following import Site
 from tests.support.golden import golden
 from tests.support.members import b64, cluster
-from tests.support.objects import answer, typed
+from tests.support.objects import run_command, run_for_json
 from tests.support.snapshot_file import keyspace, opened, snapshot, text
-from tests.support.store import Shelf
+from tests.support.store import FilledStore
 
 DB, PASSWORD, KEY = "secrets/shop/db", "hunter2-hunter2", bytes(range(32))
 PLANS = Path(__file__).parents[4] / "plans"
@@ -65,13 +65,13 @@ def _own_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_the_newest_value_is_decoded_and_stripped() -> None:
     file = saved((DB, secret("old")), (DB, None), (DB, secret()), ("secrets/other/db", secret("other")))
-    found = answer("extract", file, "Secret/shop/db", "--show-secrets")
+    found = run_for_json("extract", file, "Secret/shop/db", "--show-secrets")
     metadata = {"name": "db", "annotations": {"password": PASSWORD}}
     body = {"apiVersion": "v1", "kind": "Secret", "data": {"password": b64(PASSWORD)}, "immutable": False}
     assert found["items"] == [{**body, "metadata": metadata}]
     own = {"uid": "uid", "creationTimestamp": "1970-01-01T00:01:00Z", "resourceVersion": "4"}
     assert found["stripped"] == {DB: [f"metadata.{name}" for name in own]}
-    assert answer("extract", file, DB, "--raw", "--show-secrets")["items"][0]["metadata"] == metadata | own
+    assert run_for_json("extract", file, DB, "--raw", "--show-secrets")["items"][0]["metadata"] == metadata | own
 
 
 @pytest.mark.parametrize("output", ["text", "json"])
@@ -82,12 +82,12 @@ def test_a_secret_is_masked_unless_it_is_asked_for(words: str, output: str) -> N
     for name, value in (("a.db", secret()), ("b.db", secret("new")), ("empty.db", made())):
         saved((DB, value), name=name)
     command = (*words.split(), f"--output={output}")
-    said = typed(*command, "--log-file=log").output + typed(*command, "-o", "out", "--log-file=log").output
+    said = run_command(*command, "--log-file=log").output + run_command(*command, "-o", "out", "--log-file=log").output
     assert MASK in said
     for form in (PASSWORD, b64(PASSWORD)):
         assert form not in said + Path("log").read_text()
         assert form in Path("out").read_text()
-    assert typed(*command, "--show-secrets").stdout == Path("out").read_text()
+    assert run_command(*command, "--show-secrets").stdout == Path("out").read_text()
     assert Path("out").stat().st_mode & 0o777 == 0o600
 
 
@@ -111,10 +111,12 @@ def test_encrypted_values(provider: str) -> None:
     file, plain = saved((DB, encrypted(provider, secret()))), saved((DB, secret()), name="b.db")
     wrong, right = config(provider, bytes(32)), config(provider, KEY)
     for keys in ((), (wrong,)):
-        assert answer("extract", file, DB, *keys, code=3)["reference"] == "object-encrypted"
-    assert answer("extract", file, DB, wrong, right)["items"] == answer("extract", plain, DB)["items"]
-    assert answer("diff", file, plain)["changed"] == [{"object": DB, "fields": [], "unreadable": "object-encrypted"}]
-    assert answer("diff", file, plain, right)["changed"] == []
+        assert run_for_json("extract", file, DB, *keys, code=3)["reference"] == "object-encrypted"
+    assert run_for_json("extract", file, DB, wrong, right)["items"] == run_for_json("extract", plain, DB)["items"]
+    assert run_for_json("diff", file, plain)["changed"] == [
+        {"object": DB, "fields": [], "unreadable": "object-encrypted"}
+    ]
+    assert run_for_json("diff", file, plain, right)["changed"] == []
 
 
 def test_a_namespace_is_ordered_and_has_only_what_is_needed() -> None:
@@ -122,28 +124,31 @@ def test_a_namespace_is_ordered_and_has_only_what_is_needed() -> None:
     names = ("pods/shop/a", "a.io/apps/shop/a", "secrets/shop/a", "events/shop/a", "pods/shop2/shop", "minions/shop")
     others = (("namespaces/shop", made()), (DB, b"k8s:enc:kms:v2:vault:x"), ("pods/shop/bare", made()))
     words = ("extract", saved(*((name, owned) for name in names), *others), "-n", "shop")
-    assert answer(*words, code=3)["reference"] == "object-needs-kms"
-    found = answer(*words, "--skip-unreadable")
+    assert run_for_json(*words, code=3)["reference"] == "object-needs-kms"
+    found = run_for_json(*words, "--skip-unreadable")
     assert list(found["stripped"]) == ["namespaces/shop", "secrets/shop/a", "apps.a.io/shop/a", "pods/shop/bare"]
     assert found["left_out"] == {"pods/shop/a": "controlled", "events/shop/a": "transient", DB: "object-needs-kms"}
-    golden(typed(*words, "--skip-unreadable").output)
+    golden(run_command(*words, "--skip-unreadable").output)
 
 
 def test_the_group_chooses_between_kinds_of_one_name() -> None:
     file = saved(("services/specs/a/b", made(n=1)), ("knative.dev/services/a/b", made(n=2)))
     for name, number in (("service/a/b", 1), ("services.knative.dev/a/b", 2), ("/registry/services/specs/a/b", 1)):
-        assert [item["n"] for item in answer("extract", file, name)["items"]] == [number]
+        assert [item["n"] for item in run_for_json("extract", file, name)["items"]] == [number]
 
 
 def test_a_field_of_a_newer_kubernetes_is_never_dropped_silently() -> None:
     file = saved((DB, secret(more=text(99, b"new"))))
-    assert answer("extract", file, DB)["unknown_fields"] == {DB: ["#99"]}
-    assert answer("diff", file, saved((DB, secret()), name="b.db"))["changed"][0]["unreadable"] == "object-undecodable"
+    assert run_for_json("extract", file, DB)["unknown_fields"] == {DB: ["#99"]}
+    assert (
+        run_for_json("diff", file, saved((DB, secret()), name="b.db"))["changed"][0]["unreadable"]
+        == "object-undecodable"
+    )
 
 
 def test_yaml_is_exact_and_safe_for_a_terminal() -> None:
     data = ["\x1b]52;\a", "a\u202eb", "\x85", " a\n b \n\n", "grün", "1e3", "y"]
-    printed = typed("extract", saved(("pods/a/b\nkind: \x1b", made(data=data))), "-n", "a").stdout
+    printed = run_command("extract", saved(("pods/a/b\nkind: \x1b", made(data=data))), "-n", "a").stdout
     assert yaml.safe_load(printed) == {"metadata": {}, "data": data}
     assert printed.replace("\n", "").isprintable()
     assert {'"1e3"', '"y"'} < set(printed.split())
@@ -156,17 +161,17 @@ def test_differences() -> None:
     new = [("pods/shop/gone", None), ("pods/shop/status", made(status=1)), ("leases/a/b", made()), (DB, secret())]
     new += [("pods/shop/web", made(env=[a, b], order=[b, a], file="1\n3\n", flag=False))]
     words = ("diff", saved(*old), saved(*old, *new, name="b.db"))
-    found, everything = answer(*words), answer(*words, "--all")
+    found, everything = run_for_json(*words), run_for_json(*words, "--all")
     assert [found[key] for key in ("added", "removed", "unchanged", "ignored")] == [[DB], ["pods/shop/gone"], 1, 2]
     paths = [one["path"] for change in found["changed"] for one in change["fields"]]
     assert paths == ["env[name=a]", "order[0].name", "order[1].name", "file", "flag"]
     assert (len(everything["added"]), len(everything["changed"])) == (2, 2)
-    assert answer(*words, "pod/shop/gone")["added"] == []
+    assert run_for_json(*words, "pod/shop/gone")["added"] == []
     assert found["kinds"] == {
         "pods": {"removed": 1, "added": 0, "changed": 1},
         "secrets": {"removed": 0, "added": 1, "changed": 0},
     }
-    golden(typed(*words).output)
+    golden(run_command(*words).output)
 
 
 def test_differences_of_any_two_sets_of_keys() -> None:
@@ -176,7 +181,7 @@ def test_differences_of_any_two_sets_of_keys() -> None:
             {f"pods/a/{n}": made(n=chance.randrange(2)) for n in chance.sample(range(12), chance.randint(1, 9))}
             for _ in "ab"
         )
-        found = answer("diff", saved(*a.items()), saved(*b.items(), name="b.db"))
+        found = run_for_json("diff", saved(*a.items()), saved(*b.items(), name="b.db"))
         assert (found["removed"], found["added"]) == (sorted(a.keys() - b), sorted(b.keys() - a))
         assert [one["object"] for one in found["changed"]] == sorted(key for key in a.keys() & b if a[key] != b[key])
         assert found["unchanged"] == len(a.items() & b.items())
@@ -217,8 +222,8 @@ def test_names_as_in_kubectl(words: str, found: list[str]) -> None:
     definition = ("apiextensions.k8s.io/customresourcedefinitions/certificates.a.io", made(spec={"names": names}))
     keys = ("deployments/shop/web", "deployments/blog/web", "a.io/certificates/shop/web")
     file, empty = saved(definition, *((key, made()) for key in keys)), saved((DB, made()), name="b.db")
-    assert sorted(answer("extract", file, *words.split())["stripped"]) == found
-    assert sorted(answer("diff", file, empty, *words.split())["removed"]) == found
+    assert sorted(run_for_json("extract", file, *words.split())["stripped"]) == found
+    assert sorted(run_for_json("diff", file, empty, *words.split())["removed"]) == found
 
 
 @pytest.mark.parametrize(
@@ -226,7 +231,7 @@ def test_names_as_in_kubectl(words: str, found: list[str]) -> None:
 )
 def test_what_is_not_found_names_the_nearest(words: str) -> None:
     file = saved((DB, secret()), ("pods/blog/web", made()))
-    said = answer("extract", file, *words.split(), code=3)
+    said = run_for_json("extract", file, *words.split(), code=3)
     assert (said["reference"], DB in said["error"]) == ("object-not-found", True)
     golden(said["error"])
 
@@ -238,20 +243,22 @@ def test_what_is_not_found_names_the_nearest(words: str) -> None:
 def test_an_encryption_configuration_as_it_is_saved(form: str, encoding: str, code: int) -> None:
     body = yaml.safe_dump(json.loads(Path(config("aescbc", KEY).partition("=")[2]).read_text()))
     Path("keys").write_text(form.format(body), encoding)
-    found = answer("extract", saved((DB, encrypted("aescbc", secret()))), DB, "--encryption-config=keys", code=code)
+    found = run_for_json(
+        "extract", saved((DB, encrypted("aescbc", secret()))), DB, "--encryption-config=keys", code=code
+    )
     assert base64.b64encode(KEY).decode() not in str(found)
     golden(found["error"] if code else found["masked"])
 
 
 def test_times_in_the_url_of_a_store(tmp_path: Path) -> None:
-    shelf, now = Shelf(tmp_path / "store"), datetime.now(UTC)
+    shelf, now = FilledStore(tmp_path / "store"), datetime.now(UTC)
     for hours in (1, 50):
         shelf.put(saved((DB, made(hours=hours))).read_bytes(), hours=hours, now=now)
     ahead = f"{now + timedelta(hours=2):%Y-%m-%d %H:%M} UTC"
     for at, hours in (("10m ago", 1), ("2+days+ago", 50), (ahead, 1)):
-        done = typed("extract", f"{shelf.url}?at={at}", DB)
+        done = run_command("extract", f"{shelf.url}?at={at}", DB)
         assert (yaml.safe_load(done.stdout)["hours"], "warning: at=" in done.stderr) == (hours, at == ahead)
-    assert typed("list", "store/").stdout.split()[:2] == typed("list", shelf.url).stdout.split()[:2]
+    assert run_command("list", "store/").stdout.split()[:2] == run_command("list", shelf.url).stdout.split()[:2]
 
 
 @pytest.mark.parametrize("name", ["store/", "store.eu1"])
@@ -263,9 +270,9 @@ def test_a_directory_is_a_store_whatever_its_name(
     monkeypatch.setattr(
         "runbook.operate.snapshots.recovered_snapshot.open_host_disks", lambda *_, **__: contextlib.nullcontext([])
     )
-    shelf = Shelf(tmp_path / name)
+    shelf = FilledStore(tmp_path / name)
     shelf.put()
-    said = answer("extract", f"{tmp_path.as_uri()}/{name}?until=5", DB, *plan, code=3)
+    said = run_for_json("extract", f"{tmp_path.as_uri()}/{name}?until=5", DB, *plan, code=3)
     assert said["reference"] == "moment-outside-window"
 
 
@@ -301,7 +308,7 @@ def test_refusals(words: str, code: int, reference: str) -> None:
     file = saved((DB, secret()), ("pods/a/gone", made()), *odd)
     Path("damaged.db").write_bytes(file.read_bytes().replace(b"hunter", b"Hunter"))
     Path("keys").write_text(f"secret: {PASSWORD}: [")
-    found = answer(*words.split(), code=code)
+    found = run_for_json(*words.split(), code=code)
     assert (found["reference"], bool(found["next"]), Path("out").exists()) == (reference, True, False)
     assert PASSWORD not in str(found)
 
@@ -319,12 +326,12 @@ def test_a_damaged_value_is_refused_or_decoded() -> None:
 
 
 def test_an_encrypted_snapshot_in_a_store(tmp_path: Path) -> None:
-    shelf, identity = Shelf(tmp_path / "store"), pyrage.x25519.Identity.generate()
+    shelf, identity = FilledStore(tmp_path / "store"), pyrage.x25519.Identity.generate()
     shelf.put(saved((DB, secret())).read_bytes(), recipients=(str(identity.to_public()),))
     Path("identity").write_text(str(identity))
     words = ("extract", f"{shelf.url}?latest=verified", DB)
-    assert answer(*words, code=3)["reference"] == "snapshot-locked"
-    assert answer(*words, "--identity-file=identity")["masked"] == [DB]
+    assert run_for_json(*words, code=3)["reference"] == "snapshot-locked"
+    assert run_for_json(*words, "--identity-file=identity")["masked"] == [DB]
 
 
 @pytest.mark.slow
@@ -343,11 +350,11 @@ def test_the_snapshots_of_a_real_etcd(series: str) -> None:
         member.call("kv/compaction", revision=member.delete(f"/registry/{DB}"), physical=True)
         after = member.snapshot()
         member.kill()
-        assert answer("extract", before, DB, "--show-secrets")["items"][0]["data"] == {"password": b64(PASSWORD)}
+        assert run_for_json("extract", before, DB, "--show-secrets")["items"][0]["data"] == {"password": b64(PASSWORD)}
         for file in (after, member.data / "member/snap/db"):
-            found = answer("extract", file, "-n", "shop", "--raw")["items"]
+            found = run_for_json("extract", file, "-n", "shop", "--raw")["items"]
             assert found == [{"metadata": {"resourceVersion": str(revision)}, "data": value}]
-        assert answer("diff", before, after)["removed"] == [DB]
+        assert run_for_json("diff", before, after)["removed"] == [DB]
 
 
 def test_what_a_controller_makes_is_left_out() -> None:
@@ -370,13 +377,13 @@ def test_what_a_controller_makes_is_left_out() -> None:
         "serviceaccounts/other/default": made(imagePullSecrets=[{"name": "registry"}]),
     }
     file = saved(*controlled.items(), *kept.items())
-    found = answer("extract", file, "-n", "shop")
+    found = run_for_json("extract", file, "-n", "shop")
     names = ["configmaps/shop/kube-root-ca.crt", "serviceaccounts/shop/default", "endpoints/shop/web"]
     names += ["statefulsets/shop/db", "ciliumendpoints.cilium.io/shop/web-1"]
     assert (found["left_out"], len(found["items"])) == (dict.fromkeys(names, "controlled"), 5)
-    assert answer("extract", file, "-n", "other")["left_out"] == {}
-    assert len(answer("extract", file, *names)["items"]) == 5
-    assert answer("extract", file, "-n", "shop", "--raw")["left_out"] == {}
+    assert run_for_json("extract", file, "-n", "other")["left_out"] == {}
+    assert len(run_for_json("extract", file, *names)["items"]) == 5
+    assert run_for_json("extract", file, "-n", "shop", "--raw")["left_out"] == {}
 
 
 def managed(*names: str) -> dict[str, object]:
@@ -401,7 +408,7 @@ def applied(text: str) -> dict[str, object]:
 )
 def test_only_a_pinned_cluster_ip_stays(metadata: dict[str, object], kept: list[str]) -> None:
     service = made(metadata=metadata, spec={"clusterIP": "10.96.0.10", "clusterIPs": ["10.96.0.10"]})
-    (item,) = answer("extract", saved(("services/specs/a/dns", service)), "svc/a/dns")["items"]
+    (item,) = run_for_json("extract", saved(("services/specs/a/dns", service)), "svc/a/dns")["items"]
     assert list(item["spec"]) == kept
 
 
@@ -412,10 +419,10 @@ def test_each_bound_claim_has_the_command_that_frees_its_volume() -> None:
         for name, policy in (("a", "Retain"), ("b", "Delete"))
     ]
     file = saved(*claims, *volumes, ("persistentvolumeclaims/shop/unbound", made(spec={})))
-    found = answer("extract", file, "-n", "shop")["volumes"]
+    found = run_for_json("extract", file, "-n", "shop")["volumes"]
     assert [(v["name"], v["reclaim_policy"]) for v in found] == [("pv-a", "Retain"), ("pv-b", "Delete"), ("pv-c", "")]
-    assert answer("extract", file, "pvc/shop/a")["volumes"] == found[:1]
-    golden(typed("extract", file, "pvc/shop/a", "pvc/shop/b").output)
+    assert run_for_json("extract", file, "pvc/shop/a")["volumes"] == found[:1]
+    golden(run_command("extract", file, "pvc/shop/a", "pvc/shop/b").output)
 
 
 @pytest.mark.slow
@@ -434,11 +441,11 @@ def test_objects_from_a_log(tmp_path: Path) -> None:
         sources = {member.data: (), f"{member.data.as_uri()}/": (), site.shelf.url: ("--identity-file", "age")}
         for source, more in sources.items():
             before = f"{source}?until=before-delete:{name}"
-            assert answer("extract", before, name, *more)["items"][0]["data"] == "2"
-            (change,) = answer("diff", f"{source}?until={first}", before, *more)["changed"]
+            assert run_for_json("extract", before, name, *more)["items"][0]["data"] == "2"
+            (change,) = run_for_json("diff", f"{source}?until={first}", before, *more)["changed"]
             assert change["fields"] == [{"path": "data", "before": "1", "after": "2"}]
             assert (
-                answer("extract", f"{source}?until={first + 99}", name, *more, code=3)["reference"]
+                run_for_json("extract", f"{source}?until={first + 99}", name, *more, code=3)["reference"]
                 == "moment-outside-window"
             )
-        assert answer("diff", before, f"{site.shelf.url}?latest", *more)["removed"] == [name]
+        assert run_for_json("diff", before, f"{site.shelf.url}?latest", *more)["removed"] == [name]

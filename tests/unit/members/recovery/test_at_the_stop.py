@@ -16,7 +16,7 @@ from runbook.members.recovery import at_the_stop
 from runbook.members.recovery.disks import HostDisk
 from tests.support.final_count import count, stop
 from tests.support.golden import golden
-from tests.support.members import Member, b64, cluster, noted, recover
+from tests.support.members import Member, b64, cluster, notes_by_id, recover
 from tests.support.shell_host import ShellHost, target
 
 pytestmark = pytest.mark.slow
@@ -84,7 +84,7 @@ def test_the_log_counts_before_the_question_as_the_old_data_does_afterwards() ->
         truth = go_on(members[0])
         stop(members)
         account = recover(members, revision)
-        assert noted(account)["changes"] == truth.summary()
+        assert notes_by_id(account)["changes"] == truth.summary()
         assert count(members, members[0].box.directory / "built.db", account).changes == truth
 
 

@@ -19,9 +19,9 @@ from runbook.etcd_files.format import content
 from runbook.etcd_files.wal import records
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.members.recovery.rebuild import open_database
-from tests.support.built_snapshots import ALL, built
+from tests.support.built_snapshots import ALL, read_built_keys
 from tests.support.forced_survivor import force_the_third
-from tests.support.members import Member, cluster, disks_of, noted, recover
+from tests.support.members import Member, cluster, disks_of, notes_by_id, recover
 from tests.support.series import EVERY
 from tests.support.wal import proto, put
 
@@ -71,26 +71,26 @@ def append(member: Member, keep: int | None = None) -> None:
 
 def test_a_member_that_lags_loses(members: list[Member]) -> None:
     account = recover(members)
-    assert (account.member, account.complete, built(members)) == ("m2", True, ALL)
+    assert (account.member, account.complete, read_built_keys(members)) == ("m2", True, ALL)
     assert [note["data"]["name"] for note in account.notes if note["id"] == "disk"] == ["m1", "m2", "m3"]
-    assert "behind" in noted(recover(members, member="m1"))
-    assert built(members) == {"/early"}
+    assert "behind" in notes_by_id(recover(members, member="m1"))
+    assert read_built_keys(members) == {"/early"}
 
 
 def test_uncertain_writes_are_named_unless_a_majority_decides(members: list[Member]) -> None:
     append(members[0])
-    assert noted(recover(members[:1]))["uncertain"] == {"keys": ["/doubt"], "kept": True}
-    assert built(members) == {"/early", "/doubt"}
+    assert notes_by_id(recover(members[:1]))["uncertain"] == {"keys": ["/doubt"], "kept": True}
+    assert read_built_keys(members) == {"/early", "/doubt"}
     recover(members[:1], drop_uncertain=True)
-    assert built(members) == {"/early"}
+    assert read_built_keys(members) == {"/early"}
     append(members[2])
-    assert "uncertain" not in noted(recover(members))
+    assert "uncertain" not in notes_by_id(recover(members))
 
 
 def test_a_torn_tail_is_cut(members: list[Member]) -> None:
     append(members[1], 700)
     assert recover(members[:2]).complete
-    assert built(members) == ALL
+    assert read_built_keys(members) == ALL
 
 
 def test_a_corrupt_log_is_cut_and_does_not_count(members: list[Member]) -> None:
@@ -99,14 +99,14 @@ def test_a_corrupt_log_is_cut_and_does_not_count(members: list[Member]) -> None:
         file.seek(file.read(1 << 20).index(b"/late"))
         file.write(b"X")
     assert not recover(members[1:]).complete
-    assert built(members) == ALL
+    assert read_built_keys(members) == ALL
 
 
 def test_another_members_database_replaces_a_damaged_one(members: list[Member]) -> None:
     (members[1].data / "member/snap/db").write_bytes(b"damaged" * 9999)
     assert refusal(members[1:2]) == "member-data-unreadable"
-    assert noted(recover(members[:2]))["database"] == {"name": "m1"}
-    assert built(members) == ALL
+    assert notes_by_id(recover(members[:2]))["database"] == {"name": "m1"}
+    assert read_built_keys(members) == ALL
 
 
 def test_a_database_that_was_killed_during_a_commit(members: list[Member]) -> None:
@@ -115,7 +115,7 @@ def test_a_database_that_was_killed_during_a_commit(members: list[Member]) -> No
         file.seek(max((64, 4096 + 64), key=lambda at: pages[at : at + 8][::-1]))
         file.write(bytes(16))
     recover(members[1:2])
-    assert built(members) == ALL
+    assert read_built_keys(members) == ALL
 
 
 def test_a_member_that_started_empty_never_wins(members: list[Member]) -> None:
@@ -126,14 +126,14 @@ def test_a_member_that_started_empty_never_wins(members: list[Member]) -> None:
     first.snapshot().unlink()
     try:
         assert not recover(members[:2]).complete
-        assert built(members) == ALL
+        assert read_built_keys(members) == ALL
         for number in range(30):
             first.put(f"/other/{number}")
         first.snapshot().unlink()
     finally:
         first.kill()
-    assert noted(recover(members))["other-history"] == {"name": "m1"}
-    assert built(members) == ALL
+    assert notes_by_id(recover(members))["other-history"] == {"name": "m1"}
+    assert read_built_keys(members) == ALL
     assert not recover(members, member="m1").complete
     assert refusal([first], 3, base) == "wal-of-other-cluster"
 
@@ -147,7 +147,7 @@ def test_a_survivor_that_was_forced_into_a_new_cluster_must_be_named(members: li
     survivor.kill()
     assert refusal(members) == "members-disagree"
     recover(members, member="m3")
-    assert "/doubt" in built(members)  # --force-new-cluster itself may have dropped /late
+    assert "/doubt" in read_built_keys(members)  # --force-new-cluster itself may have dropped /late
     shutil.rmtree(survivor.data / "member/wal")
     assert refusal(members) == "members-disagree", "a newer database without its log"
 
@@ -162,9 +162,9 @@ def test_a_forced_survivor_without_its_log_never_drops_the_others_writes_silentl
         if skipped == 1:
             assert refusal(members[1:]) == "members-disagree"
         else:  # the database shows no sign, and one log is no majority
-            assert noted(recover(members[1:]))["passed-over"] == {"names": ["m2"]}
+            assert notes_by_id(recover(members[1:]))["passed-over"] == {"names": ["m2"]}
         recover(members, member="m2")
-        assert built(members) == {"/late"}
+        assert read_built_keys(members) == {"/late"}
 
 
 def test_a_hole_is_not_a_torn_tail(members: list[Member]) -> None:
@@ -174,7 +174,7 @@ def test_a_hole_is_not_a_torn_tail(members: list[Member]) -> None:
         file.seek(file.read(1 << 20).index(b"/doubt") + 100)
         file.write(bytes(1100))
     account = recover(members[:2])
-    assert (account.complete, "damaged" in noted(account)) == (False, True)
+    assert (account.complete, "damaged" in notes_by_id(account)) == (False, True)
     (base,) = members[0].box.directory.glob("????????.db")
     assert recover(members[1:], 3, base).member == "m3"
 
@@ -212,7 +212,7 @@ def test_a_purged_log() -> None:
         oldest.unlink()
         assert refusal([member], revision, old) == "wal-gap"
         recover([member], revision, new)
-        assert built([member]) == ALL
+        assert read_built_keys([member]) == ALL
 
 
 def change_value(member: Member, key: bytes = b"/early") -> None:
@@ -238,7 +238,7 @@ def test_a_changed_value_is_outvoted(members: list[Member], damaged: int) -> Non
     recover(members)
     whole = dict(values(members))
     change_value(members[damaged])
-    assert noted(recover(members))["verified"]["name"] != members[damaged].name
+    assert notes_by_id(recover(members))["verified"]["name"] != members[damaged].name
     assert dict(values(members)) == whole
 
 
@@ -260,7 +260,7 @@ def test_a_verdict_is_verified_damaged_or_unknown(members: list[Member]) -> None
 def test_a_database_without_a_log_is_used_with_a_warning(members: list[Member]) -> None:
     shutil.rmtree(members[0].data / "member/wal")
     account = recover(members[:1])
-    assert (account.complete, "no-log" in noted(account), built(members)) == (False, True, {"/early"})
+    assert (account.complete, "no-log" in notes_by_id(account), read_built_keys(members)) == (False, True, {"/early"})
 
 
 def test_a_database_that_changes_while_it_is_read_is_unknown(members: list[Member], monkeypatch) -> None:
@@ -298,7 +298,7 @@ def test_the_leaders_snapshot_counts_before_it_is_renamed(members: list[Member])
     shutil.copy(m2.data / "member/snap/db", m1.data / f"member/snap/{index:016x}.snap.db")
     assert verdict(m1) == ("verified", "")
     recover([m1])
-    assert built(members) == ALL
+    assert read_built_keys(members) == ALL
 
 
 def test_a_damaged_term_does_not_hide_the_log(members: list[Member]) -> None:
@@ -306,7 +306,7 @@ def test_a_damaged_term_does_not_hide_the_log(members: list[Member]) -> None:
     db.write_bytes(db.read_bytes().replace(b"term\0\0\0\0", b"term\0\4\0\0"))
     assert refusal(members[:1]) == "member-data-unreadable"
     recover(members)
-    assert built(members) == ALL
+    assert read_built_keys(members) == ALL
 
 
 @pytest.mark.parametrize("same_value", [True, False])
@@ -347,7 +347,7 @@ def test_a_member_that_was_started_without_its_log_is_no_reason_to_refuse(monkey
         member.start([member])
         member.wait()
         member.kill()
-        assert (recover([member]).revision, built([member])) == (22, {"/early"})
+        assert (recover([member]).revision, read_built_keys([member])) == (22, {"/early"})
 
 
 def test_a_log_that_was_being_written_is_read_again(members: list[Member]) -> None:
@@ -378,4 +378,4 @@ def test_members_that_round_a_short_lease_up_agree() -> None:
         members[0].snapshot()
         for member in members:
             member.kill()
-        assert noted(recover(members[:2]))["verified"]["confirmed_by"]
+        assert notes_by_id(recover(members[:2]))["verified"]["confirmed_by"]

@@ -10,7 +10,7 @@ from runbook.base.errors import Refused
 from runbook.members.recovery import early_copy
 from runbook.members.recovery.disks import HostDisk
 from runbook.view.progress import waiting
-from tests.support.members import cluster, noted, recover
+from tests.support.members import cluster, notes_by_id, recover
 
 
 @pytest.mark.slow
@@ -27,7 +27,7 @@ def test_it_gives_the_moment_only_if_the_log_agrees(monkeypatch):
         member.kill()
 
         monkeypatch.setattr(early_copy, "take", lambda _, out, _members: out.write(first))
-        assert "early-copy" in noted(recover([member], wanted))
+        assert "early-copy" in notes_by_id(recover([member], wanted))
         with member.restored() as new:
             assert new.state() == state
 

@@ -12,7 +12,7 @@ from runbook.etcd_files.format.position import Peer
 from runbook.etcd_files.wal import records
 from runbook.members.recovery.election import Standing, elect, elect_undisputed
 from tests.support.wal import proto
-from tests.support.written_disks import THREE, corrupt, lost, member, url, wiped
+from tests.support.written_disks import THREE, corrupt, member, member_without_log, url, wiped
 
 
 def refused(*candidates):
@@ -29,8 +29,8 @@ def test_the_term_decides_then_the_index_and_never_the_revision():
 
 
 def test_only_intact_logs_of_voters_make_a_majority():
-    assert elect([member(1, 50), member(2, 40), lost(3)]).complete
-    assert not elect([member(1, 50), lost(2), lost(3)]).complete
+    assert elect([member(1, 50), member(2, 40), member_without_log(3)]).complete
+    assert not elect([member(1, 50), member_without_log(2), member_without_log(3)]).complete
     assert not elect([member(1, 50), corrupt(member(2, 40))]).complete
     assert not elect([member(1, 50), member(4, 40)]).complete
     assert not elect([member(node, 50, voters=(1, 2, 3, 4)) for node in (1, 2)]).complete
@@ -40,19 +40,19 @@ def test_only_intact_logs_of_voters_make_a_majority():
 @pytest.mark.parametrize("last", [20, 3000], ids=["lower-revision", "higher-revision"])
 @pytest.mark.parametrize("first", [1, 500], ids=["logs-overlap", "old-log-purged"])
 def test_a_wiped_node_loses_with_the_old_ids_and_the_highest_term(first, last):
-    chosen = elect([wiped(last), lost(2), member(3, 900, first=first)])
+    chosen = elect([wiped(last), member_without_log(2), member(3, 900, first=first)])
     assert (chosen.winner, chosen.standing["m1"], chosen.complete) == ("m3", Standing.EMPTY, False)
     assert elect([wiped(last), member(2, 800, first=first), member(3, 900, first=first)]).complete
 
 
 def test_a_wiped_node_is_used_only_by_name():
-    assert refused(wiped(), lost(2), lost(3)) == "member-data-unreadable"
+    assert refused(wiped(), member_without_log(2), member_without_log(3)) == "member-data-unreadable"
     chosen = elect([wiped(), member(2, 50), member(3, 50)], "m1")
     assert (chosen.winner, chosen.is_empty, chosen.complete) == ("m1", True, False)
 
 
 def test_a_wiped_member_that_waits_for_its_peers_is_no_part_of_a_majority():
-    chosen = elect([member(1, 3), lost(2), member(3, 50)])
+    chosen = elect([member(1, 3), member_without_log(2), member(3, 50)])
     assert (chosen.winner, chosen.standing["m1"], chosen.complete) == ("m3", Standing.EMPTY, False)
 
 
@@ -61,7 +61,7 @@ def test_a_wiped_member_that_waits_for_its_peers_is_no_part_of_a_majority():
 @pytest.mark.parametrize("term", [2, 9])
 def test_a_real_cluster_of_one_is_data_and_competes_with_old_disks(real, first, term):
     alone = wiped(term=term, **real)
-    assert elect([alone, lost(2), lost(3)]).winner == "m1"
+    assert elect([alone, member_without_log(2), member_without_log(3)]).winner == "m1"
     assert refused(alone, member(2, 900, 3, first=first), member(3, 900, 3, first=first)) == "members-disagree"
 
 
@@ -73,7 +73,7 @@ def test_wiped_members_that_found_each_other_do_not_replace_the_last_good_disk()
 
 
 def test_a_member_that_was_down_for_long_is_passed_over_and_proves_nothing():
-    chosen = elect([member(1, 100), lost(2), member(3, 900, first=500)])
+    chosen = elect([member(1, 100), member_without_log(2), member(3, 900, first=500)])
     assert (chosen.winner, chosen.standing["m1"], chosen.complete) == ("m3", Standing.BEHIND, False)
 
 
@@ -81,14 +81,17 @@ def test_a_member_that_was_down_for_long_is_passed_over_and_proves_nothing():
     "sign", [{"revision": 1_000_003}, {"voters": (1, 7)}, {"restored": True}, {"cluster": 7}], ids=str
 )
 def test_logs_without_an_overlap_are_refused_on_any_sign_of_a_restore_by_hand(sign):
-    assert refused(member(1, 100, history="b", **sign), lost(2), member(3, 900, first=500)) == "members-disagree"
+    assert (
+        refused(member(1, 100, history="b", **sign), member_without_log(2), member(3, 900, first=500))
+        == "members-disagree"
+    )
 
 
 def test_a_database_of_a_later_term_beats_the_longer_log_of_a_deposed_leader():
-    deposed, newer = member(1, 60, commit=40, applied=40), lost(2, applied=45, term=3, revision=44)
+    deposed, newer = member(1, 60, commit=40, applied=40), member_without_log(2, applied=45, term=3, revision=44)
     assert refused(deposed, newer) == "members-disagree"
     assert elect([deposed, newer], "m2").winner == "m2"
-    assert elect([deposed, lost(2, applied=39, term=2, revision=38)]).winner == "m1"
+    assert elect([deposed, member_without_log(2, applied=39, term=2, revision=38)]).winner == "m1"
 
 
 @pytest.mark.parametrize(
@@ -106,7 +109,7 @@ def test_a_database_of_a_later_term_beats_the_longer_log_of_a_deposed_leader():
 def test_it_wins_unasked_only_if_it_continues_that_log(log, database, wins):
     deposed = member(1, 60, **{"commit": 40, "applied": 40, "revision": 35} | log)
     members = member(2, 60).database.members
-    newer = lost(2, **{"applied": 45, "term": 3, "revision": 39, "members": members} | database)
+    newer = member_without_log(2, **{"applied": 45, "term": 3, "revision": 39, "members": members} | database)
     if wins:
         chosen = elect([deposed, newer])
         assert (chosen.winner, chosen.complete, chosen.standing["m1"]) == ("m2", False, Standing.BEHIND)
@@ -115,7 +118,13 @@ def test_it_wins_unasked_only_if_it_continues_that_log(log, database, wins):
 
 
 def test_without_any_log_the_newest_database_wins():
-    chosen = elect([lost(1, applied=90, term=2, revision=80), lost(2, applied=45, term=3, revision=80), lost(3)])
+    chosen = elect(
+        [
+            member_without_log(1, applied=90, term=2, revision=80),
+            member_without_log(2, applied=45, term=3, revision=80),
+            member_without_log(3),
+        ]
+    )
     assert (chosen.winner, chosen.complete) == ("m2", False)
 
 
@@ -161,4 +170,4 @@ def test_a_forced_new_cluster_is_another_history_and_a_requested_removal_is_not(
 
 
 def test_a_log_that_may_have_been_cut_is_no_part_of_a_majority():
-    assert not elect([replace(member(1, 46), is_log_shortened=True), member(2, 45), lost(3)]).complete
+    assert not elect([replace(member(1, 46), is_log_shortened=True), member(2, 45), member_without_log(3)]).complete

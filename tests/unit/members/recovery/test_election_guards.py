@@ -8,7 +8,7 @@ import pytest
 from runbook.cluster.identity import ClusterMarks
 from runbook.etcd_files.format.position import Position
 from runbook.members.recovery.election import Standing, elect, gather_evidence
-from tests.support.written_disks import corrupt, lost, member
+from tests.support.written_disks import corrupt, member, member_without_log
 
 either = pytest.mark.parametrize("guarded", [False, True])
 
@@ -26,7 +26,7 @@ def is_disputed(*candidates):
 
 
 def test_no_host_is_asked_if_there_are_no_rivals():
-    assert gather_evidence([SimpleNamespace(candidate=lambda: lost(1))]) is None
+    assert gather_evidence([SimpleNamespace(candidate=lambda: member_without_log(1))]) is None
 
 
 @either
@@ -45,12 +45,12 @@ def test_a_majority_that_serves_must_show_that_it_was_set_up(guarded):
 def test_a_restored_majority_prevails_unless_a_database_is_ahead_of_it(guarded):
     ours = [member(node, 30, restored=True, revision=5000) for node in (1, 2, 3)]
     old = member(4, 40, history="b", configured=True)
-    assert is_disputed(*ours, old, lost(5, applied=9, revision=9000 if guarded else 9)) == guarded
+    assert is_disputed(*ours, old, member_without_log(5, applied=9, revision=9000 if guarded else 9)) == guarded
 
 
 def test_logs_without_any_database_stay_in_dispute():
     logs = (member(node, 30, history=node, configured=True) for node in (1, 2))
-    assert is_disputed(*(replace(one, database=Position()) for one in logs), lost(3))
+    assert is_disputed(*(replace(one, database=Position()) for one in logs), member_without_log(3))
 
 
 @either

@@ -18,7 +18,7 @@ from runbook.members.recovery.keyspace import ENCRYPTED, Keyspace
 from runbook.members.recovery.rebuild import open_database
 from runbook.operate.late_rollback.rollback_source import SetAsideData
 from tests.support.wal import proto
-from tests.support.written_disks import Kept, member, wiped
+from tests.support.written_disks import KeptEntries, member, wiped
 
 IN_USE = ClusterMarks("a", workloads=True)
 
@@ -52,7 +52,7 @@ def test_an_empty_majority_loses_to_the_last_real_disk(marks: ClusterMarks) -> N
 @pytest.mark.parametrize(("uid", "histories"), [("a", ()), ("b", (("m2", "m1"), ("m3",)))])
 def test_a_database_without_its_log_is_judged_by_its_uid(uid: str, histories: tuple) -> None:
     logs = [replace(member(n, 90 + n), cluster_identity=ClusterMarks("a", set_up=True)) for n in (1, 2)]
-    last = replace(member(3, 50), log=None, entries=Kept(), cluster_identity=ClusterMarks(uid, set_up=True))
+    last = replace(member(3, 50), log=None, entries=KeptEntries(), cluster_identity=ClusterMarks(uid, set_up=True))
     assert elect([*logs, last]).histories == histories
     named = elect([*logs, last], "m1")
     assert (named.dispute, named.standing["m3"]) == ("", Standing.OTHER if histories else Standing.NO_LOG)
@@ -61,7 +61,7 @@ def test_a_database_without_its_log_is_judged_by_its_uid(uid: str, histories: tu
 @pytest.mark.parametrize("marks", [ClusterMarks("a"), ClusterMarks("a", set_up=True)], ids=["empty", "built anew"])
 def test_a_rollback_takes_no_new_cluster_for_a_database_that_it_cannot_restore(marks: ClusterMarks) -> None:
     new = [replace(member(n, 90, history="masterleases"), cluster_identity=marks) for n in (1, 2)]
-    last = replace(member(3, 50), log=None, entries=Kept(), cluster_identity=ClusterMarks("b", set_up=True))
+    last = replace(member(3, 50), log=None, entries=KeptEntries(), cluster_identity=ClusterMarks("b", set_up=True))
     disks = [CopiedDisk(Path("/nonexistent"), one.name) for one in (*new, last)]
     for disk, one in zip(disks, (*new, last), strict=True):
         disk.close()

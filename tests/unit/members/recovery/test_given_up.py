@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.members import cluster, noted, recover
+from tests.support.members import cluster, notes_by_id, recover
 
 pytestmark = pytest.mark.slow
 MAPS = "/registry/configmaps/"
@@ -19,7 +19,7 @@ def test_the_latest_writes_of_a_fork_are_named_first():
             member.snapshot()
         for member in members:
             member.kill()
-        assert "given-up" not in noted(recover(members, member="m1", force=True))
+        assert "given-up" not in notes_by_id(recover(members, member="m1", force=True))
         two.start([two], "--force-new-cluster")
         two.wait()
         for number in range(25):
@@ -28,7 +28,7 @@ def test_the_latest_writes_of_a_fork_are_named_first():
         two.put(f"{MAPS}shop/late")
         two.delete(f"{MAPS}shop/deleted")
         two.kill()
-        found = noted(recover(members, member="m1", force=True))["given-up"]
+        found = notes_by_id(recover(members, member="m1", force=True))["given-up"]
     assert (found["hosts"], found["own"]["count"]) == (["m2"], 27)
     assert found["own"]["names"][:2] == ["configmaps/shop/late", "configmaps/shop/changed"]
     assert found["lacks"]["names"] == ["configmaps/shop/deleted"]

@@ -12,7 +12,7 @@ from runbook.triage.choices import list_choices
 from runbook.triage.history_contents import compare_histories
 from runbook.triage.member_data import judge_disks
 from runbook.triage.way import LostWrites
-from tests.support.members import noted
+from tests.support.members import notes_by_id
 from tests.support.passed_over_disks import (
     LOG,
     REELECTED,
@@ -48,7 +48,7 @@ FORCED = Host("forced", 15, 25, 3)
 )
 def test_triage_and_the_run_name_what_no_log_vouches_for(tmp_path, first, others, names):
     account = recover(tmp_path / "run", first, others, others)
-    assert noted(account).get("passed-over", {"names": []}) == {"names": names}
+    assert notes_by_id(account).get("passed-over", {"names": []}) == {"names": names}
     assert list(triage(tmp_path, first, others, others).passed_over.names) == names
 
 
@@ -60,14 +60,14 @@ def test_the_newest_database_is_restored_although_older_ones_have_a_piece_of_log
 
 def test_the_notes_name_the_database_that_has_outvoted_the_elected_one(tmp_path):
     hosts = (Host("forced", 0, 40, 3), Host("old", 15, 25, 3), Host("old", 15, 25, 3))
-    notes = noted(recover(tmp_path, *hosts))
+    notes = notes_by_id(recover(tmp_path, *hosts))
     assert with_lost_writes(tmp_path, hosts) == {"m1"}
     assert (notes["no-log"], notes["passed-over"]) == ({"name": "m2", "revision": 23}, {"names": ["m1"]})
 
 
 def test_a_named_member_passes_a_database_over_too(tmp_path):
     account = recover(tmp_path, Host("forced", 0, 40, 3), WHOLE, WHOLE, member="m2")
-    assert noted(account)["passed-over"] == {"names": ["m1"]}
+    assert notes_by_id(account)["passed-over"] == {"names": ["m1"]}
 
 
 def test_triage_foresees_the_vote_against_a_database_of_an_earlier_term(tmp_path):
@@ -130,7 +130,7 @@ def test_the_plan_of_a_history_names_the_writes_that_only_a_log_beside_a_damaged
 )
 def test_a_member_that_is_behind_leads_to_the_source_with_the_newer_writes(tmp_path, first, second, advised):
     hosts = (first, second, BEHIND)
-    source = noted(recover(tmp_path / "named", *hosts, member="m3"))["behind"]["source"]
+    source = notes_by_id(recover(tmp_path / "named", *hosts, member="m3"))["behind"]["source"]
     assert source.removeprefix("member://") == advised
     if advised:
         recover(tmp_path, *hosts, member=advised)
@@ -139,26 +139,26 @@ def test_a_member_that_is_behind_leads_to_the_source_with_the_newer_writes(tmp_p
 
 @pytest.mark.parametrize("first", [Host("old", 15, 40), Host("old", 22, 25), Host("forced", 15, 40, 3)], ids=str)
 def test_a_database_that_is_past_the_longest_log_leads_to_no_other_source(tmp_path, first):
-    assert noted(recover(tmp_path, first, WHOLE, WIPED, member="m1"))["behind"] == {"source": ""}
+    assert notes_by_id(recover(tmp_path, first, WHOLE, WIPED, member="m1"))["behind"] == {"source": ""}
 
 
 def test_a_log_that_no_database_reaches_leads_to_no_other_source(tmp_path):
     hosts = (Host("old", 22, 10), Host("old", 30, 0, first=20), WIPED)
-    assert noted(recover(tmp_path / "named", *hosts, member="m1"))["behind"] == {"source": ""}
+    assert notes_by_id(recover(tmp_path / "named", *hosts, member="m1"))["behind"] == {"source": ""}
     with pytest.raises(Refused):
         recover(tmp_path, *hosts)
 
 
 def test_a_database_of_a_later_term_is_behind_a_log_with_more_entries(tmp_path):
     hosts = (Host("forced", 15, 23, 3), Host("old", 30, 30), Host("old", 30, 30))
-    source = noted(recover(tmp_path / "named", *hosts, member="m1"))["behind"]["source"]
+    source = notes_by_id(recover(tmp_path / "named", *hosts, member="m1"))["behind"]["source"]
     assert source
     recover(tmp_path, *hosts, member=source.removeprefix("member://"))
     assert with_lost_writes(tmp_path, hosts) == {"m1"}
 
 
 def test_an_equal_log_is_not_called_newer(tmp_path):
-    notes = noted(recover(tmp_path, LOG, Host("old", 25, 26), WIPED, member="m2"))
+    notes = notes_by_id(recover(tmp_path, LOG, Host("old", 25, 26), WIPED, member="m2"))
     assert ("minority" in notes, "behind" in notes) == (True, False)
 
 

@@ -39,7 +39,7 @@ from runbook.stores.copying import on_host, shared_copy
 from runbook.survey.facts.etcd import ClusterFacts
 from runbook.triage.deletions import find_deletions, with_deletions
 from tests.support import wal
-from tests.support.check_facts import surveyed
+from tests.support.check_facts import survey_answers
 from tests.support.members import b64, cluster, disks_of, recover
 from tests.support.repair_plans import plan
 from tests.support.series import EVERY
@@ -59,7 +59,7 @@ def ends(files: dict[str, bytes]):
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [3000, 300_000])
 def test_each_end_of_a_log_is_an_end_of_the_whole(size):
-    files = wal.begun()
+    files = wal.new_cluster_log()
     written = {index: wal.put(f"/{index}", "v" * size) for index in range(2, 2 + 2_400_000 // size)}
     for index, data in written.items():
         if index == len(written):
@@ -79,7 +79,7 @@ def test_each_end_of_a_log_is_an_end_of_the_whole(size):
 @pytest.mark.parametrize("between_records", [False, True])
 @pytest.mark.parametrize("is_hole", [False, True])
 def test_the_end_and_the_whole_tell_a_hole_from_a_torn_write(tmp_path, zeros, between_records, is_hole):
-    files, at = wal.begun(), 0
+    files, at = wal.new_cluster_log(), 0
     for index in range(2, 20):
         if index == 5:
             at = wal.read(files.files).end.offset
@@ -178,7 +178,7 @@ def test_a_hole_long_before_the_end_is_a_reason_to_read_all_and_refuses_a_restar
     for data, severity in ((dead.data, Severity.OK), (tmp_path / "holed", Severity.BLOCKS)):
         n, check = target(data, "m1"), WholeLog()
         restart, stopped = replace(plan("restart: m1"), nodes=(n.node,)), {"m1": [Result(1)]}
-        answers = surveyed(restart, stopped, STATUS)
+        answers = survey_answers(restart, stopped, STATUS)
         answers.examine_result = check.examine(restart, n.inputs, answers, None)
         assert [found.severity for found in check.judge(restart, n.inputs, answers)] == [severity]
 

@@ -16,7 +16,7 @@ from runbook.etcd_files.wal import records
 from runbook.members.recovery.history import LogEvent, read_events, read_newest_log
 from runbook.model.object_name import parse_object
 from runbook.view.history import ChangeFilter
-from tests.support.members import Member, b64, cluster, disks_of, noted, recover
+from tests.support.members import Member, b64, cluster, disks_of, notes_by_id, recover
 from tests.support.wal import proto
 
 pytestmark = pytest.mark.slow
@@ -84,7 +84,7 @@ def test_a_deletion_that_is_not_found_names_the_nearest(story: Story, typed: str
 
 def test_what_is_kept_and_lost_is_named(story: Story) -> None:
     account = recover([story.member], "before-delete:namespace/payments", story.base)
-    notes = noted(account)
+    notes = notes_by_id(account)
     assert account.lost == {"created": 1, "changed": 1, "deleted": 4}
     assert (notes["created"]["names"], notes["kept"]["count"]) == (["configmaps/shop/late"], 1)
     assert (notes["skew"], "unconfirmed" in notes) == ({"seconds": 720}, False)

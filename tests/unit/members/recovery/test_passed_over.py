@@ -11,7 +11,7 @@ from runbook.base.errors import Refused
 from runbook.operate.late_rollback.rollback_source import SetAsideData
 from runbook.survey.cause import Cure
 from runbook.triage.way import LostWrites
-from tests.support.members import noted
+from tests.support.members import notes_by_id
 from tests.support.passed_over_disks import (
     DATABASE,
     LOG,
@@ -46,21 +46,21 @@ def test_evidence_of_another_history_is_a_dispute(tmp_path, hosts):
 
 @pytest.mark.parametrize(("log", "other"), [(0, LOG), (15, LOG), (0, DATABASE)])
 def test_without_evidence_the_other_member_is_named(tmp_path, log, other):
-    assert noted(recover(tmp_path, Host("forced", log, 40, 3), other))["passed-over"] == {"names": ["m2"]}
+    assert notes_by_id(recover(tmp_path, Host("forced", log, 40, 3), other))["passed-over"] == {"names": ["m2"]}
 
 
 def test_a_database_that_the_log_continues_passes_nobody_over(tmp_path):
     account = recover(tmp_path, Host("old", 15, 22), LOG, LOG)
-    assert (account.revision, account.complete, "passed-over" in noted(account)) == (23, True, False)
+    assert (account.revision, account.complete, "passed-over" in notes_by_id(account)) == (23, True, False)
 
 
 def test_the_database_that_a_majority_overrules_is_named(tmp_path):
     account = recover(tmp_path, Host("forced", 15, 40, 3), WHOLE, WHOLE)
-    assert (account.revision, noted(account)["passed-over"]) == (23, {"names": ["m1"]})
+    assert (account.revision, notes_by_id(account)["passed-over"]) == (23, {"names": ["m1"]})
 
 
 def test_equal_databases_pass_nobody_over(tmp_path):
-    assert "passed-over" not in noted(recover(tmp_path, DATABASE, DATABASE, DATABASE))
+    assert "passed-over" not in notes_by_id(recover(tmp_path, DATABASE, DATABASE, DATABASE))
 
 
 @pytest.mark.slow
@@ -113,7 +113,7 @@ def test_triage_recommends_no_source_that_the_run_refuses(tmp_path, hosts, other
     ],
 )
 def test_triage_names_the_losses_that_the_run_warns_of(tmp_path, hosts, names):
-    assert noted(recover(tmp_path / "run", *hosts)).get("passed-over", {"names": []}) == {"names": names}
+    assert notes_by_id(recover(tmp_path / "run", *hosts)).get("passed-over", {"names": []}) == {"names": names}
     way = next(way for way in decide(triage(tmp_path, *hosts)) if way.id is Cure.SURVIVOR)
     assert way.open
     assert [name for loss in way.losses if loss.id == "passed-over" for name in loss.members] == names
@@ -187,7 +187,7 @@ def test_every_member_with_a_lost_write_is_named(tmp_path, log, database):
         hosts, place = (Host("forced", log, database, 3), *others), tmp_path / str(number)
         judged = triage(place / "triage", *hosts)
         if not judged.dispute:
-            named = noted(recover(place, *hosts)).get("passed-over", {"names": []})["names"]
+            named = notes_by_id(recover(place, *hosts)).get("passed-over", {"names": []})["names"]
             assert with_lost_writes(place, hosts) <= set(named), others
             assert list((judged.other_source or judged).passed_over.names) == named, others
         has_database = {f"m{node}" for node, host in enumerate(hosts, 1) if host.database}
@@ -210,5 +210,5 @@ def test_triage_foresees_the_run_whatever_the_others_have_lost(tmp_path, first):
             assert refused.value.reference == "members-disagree", others
             assert len(judged.histories) > 1, others
         else:
-            warning = noted(recover(tmp_path / f"run-{number}", first, *others)).get("passed-over", {"names": []})
+            warning = notes_by_id(recover(tmp_path / f"run-{number}", first, *others)).get("passed-over", {"names": []})
             assert list((judged.other_source or judged).passed_over.names) == warning["names"], others

@@ -8,7 +8,7 @@ from runbook.base.errors import Refused, Unavailable
 from runbook.drill import programs
 from runbook.etcd_files.wal import records
 from tests.bench import acks, wal_fuzz
-from tests.support.members import Member, b64, cluster, disks_of, noted, recover
+from tests.support.members import Member, b64, cluster, disks_of, notes_by_id, recover
 from tests.support.series import EVERY
 from tests.support.workload import Workload
 
@@ -145,8 +145,8 @@ def test_a_log_that_etcd_has_repaired_is_named_as_the_reason_for_doubt() -> None
 
         for disks in ([repaired], [untouched, repaired], members):
             acks.judge(disks, acknowledged, set())
-        assert noted(recover([untouched, repaired]))["shortened"] == {"name": repaired.name}
-        assert "shortened" not in noted(recover(members))
+        assert notes_by_id(recover([untouched, repaired]))["shortened"] == {"name": repaired.name}
+        assert "shortened" not in notes_by_id(recover(members))
 
 
 def test_a_damaged_log_never_gives_a_wrong_entry() -> None:

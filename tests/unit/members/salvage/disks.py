@@ -9,7 +9,7 @@ from runbook.etcd_files.wal.records import encode_message
 from tests.damage.formats import PAGE, Content
 from tests.damage.salvaging import salvaged
 from tests.damage.writer import alive
-from tests.support.members import noted
+from tests.support.members import notes_by_id
 from tests.support.snapshot_file import revision
 from tests.support.wal import Files, proto
 
@@ -95,4 +95,4 @@ class History:
         built = Content((self.place / "built.db").read_bytes())
         built.check_history()
         live = alive(built.entries)
-        return {key[10:].decode(): one.value for key, one in live.items() if key[:1] == b"/"}, noted(account)
+        return {key[10:].decode(): one.value for key, one in live.items() if key[:1] == b"/"}, notes_by_id(account)

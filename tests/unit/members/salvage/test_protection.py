@@ -12,7 +12,7 @@ from runbook.etcd_files.objects.decoding import decode
 from runbook.etcd_files.objects.encryption import PROVIDERS, EncryptionKey, decrypt
 from runbook.etcd_files.wal.records import encode_message
 from runbook.members.salvage import editing
-from tests.support.objects import typed
+from tests.support.objects import run_command
 from tests.unit.members.salvage.disks import History
 
 CLAIM, VOLUME = "persistentvolumeclaims/n/data", "persistentvolumes/disk"
@@ -127,9 +127,9 @@ def test_objects_can_be_extracted_and_compared(tmp_path):
     stored = {f"configmaps/n/{name}": body("ConfigMap", name, namespace="n") for name in ("kept", "lost")}
     without(tmp_path / "whole", stored).salvage()
     url = f"file://{without(tmp_path, stored, 'configmaps/n/lost').place}/?salvage=true"
-    done = typed("extract", url, "configmap/n/kept")
+    done = run_command("extract", url, "configmap/n/kept")
     assert ("name: kept" in done.stdout, "revision 4" in done.stderr) == (True, True)
-    assert "n/lost" in typed("diff", tmp_path / "whole/built.db", url).stdout
+    assert "n/lost" in run_command("diff", tmp_path / "whole/built.db", url).stdout
 
 
 def test_a_changed_name_of_the_key_is_damage(tmp_path):
