@@ -14,7 +14,7 @@ from tests.support.patience import scale_seconds
 pytestmark = pytest.mark.lab
 
 
-def test_it_finds_everything_and_the_second_time_at_once(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_bootstrap_finds_every_program_and_a_second_run_is_quick(capsys: pytest.CaptureFixture[str]) -> None:
     assert toolchain.main() == 0
     first = capsys.readouterr().out
     began = time.monotonic()
@@ -44,7 +44,7 @@ def bare(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("bare")
-def test_without_apt_it_says_in_one_sentence_what_is_missing(
+def test_without_apt_the_bootstrap_names_the_missing_program(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     said = says_what_is_missing(tmp_path, capsys)
@@ -53,7 +53,7 @@ def test_without_apt_it_says_in_one_sentence_what_is_missing(
 
 
 @pytest.mark.usefixtures("bare")
-def test_without_go_it_says_in_one_sentence_what_etcd_3_6_needs(
+def test_without_go_the_bootstrap_says_that_etcd_3_6_needs_go(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """That etcd is built, not downloaded: apt is no matter to it."""
@@ -65,7 +65,7 @@ def test_without_go_it_says_in_one_sentence_what_etcd_3_6_needs(
 
 
 @pytest.mark.usefixtures("bare")
-def test_what_is_quickly_found_missing_is_told_before_etcd_3_6_is_built(
+def test_a_missing_kubectl_is_reported_before_the_slow_build_of_etcd_3_6(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """The build takes minutes: kubectl, which cannot be downloaded without apt, is asked for before it."""
@@ -83,7 +83,7 @@ def test_a_cache_that_cannot_be_written_is_named(monkeypatch: pytest.MonkeyPatch
         toolchain.ensure()
 
 
-def test_an_etcd_without_the_bump_is_not_good_enough(tmp_path: Path) -> None:
+def test_an_etcd_whose_etcdutl_lacks_bump_revision_is_rejected(tmp_path: Path) -> None:
     programs = {}
     for name in toolchain.ETCD:
         programs[name] = tmp_path / name

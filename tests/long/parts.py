@@ -49,9 +49,9 @@ DRAWS: dict[str, tuple[Draw | Some, ...]] = {
     "proof": (Draw(PLACES, ("the_sweep_notices",), most=6), Draw(PLACES, ("a_fault_that",))),
     "sweep": (
         Draw(PLACES, ("each_accident", "pairs")),
-        Draw(PLACES, ("a_share_of_the_accidents[rollback",), most=2),
-        Draw(PLACES, ("a_share_of_the_accidents[return",), most=1),
-        Draw(PLACES, ("a_share_of_the_accidents[own-steps-rollback",), most=1),
+        Draw(PLACES, ("each_share_of_the_accidents_ends_well[rollback",), most=2),
+        Draw(PLACES, ("each_share_of_the_accidents_ends_well[return",), most=1),
+        Draw(PLACES, ("each_share_of_the_accidents_ends_well[own-steps-rollback",), most=1),
     ),
     "labs": (
         Draw("lab/test_every_command"),

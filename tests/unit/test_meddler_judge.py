@@ -21,7 +21,7 @@ def record(command: Command = COMPLETE, client_view: ClientView = RESTORED, **ch
     return replace(Record(turns, loss_reports=WRITE.name), **changes)
 
 
-def test_the_first_round_has_every_choice():
+def test_the_first_round_of_seeds_covers_every_choice():
     cases = [case_of(seed) for seed in range(1, ROUND + 1)]
     assert {case.act for case in cases} == set(Interference) - {Interference.ALL_BACK_UNUSED}
     assert {case.layout for case in cases} == set(LAYOUTS)
@@ -30,7 +30,7 @@ def test_the_first_round_has_every_choice():
     assert len({(case.verb, case.manner) for case in cases}) == 2 * len(InvocationMode)
 
 
-def test_a_loss_with_consent_and_its_name_is_no_fault():
+def test_a_loss_that_was_named_and_agreed_to_is_not_a_fault():
     assert judge(CASE, record()) == []
 
 
@@ -49,5 +49,5 @@ def test_a_loss_with_consent_and_its_name_is_no_fault():
         ("no way out", record(HALTED, ClientView())),
     ],
 )
-def test_the_judge_notices(fault, wrong):
+def test_the_judge_notices_each_kind_of_fault(fault, wrong):
     assert fault in {found.partition(":")[0] for found in judge(CASE, wrong)}

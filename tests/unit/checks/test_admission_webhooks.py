@@ -54,7 +54,7 @@ def warnings(tmp_path, objects, fresh=None):
         (webhook("nodes", failurePolicy="Ignore"), False, False),
     ],
 )
-def test_a_webhook_that_may_refuse_writes(tmp_path, objects, on_old_hosts, on_new_machines) -> None:
+def test_a_webhook_that_may_refuse_writes_gets_a_warning(tmp_path, objects, on_old_hosts, on_new_machines) -> None:
     for fresh, is_named in ((None, on_old_hosts), (FRESH, on_new_machines)):
         assert [SUSPEND in finding.do for finding in warnings(tmp_path, objects, fresh)] == ([True] if is_named else [])
 

@@ -52,13 +52,13 @@ def findings(check, made, *said, alarms=None):
         ("replace: m3", CORRUPT, (CORRUPT,), Severity.BLOCKS),
     ],
 )
-def test_a_repair(entry, before, after, severity):
+def test_only_an_alarm_that_is_new_after_a_repair_blocks(entry, before, after, severity):
     test_plan = plan(entry, 3)
     alarms = noted_alarms(findings(AlarmsBefore(), test_plan, before) if before else ())
     assert [finding.severity for finding in findings(NoNewAlarm(), test_plan, *after, alarms=alarms)] == [severity]
 
 
-def test_a_stopped_member_has_its_alarm_on_disk(tmp_path):
+def test_the_alarm_of_a_stopped_member_is_read_from_its_database(tmp_path):
     (node,) = (test_plan := plan("restart: m1", 1)).nodes
     test_plan = replace(test_plan, nodes=(replace(node, paths=replace(node.paths, data_dir=str(tmp_path))),))
     assert noted_alarms(findings(AlarmsBefore(), test_plan, SILENT)) == set()
@@ -67,14 +67,14 @@ def test_a_stopped_member_has_its_alarm_on_disk(tmp_path):
     assert noted_alarms(findings(AlarmsBefore(), test_plan, SILENT)) == {"NOSPACE"}
 
 
-def test_every_repair_looks_before_and_after():
+def test_every_repair_checks_for_alarms_before_and_after():
     for first, last in ((CheckRepair, VerifyRepair), *STANDALONE_CHECK_STEPS.values()):
         assert AlarmsBefore in map(type, first().checks)
         assert NoNewAlarm in map(type, last().checks)
 
 
 @pytest.mark.parametrize("alarms", [[], [{"memberID": 1, "alarm": 1}]])
-def test_a_restore_looks_again_at_the_end(alarms):
+def test_a_restore_checks_for_alarms_again_at_the_end(alarms):
     answer = Result(0, json.dumps({"header": {"cluster_id": 1, "member_id": 1}, "alarms": alarms}))
     reported_findings = findings(EtcdHealthy().final_check(), sessions.plan(), answer)
     assert [(finding.check, finding.severity) for finding in reported_findings] == [

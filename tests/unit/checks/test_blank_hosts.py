@@ -64,7 +64,9 @@ def test_the_newcomer_gets_the_donors_other_pod_and_a_node_ip_of_its_own(hosts) 
         ("m1", {f"{MANIFESTS}/bgp.yaml": pod("bgp", args=["--node=m1"])}, "bgp.yaml"),
     ],
 )
-def test_what_the_newcomer_does_not_get_is_named_unless_it_has_that(hosts, host, files, word) -> None:
+def test_a_setting_that_the_new_member_does_not_get_warns_unless_its_host_has_the_setting(
+    hosts, host, files, word
+) -> None:
     hosts[host].put(files)
     _, finding = judged(hosts)
     assert (finding.severity, finding.data, word in finding.saw) == (Severity.WARNS, ADVICE_FOR_LATER, True)

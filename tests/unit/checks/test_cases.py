@@ -55,7 +55,7 @@ ELSEWHERE = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", CASES, ids=lambda path: f"{path.parent.name}/{path.stem}")
-def test_case(path: Path) -> None:
+def test_each_case_is_reported_by_its_check_with_the_recorded_wording(path: Path) -> None:
     hosts: dict[str, list[str]] = defaultdict(list)
     for finding in verified(path):
         saw, do = (VARIES.sub("…", text) for text in (finding.saw, finding.do))
@@ -72,7 +72,7 @@ def test_case(path: Path) -> None:
         ("snapshots-cluster/other-ca", Rank.OTHER_CLUSTER),
     ],
 )
-def test_a_warning_has_the_rank_of_what_it_says(name: str, rank: Rank) -> None:
+def test_the_rank_of_a_warning_depends_on_the_fault(name: str, rank: Rank) -> None:
     (path,) = [path for path in CASES if f"{path.parent.name}/{path.stem}" == name]
     assert [finding.rank for finding in verified(path)] == [rank]
 

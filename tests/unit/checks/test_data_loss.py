@@ -150,7 +150,9 @@ def account_until(last: int) -> RecoveryReport:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("revision", "created"), [(20, 1), (21, 2)])
-def test_the_log_or_the_running_member_counts_never_both(plan: Plan, revision: int, created: int) -> None:
+def test_a_lost_write_is_counted_once_if_both_the_log_and_a_running_member_have_it(
+    plan: Plan, revision: int, created: int
+) -> None:
     now = UNCHANGED | {"configmaps shop/a": (20, 20), "configmaps shop/b": (21, 21)}
     reported_findings = findings_of_check(
         "WhatIsLost", built(plan, account_until(20), member="m2", until="13"), serves(now, revision)

@@ -115,7 +115,9 @@ PLUGIN = f"{BOTH}provider kms\nversion v2\nname vault\nsocket /etc/kubernetes/en
         "no provider", "plain Secret", "no plugin", "socket not tried", "plugin", "plugin v1", "unused plugin",
     ],
 )  # fmt: skip
-def test_the_keys_of_the_snapshot_on_one_host(tmp_path: Path, names: str, held: History, severity: Severity) -> None:
+def test_a_host_whose_encryption_configuration_lacks_a_key_of_the_snapshot_blocks(
+    tmp_path: Path, names: str, held: History, severity: Severity
+) -> None:
     findings_by_name = {
         finding.host: finding
         for finding in findings_of_check("Encryption", *with_config(names), plan=plan_with_history(tmp_path, held))
@@ -125,7 +127,7 @@ def test_the_keys_of_the_snapshot_on_one_host(tmp_path: Path, names: str, held: 
     assert bool(findings_by_name["m2"].do) == (severity is not OK)
 
 
-def test_hosts_without_any_configuration(tmp_path: Path) -> None:
+def test_hosts_without_an_encryption_configuration_block_only_an_encrypted_snapshot(tmp_path: Path) -> None:
     reported_findings = findings_of_check("Encryption", plan=plan_with_history(tmp_path, HELD))
     assert {(finding.host, finding.severity) for finding in reported_findings} == {
         (host, BLOCKS) for host in ("m1", "m2", "m3")
@@ -171,7 +173,9 @@ EDITS: dict[str, Callable[[str], str]] = {
 
 @pytest.mark.parametrize("edit", EDITS)
 @pytest.mark.parametrize("form", ["YAML", "anchor", "JSON", "JSON in lines"])
-def test_names_are_taken_from_every_form(tmp_path: Path, edit: str, form: str) -> None:
+def test_key_names_are_read_from_every_form_of_the_encryption_configuration(
+    tmp_path: Path, edit: str, form: str
+) -> None:
     config = {
         "YAML": CONFIG,
         "anchor": CONFIG.replace(f"secret: {SECRET}", f"secret: &s {SECRET}").replace(f'"{SECRET}"', "*s"),
@@ -200,7 +204,7 @@ def test_the_socket_is_asked_and_not_its_file(tmp_path: Path) -> None:
     assert f"dead {place}" in taken(tmp_path, config).out.splitlines()
 
 
-def test_an_abstract_socket(tmp_path: Path) -> None:
+def test_a_kms_plugin_on_an_abstract_socket_is_reported_as_listening_or_dead(tmp_path: Path) -> None:
     name = f"kms-test-{os.getpid()}"
     config = CONFIG.replace("/run/kms/vault.sock", f"/@{name}")
     with socket.socket(socket.AF_UNIX) as plugin:
@@ -236,13 +240,15 @@ def test_a_dead_plugin_blocks_while_the_api_serves(tmp_path, state, changes, sev
     ],
     ids=["no YAML", "a text for a provider", "a secret for a name"],
 )
-def test_what_is_not_understood_is_said(tmp_path: Path, config: str) -> None:
+def test_an_encryption_configuration_with_unknown_parts_is_flagged_without_leaking_secrets(
+    tmp_path: Path, config: str
+) -> None:
     result = taken(tmp_path, config)
     assert parse_key_names(result.out)[f"{tmp_path}/enc/config.yaml"].has_unknown_parts
     assert SECRET not in result.out
 
 
-def test_no_file_and_no_flag(tmp_path: Path) -> None:
+def test_nothing_is_printed_without_an_encryption_configuration_file_or_flag(tmp_path: Path) -> None:
     assert taken(tmp_path, CONFIG, lambda text: text.replace("enc/config.yaml", "enc/none.yaml")).out == ""
     assert taken(tmp_path, CONFIG, lambda text: text.replace("config=/etc/kubernetes/enc", "config=/nowhere")).out == ""
     plain = manifest(PLAN.nodes[0], "kube-apiserver")
@@ -272,7 +278,9 @@ SECRETS = st.binary(min_size=16, max_size=32).map(lambda b: base64.b64encode(b"\
     lines=st.lists(st.sampled_from(LINES), min_size=1, max_size=8),
 )
 @settings(max_examples=examples(60), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
-def test_no_secret_comes_over(tmp_path_factory: pytest.TempPathFactory, secrets: list[str], lines: list[str]) -> None:
+def test_no_encryption_key_leaves_the_host_whatever_the_file_looks_like(
+    tmp_path_factory: pytest.TempPathFactory, secrets: list[str], lines: list[str]
+) -> None:
     """Whatever the file looks like: what follows ``secret`` stays on the host."""
     text = "".join(line.format(secrets[i % len(secrets)]) + "\n" for i, line in enumerate(lines))
     inside = CONFIG + "      - aesgcm:\n" + "".join(f"          {line}\n" for line in text.splitlines())

@@ -27,7 +27,9 @@ ALIVE, DEAD, UNKNOWN = "member {url} {name}", "refused {url} -", ""
         pytest.param("127.0.0.1:2381", ALIVE, "m2", Severity.BLOCKS, id="the port for metrics"),
     ],
 )
-def test_an_open_port(address: str, member_reply: str, behind: str | None, severity: Severity) -> None:
+def test_an_open_port_in_etcd_servers_is_judged_by_the_member_behind_it(
+    address: str, member_reply: str, behind: str | None, severity: Severity
+) -> None:
     def reply(target: Target, _: Result) -> Result:
         lines = [member_reply.format(url=target.node.client_urls[0], name=target.name)]
         if behind:

@@ -71,7 +71,9 @@ BY_VARIABLE = ("    image:", "    env: [{name: ETCD_FORCE_NEW_CLUSTER, value: 't
         (SCHEDULER, [], [("1.30.14", "1.28.1")], "version-skew"),
     ],
 )
-def test_one_manifest(machine, name, now, former, reference):
+def test_a_former_manifest_is_accepted_or_blocked_by_how_it_differs_from_the_current_manifest(
+    machine, name, now, former, reference
+):
     machine.edit("now", name, *now)
     machine.edit("former", name, *former)
     assert list(machine.blocking())[:1] == ([f"revert-{reference}"] if reference else [])
@@ -125,7 +127,7 @@ def test_both_ways_around_a_lower_etcd_pass(machine):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("lost", [False, True])
-def test_another_data_directory_needs_a_choice(machine, lost):
+def test_reverting_to_another_data_directory_blocks_until_the_plan_names_that_directory(machine, lost):
     os.utime(machine.root / "etcd/member/snap/db", (0, 0))
     machine.data("etcd-restored", 912)
     machine.edit("now", "etcd", (f"{machine.root}/etcd", f"{machine.root}/etcd-restored"))
@@ -145,7 +147,7 @@ def test_no_empty_cluster_is_started(machine, name):
 
 
 @pytest.mark.parametrize("reference", ["revert-image-missing", "former-manifests"])
-def test_an_ignored_prediction_leaves_the_guard_of_the_data(machine, reference):
+def test_ignoring_a_prediction_does_not_disable_the_guard_against_destroying_data(machine, reference):
     machine.edit("former", API, ("1.30.14", "1.30.99"))
     (machine.root / "etcd/member/wal/0.wal").unlink()
     findings = apply_ignored_checks(machine.findings(), machine.target().plan, RunInputs().ignoring([reference]))
@@ -168,7 +170,9 @@ def test_a_copy_needs_the_keys_that_an_upgrade_has_dropped(machine):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("former", "present", "allowed"), [(3, 3, False), (1, 1, False), (3, 1, True)])
-def test_a_member_of_three_only_leaves_a_directory_that_its_peers_never_saw(machine, former, present, allowed):
+def test_a_member_of_three_may_only_revert_from_a_data_directory_that_its_peers_never_saw(
+    machine, former, present, allowed
+):
     machine.nodes = 3
     machine.data("etcd", 700, members=former)
     machine.data("new", 912, members=present)
@@ -188,7 +192,7 @@ def test_a_resume_and_a_rollback_count_the_members_again(machine, serving, safe)
         assert (not guard.questions[-1].judge(Result(1, "\n".join(lines)))) == safe
 
 
-def test_the_name_of_a_file_says_what_it_reverts(machine):
+def test_the_component_to_revert_is_taken_from_the_name_of_the_file(machine):
     (machine.root / f"former/{API}.yaml").rename(machine.root / f"former/{API}.bak")
     assert not machine.blocking(f"/{API}.bak")
 
@@ -227,7 +231,7 @@ def test_the_difference_keeps_indentation_and_hides_variables(machine):
     assert "hunter2" not in str(lines)
 
 
-def test_the_step_looks_again_at_what_was_staged(machine):
+def test_the_revert_step_checks_the_staged_manifest_again(machine):
     (question,) = exchange.harmless_probe(machine.target()).questions
     assert not question.judge(machine.answer(question.command))
     machine.edit("now", API, KEYS)
@@ -271,7 +275,7 @@ def test_the_search_takes_kubernetes_back_to_one_version_and_leaves_etcd(machine
         ", from: /a; restart: m2",
     ],
 )
-def test_invalid_entries(more):
+def test_invalid_revert_manifests_entries_are_rejected(more):
     with pytest.raises(PlanErrors):
         repair_plans.plan(f"revertManifests: m1{more}")
 

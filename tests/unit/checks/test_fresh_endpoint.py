@@ -31,7 +31,7 @@ OPEN, REFUSED, SILENT = "0 x 1", "1 x 1 bash: connect: Connection refused", "124
         ("10.9.9.9:443", "", SILENT, "warns"),
     ],
 )
-def test_who_will_serve_the_port(endpoint, pod, knock, severity) -> None:
+def test_the_endpoint_check_blocks_if_nothing_will_serve_the_port(endpoint, pod, knock, severity) -> None:
     spec = {"containers": [{"name": "lb", "image": "lb", "args": [pod]}]}
     manifest = json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "lb"}, "spec": spec})
     files = bundle({"manifests/lb.yaml": manifest.encode()} if pod else {})

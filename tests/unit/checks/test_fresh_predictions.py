@@ -36,7 +36,9 @@ def plan_with(files: Bundle, **fields: int) -> RestorePlan:
         ("haproxy", "FileOrCreate", "warns"),
     ],
 )
-def test_a_missing_host_path(pod: str, kind: str, severity: str) -> None:
+def test_a_missing_host_path_blocks_or_warns_depending_on_the_pod_and_the_volume_type(
+    pod: str, kind: str, severity: str
+) -> None:
     plan = plan_with(bundle(mounting(pod, "/srv/wanted", kind)))
     (finding,) = NewMachines().judge(plan, RUN_INPUTS, {"m1": (YES, YES, YES, Result(0, "/srv/wanted\n"))})
     assert finding.severity == severity

@@ -48,7 +48,7 @@ def filled() -> dict[str, set[str]]:
     return {check.id(): {operation for c, operation in cells if c.id() == check.id()} for check, _ in cells}
 
 
-def test_each_empty_cell_has_one_reason_and_no_other_cell_has_any() -> None:
+def test_every_guard_that_an_operation_lacks_has_exactly_one_recorded_reason() -> None:
     explained = [
         (check, operation)
         for checks, reasons in yaml.safe_load(Path(__file__).with_name("empty_cells.yaml").read_text()).items()

@@ -166,7 +166,7 @@ def test_a_manifest_that_cannot_be_saved_is_not_offered_to_be_ignored() -> None:
 
 
 @pytest.mark.slow
-def test_which_cases_can_be_ignored_if_a_check_does_both() -> None:
+def test_a_check_that_both_predicts_and_guards_can_be_ignored_only_in_the_recorded_cases() -> None:
     lines = []
     for reference in sorted({*PREDICTIONS} & {*GUARDS}):
         for path in sorted(CASES.glob(f"{reference}/*.yaml")):
@@ -200,7 +200,7 @@ def test_an_ignored_finding_does_not_hide_that_its_host_fell_silent() -> None:
 
 
 @pytest.mark.parametrize("reference", ["all", "DiskSpace", "locks", "nodes-ready", "revert-destroys-data"])
-def test_an_id_that_cannot_be_ignored(responder: FakeResponder, reference: str) -> None:
+def test_ignoring_a_guard_or_an_unknown_check_id_is_a_usage_error(responder: FakeResponder, reference: str) -> None:
     plan = str(responder.plan_path)
     error = document(responder, "preview", plan, "--ignore-check", reference, code=2)
     assert error["reference"] == "ignore-check"

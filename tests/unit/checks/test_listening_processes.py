@@ -15,7 +15,7 @@ SS = """echo 'LISTEN 0 4096 *:2379 *:* users:(("etcd",pid=77,fd=6))'"""
     ("group", "parent", "is_inspected", "is_etcd"),
     [("/kubepods/cri-containerd-0a1b.scope", 1, False, True), ("/", 70, True, True), ("/other-0a2b", 1, True, False)],
 )
-def test_the_runtime_is_asked_for_a_process_unless_a_control_group_tells(
+def test_the_container_runtime_is_asked_about_a_process_only_if_its_cgroup_does_not_identify_it(
     tmp_path, group, parent, is_inspected, is_etcd
 ):
     for name, text in (("crictl", CRICTL), ("ss", SS)):

@@ -30,7 +30,7 @@ from tests.support.healthy_cluster import PLAN, findings
         ("cd elsewhere && ./a.sh", []),
     ],
 )
-def test_which_scripts_a_text_runs(text: str, scripts: list[str]) -> None:
+def test_script_paths_are_found_in_a_shell_command(text: str, scripts: list[str]) -> None:
     assert [script.path for script in scripts_in(text)] == scripts
 
 

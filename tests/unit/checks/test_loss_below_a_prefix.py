@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("prefix", ["/registry", "/kubernetes.io/prod"])
-def test_it_is_counted_before_the_question_and_after_the_stop(prefix):
+def test_lost_objects_are_counted_before_the_prompt_and_after_etcd_stops_under_any_prefix(prefix):
     with cluster(1, "3.5") as (member,):
         for name in ("namespaces/kube-system", "jobs/shop/bill", *(f"secrets/shop/{number}" for number in range(25))):
             member.put(f"{prefix}/{name}")

@@ -26,7 +26,7 @@ def loss(member, snapshot):
 
 
 @pytest.mark.parametrize("prefix", ["/registry", "/kubernetes.io/prod"])
-def test_the_count_is_not_called_complete(prefix):
+def test_the_loss_count_is_incomplete_if_keys_outside_the_prefix_have_changed(prefix):
     with cluster(1, "3.5") as (member,):
         for key in (f"{prefix}/namespaces/kube-system", f"{prefix}/health", "compact_rev_key", "health"):
             member.put(key)

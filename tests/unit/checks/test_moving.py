@@ -86,7 +86,9 @@ def test_every_check_and_step_of_a_repair_takes_a_worker(entries: str, layout: s
         ({"entries": "readdress: m1, oldAddress: 10.0.1.11"}, "10.0.2.10 10.0.1.10", False, "", {"blocks"}),
     ],
 )
-def test_the_host_has_its_address_and_no_twin(how, has: str, twin: bool, files: str, wanted: set[str]) -> None:
+def test_a_move_blocks_if_the_host_lacks_the_new_address_or_another_etcd_serves_at_the_old_address(
+    how, has: str, twin: bool, files: str, wanted: set[str]
+) -> None:
     status = Result(0, status_json(PLAN, ["m1"])) if twin else NO
     answers = (Result(0, manifests_output(four_manifests(NODES[0]))), machine(has), status, Result(0, files))
     assert severities(NewAddresses(), plan(**how), *answers) == wanted
@@ -101,7 +103,9 @@ def test_the_host_has_its_address_and_no_twin(how, has: str, twin: bool, files: 
         (False, False, {1, 2}, [True]),
     ],
 )
-def test_the_member_list_takes_the_address(learner: bool, taken: bool, serving: set[int], wanted: list[bool]) -> None:
+def test_a_move_blocks_if_the_member_list_cannot_be_updated_with_the_new_address(
+    learner: bool, taken: bool, serving: set[int], wanted: list[bool]
+) -> None:
     members = [
         Member(at, node.name, node.peer_urls, (), is_learner=learner and at == 1) for at, node in enumerate(NODES, 1)
     ]
@@ -119,7 +123,7 @@ def test_the_outcome_needs_the_endpoint_and_the_nodes_address() -> None:
     assert severities(Moved(), plan(), new, has, YES, service, NO) == {"warns"}
 
 
-def test_a_worker_that_was_told_must_renew_its_lease() -> None:
+def test_a_worker_in_the_plan_blocks_if_it_does_not_renew_its_lease_after_the_move() -> None:
     nodes, first, later = (Result(0, text) for text in (nodes_json(), leases_json(w1=5), leases_json(w1=6)))
     assert severities(WorkersFollow(), plan(more="workers: [w1]"), nodes, first, later) == set()
     assert severities(WorkersFollow(), plan(more="workers: [w1]"), nodes, first, first) == {"blocks"}
@@ -152,7 +156,9 @@ def test_a_copy_does_not_take_workers_that_reach_the_original(code: int, wanted:
         ("readdress: m1; readdress: m2", "lacks", "m1 m2 m3", True),
     ],
 )
-def test_a_rollback_makes_nothing_worse(entries: str, address: str, serving: str, refused: bool) -> None:
+def test_the_rollback_of_a_move_is_refused_if_it_would_harm_the_cluster(
+    entries: str, address: str, serving: str, refused: bool
+) -> None:
     test_plan = plan(entries)
     (guard,) = (
         procedure_for_plan(test_plan)

@@ -35,14 +35,14 @@ def seen(member):
         ("wal/1-9.wal", HEAD, True),
     ],
 )
-def test_a_file_is_written(member, name, content, is_new):
+def test_only_a_write_that_a_stopped_etcd_would_not_make_counts_as_new_data(member, name, content, is_new):
     earlier = seen(member)
     (member / name).write_bytes(content)
     assert seen(member).is_new_since(earlier) == is_new
 
 
 @pytest.mark.parametrize("etcd_runs", [False, True])
-def test_another_database_is_news_unless_a_running_etcd_has_defragmented(member, etcd_runs):
+def test_a_replaced_database_counts_as_new_data_unless_a_running_etcd_has_defragmented_it(member, etcd_runs):
     earlier = seen(member)
     with (member / "copy").open("wb") as database:
         (member / "copy").replace(member / "snap/db")

@@ -26,7 +26,9 @@ OWN, OTHER = "127.1.0.1", "127.1.0.2"
     ],
     ids=["own", "localhost", "another's", "not for SSH", "a tunnel", "shared", "a peer elsewhere"],
 )
-def test_an_advertised_loopback_address(ssh, peer, advertised, second, is_allowed):
+def test_a_member_may_advertise_a_loopback_address_only_if_each_member_has_its_own(
+    ssh, peer, advertised, second, is_allowed
+):
     host = Host("m1", "m1", peer)
     text = manifests(host, [host])["etcd.yaml"].replace(f"{peer}:2379", f"{advertised}:2379")
     node = Node(name="m1", host=ssh, peer_urls=(f"https://{peer}:2380",), client_urls=(f"https://{advertised}:2379",))

@@ -53,7 +53,7 @@ def unreachable(text: str) -> Change:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("plan", [PLAN, THERE, replace(PLAN, owner="etcd:etcd")], ids=["local", "on a node", "owner"])
-def test_all_are_silent_on_healthy_hosts(plan: Plan) -> None:
+def test_all_preflight_checks_pass_on_healthy_hosts(plan: Plan) -> None:
     reported_findings = findings(plan=plan)
     assert not_ok(reported_findings) == []
     assert {finding.check for finding in reported_findings} == {
@@ -109,7 +109,7 @@ def refusing(name: str, on: str) -> Change:
 ALL_REFUSED = [refusing(name, on="") for name in ("m1", "m2", "m3")]
 
 
-def test_a_refused_port_is_an_answer_and_a_dead_hosts_is_not_asked_for() -> None:
+def test_refused_peer_ports_of_a_dead_cluster_and_the_port_of_a_silent_host_do_not_block() -> None:
     dead = peer_ports(no_etcd(), *ALL_REFUSED)
     assert not_ok(dead) == []
     assert "m1, m3" in dead[1].saw
@@ -135,13 +135,13 @@ def test_a_refused_port_is_an_answer_and_a_dead_hosts_is_not_asked_for() -> None
     ],
     ids=["m1 gets through", "m3 itself gets through", "its etcd answers m3", "m3 has no bash"],
 )
-def test_a_port_that_is_refused_though_an_etcd_lives_behind_it(changes: list[Change], blocked: set[str]) -> None:
+def test_a_refused_peer_port_blocks_if_the_etcd_behind_it_is_running(changes: list[Change], blocked: set[str]) -> None:
     reported_findings = not_ok(peer_ports(*changes))
     assert {finding.host for finding in reported_findings} == blocked
     assert all(f"m3 at 10.0.1.12:2380 ({peers.REFUSED})" in finding.saw for finding in reported_findings)
 
 
-def test_the_page_about_the_checks_is_in_step() -> None:
+def test_the_reference_page_of_the_checks_is_up_to_date() -> None:
     page = (Path(__file__).parents[3] / "docs/reference/checks.md").read_text()
     assert page == docs.page(), "run: make docs"
 

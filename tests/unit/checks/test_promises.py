@@ -81,7 +81,7 @@ def test_a_damaged_snapshot_is_refused(tmp_path: Path, damage: Callable[[bytes],
 
 
 @pytest.mark.slow
-def test_a_snapshot_that_is_another_than_planned_missing_or_changed(tmp_path: Path) -> None:
+def test_a_snapshot_with_a_wrong_checksum_or_a_missing_or_partial_file_is_reported(tmp_path: Path) -> None:
     assert "SHA-256" in not_ok(findings(plan=local(DB, sha256="0" * 64)))[0].saw
     golden(not_ok(findings(plan=local(tmp_path / "none.db")))[0].saw)
     inputs = replace(RUN_INPUTS, sha256="0" * 64)
@@ -115,7 +115,7 @@ def test_only_the_connection_check_tells_of_a_host_that_does_not_answer() -> Non
     assert "no route to host" in reported_findings[0].saw
 
 
-def test_an_unknown_host_key_is_told_with_what_to_type() -> None:
+def test_an_unknown_host_key_is_reported_with_the_command_that_adds_it() -> None:
     plan = replace(PLAN, nodes=(replace(NODES[0], ssh=SSH), *NODES[1:]))
     scan = "ssh-keyscan -p 2222 cp1.internal"
     unknown = Result(
@@ -143,7 +143,7 @@ def test_a_slow_round_trip_is_no_wrong_clock() -> None:
     assert off(-1.5, 3.5) == ["warns"]
 
 
-def test_a_dead_cluster_has_nothing_to_compare_with() -> None:
+def test_the_member_check_passes_if_no_etcd_is_running() -> None:
     (finding,) = [each_finding for each_finding in findings(no_etcd()) if each_finding.check == "Members"]
     assert (finding.severity, finding.host) == (Severity.OK, "")
     golden(finding.saw)
@@ -204,7 +204,7 @@ echo --initial-cluster-token --initial-advertise-peer-urls --skip-hash-check --b
 
 
 @pytest.mark.slow
-def test_tools_that_are_brought_along(tmp_path: Path) -> None:
+def test_missing_uploaded_tools_block_and_tools_that_cannot_run_here_warn(tmp_path: Path) -> None:
     plan = replace(PLAN, tools=Tools(upload=tmp_path))
     reported_findings = [finding for finding in not_ok(findings(plan=plan)) if finding.check == "EtcdTools"]
     assert [finding.severity for finding in reported_findings] == [BLOCKS]
@@ -231,7 +231,7 @@ def test_hosts_without_etcdctl_are_warned_of_where_it_is_brought_along(tmp_path:
     assert severities == {"Members": WARNS, "Bump": WARNS}
 
 
-def test_this_runs_own_lock_and_leftovers_are_no_matter() -> None:
+def test_the_lock_and_leftovers_of_the_same_run_are_not_reported() -> None:
     mine = json.dumps({"run": RUN, "holder": "ada@desk", "since": "x"})
     assert not_ok(findings(with_lock(mine), with_data_directory(f"directory 1\nmember 1\nhidden .{RUN}.old\n"))) == []
 
@@ -316,7 +316,7 @@ def test_no_plan_text_stands_in_a_shell_text() -> None:
                     assert "touch" not in words[2]
 
 
-def test_a_wal_directory_of_its_own_that_plan_and_manifest_agree_on() -> None:
+def test_a_separate_wal_directory_passes_unless_it_is_inside_the_member_directory() -> None:
     def edit(found: dict[str, str | None]) -> None:
         text = found["etcd.yaml"] or ""
         text = text.replace("--data-dir=/var/lib/etcd\n", "--data-dir=/var/lib/etcd\n    - --wal-dir=/wal/m\n")

@@ -18,5 +18,5 @@ def test_the_room_that_is_left_is_named(used: int, left: str, severity: Severity
     assert ("raise --quota-backend-bytes in" in finding.do) == (used > 1024)
 
 
-def test_another_repair_says_nothing_of_it() -> None:
+def test_a_repair_that_clears_no_alarm_does_not_report_the_free_quota() -> None:
     assert not changed_status("restart: m2", {"0/Status/dbSize": 2000 * MIB}).findings(QuotaRoom())

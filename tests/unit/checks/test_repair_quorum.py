@@ -94,7 +94,7 @@ def test_workloads_count_without_kubeadm_unless_a_disk_may_have_the_real_cluster
     assert [finding.severity for finding in reported_findings if finding.host == "m1"] == [severity]
 
 
-def test_nobody_is_told_to_put_a_fence_off() -> None:
+def test_the_quorum_check_passes_for_a_fence() -> None:
     reported_findings = quorum_findings(plan("fence: m1", 1), serving(1))
     assert {finding.severity for finding in reported_findings} == {Severity.OK}
 

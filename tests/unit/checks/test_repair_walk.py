@@ -39,7 +39,9 @@ OK, WARNS, BLOCKS = [], [False], [True]
         ("down up up", "replace: m3, thenStart: [m1]", 3, WARNS),
     ],
 )
-def test_objections(members: str, entries: str, nodes: int, expected: list[bool]) -> None:
+def test_a_repair_is_blocked_if_etcd_would_refuse_one_of_its_membership_changes(
+    members: str, entries: str, nodes: int, expected: list[bool]
+) -> None:
     states = dict(enumerate(members.split(), 1))
     listed = [
         Member(n, f"m{n}" * (state != "unstarted"), (f"https://10.0.1.{n + 9}:2380",), (), state == "learner")

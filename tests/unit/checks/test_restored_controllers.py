@@ -64,7 +64,7 @@ def test_the_prompt_has_the_warning(tmp_path) -> None:
     assert "ops/main" in consent.render(PLAN, RUN_INPUTS, findings, screen=Screen(80, 24))
 
 
-def test_encrypted_workloads_are_a_doubt(tmp_path) -> None:
+def test_encrypted_workloads_cause_a_warning_that_names_no_controller(tmp_path) -> None:
     (finding,) = warnings(tmp_path, b"k8s:enc:aescbc:v1:key1:" + bytes(32))
     assert (finding.severity, "tool" in finding.data) == ("warns", False)
 

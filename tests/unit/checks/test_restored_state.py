@@ -21,7 +21,9 @@ SMALL_QUOTA = {"etcd.yaml": {"replace": {"    - --name=": "    - --quota-backend
     [(1, NOSPACE, Severity.OK), (20, NOSPACE, Severity.BLOCKS), (1, {}, Severity.BLOCKS)],
     ids=["mostly history", "all live", "no alarm, so no defragmentation"],
 )
-def test_a_snapshot_above_the_quota(tmp_path, keys, alarm, severity):
+def test_a_snapshot_above_the_quota_blocks_unless_defragmentation_will_shrink_it_enough(
+    tmp_path, keys, alarm, severity
+):
     history = [(number + 2, POD + b"%d" % (number % keys), bytes(10_000)) for number in range(20)]
     hosts = Case(hosts={"all": {"manifests": SMALL_QUOTA}})
     findings = findings_of_check("Quota", hosts.change, plan=plan_with_history(tmp_path, history, alarm=alarm))
@@ -51,14 +53,14 @@ def test_the_advised_certificate_passes(tmp_path):
     assert blocks(replace(plan, nodes=tuple(replace(node, paths=paths) for node in plan.nodes))) == []
 
 
-def test_neither_the_run_nor_the_api_server_is_a_user(tmp_path):
+def test_etcd_authentication_blocks_if_the_certificates_of_the_run_and_the_api_server_name_no_user(tmp_path):
     of_run, of_api = blocks(with_roots(tmp_path))
     assert "/CN=root" in of_run.do
     assert "--etcd-certfile" in of_api.do
 
 
 @pytest.mark.parametrize(("issued", "differs"), [({"days": 3000}, False), ({"by": "other"}, True)])
-def test_the_ca_in_cluster_info(tmp_path, issued, differs):
+def test_the_ca_in_cluster_info_is_flagged_only_if_it_is_a_different_ca(tmp_path, issued, differs):
     kubeconfig = b"certificate-authority-data: " + base64.b64encode(certificate(**issued).encode()) + b"\n"
     plan = plan_with_history(tmp_path, [(2, b"/registry/configmaps/kube-public/cluster-info", kubeconfig)])
     (finding,) = findings_of_check("SnapshotCa", plan=plan)

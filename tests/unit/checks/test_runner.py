@@ -76,7 +76,7 @@ def test_an_answer_that_got_lost_blocks_once_for_its_host() -> None:
 
 
 @pytest.mark.parametrize("check", [Broken(), Blind()], ids=["judge", "look"])
-def test_a_check_that_fails_itself_blocks(check: Check) -> None:
+def test_a_check_that_raises_an_exception_blocks(check: Check) -> None:
     reported_findings = survey(check, Second())
     assert [finding.severity for finding in reported_findings if finding.check == check.id()] == [Severity.BLOCKS]
     golden(reported_findings[0].saw)
@@ -193,7 +193,7 @@ def test_a_slow_command_of_this_machine_is_run_again(tmp_path: Path) -> None:
     assert [finding.severity for finding in survey(Local())] == [Severity.OK]
 
 
-def test_commands_of_this_machine() -> None:
+def test_local_commands_return_the_exit_codes_that_a_shell_would() -> None:
     assert run_locally(Command(("sh", "-c", "echo a; echo b >&2; exit 4"), 5)).code == 4
     assert run_locally(Command(("sleep", "5"), 0.1)).code == 124
     assert run_locally(Command(("no-such-program-here",), 1)).code == 127
@@ -222,7 +222,7 @@ class SlowAndBlind(Blind, id="SlowAndBlind"):
     slow = True
 
 
-def test_a_slow_look_is_taken_while_the_hosts_are_asked() -> None:
+def test_slow_local_work_of_a_check_runs_while_the_hosts_are_asked() -> None:
     slow = Slow()
 
     def asked(_n: Target, _c: Command, result: Result) -> Result:
@@ -264,7 +264,7 @@ class Opening(Quiet, id="Opening"):
     round = 0
 
 
-def test_who_waits_is_told_each_stage_before_it_is_asked() -> None:
+def test_progress_is_reported_before_each_stage_of_the_checks() -> None:
     """Whoever did not answer at the first is named at the next, and is not waited for again."""
     messages: list[str] = []
     hosts = FakeHosts(PLAN, [change_answer("id", lambda _n, _r: Result(None, err="no route"))])

@@ -16,7 +16,9 @@ from tests.support.healthy_cluster import NODES, PLAN
 
 @pytest.mark.parametrize("uploads_crictl", [False, True])
 @pytest.mark.parametrize("bound", [RunInputs(), RunInputs(gathers_tools=True)])
-def test_it_uses_the_etcdctl_of_the_host(tmp_path: Path, bound: RunInputs, *, uploads_crictl: bool) -> None:
+def test_the_printed_save_command_uses_the_etcdctl_of_the_host(
+    tmp_path: Path, bound: RunInputs, *, uploads_crictl: bool
+) -> None:
     (tmp_path / "crictl").touch()
     plan = replace(PLAN, tools=Tools(upload=tmp_path)) if uploads_crictl else PLAN
     (line,) = save_on_host_commands(Target(plan, bound, NODES[0]))

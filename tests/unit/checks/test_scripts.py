@@ -82,7 +82,7 @@ def test_the_way_up_from_a_workspace_follows_its_links(tmp_path: Path) -> None:
     assert not [name for name in names if "not" in Path(name).name]
 
 
-def test_manifests_that_are_not_there(tmp_path: Path) -> None:
+def test_a_missing_manifest_directory_is_an_error_and_an_empty_directory_is_not(tmp_path: Path) -> None:
     assert sh(manifest_files.READ_SCRIPT, tmp_path / "none").code == 3
     assert manifest_files.parse_files(sh(manifest_files.READ_SCRIPT, tmp_path).out) == {}
 
@@ -98,7 +98,7 @@ def test_each_address_is_asked_and_only_what_answers_is_printed(tmp_path: Path) 
     assert sh(outside_members.ASK_SCRIPT, "", tool) == Result(0)
 
 
-def test_a_mount_point_inside_a_member(tmp_path: Path) -> None:
+def test_a_mount_point_inside_the_member_directory_is_found(tmp_path: Path) -> None:
     """Also where the way to it is a symbolic link."""
     (tmp_path / "etcd/member/wal").mkdir(parents=True)
     (tmp_path / "link").symlink_to("etcd")
@@ -152,7 +152,7 @@ def damage(plan: Snapshot, path: Path) -> str:
     return snapshot_integrity._describe_damage(type(PLAN)("p", NODES, snapshot=plan), facts)
 
 
-def test_a_snapshot_on_a_host(tmp_path: Path) -> None:
+def test_the_checksum_script_detects_each_kind_of_damage_to_a_snapshot_on_a_host(tmp_path: Path) -> None:
     there = Snapshot("host://m1/x", Path("/x"), node="m1")
     whole = DB.read_bytes()
     file = tmp_path / "a b; $(id).db"
@@ -209,7 +209,9 @@ def zipped(content: bytes) -> bytes:
         ("etcd.db", lambda _: b"\0" * 20000),
     ],
 )
-def test_what_a_file_on_a_host_is_instead(tmp_path: Path, name: str, pack: Callable[[bytes], bytes]) -> None:
+def test_a_packed_file_on_a_host_is_recognized_and_its_unpack_command_works(
+    tmp_path: Path, name: str, pack: Callable[[bytes], bytes]
+) -> None:
     """As of a file on this machine. The command that unpacks it leaves the snapshot, readable for its owner alone."""
     file = tmp_path / name
     file.write_bytes(pack(DB.read_bytes()))
@@ -231,7 +233,7 @@ def test_what_a_file_on_a_host_is_instead(tmp_path: Path, name: str, pack: Calla
         assert there.read_bytes() == b"another snapshot"
 
 
-def test_a_snapshot_on_a_host_that_is_still_being_written(tmp_path: Path) -> None:
+def test_a_snapshot_that_changes_while_it_is_read_on_a_host_is_an_error(tmp_path: Path) -> None:
     file = tmp_path / "s.db"
     file.write_bytes(DB.read_bytes())
     (tmp_path / "openssl").write_text(f'#!/bin/sh\nprintf x >> {file}\nexec /usr/bin/openssl "$@"\n')
@@ -295,7 +297,7 @@ def test_certificates_are_read_and_keys_are_not(pki: Path) -> None:
         x509.parse_certificate(certificates.pem(str(pki / "broken.crt")))
 
 
-def test_a_data_directory_and_what_is_left_in_it(tmp_path: Path) -> None:
+def test_the_directory_script_reports_links_and_leftovers_of_earlier_runs(tmp_path: Path) -> None:
     data = tmp_path / "etcd"
     (data / "member").mkdir(parents=True)
     (data / ".prod-20260401t000000z-ffff.old").mkdir()
@@ -314,7 +316,7 @@ def test_a_data_directory_and_what_is_left_in_it(tmp_path: Path) -> None:
     assert "member-link" in data_directory._parse_directories(sh(data_directory.DIRECTORIES_SCRIPT, data).out)[0].facts
 
 
-def test_a_lock_and_its_holders_last_sign_of_life(tmp_path: Path) -> None:
+def test_the_lock_script_reports_the_holder_and_its_last_sign_of_life(tmp_path: Path) -> None:
     lock, workspace = tmp_path / "lock", tmp_path / "work"
     assert host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out) is None
     lock.write_text(json.dumps({"run": "prod-20260401t000000z-ffff", "holder": "ada@desk", "since": "x"}) + "\n")
@@ -346,7 +348,7 @@ def test_a_lock_and_its_holders_last_sign_of_life(tmp_path: Path) -> None:
         assert lock_state is not None
 
 
-def test_owners_and_names(tmp_path: Path) -> None:
+def test_the_scripts_report_unknown_users_groups_and_host_names(tmp_path: Path) -> None:
     assert sh(kubelets.MISSING_OWNER_SCRIPT, "root", "root").out == ""
     assert (
         sh(kubelets.MISSING_OWNER_SCRIPT, "no-such-user", "no-such-group").out
@@ -358,7 +360,7 @@ def test_owners_and_names(tmp_path: Path) -> None:
     assert sh(connectivity.UNKNOWN_NAMES_SCRIPT, "known", "no-such", path=str(tmp_path)).out == "no-such\n"
 
 
-def test_an_object_is_only_said_to_be_there() -> None:
+def test_the_existence_check_of_an_object_does_not_print_its_content() -> None:
     assert sh(workloads.OBJECT_EXISTS_SCRIPT, "echo", "the secret").out == "there\n"
     gone = sh(workloads.OBJECT_EXISTS_SCRIPT, "sh", "-c", "echo the secret; echo NotFound >&2; exit 3")
     assert (gone.code, gone.out, gone.err) == (1, "", "NotFound\n")

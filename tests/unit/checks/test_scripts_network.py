@@ -31,7 +31,7 @@ def listening() -> Iterator[tuple[str, int]]:
 
 
 @pytest.mark.slow
-def test_ports_that_are_open_refused_and_silent(listening: tuple[str, int]) -> None:
+def test_open_refused_and_silent_ports_are_told_apart(listening: tuple[str, int]) -> None:
     with socket.create_server(("127.0.0.1", 0)) as gone:
         refused = gone.getsockname()[1]
     # a server that accepts nobody and whose queue is full: the kernel drops what comes, as a firewall would
@@ -79,7 +79,7 @@ def test_a_host_without_bash_says_so(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("kubectl")
-def test_the_way_to_the_api_is_read_from_both_kubeconfigs(tmp_path: Path) -> None:
+def test_the_api_server_urls_are_read_from_both_kubeconfigs(tmp_path: Path) -> None:
     (tmp_path / "kubelet.conf").write_text(kubeconfig({}, "https://api.internal:6443"))
     (tmp_path / "admin.conf").write_text(kubeconfig({}, "https://10.0.1.10:6443"))
     result = sh(API_URLS_SCRIPT, tmp_path / "kubelet.conf", tmp_path / "none", tmp_path / "admin.conf")
@@ -101,7 +101,9 @@ def test_the_way_to_the_api_is_read_from_both_kubeconfigs(tmp_path: Path) -> Non
         (("endpoint", "status"), ""),
     ],
 )
-def test_programs_that_work_on_the_data_are_seen_without_their_words(words: tuple[str, ...], kind: str) -> None:
+def test_running_etcdctl_and_kubeadm_jobs_are_reported_without_their_arguments(
+    words: tuple[str, ...], kind: str
+) -> None:
     program = "kubeadm" if "upgrade" in words else "etcdctl"
     argv = [f"/usr/bin/{program}", "-c", "import time; time.sleep(30)", *words, "--password=s3cret *"]
     process = subprocess.Popen(argv, executable=sys.executable, stdin=subprocess.DEVNULL)
@@ -117,7 +119,7 @@ def test_programs_that_work_on_the_data_are_seen_without_their_words(words: tupl
 
 
 @pytest.mark.slow
-def test_another_program_that_names_them_is_none_of_them() -> None:
+def test_a_process_that_only_has_etcdctl_among_its_arguments_is_not_reported_as_a_job() -> None:
     argv = [sys.executable, "-c", "import time; time.sleep(30)", "etcdctl", "snapshot", "save"]
     process = subprocess.Popen(argv, stdin=subprocess.DEVNULL)
     try:
@@ -127,7 +129,7 @@ def test_another_program_that_names_them_is_none_of_them() -> None:
         process.wait()
 
 
-def test_the_signs_of_a_distribution(tmp_path: Path) -> None:
+def test_the_distribution_script_lists_the_static_pods_and_marker_files_that_exist(tmp_path: Path) -> None:
     (tmp_path / "kube-apiserver.yaml").touch()
     (tmp_path / "sign").mkdir()
     result = sh(distribution.SIGNS_SCRIPT, tmp_path, tmp_path / "sign", tmp_path / "none")
@@ -141,7 +143,7 @@ def test_the_signs_of_a_distribution(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_owner_mode_and_label(tmp_path: Path) -> None:
+def test_the_owner_script_prints_the_owner_mode_and_selinux_label_of_the_data_directory(tmp_path: Path) -> None:
     data = tmp_path / "etcd"
     assert sh(data_directory.OWNER_SCRIPT, data).out == ""
     (data / "member").mkdir(parents=True)
@@ -181,13 +183,13 @@ def test_owner_mode_and_label(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_what_etcd_does_with_a_certificate(line: str, verdict: str, why: str) -> None:
+def test_the_verdict_of_a_tls_handshake_with_etcd_is_parsed(line: str, verdict: str, why: str) -> None:
     (tried,) = client_access.parse_handshakes(Result(0, f"{line}\n"))
     assert (tried.verdict, tried.certificate, tried.why) == (verdict, "/a.crt", why)
 
 
 @pytest.mark.slow
-def test_handshakes_by_a_real_openssl(tmp_path: Path) -> None:
+def test_a_real_openssl_tells_unusable_certificates_from_a_silent_server(tmp_path: Path) -> None:
     """A pair that is not there, a pair that does not match, and nobody who listens."""
     for name in ("a", "b"):
         new = [

@@ -84,7 +84,9 @@ def lists(address: str):
         pytest.param(ELSEWHERE, [], "ok", "", id="a drill, which cannot reach the original"),
     ],
 )
-def test_a_member_of_the_snapshot(tmp_path, stored, changes, severity, do) -> None:
+def test_a_member_that_only_the_snapshot_names_blocks_if_the_restore_would_split_its_cluster(
+    tmp_path, stored, changes, severity, do
+) -> None:
     (finding,) = findings_of_check(*changes, plan=with_members(tmp_path, stored, OUTSIDE))
     assert finding.severity == severity
     assert do in (None, finding.do)

@@ -46,7 +46,7 @@ def findings(operation, access, **state):
         (Denial(PathPurpose.INPUT, "/etc/key", MissingPermission.READ, "/etc/key"), "keep owner restart replace"),
     ],
 )
-def test_who_is_blocked(denial, blocked):
+def test_missing_access_blocks_only_the_operations_that_do_not_fix_it(denial, blocked):
     for operation in ("keep", "owner", "restart", "replace"):
         (finding,) = findings(operation, Access("etcd", uid=999, denials=(denial,)))
         assert (finding.severity is Severity.BLOCKS) == (operation in blocked.split()), operation
@@ -62,6 +62,6 @@ def test_no_empty_cluster_starts_once_the_working_directory_exists():
     assert finding.severity is Severity.OK
 
 
-def test_only_proof_blocks():
+def test_access_that_could_not_be_tested_only_warns():
     (finding,) = findings("keep", Access("etcd", untested="no answer in time"))
     assert finding.severity is Severity.WARNS

@@ -52,7 +52,7 @@ LEASE = b"/registry/leases/kube-node-lease/m1"
 # --- what it holds ---
 
 
-def test_a_snapshot_without_a_live_key(tmp_path: Path) -> None:
+def test_a_snapshot_without_a_live_key_blocks(tmp_path: Path) -> None:
     (finding,) = findings_of_check(
         "SnapshotContent", plan=plan_with_history(tmp_path, [(2, POD, b"v"), (3, POD, None)])
     )
@@ -60,7 +60,7 @@ def test_a_snapshot_without_a_live_key(tmp_path: Path) -> None:
     golden(finding.saw)
 
 
-def test_a_snapshot_of_another_etcd(tmp_path: Path) -> None:
+def test_a_snapshot_without_kubernetes_keys_warns(tmp_path: Path) -> None:
     (finding,) = findings_of_check(
         "SnapshotContent", plan=plan_with_history(tmp_path, [(i, b"/calico/%d" % i, b"v") for i in range(2, 20)])
     )
@@ -71,7 +71,9 @@ def test_a_snapshot_of_another_etcd(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "bucket", [{"cluster": {b"clusterVersion": b"3.6.0"}}, {"meta": {b"storageVersion": b"3.6.0"}}]
 )
-def test_a_snapshot_of_another_version(tmp_path: Path, bucket: dict[str, dict[bytes, bytes]]) -> None:
+def test_a_snapshot_of_another_etcd_version_warns_on_every_host(
+    tmp_path: Path, bucket: dict[str, dict[bytes, bytes]]
+) -> None:
     reported_findings = not_ok(
         findings_of_check("SnapshotContent", plan=plan_with_history(tmp_path, [(2, CONFIG, b"v")], **bucket))
     )
@@ -137,14 +139,14 @@ def test_a_reading_that_fails_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> N
     assert "the reading process died (exit -9)" in reported_findings[0].saw
 
 
-def test_of_a_file_that_is_not_whole_one_check_tells(tmp_path: Path) -> None:
+def test_a_damaged_snapshot_file_is_reported_by_one_check_only(tmp_path: Path) -> None:
     plan = plan_with_history(tmp_path, [(2, POD, b"v")])
     raw = plan.snapshot.path.read_bytes()
     plan.snapshot.path.write_bytes(raw[:-1] + bytes([raw[-1] ^ 1]))
     assert {finding.check for finding in not_ok(findings(plan=plan))} == {"SnapshotWhole"}
 
 
-def test_the_plans_known_objects() -> None:
+def test_objects_that_the_plan_verifies_block_if_the_snapshot_lacks_them() -> None:
     rbac = ("clusterrole/cluster-admin", "role/kube-system/x", "ClusterRoleBinding/none", "rolebinding/a/b")
     plan = replace(PLAN, verify=Verify(secrets=("default/known", "default/none"), rbac=rbac))
     (finding,) = findings_of_check("KnownObjects", plan=plan)
@@ -175,7 +177,7 @@ def test_nothing_is_known_of_objects_under_another_prefix(tmp_path: Path) -> Non
     assert finding.severity is WARNS
 
 
-def test_at_most_so_many_are_named() -> None:
+def test_long_lists_of_kinds_and_names_are_shortened() -> None:
     golden(snapshot_content.format_kinds({f"k{i:02d}": 20 - i for i in range(12)}, 2))
     golden(snapshot_content.format_names([str(i) for i in range(23)]))
 
@@ -187,14 +189,14 @@ def lists(text: str) -> Change:
     return change_answer(LIST_SCRIPT, fixed_answer(text), on="m1")
 
 
-def test_nothing_was_written_but_leases_and_events() -> None:
+def test_nothing_counts_as_lost_if_only_leases_and_events_were_written() -> None:
     (finding,) = findings_of_check("WhatIsLost")
     assert (finding.severity, finding.host) == (OK, "")
     assert all(datum in finding.saw for datum in ("4660", "m1", "2026-04-09T14:00:00Z"))
     golden(mask_times(finding.saw))
 
 
-def test_what_was_created_changed_and_deleted() -> None:
+def test_created_changed_and_deleted_objects_are_counted_and_named() -> None:
     def edit(lines: list[str]) -> None:
         lines.remove("roles 4 4 kube-system/x")
         lines.remove("persistentvolumes 5 5 pv-1")
@@ -218,7 +220,7 @@ def test_what_was_created_changed_and_deleted() -> None:
     assert finding.data.items() >= {"taken": "2026-04-09T14:00:00+00:00", **counted}.items()
 
 
-def test_the_same_in_a_packed_list() -> None:
+def test_a_compressed_key_listing_gives_the_same_loss_as_a_plain_listing() -> None:
     text = listing(lambda lines: lines.append("pods 52 52 shop/web"))
     packed = "packed\n" + base64.b64encode(gzip.compress(text.partition("\n")[2].encode())).decode()
     assert [finding.saw for finding in findings_of_check("WhatIsLost", lists(packed))] == [
@@ -241,7 +243,7 @@ def test_the_same_in_a_packed_list() -> None:
     ],
     ids=["no tool", "no etcd", "nothing", "late", "half", "another"],
 )
-def test_what_cannot_be_compared_is_told_with_the_age(text: str) -> None:
+def test_a_loss_that_cannot_be_counted_warns_with_the_age_of_the_snapshot(text: str) -> None:
     (finding,) = findings_of_check("WhatIsLost", change_answer(LIST_SCRIPT, fixed_answer(text), on=""))
     assert finding.severity is WARNS
     golden(mask_times(finding.saw))
@@ -249,7 +251,7 @@ def test_what_cannot_be_compared_is_told_with_the_age(text: str) -> None:
     assert list(finding.data) == ["taken", "why"], "what was not counted has no figures"
 
 
-def test_a_host_that_is_silent_though_its_etcd_lives() -> None:
+def test_the_loss_warning_names_a_running_etcd_whose_host_is_silent() -> None:
     (finding,) = not_ok(
         [each_finding for each_finding in findings(silent=["m1"]) if each_finding.check == "WhatIsLost"]
     )
@@ -257,14 +259,14 @@ def test_a_host_that_is_silent_though_its_etcd_lives() -> None:
     golden(mask_times(finding.saw))
 
 
-def test_a_cluster_that_was_restored_since() -> None:
+def test_the_loss_is_a_lower_bound_if_the_cluster_was_restored_after_the_snapshot() -> None:
     text = listing().replace(str(MEMBER), "99")
     (finding,) = findings_of_check("WhatIsLost", lists(text))
     golden(mask_times(finding.saw))
     assert finding.data["at_least"]
 
 
-def test_a_dead_cluster_and_a_fresh_snapshot(tmp_path: Path) -> None:
+def test_the_loss_of_a_dead_cluster_warns_even_if_the_snapshot_is_fresh(tmp_path: Path) -> None:
     fresh = json.dumps({"spec": {"renewTime": f"{time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime())}.000000Z"}})
     dead = change_answer(LIST_SCRIPT, fixed_answer("plain\nfailed no\n"), on="")
     (finding,) = findings_of_check("WhatIsLost", dead, plan=plan_with_history(tmp_path, [(2, LEASE, fresh.encode())]))
@@ -346,21 +348,23 @@ def test_keys_are_listed_in_pages_of_one_revision(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("size", "limit"), [("1048576", "320"), ("1073741824", "20"), ("", "20"), ("1", "640")], ids=str
 )
-def test_a_page_is_of_so_many_keys_as_have_few_mebibytes_of_values(tmp_path: Path, size: str, limit: str) -> None:
+def test_the_page_size_of_the_key_listing_shrinks_as_the_database_grows(tmp_path: Path, size: str, limit: str) -> None:
     ran(tmp_path, KEYS, size=size)
     asked = (tmp_path / "log").read_text().splitlines()
     assert "--limit=20 " in asked[0]
     assert all(f"--limit={limit} " in line for line in asked[1:])
 
 
-def test_only_the_first_that_lives_lists(tmp_path: Path) -> None:
+def test_only_the_first_running_member_lists_the_keys(tmp_path: Path) -> None:
     result = ran(tmp_path, KEYS, before="https://dead:2379 https://first:2379", alive="https://first:2379")
     assert result.out == "elsewhere https://first:2379\n"
     assert (tmp_path / "log").read_text() == ""
 
 
 @pytest.mark.parametrize("theirs", ["7 89 uid", "0 90 uid", "7 500 other"], ids=["behind", "cut off", "started empty"])
-def test_a_member_lists_if_the_first_may_lack_its_writes(tmp_path: Path, monkeypatch, theirs: str) -> None:
+def test_a_later_member_lists_the_keys_too_if_the_first_may_lack_its_writes(
+    tmp_path: Path, monkeypatch, theirs: str
+) -> None:
     monkeypatch.setenv("THEIRS", theirs)
     assert running_keys.parse_live_keys(
         ran(tmp_path, KEYS, before="https://first:2379", alive="https://first:2379")
@@ -391,7 +395,7 @@ def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> Non
 # --- the token ---
 
 
-def test_the_token_of_the_present_cluster() -> None:
+def test_reusing_the_token_of_the_current_cluster_blocks() -> None:
     default = replace(PLAN, cluster=Cluster(token="etcd-cluster"))
     assert {(finding.host, finding.severity) for finding in findings_of_check("Token", plan=default)} == {
         (host, BLOCKS) for host in ("m1", "m2", "m3")

@@ -99,7 +99,7 @@ Buckets = Mapping[str, Mapping[bytes, bytes]]
     ],
     ids=["no key", "calico", "no Secret", "its Secret", "encrypted", "auth", "alarm", "3.6", "revision", "empty"],
 )
-def test_the_same_is_said_of_a_file_on_a_host(
+def test_a_snapshot_on_a_host_gets_the_same_findings_as_a_local_snapshot(
     tmp_path: Path, history: History, buckets: Buckets, verify: Verify, speaks: set[tuple[str, Severity]]
 ) -> None:
     path = tmp_path / "s.db"
@@ -114,7 +114,7 @@ def test_the_same_is_said_of_a_file_on_a_host(
     assert alike(there, "/opt/etcd.db on m2", "/opt/etcd.db", str(path)) == alike(here, str(path))
 
 
-def test_it_is_fetched_as_the_plan_reaches_its_host() -> None:
+def test_the_snapshot_is_fetched_from_its_host_with_the_settings_of_the_plan() -> None:
     source = replace(THERE.snapshot, sha256="a" * 64)
     fetching = Fetching()
     assert not_ok(findings(plan=replace(THERE, snapshot=source), fetching=fetching)) == []
@@ -125,7 +125,7 @@ def test_it_is_fetched_as_the_plan_reaches_its_host() -> None:
 
 
 @pytest.mark.slow
-def test_its_revision_is_known_where_the_host_has_no_etcdutl() -> None:
+def test_the_revision_of_the_snapshot_is_known_even_if_its_host_has_no_etcdutl() -> None:
     reported_findings = findings(NO_ETCDUTL, plan=THERE)
     assert [finding.saw for finding in reported_findings if finding.check == "Bump" and finding.severity is OK]
     assert of(findings(NO_ETCDUTL, plan=THERE, fetching=Fetching(fails=OSError("no room"))), "Bump") == [
@@ -133,7 +133,7 @@ def test_its_revision_is_known_where_the_host_has_no_etcdutl() -> None:
     ]
 
 
-def test_what_came_over_is_what_the_host_has() -> None:
+def test_a_fetched_copy_whose_checksum_differs_from_the_file_on_the_host_blocks() -> None:
     reported_findings = findings(plan=THERE, fetching=Fetching(sha256="c" * 64))
     assert of(reported_findings) == [("SnapshotWhole", "m2", BLOCKS)]
     (finding,) = not_ok(reported_findings)
@@ -141,7 +141,7 @@ def test_what_came_over_is_what_the_host_has() -> None:
     golden(finding.saw)
 
 
-def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
+def test_a_damaged_database_blocks_even_if_its_checksum_on_the_host_is_right() -> None:
     """Its database may be, which a host without etcdutl cannot tell."""
     damage = Flawed(
         "/opt/etcd.db", Flaw("trailer", "its database is damaged: it has no bbolt magic number. Use another snapshot.")
@@ -172,7 +172,7 @@ def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
     ],
     ids=["lost", "late", "changed", "damaged"],
 )
-def test_what_did_not_come_over_is_told_once(error: Exception, severity: Severity, text: str) -> None:
+def test_a_failed_fetch_of_the_snapshot_is_reported_once(error: Exception, severity: Severity, text: str) -> None:
     reported_findings = findings(plan=THERE, fetching=Fetching(fails=error))
     assert of(reported_findings) == [("SnapshotContent", "", severity)]
     (finding,) = not_ok(reported_findings)
@@ -196,7 +196,7 @@ def test_a_copy_that_is_cut_short_is_no_raw_copy() -> None:
     assert "allowMissingTrailer" not in finding.saw + finding.do
 
 
-def test_of_a_file_that_is_not_whole_on_the_host_one_check_tells() -> None:
+def test_a_damaged_snapshot_on_a_host_is_reported_by_one_check_only() -> None:
     damaged = change_answer(
         snapshot_integrity.CHECKSUMS_SCRIPT,
         lambda _n, result: Result(0, result.out.replace("trailer bb", "trailer bc")),
@@ -225,7 +225,7 @@ def test_from_a_host_that_is_not_asked_nothing_is_fetched(
     assert told == [("", WARNS) for _ in absent]
 
 
-def test_another_users_port_and_key_reach_it(tmp_path: Path) -> None:
+def test_the_snapshot_is_fetched_with_the_ssh_user_port_and_key_of_its_node(tmp_path: Path) -> None:
     ssh = replace(NODES[1].ssh, user="ops", port=2222, jump="bastion", identity_file=tmp_path / "key")
     plan: Plan = replace(THERE, nodes=(NODES[0], replace(NODES[1], ssh=ssh), NODES[2]))
     fetching = Fetching()
@@ -235,7 +235,7 @@ def test_another_users_port_and_key_reach_it(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_the_sum_is_told_wherever_it_was_found_out() -> None:
+def test_the_checksum_of_the_snapshot_is_reported_unless_the_host_and_the_copy_disagree() -> None:
     """The preview's head says it."""
     assert snapshot_sha256_from(findings(plan=THERE)) == "a" * 64
     assert snapshot_sha256_from(findings(plan=THERE, fetching=Fetching(fails=OSError("no room")))) == "a" * 64

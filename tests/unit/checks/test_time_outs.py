@@ -18,7 +18,7 @@ WAITED = Result(1, err="context deadline exceeded")
     "check", [check for check in all_checks("preflight") if check.applies(PLAN)], ids=lambda check: check.id()
 )
 @pytest.mark.parametrize("code", [124, 137])
-def test_each_question_of_each_check(check, code):
+def test_no_check_passes_if_one_of_its_commands_times_out_or_is_killed(check, code):
     well = FakeHosts(PLAN)
     inspect(CheckList("", (check,)), PLAN, RUN_INPUTS, well, TARGETS, FakeClock())
     for slow in (command_names(command) for asks in well.asked for command in asks.get("m1", ())):

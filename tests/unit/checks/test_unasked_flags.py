@@ -19,13 +19,13 @@ def severities_for_the_flag(findings):
     return [finding.severity for finding in findings if "--quota-backend-bytes is '8Gi'" in finding.saw]
 
 
-def test_in_an_accepted_manifest():
+def test_a_doubtful_flag_in_an_accepted_manifest_warns():
     manifests = [Manifest("m1", name, BAD[name].encode(), GOOD[name].encode()) for name in GOOD]
     findings = find_problems(PLAN, Target(PLAN, RUN_INPUTS, NODES[0]), manifests, FakeHosts(PLAN))
     assert severities_for_the_flag(findings) == ["warns"]
 
 
-def test_on_new_machines():
+def test_a_doubtful_flag_in_the_bundle_for_new_machines_warns():
     files = bundle({"manifests/etcd.yaml": BAD["etcd.yaml"].encode()})
     fresh = FreshHosts("10.0.1.10:6443", "10.0.0.1:6443", control_plane.parse_control_plane(files).files)
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, bundle=files), fresh_hosts=fresh)

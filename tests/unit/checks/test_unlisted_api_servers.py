@@ -30,7 +30,9 @@ OURS, OTHER = "10.0.1.30", "10.0.1.99"
         ("is down", [], [OURS], "warns", False),
     ],
 )
-def test_an_address_outside_the_plan(etcd: str, in_etcd: list, in_snapshot: list, severity: str, named: bool) -> None:
+def test_an_api_server_outside_the_plan_blocks_only_if_a_serving_etcd_lists_it(
+    etcd: str, in_etcd: list, in_snapshot: list, severity: str, named: bool
+) -> None:
     status = status_json(PLAN, ("m1",), 9).replace('"leader"', '"leader"' if etcd == "serves" else '"nobody"')
     member = (Result(0, status), Result(0, "".join(f"{PREFIX}{address}\n\n" for address in in_etcd)))
     keys = {f"{PREFIX}{address}": "" for address in in_snapshot}

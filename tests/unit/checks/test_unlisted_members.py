@@ -248,7 +248,7 @@ def test_planned_members_are_not_asked_again() -> None:
     assert finding.severity is OK
 
 
-def test_a_host_may_name_more_than_is_asked() -> None:
+def test_too_many_unplanned_members_and_a_slow_read_of_the_member_list_are_reported() -> None:
     many = [
         {**M4, "name": f"x{i}", "peerURLs": [f"https://10.7.0.{i}:2380"]}
         for i in range(outside_members.MAX_UNPLANNED + 1)
@@ -327,7 +327,9 @@ def listening(old: str, new: str) -> Change:
         (change_answer(listeners.LISTENERS_SCRIPT, fixed_answer("listen LISTEN 0 4096 *:2379 *:*\n")), BLOCKS),
     ],
 )  # fmt: skip
-def test_who_listens_is_who_the_steps_stop(change: Change, severity: Severity) -> None:
+def test_a_listener_passes_only_if_it_is_a_container_that_the_restore_will_stop(
+    change: Change, severity: Severity
+) -> None:
     (finding,) = [
         each_finding for each_finding in findings_of_check(change, check="Listeners") if each_finding.host == "m2"
     ]
@@ -335,7 +337,7 @@ def test_who_listens_is_who_the_steps_stop(change: Change, severity: Severity) -
     golden(finding.saw)
 
 
-def test_the_ports_are_the_plans() -> None:
+def test_the_listener_check_uses_the_ports_of_the_plan() -> None:
     node = replace(NODES[0], client_urls=("https://10.0.1.10:3379",), peer_urls=("https://10.0.1.10:3380",))
     (question,) = listeners.Listeners().host_commands(Target(PLAN, RUN_INPUTS, node))
     assert plain_argv(question)[4:] == ("3379|3380|6443|2381", "etcd", "kube-apiserver")
@@ -373,12 +375,12 @@ def test_another_process_on_etcd_s_ports_is_named_with_its_unit(port: int, group
     golden(finding.saw, finding.do)
 
 
-def test_a_port_that_etcd_does_not_use_for_its_metrics() -> None:
+def test_another_process_may_use_the_default_metrics_port_if_etcd_does_not() -> None:
     elsewhere = etcd_yaml("http://127.0.0.1:2381", "http://127.0.0.1:9102")
     assert {finding.severity for finding in findings_of_check(elsewhere, other(2381, "/x"), check="Listeners")} == {OK}
 
 
-def test_a_runtime_that_fails_is_another_checks() -> None:
+def test_the_listener_check_leaves_a_failing_container_runtime_to_another_check() -> None:
     assert [
         finding.host
         for finding in findings_of_check(

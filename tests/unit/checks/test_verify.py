@@ -62,7 +62,7 @@ def told(*changes: Change, plan: Plan = PLAN) -> list[Any]:
     return not_ok(findings(*changes, group="verify", plan=plan))
 
 
-def test_all_are_silent_on_a_healthy_cluster() -> None:
+def test_all_verification_checks_pass_on_a_healthy_cluster() -> None:
     reported_findings = findings(group="verify")
     assert not_ok(reported_findings) == []
     assert {finding.check for finding in reported_findings} == {
@@ -70,7 +70,7 @@ def test_all_are_silent_on_a_healthy_cluster() -> None:
     }
 
 
-def test_a_plan_may_do_without() -> None:
+def test_a_plan_can_turn_off_the_node_and_pod_checks() -> None:
     plan = replace(PLAN, verify=Verify(nodes_ready=False, pods=False))
     assert {finding.check for finding in findings(group="verify", plan=plan)} == {
         "StillReachable",
@@ -95,7 +95,7 @@ def test_an_endpoint_that_does_not_answer_is_one_warning_for_all_hosts() -> None
     assert (group.hosts, balancer in group.observation) == (["m1", "m2", "m3"], True)
 
 
-def test_a_silent_host_is_told_once() -> None:
+def test_a_silent_host_is_reported_once() -> None:
     reported_findings = not_ok(findings(group="verify", silent=["m1"]))
     assert [(finding.check, finding.host) for finding in reported_findings] == [("StillReachable", "m1")]
 
@@ -145,7 +145,9 @@ NO_CRICTL = change_answer("crictl", fixed_answer("", 127, "crictl: not found"), 
 
 @pytest.mark.parametrize("names", [("etcd-1", "etcd-2", "etcd-3"), ("m2", "m3", "m1")], ids=["others", "crossed"])
 @pytest.mark.parametrize("changes", [(), (NO_CRICTL, pods(with_addresses))], ids=["runtime", "address"])
-def test_pods_are_those_of_the_member_s_host(names: tuple[str, str, str], changes: tuple[Change, ...]) -> None:
+def test_pods_are_matched_to_a_member_by_its_host_and_not_by_its_name(
+    names: tuple[str, str, str], changes: tuple[Change, ...]
+) -> None:
     """Mirror pods end in the node's name, and a member may have any other."""
     assert told(*changes, plan=renamed(*names)) == []
 
@@ -179,7 +181,7 @@ def test_an_absent_node_s_log_does_not_explain_why_another_is_not_ready() -> Non
     assert "journalctl" not in late.do, late.do
 
 
-def test_a_no_is_asked_again_until_it_is_a_yes() -> None:
+def test_a_failed_verification_is_retried_until_it_passes() -> None:
     count = 0
 
     def answer(_n: Target, result: Result) -> Result:
@@ -191,7 +193,7 @@ def test_a_no_is_asked_again_until_it_is_a_yes() -> None:
     assert count > 3
 
 
-def test_a_no_is_not_asked_for_ever() -> None:
+def test_a_failing_verification_is_retried_only_a_limited_number_of_times() -> None:
     hosts = FakeHosts(PLAN, [change_answer("/api/v1/nodes?limit=20", fixed_answer("", 1, "no"), on="")])
     assert not_ok(findings(group="verify", hosts=hosts))
     assert 3 <= len(hosts.asked) <= 6
@@ -239,7 +241,7 @@ def test_no_secret_leaves_its_host() -> None:
         ("rolebinding/x/y", "namespaces/x/rolebindings/y"),
     ],
 )
-def test_rbac_paths(text: str, path: str) -> None:
+def test_rbac_object_names_are_converted_to_api_paths(text: str, path: str) -> None:
     assert api_path(text) == f"/apis/rbac.authorization.k8s.io/v1/{path}"
 
 
@@ -272,7 +274,7 @@ def test_an_api_server_that_still_forbids_everything_is_asked_again() -> None:
     ],
     ids=["passes", "fails", "has crashed", "not this host"],
 )
-def test_a_pod_that_the_kubelet_has_yet_to_probe_is_asked_itself(host, passes, crashed, ready) -> None:
+def test_a_pod_that_the_kubelet_has_not_probed_yet_is_probed_directly(host, passes, crashed, ready) -> None:
     def unprobed(items: list[Any]) -> None:
         (pod,) = [item for item in items if item["metadata"]["name"] == "etcd-m1"]
         pod["status"]["conditions"] = [{"type": "Ready", "status": "False"}]

@@ -45,7 +45,7 @@ def lineages(simulation: Simulation) -> list[str | None]:
     return [host.lineage() for host in simulation.world.hosts.values()]
 
 
-def test_from_the_beginning() -> None:
+def test_a_node_that_is_absent_from_the_start_catches_up_when_it_returns() -> None:
     simulation = Simulation(plan())
     assert simulation.session("forward", silent=GONE, without=GONE) == "complete"
     assert list(replay(simulation.lines).absent) == GONE
@@ -100,7 +100,7 @@ def test_an_absent_node_does_not_escape_the_guard_of_an_undo(monkeypatch: pytest
     assert not simulation.faults(restored=False)
 
 
-def test_a_rollback_of_a_complete_run_that_owes() -> None:
+def test_a_complete_run_can_be_rolled_back_while_a_node_is_still_absent() -> None:
     simulation = silenced(0.6)
     simulation.session("forward", silent=GONE, without=GONE)
     assert simulation.session("backward", silent=GONE) == "rolled-back"
@@ -171,7 +171,7 @@ def test_preparing_is_tidied_up_where_the_absent_node_was_never_begun() -> None:
     assert history.closed
 
 
-def test_only_a_minority_and_only_nodes() -> None:
+def test_only_a_minority_of_the_nodes_in_the_plan_can_be_left_out() -> None:
     simulation = Simulation(plan())
     with raises_golden(UsageError):
         simulation.engine(without=["m2", "m3"])
@@ -188,7 +188,7 @@ def test_absence_adds_up_over_engines() -> None:
         simulation.engine(without=["m2"])
 
 
-def test_halted_says_what_is_owed() -> None:
+def test_the_halt_message_says_what_the_absent_node_still_has_to_do() -> None:
     simulation = Simulation(plan())
     simulation.session("forward", silent=GONE, without=GONE)
     simulation.session("forward", silent=GONE)
@@ -223,7 +223,7 @@ def no(host: str, severity: Severity = Severity.BLOCKS) -> Finding:
     return Finding("EtcdVersion", host, severity, "etcd 3.6 there, 3.5 elsewhere", "install the same")
 
 
-def test_a_node_that_is_back_is_refused_where_a_check_says_no_before_its_first_step(found: Found) -> None:
+def test_a_returning_node_is_left_untouched_if_a_preflight_check_blocks(found: Found) -> None:
     simulation = Simulation(plan())
     simulation.session("forward", silent=GONE, without=GONE)
     before = {name: host.tree() for name, host in simulation.world.hosts.items()}
@@ -259,7 +259,7 @@ def test_a_node_that_is_back_waits_while_another_run_has_a_host(found: Found) ->
     assert simulation.world.hosts["m3"].tree() == before
 
 
-def test_a_node_that_is_back_is_owed_the_last_checks_until_they_say_yes(found: Found) -> None:
+def test_a_returning_node_is_not_caught_up_until_its_verification_passes(found: Found) -> None:
     simulation = Simulation(plan())
     simulation.session("forward", silent=GONE, without=GONE)
     found["verify"].append(no("m3"))
@@ -308,7 +308,7 @@ def test_a_host_that_falls_silent_at_the_last_check_before_the_outage_takes_noth
     assert not simulation.faults(restored=True)
 
 
-def test_only_what_is_about_a_host_is_asked_of_a_node_that_is_back() -> None:
+def test_checks_of_the_whole_cluster_are_skipped_for_a_returning_node() -> None:
     left_out = {check.id() for check in all_checks("preflight") if check.skip_on_catch_up}
     assert left_out == {
         "ApiAddress", "Bump", "ControlPlaneNodes", "Encryption", "KnownObjects", "KubeletObeys", "Members", "Peers",

@@ -89,7 +89,7 @@ def test_newer_writes_on_a_member_keep_the_api_servers_running(monkeypatch):
     assert (simulation.error.reference, replay(simulation.lines).outages) == ("newer-writes", [])
 
 
-def test_the_only_members_word_counts_for_its_steps_when_the_journal_is_behind():
+def test_the_state_of_a_single_member_decides_its_steps_if_the_journal_is_behind():
     simulation = Simulation(plan(1, apis=3))
     simulation.until("StartEtcd")
     done = next(

@@ -61,7 +61,7 @@ def halted_at(step: str) -> Simulation:
 
 
 @pytest.mark.parametrize("what", ["forward", "backward"])
-def test_it_stops_at_once_and_both_ways_out_are_printed(what: str) -> None:
+def test_a_changed_manifest_halts_the_run_at_once_and_both_remedies_are_printed(what: str) -> None:
     simulation = halted_at("StartApiServers")
     edit(simulation.world.hosts["m2"])
     before, clock = simulation.tree(), simulation.world.now
@@ -170,7 +170,7 @@ def test_a_parked_manifest_is_not_accepted() -> None:
 
 
 @pytest.mark.parametrize("at", range(0, 44, 3))
-def test_killed_anywhere_in_the_acceptance(at: int) -> None:
+def test_accepting_a_manifest_survives_a_kill_at_any_moment(at: int) -> None:
     """Killed and typed once more, it ends; nothing is lost of either file."""
     simulation = halted_at("StartApiServers")
     m2 = simulation.world.hosts["m2"]

@@ -56,7 +56,7 @@ def told(simulation: Simulation, kind: type[RunbookError], code: int) -> Runbook
 # How a run ends.
 
 
-def test_a_check_that_says_no_ends_the_run_with_nothing_touched(findings: dict[str, list[Finding]]) -> None:
+def test_a_blocking_check_ends_the_run_with_nothing_changed(findings: dict[str, list[Finding]]) -> None:
     findings["preflight"] += [
         Finding("Disk", "m2", Severity.BLOCKS, "4 GB free, 9 needed", "make room"),
         Finding("Mounts", "m3", Severity.BLOCKS, "not a mount point", "mount it"),
@@ -72,7 +72,7 @@ def test_a_check_that_says_no_ends_the_run_with_nothing_touched(findings: dict[s
     assert [line["check"] for line in simulation.lines if line["event"] == "finding"] == ["Disk", "Mounts", "Even"]
 
 
-def test_what_is_restored_is_journalled_where_all_is_well_too(findings: dict[str, list[Finding]]) -> None:
+def test_the_content_of_the_snapshot_is_journalled_even_if_all_checks_pass(findings: dict[str, list[Finding]]) -> None:
     findings["preflight"] += [
         Finding("SnapshotContent", "", Severity.OK, "244 live keys (pods 79), of etcd 3.5.16"),
         Finding("DiskSpace", "m1", Severity.OK, "room for it"),
@@ -118,7 +118,9 @@ def test_a_failed_preparation_is_undone() -> None:
     assert replay(simulation.lines).closed
 
 
-def test_a_check_of_the_serving_cluster_that_fails(findings: dict[str, list[Finding]]) -> None:
+def test_a_failed_verification_leaves_the_run_unverified_until_a_resume_passes(
+    findings: dict[str, list[Finding]],
+) -> None:
     findings["verify"].append(Finding("Nodes", "m1", Severity.BLOCKS, "2 of 3 nodes are ready", "wait"))
     simulation = Simulation(plan())
     simulation.session("forward")
@@ -136,7 +138,7 @@ def test_a_check_of_the_serving_cluster_that_fails(findings: dict[str, list[Find
     assert not simulation.faults(restored=True)
 
 
-def test_a_halt_in_the_outage(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_run_that_halts_during_the_outage_can_be_rolled_back(monkeypatch: pytest.MonkeyPatch) -> None:
     simulation = Simulation(plan())
     simulation.world.living_revision = 5_000_000_000
     simulation.session("forward")
@@ -149,7 +151,7 @@ def test_a_halt_in_the_outage(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.slow
-def test_a_halt_tells_the_last_words_of_what_did_not_come_up(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_halt_quotes_the_log_of_the_component_that_did_not_start(monkeypatch: pytest.MonkeyPatch) -> None:
     """In the message, in the journal and on each host; without the secret that stood in the log."""
     simulation = Simulation(plan())
     monkeypatch.setattr(
@@ -309,14 +311,14 @@ def settled(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return seen
 
 
-def test_an_engine_settles_once_on_each_host(settled: list[str]) -> None:
+def test_an_engine_waits_for_leftover_commands_once_on_each_host(settled: list[str]) -> None:
     """It knows of all that it began."""
     assert Simulation(plan()).session("forward") == "complete"
     assert settled == ["m1", "m2", "m3"]
 
 
 @pytest.mark.parametrize("optional", [False, True])
-def test_where_nobody_saw_the_end_of_a_command_the_next_step_settles(
+def test_the_next_step_waits_for_a_command_whose_end_was_not_seen(
     settled: list[str], monkeypatch: pytest.MonkeyPatch, *, optional: bool
 ) -> None:
     """It may still run: to act beside it would be refused, and a rollback stuck. An optional one ends no sequence."""
@@ -352,7 +354,7 @@ def test_a_host_that_missed_a_copy_of_the_journal_gets_it_with_the_next_step(mon
         assert (host.read(JOURNAL) or "").count("\n") == len(simulation.lines)
 
 
-def test_what_a_step_has_shown_a_moment_ago_counts_for_it_alone_and_not_for_long() -> None:
+def test_a_remembered_not_done_answer_applies_to_one_step_and_expires() -> None:
     simulation = Simulation(plan())
     seen, step = KnownNotDone(simulation.world), PROCEDURE.steps[2]
     seen.remember(step, ["m1"])
@@ -497,7 +499,7 @@ def test_each_action_stands_in_the_file_before_it_begins(tmp_path: Path, monkeyp
     assert history.outage_seconds() > 0
 
 
-def test_a_failed_action_is_written_down_with_what_it_said() -> None:
+def test_a_failed_action_is_journalled_with_its_error_output() -> None:
     simulation = Simulation(plan())
     simulation.world.etcdutl_fails = "m2"
     simulation.session("forward")

@@ -40,15 +40,15 @@ def shown(watch: Watch) -> RecentAnswers:
     return made
 
 
-def test_only_what_was_shown_is_left_out(shown: RecentAnswers) -> None:
+def test_only_questions_that_were_just_answered_are_skipped(shown: RecentAnswers) -> None:
     assert shown.unanswered_part("m1", Probe((A, C, B), 7)) == Probe((C,), 7)
 
 
-def test_another_host_has_shown_nothing(shown: RecentAnswers) -> None:
+def test_an_answer_is_not_reused_for_another_host(shown: RecentAnswers) -> None:
     assert shown.unanswered_part("m2", Probe((A,))) == Probe((A,))
 
 
-def test_the_same_command_with_another_claim_is_another_question(shown: RecentAnswers) -> None:
+def test_an_answer_is_not_reused_for_another_question_with_the_same_command(shown: RecentAnswers) -> None:
     other = question("a", "a is otherwise")
     assert shown.unanswered_part("m1", Probe((other,))) == Probe((other,))
 
@@ -58,11 +58,11 @@ def test_an_old_answer_does_not_count(shown: RecentAnswers, watch: Watch) -> Non
     assert shown.unanswered_part("m1", Probe((A,))) == Probe((A,))
 
 
-def test_nothing_is_known_once_something_was_done(shown: RecentAnswers) -> None:
+def test_remembered_answers_can_be_forgotten(shown: RecentAnswers) -> None:
     shown.forget()
     assert shown.unanswered_part("m1", Probe((A,))) == Probe((A,))
 
 
-def test_the_next_postcondition_takes_the_place_of_the_last(shown: RecentAnswers, watch: Watch) -> None:
+def test_new_remembered_answers_replace_the_earlier_answers(shown: RecentAnswers, watch: Watch) -> None:
     shown.remember({"m1": Probe((C,))}, {"m1": watch.now})
     assert shown.unanswered_part("m1", Probe((A, C))) == Probe((A,))

@@ -223,7 +223,7 @@ def test_a_halted_run_goes_on_where_it_halted(source: str, dest: str) -> None:
     assert again.state == dest
 
 
-def test_the_barrier_holds() -> None:
+def test_the_outage_does_not_begin_until_every_host_is_prepared() -> None:
     run = RunMachine(FakeRunner(prepared=False), "preparing")
     run.fire("cut")
     assert run.state == "halted", "no outage until every prepare step is done on every host"

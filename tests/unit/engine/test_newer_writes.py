@@ -66,7 +66,7 @@ def test_leaving_the_host_out_does_not_pass_the_halt(monkeypatch: pytest.MonkeyP
 
 
 @pytest.mark.parametrize("step", ["StopApiServers", "StopEtcd", "SwapData"])
-def test_writes_while_no_engine_runs(monkeypatch: pytest.MonkeyPatch, step: str) -> None:
+def test_writes_that_arrive_while_no_engine_runs_halt_the_resume(monkeypatch: pytest.MonkeyPatch, step: str) -> None:
     simulation, logs = begun(monkeypatch)
     simulation.until(step, "ACTING")
     logs["m1"] = LaterWrites(1)
@@ -74,7 +74,7 @@ def test_writes_while_no_engine_runs(monkeypatch: pytest.MonkeyPatch, step: str)
     halts(simulation)
 
 
-def test_a_log_that_is_not_heard_is_no_proof(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_log_that_cannot_be_read_blocks_the_swap(monkeypatch: pytest.MonkeyPatch) -> None:
     simulation, logs = begun(monkeypatch)
     logs["m3"], logs.once_stopped = LaterWrites(silent="no answer"), True
     simulation.session("forward")

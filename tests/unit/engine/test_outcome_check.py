@@ -44,7 +44,7 @@ def settled(simulation: Simulation) -> None:
             job.step()
 
 
-def test_a_true_end_is_proven_and_nothing_is_done_again() -> None:
+def test_a_true_claim_of_completion_is_verified_and_no_step_is_repeated() -> None:
     simulation = Simulation(plan())
     assert simulation.session("forward") == "complete"
     said_to_be_complete(simulation)
@@ -69,7 +69,7 @@ def test_a_run_in_the_outage_goes_on_from_what_the_hosts_show(step: str) -> None
 
 
 @pytest.mark.parametrize("step", OUTAGE)
-def test_and_can_be_rolled_back_instead(step: str) -> None:
+def test_a_run_in_the_outage_that_a_copy_calls_complete_can_be_rolled_back(step: str) -> None:
     simulation = Simulation(plan())
     simulation.session("forward", FaultInjector(moments()[step]))
     settled(simulation)
@@ -93,7 +93,7 @@ def test_a_run_that_prepared_nothing_stops_nothing() -> None:
     assert simulation.faults(restored=False) == []
 
 
-def test_silence_proves_nothing() -> None:
+def test_a_claim_of_completion_is_not_confirmed_while_a_host_is_silent() -> None:
     simulation = Simulation(plan())
     simulation.session("forward")
     said_to_be_complete(simulation)
@@ -111,7 +111,7 @@ def rolled_back() -> Simulation:
     return simulation
 
 
-def test_a_true_rollback_is_proven() -> None:
+def test_a_true_claim_of_a_rollback_is_verified_and_no_step_is_repeated() -> None:
     simulation = rolled_back()
     known = len(simulation.lines)
     assert simulation.session("backward") == "rolled-back"

@@ -69,7 +69,7 @@ def questions(*names: str, within: float = 0.0) -> Probe:
     return found.within(within)
 
 
-def test_the_first_no_is_the_hosts_view() -> None:
+def test_the_first_failed_question_gives_the_verdict_of_the_host() -> None:
     hosts = Answers({("m1", "b"): [NO], ("m1", "c"): [LOST]})
     answers = ask_once(hosts, {"m1": questions("a", "b", "c"), "m2": questions("a")})
     assert (answers["m1"].verdict, answers["m1"].reason_text) == (ProbeVerdict.NO, "not yet")
@@ -77,7 +77,7 @@ def test_the_first_no_is_the_hosts_view() -> None:
     assert hosts.asked == [{"m1": ["a", "b", "c"], "m2": ["a"]}], "one round trip"
 
 
-def test_where_a_slow_question_is_answered_with_no_the_others_are_not_asked() -> None:
+def test_later_questions_are_skipped_once_a_slow_question_has_failed() -> None:
     """A member without a quorum lets each of them run out of time: a minute and a half in the outage."""
     probe_ = questions("a", "b", "c", "D", "e", "f", "G")
     hosts = Answers({("m1", "D"): [NO]})
@@ -91,7 +91,7 @@ def test_a_host_that_does_not_answer_is_unknown_and_never_no() -> None:
     assert ask_once(Answers({("m1", "a"): [LOST]}), {"m1": questions("a")})["m1"].verdict is ProbeVerdict.UNKNOWN
 
 
-def test_nothing_to_ask_is_yes_without_a_question() -> None:
+def test_an_empty_probe_passes_without_asking_the_host() -> None:
     hosts = Answers({})
     assert ask_once(hosts, {"m1": EMPTY_PROBE}) == {"m1": YES}
     assert ask_until(hosts, {"m1": EMPTY_PROBE.within(5)}, Clock()) == {"m1": YES} or hosts.asked
@@ -109,7 +109,7 @@ def test_whether_it_is_done_and_whether_it_may_begin_take_one_round_trip() -> No
     assert hosts.asked == [{host: ["done", "a", "b"] for host in every}]
 
 
-def test_what_is_slow_is_not_asked_of_a_host_that_is_done_or_may_not_begin() -> None:
+def test_slow_preconditions_are_not_asked_of_a_host_that_is_done_or_not_ready() -> None:
     answers = {("m1", "done"): [NO], ("m2", "done"): [OK], ("m3", "done"): [NO], ("m3", "a"): [NO]}
     hosts = Answers({**answers, ("m4", "done"): [LOST]})
     every = ("m1", "m2", "m3", "m4")
@@ -121,7 +121,7 @@ def test_what_is_slow_is_not_asked_of_a_host_that_is_done_or_may_not_begin() -> 
     assert hosts.asked[1:] == [{"m1": ["B"]}], "the others are not asked it at all"
 
 
-def test_a_slow_postcondition_is_asked_alone_and_nothing_to_ask_is_no_round_trip() -> None:
+def test_a_slow_postcondition_gets_its_own_round_trip_and_an_empty_probe_gets_none() -> None:
     hosts = Answers({("m1", "DONE"): [NO]})
     answers, began = ask_if_done_or_ready(
         hosts,
@@ -137,7 +137,7 @@ def test_a_slow_postcondition_is_asked_alone_and_nothing_to_ask_is_no_round_trip
     assert hosts.asked == [{"m1": ["DONE"]}, {"m1": ["a"]}]
 
 
-def test_a_question_that_outlived_its_time_is_a_no() -> None:
+def test_a_question_that_times_out_counts_as_failed() -> None:
     """The host is there, and its answer is not: waiting goes on, resuming makes no difference."""
     answer = judge_answer(questions("a").questions[0], Result(TIMED_OUT))
     assert answer.verdict is ProbeVerdict.NO
@@ -190,18 +190,18 @@ def test_the_second_question_has_more_time_also_where_the_program_has_a_limit_of
         (None, "timeout", False),
     ],
 )
-def test_what_counts_as_a_time_out(code: int | None, err: str, late: bool) -> None:
+def test_timeouts_are_told_apart_from_connection_and_tls_errors(code: int | None, err: str, late: bool) -> None:
     assert has_timed_out(Result(code, err=err)) is late
 
 
-def test_what_is_true_at_once_is_asked_once() -> None:
+def test_questions_that_pass_at_once_are_asked_only_once() -> None:
     clock, hosts = Clock(), Answers({})
     assert ask_until(hosts, {"m1": questions("a", "b", "C", within=10)}, clock) == {"m1": YES}
     assert [asked["m1"] for asked in hosts.asked] == [["a", "b"], ["C"]]
     assert clock.slept == 0
 
 
-def test_only_the_first_open_round_is_asked_while_waiting_and_all_at_the_end() -> None:
+def test_only_the_failing_round_is_retried_and_all_rounds_are_confirmed_at_the_end() -> None:
     clock, hosts = Clock(), Answers({("m1", "b"): [NO, NO, OK], ("m1", "C"): [NO, OK]})
     assert ask_until(hosts, {"m1": questions("a", "b", "C", within=10)}, clock) == {"m1": YES}
     first = ["a", "b"]
@@ -209,7 +209,7 @@ def test_only_the_first_open_round_is_asked_while_waiting_and_all_at_the_end() -
     assert clock.slept == 3, "it sleeps only where nothing moved"
 
 
-def test_what_became_true_in_one_round_trip_is_not_asked_once_more() -> None:
+def test_questions_that_pass_in_the_same_round_trip_need_no_confirmation() -> None:
     clock, hosts = Clock(), Answers({("m1", "b"): [NO, OK]})
     assert ask_until(hosts, {"m1": questions("a", "b", within=10)}, clock) == {"m1": YES}
     assert [asked["m1"] for asked in hosts.asked] == [["a", "b"]] * 2
@@ -221,7 +221,7 @@ def test_rounds_that_pass_in_a_row_after_a_wait_are_not_asked_once_more() -> Non
     assert [asked["m1"] for asked in hosts.asked] == [["a"], ["a"], ["B"]]
 
 
-def test_what_becomes_untrue_again_before_the_end_is_found() -> None:
+def test_a_condition_that_stops_holding_during_the_wait_is_noticed() -> None:
     """``a`` was true while ``b`` was waited for, and is not any more."""
     clock, hosts = Clock(), Answers({("m1", "a"): [OK, NO], ("m1", "B"): [NO, OK]})
     answer = ask_until(hosts, {"m1": questions("a", "B", within=1)}, clock)["m1"]
@@ -280,7 +280,7 @@ def test_an_answer_may_be_a_reason_to_wait_longer() -> None:
     assert 50 <= clock.monotonic() - began < 52
 
 
-def test_a_special_reason_on_any_host_tells_more_than_not_done() -> None:
+def test_a_specific_reason_from_any_host_wins_over_not_done() -> None:
     slow, small = (HostAnswer(ProbeVerdict.NO, (Reason(code, code),)) for code in (NOT_DONE, BUMP_TOO_SMALL))
     assert main_reason_code({"m1": slow, "m2": small}) == BUMP_TOO_SMALL
     assert main_reason_code({"m1": slow, "m2": YES}) == NOT_DONE

@@ -70,7 +70,7 @@ def test_nothing_is_saved_where_no_api_server_was_started(simulation: Simulation
     assert not any(host.exists(f"{RUN_DIR}/discarded.db") for host in simulation.world.hosts.values())
 
 
-def test_no_way_back_without_the_old_data(simulation: Simulation) -> None:
+def test_a_rollback_halts_if_the_old_data_is_missing(simulation: Simulation) -> None:
     m2 = swapped(simulation)
     old = f"{DATA}/.{RUN}.old/member"
     before = {name: dict(tree) for name, tree in simulation.tree().items()}
@@ -108,7 +108,7 @@ def busy(argv: list[str], out: list[str], err: list[str]) -> Step:
     return 1
 
 
-def test_a_rollback_that_is_stuck_prints_the_card(simulation: Simulation) -> None:
+def test_a_stuck_rollback_prints_the_commands_for_a_manual_rollback(simulation: Simulation) -> None:
     m2 = swapped(simulation)
     m2.own_programs["mv"] = m2.programs["mv"] = busy
     assert simulation.session("backward").startswith("Halted: ")
@@ -154,7 +154,7 @@ def cut(simulation: Simulation) -> int:
     return int(replay(simulation.lines).generation.wal_cut["index"])
 
 
-def test_entries_of_which_nobody_knows_are_asked_about(simulation: Simulation) -> None:
+def test_a_rollback_asks_about_log_entries_that_may_not_have_been_committed(simulation: Simulation) -> None:
     assert simulation.session("forward") == "complete"
     simulation.world.committed, simulation.world.applied = ENTRIES - 5, ENTRIES - 3
     assert deciding(simulation) == "complete"
@@ -170,7 +170,9 @@ def test_entries_of_which_nobody_knows_are_asked_about(simulation: Simulation) -
 
 
 @pytest.mark.parametrize(("keep", "last"), [(True, ENTRIES), (False, ENTRIES - 3)])
-def test_they_are_kept_or_dropped_by_consent(simulation: Simulation, keep: bool, last: int) -> None:
+def test_uncertain_log_entries_are_kept_or_dropped_as_the_user_decides(
+    simulation: Simulation, keep: bool, last: int
+) -> None:
     """What the database has applied was committed, even where the log does not say so: it is never dropped."""
     assert simulation.session("forward") == "complete"
     simulation.world.committed, simulation.world.applied = ENTRIES - 5, ENTRIES - 3
@@ -179,7 +181,7 @@ def test_they_are_kept_or_dropped_by_consent(simulation: Simulation, keep: bool,
     assert simulation.faults(restored=False) == []
 
 
-def test_what_only_the_lost_logs_had_is_asked_about_too(simulation: Simulation) -> None:
+def test_a_rollback_asks_about_entries_that_only_the_lost_logs_may_have_had(simulation: Simulation) -> None:
     """The one log that is left may end before entries that the other two acknowledged."""
     assert simulation.session("forward") == "complete"
     assert deciding(simulation) == "complete"

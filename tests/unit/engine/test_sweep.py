@@ -319,7 +319,7 @@ def saved_everywhere(simulation: Simulation, at: int) -> bool:
 # A safeguard that no accident reaches.
 
 
-def test_the_sweep_notices_that_nothing_is_compared(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_sweep_notices_if_manifests_are_no_longer_compared(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pod_scripts, "PARK", pod_scripts.PARK)  # put back afterwards
     mutations.no_compare()
     simulation = edited_after_saving("kube-scheduler.yaml")
@@ -347,7 +347,7 @@ def test_the_sweep_notices_that_nothing_is_compared(monkeypatch: pytest.MonkeyPa
 # The fake itself must be able to see.
 
 
-def test_the_fake_sees_what_must_never_be() -> None:
+def test_the_fake_hosts_report_each_violated_invariant() -> None:
     no_checks()
     simulation = Simulation(plan())
     host = simulation.world.hosts["m1"]

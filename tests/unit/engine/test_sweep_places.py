@@ -40,7 +40,7 @@ def test_each_accident_at_each_place(story: str) -> None:
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("share", range(SHARES))
 @pytest.mark.parametrize("story", LONG_STORIES)
-def test_a_share_of_the_accidents(story: str, share: int) -> None:
+def test_each_share_of_the_accidents_ends_well(story: str, share: int) -> None:
     cases = list(draw_cases(list_accidents(LAYOUTS[story]), SEED).values())
     random_for(story, SEED).shuffle(
         cases
@@ -128,6 +128,6 @@ def notice(mutation: Mutation) -> None:
 
 
 @pytest.mark.parametrize("mutation", NOTICED)
-def test_the_sweep_notices(mutation: Mutation) -> None:
+def test_the_sweep_notices_each_injected_bug(mutation: Mutation) -> None:
     with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as child:
         child.submit(notice, mutation).result()

@@ -83,7 +83,7 @@ def run_of(seen: Mapping[str, KnownRuns | HostFailure], run: str = "", *words: s
 # One engine's journal, in several copies.
 
 
-def test_the_longest_of_one_epoch(tmp_path: Path) -> None:
+def test_the_longest_journal_of_an_epoch_is_chosen(tmp_path: Path) -> None:
     whole = journal(tmp_path, 9)
     choice = choose({"m1": copy(head(whole, 6)), "m2": copy(whole), "m3": "no answer within 10s"}, RUN)
     assert choice.source == "m2"
@@ -114,7 +114,9 @@ def test_a_fork_is_never_told_as_normal(tmp_path: Path) -> None:
     golden(*choice.differences)
 
 
-def test_a_machine_that_was_taken_over_is_behind_and_not_as_a_host_is(tmp_path: Path) -> None:
+def test_the_outdated_journal_of_a_machine_that_was_taken_over_is_reported_differently_from_a_host_copy(
+    tmp_path: Path,
+) -> None:
     whole = journal(tmp_path, 20)
     own = build_copy({JOURNAL_FILE: head(whole, 5), PLAN_FILE: TEXT}, is_local=True)
     choice = choose({"this machine": own, "m1": copy(whole)}, RUN)
@@ -202,7 +204,7 @@ def test_a_plan_that_was_not_approved_is_not_taken(tmp_path: Path) -> None:
         {"m1": build_copy({}, command_keys=("Stop.do.1.1.0",))},
     ],
 )
-def test_no_journal_and_yet_something_may_be_under_way(copies: Mapping[str, HostCopy | str]) -> None:
+def test_without_any_journal_nobody_is_told_to_remove_the_lock(copies: Mapping[str, HostCopy | str]) -> None:
     """Nobody is told to remove a lock in the middle of an outage."""
     with pytest.raises(Halted) as caught:
         choose(copies, RUN)
@@ -211,7 +213,7 @@ def test_no_journal_and_yet_something_may_be_under_way(copies: Mapping[str, Host
     assert any("--workspace" in command for command in caught.value.next)
 
 
-def test_a_run_that_locked_and_did_nothing_else() -> None:
+def test_removing_the_lock_is_advised_if_the_run_only_locked_the_hosts() -> None:
     with pytest.raises(Halted) as caught:
         choose({"m1": build_copy({}, command_keys=("LockHosts.do.1.5.1",)), "m2": build_copy({})}, RUN)
     assert caught.value.reference == "no-journal-on-hosts"
@@ -220,7 +222,7 @@ def test_a_run_that_locked_and_did_nothing_else() -> None:
     golden(caught.value.next[1])
 
 
-def test_which_run() -> None:
+def test_the_run_to_adopt_is_selected_by_its_id_the_lock_or_the_only_run_directory() -> None:
     one, two = KnownRuns(RUN, "eve@x", (f"/w/{RUN}", "/w/old-1")), KnownRuns("", "", ("/w/old-1",))
     assert run_of({"m1": one, "m2": two}) == RUN
     assert run_of({"m2": two}) == "old-1"
@@ -265,7 +267,7 @@ def test_a_host_that_answers_and_lets_nobody_in_is_not_called_silent() -> None:
 
 
 @pytest.mark.parametrize("knows", [True, False])
-def test_a_forgotten_machine_that_counts_higher_has_no_say(place: AdoptionScene, knows: bool) -> None:
+def test_a_superseded_machine_cannot_win_by_retrying_with_higher_epochs(place: AdoptionScene, knows: bool) -> None:
     """Finding 1: A sleeps in the outage, B goes on past the API servers, A is refused thrice, B's machine dies."""
     a = place.begin()
     assert place.engine(a, "a1", journal_up_to("StopEtcd")) == [0, 0, 0]
@@ -287,7 +289,7 @@ def test_a_forgotten_machine_that_counts_higher_has_no_say(place: AdoptionScene,
     assert max(line["epoch"] for line in lines) == lines[-1]["epoch"]
 
 
-def test_the_newest_engines_journal_is_nowhere(place: AdoptionScene) -> None:
+def test_without_the_newest_journal_the_state_is_inferred_from_the_commands_on_the_hosts(place: AdoptionScene) -> None:
     """Its claim alone is on the hosts, and its commands: what they tell counts, and this machine's refusals do not."""
     a = place.begin()
     place.engine(a, "a1", journal_up_to("StopEtcd"))
@@ -330,7 +332,7 @@ def test_a_run_that_was_taken_back_by_a_stale_machine_asks_again(place: Adoption
     assert adopt_result.history.steps["StopEtcd"] == "UNDONE"
 
 
-def test_a_barred_command_and_an_absent_node_tell_nothing(place: AdoptionScene) -> None:
+def test_voided_commands_and_commands_on_an_absent_node_do_not_change_the_adopted_state(place: AdoptionScene) -> None:
     a = place.begin()
 
     def absent(book: Journal) -> None:
@@ -347,7 +349,7 @@ def test_a_barred_command_and_an_absent_node_tell_nothing(place: AdoptionScene) 
     assert "SwapData" not in adopt_result.history.steps
 
 
-def test_whom_most_hosts_accepted_comes_before_whom_one_host_did(place: AdoptionScene) -> None:
+def test_the_engine_that_most_hosts_accepted_wins_over_an_engine_that_one_host_accepted(place: AdoptionScene) -> None:
     """B took over while only m3 answered, from its old copy; A went on without m3, on the two others."""
     a = place.begin()
     place.engine(a, "a1", journal_up_to("StopEtcd"))
@@ -418,7 +420,9 @@ def test_a_long_journal_comes_in_pieces(place: AdoptionScene, monkeypatch: pytes
     assert adopt_result.choice.differences == ()
 
 
-def test_an_answer_that_was_cut_is_no_copy(place: AdoptionScene, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_truncated_answer_is_not_used_as_a_copy_of_the_journal(
+    place: AdoptionScene, monkeypatch: pytest.MonkeyPatch
+) -> None:
     a = place.begin()
     place.engine(a, "a1")
     ask = DirectoryHosts._ask
@@ -475,7 +479,7 @@ def test_a_lock_that_points_elsewhere_names_no_directory() -> None:
         ("ops@[fd00::1]:2222", "ops", "fd00::1", 2222),
     ],
 )
-def test_a_host_of_the_command_line(word: str, user: str, host: str, port: int) -> None:
+def test_a_host_argument_is_parsed_into_user_host_and_port(word: str, user: str, host: str, port: int) -> None:
     from runbook.hosts.address import Address
 
     (target,) = host_argument.parse_targets([word], Ssh())
@@ -484,7 +488,7 @@ def test_a_host_of_the_command_line(word: str, user: str, host: str, port: int) 
 
 
 @pytest.mark.parametrize("word", ["", "-oProxyCommand=x", "@cp1", "ops@", "cp1:0", "cp1:ssh", "ops@-x", "[fd00::1"])
-def test_what_is_no_host(word: str) -> None:
+def test_an_invalid_host_argument_is_a_usage_error(word: str) -> None:
     with pytest.raises(UsageError, match="HOST, USER@HOST or USER@HOST:PORT"):
         host_argument.parse_targets([word], Ssh())
 
@@ -514,7 +518,9 @@ def typed(place: AdoptionScene, monkeypatch: pytest.MonkeyPatch) -> Callable[...
     return type_
 
 
-def test_what_adopt_says(place: AdoptionScene, typed: Callable[..., click.testing.Result]) -> None:
+def test_adopt_reports_which_hosts_were_informed_and_saves_the_ssh_options(
+    place: AdoptionScene, typed: Callable[..., click.testing.Result]
+) -> None:
     a = place.begin()
     place.engine(a, "a1", journal_up_to("StopEtcd"))
     place.machine("b")
@@ -555,7 +561,7 @@ def test_adopt_that_reaches_no_host_in_the_end_is_no_success(
     )  # no promise that other machines are locked out
 
 
-def test_what_to_type_next_has_all_that_was_typed(
+def test_the_suggested_adopt_commands_keep_all_options_that_were_typed(
     place: AdoptionScene, typed: Callable[..., click.testing.Result], tmp_path: Path
 ) -> None:
     """At three in the morning nobody looks up the key's place again."""

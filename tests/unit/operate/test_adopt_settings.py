@@ -91,7 +91,7 @@ def test_other_ssh_settings_change_nothing_else(text: str, given: dict[str, str]
         assert new.ssh.jump == given.get("jump", old.ssh.jump)
 
 
-def test_twice_is_once() -> None:
+def test_applying_ssh_settings_twice_changes_nothing_more() -> None:
     once = takeover.apply_ssh_settings(ODD.encode(), OPTIONS)
     assert takeover.apply_ssh_settings(once, OPTIONS) == once
     assert takeover.apply_ssh_settings(ODD.encode(), {}) == ODD.encode()
@@ -153,7 +153,7 @@ def test_an_adopted_webhook_sends_no_secret_of_this_machine(place: AdoptionScene
     assert [webhook.url_from.env for webhook in plan.notify] == ["A"]
 
 
-def test_they_run_once_their_digest_is_approved(place: AdoptionScene) -> None:
+def test_adopted_local_checks_run_once_their_digest_is_approved(place: AdoptionScene) -> None:
     begun(place, PLAN + CHECKS)
     run = place.adopt().run
     history = replay_run(run)
@@ -223,7 +223,9 @@ def typed(place: AdoptionScene, monkeypatch: pytest.MonkeyPatch) -> Callable[...
     return lambda *words: CliRunner().invoke(cli, words, prog_name="runbook")
 
 
-def test_what_adopt_and_status_say_of_them(place: AdoptionScene, typed: Callable[..., click.testing.Result]) -> None:
+def test_adopt_and_status_show_the_local_checks_and_how_to_approve_them(
+    place: AdoptionScene, typed: Callable[..., click.testing.Result]
+) -> None:
     begun(place, PLAN + CHECKS)
     completed = typed("adopt", "--host", "10.0.1.10")
     assert completed.exit_code == 0, completed.output

@@ -96,7 +96,7 @@ def test_the_digest_of_a_point_in_time_covers_its_objects_and_not_its_file(tmp_p
         ("member://m1?salvage=true", False, False),
     ],
 )
-def test_which_digest_approves(
+def test_the_kind_of_source_decides_whether_an_offline_or_a_checked_digest_approves_the_plan(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], source: str, takes_offline: bool, takes_checked: bool
 ) -> None:
     restore = checkout(tmp_path, {"snapshot": {"from": source}})

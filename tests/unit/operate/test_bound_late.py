@@ -68,7 +68,9 @@ def test_the_first_line_does_not_wait_for_the_hash(responder: FakeResponder) -> 
     assert replay_run(run).header["snapshot_sha256"] == SHA256
 
 
-def test_its_digest_is_that_of_the_preview(responder: FakeResponder, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_run_that_hashes_its_snapshot_late_has_the_digest_of_the_preview(
+    responder: FakeResponder, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def previewed(plan):
         return replace(inputs_from_plan(plan), sha256=SHA256), ""
 
@@ -77,7 +79,7 @@ def test_its_digest_is_that_of_the_preview(responder: FakeResponder, monkeypatch
     assert replay_run(responder.restore()).header["preview_digest"] in preview.out
 
 
-def test_whoever_approves_a_digest_is_bound_before(responder: FakeResponder) -> None:
+def test_a_run_with_an_approved_digest_hashes_its_snapshot_before_it_begins(responder: FakeResponder) -> None:
     digest = json.loads(responder.type("preview", str(responder.plan_path), "--output", "json").out)["digest"]
     run = responder.restore("--approve", digest)
     assert run.read_lines()[0]["snapshot_sha256"] == SHA256
@@ -85,7 +87,7 @@ def test_whoever_approves_a_digest_is_bound_before(responder: FakeResponder) -> 
     assert "bound" not in events(run)
 
 
-def test_a_run_that_ended_before_it_was_bound_goes_on(responder: FakeResponder) -> None:
+def test_a_run_that_was_interrupted_before_its_snapshot_was_hashed_can_be_resumed(responder: FakeResponder) -> None:
     run = interrupted(responder)
     responder.type("report", run.id)
     responder.type("status", run.id)
@@ -94,7 +96,7 @@ def test_a_run_that_ended_before_it_was_bound_goes_on(responder: FakeResponder) 
     assert replay_run(run).header["snapshot_sha256"] == SHA256
 
 
-def test_a_run_that_ended_before_it_was_bound_is_taken_back(responder: FakeResponder) -> None:
+def test_a_run_that_was_interrupted_before_its_snapshot_was_hashed_can_be_rolled_back(responder: FakeResponder) -> None:
     before = responder.world.hosts["m1"].tree()
     run = interrupted(responder)
     responder.type("rollback", run.id)
@@ -103,7 +105,7 @@ def test_a_run_that_ended_before_it_was_bound_is_taken_back(responder: FakeRespo
     assert responder.world.hosts["m1"].tree() == before
 
 
-def test_what_is_bound_is_what_was_checked(responder: FakeResponder) -> None:
+def test_the_run_records_the_checksum_of_the_snapshot_that_was_checked(responder: FakeResponder) -> None:
     """A backup job may put another file in its place while the hosts are asked: nobody has checked that one."""
     replaced = "ab" * 32
     everywhere(
@@ -116,7 +118,7 @@ def test_what_is_bound_is_what_was_checked(responder: FakeResponder) -> None:
     assert replaced not in run.journal_path.read_text()
 
 
-def test_a_snapshot_that_only_appears_while_a_person_thinks(responder: FakeResponder) -> None:
+def test_a_snapshot_that_only_appears_during_the_prompt_is_refused(responder: FakeResponder) -> None:
     """What was shown, and agreed to, spoke of no snapshot."""
     snapshot = responder.home / "s.db"
     snapshot.unlink()
@@ -134,7 +136,7 @@ def test_a_snapshot_that_only_appears_while_a_person_thinks(responder: FakeRespo
     assert not all_runs()
 
 
-def test_checks_that_say_no_come_before_it(responder: FakeResponder) -> None:
+def test_a_blocking_check_ends_the_run_before_the_snapshot_checksum_is_recorded(responder: FakeResponder) -> None:
     responder.findings["preflight"] = [Finding("SnapshotWhole", "", Severity.BLOCKS, "it was cut off", "take another")]
     typed = responder.type("run", str(responder.plan_path), "--yes", code=3)
     assert "it was cut off" in typed.err

@@ -114,7 +114,9 @@ def test_a_blocker_under_the_lock_undoes_the_run(responder: FakeResponder) -> No
     assert not history.has_begun("SaveManifests")
 
 
-def test_room_bytes_and_a_time_that_was_measured(responder: FakeResponder, questions: list[str]) -> None:
+def test_the_dry_run_shows_free_space_snapshot_size_and_a_time_estimate_from_an_earlier_run(
+    responder: FakeResponder, questions: list[str]
+) -> None:
     responder.findings["preflight"] = [
         Finding("SnapshotWhole", "", Severity.OK, "whole", data={"bytes": 800 << 20}),
         Finding("DiskSpace", "m1", Severity.OK, "12 GiB free"),

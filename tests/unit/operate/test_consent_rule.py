@@ -35,7 +35,9 @@ NODE, SECRET = b"/registry/minions/m1", b"/registry/secrets/shop/key"
         (vars(Stakes()), GO_ON, GO_ON, GO_ON),
     ],
 )
-def test_who_is_asked(change, at_once, after_a_wait, in_a_script):
+def test_whether_a_change_needs_new_consent_depends_on_the_responder_and_the_wait(
+    change, at_once, after_a_wait, in_a_script
+):
     current = replace(ACCEPTED, **change)
     assert decide(ACCEPTED, current, Responder.PERSON, after_wait=False).action is at_once
     assert decide(ACCEPTED, current, Responder.PERSON, after_wait=True).action is after_a_wait
@@ -68,7 +70,7 @@ def test_etcds_own_revision_decides_if_no_listing_was_whole(checksums, revision,
     ],
     ids=["a Node changes", "a Node joins anew", "a change", "a deletion"],
 )
-def test_which_writes_count(keys, is_written):
+def test_any_write_except_an_update_of_a_node_counts_as_newer_data(keys, is_written):
     accepted = revisions_at_stake([RunningKeys(70, is_complete=True, keys={NODE: Stamp(6, 5), SECRET: Stamp(7, 7)})])
     assert (
         bool(revisions_at_stake([RunningKeys(90, is_complete=True, keys=keys)]).find_newer_data(accepted)) == is_written

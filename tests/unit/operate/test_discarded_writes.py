@@ -32,7 +32,7 @@ CASES = {
 @pytest.mark.parametrize(
     ("back", "began"), [(FIRST_GENERATION, 1_000_000_050), (Generation(1, revision=70, bump=500), 570)]
 )
-def test_the_writes(listing: str, back: Generation, began: int) -> None:
+def test_the_writes_that_a_rollback_would_discard_are_counted(listing: str, back: Generation, began: int) -> None:
     def ask(asks: Mapping[str, Sequence[Command]]) -> dict[str, list[Result]]:
         keys = f"plain\n{listing.format(began=began, now=began + 9)}"
         return {

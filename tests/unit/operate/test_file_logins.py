@@ -37,7 +37,7 @@ def test_a_worker_that_only_the_hosts_name_is_refused() -> None:
         text_with_logins(read(PLAN + "  workers: [w9]\n"), read(PLAN), "run")
 
 
-def test_a_repair_is_only_the_handle_of_the_same_repair() -> None:
+def test_a_repair_plan_matches_only_a_run_of_the_same_repair() -> None:
     others = (REPAIR, REPAIR.replace("restart: m1", "restart: m2"), PLAN)
     assert [is_same_operation(read(REPAIR), read(other)) for other in others] == [True, False, False]
 

@@ -12,7 +12,7 @@ from tests.support.journal_lines import HEADER, line
 
 
 @pytest.mark.parametrize("repair", [(), (Restart("m1", keep_history="m1"),)])
-def test_the_format_question_says_so(repair):
+def test_the_finish_prompt_says_to_undo_deletions_first(repair):
     history = replay([line("run", 0, **HEADER)])
     plan = SimpleNamespace(nodes=PLAN.nodes, repair=repair, fresh_hosts=None, as_restore=PLAN)
     assert UNDO_FIRST in _format_question(plan, history)

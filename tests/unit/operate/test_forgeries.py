@@ -243,7 +243,7 @@ def test_a_hostile_host_gains_nothing(
 
 
 @pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
-def test_and_nothing_with_one_host_silent_but_a_clear_end(
+def test_with_one_host_silent_a_hostile_host_gains_nothing_and_adopt_ends_clearly(
     place: AdoptionScene, forge: Callable[[AdoptionScene], None]
 ) -> None:
     """Of two hosts that contradict each other none is right by itself: the true journal, or a stop with a way out."""
@@ -327,7 +327,7 @@ def test_an_end_that_only_a_copy_tells_is_not_believed(place: AdoptionScene, sta
         assert (history.status, history.steps["VerifyCluster"]) == ("verifying", "UNKNOWN")
 
 
-def test_finishing_of_one_host_is_not_believed(place: AdoptionScene) -> None:
+def test_a_claim_by_a_single_host_that_the_run_is_finishing_is_not_believed(place: AdoptionScene) -> None:
     run = place.begin()
 
     def over(book: Journal) -> None:
@@ -363,14 +363,14 @@ def test_an_impossible_size_is_refused_at_once(size: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["\u00fc", "QUJD\u0394", "A", "=", "QQ==QQ==", "\ud800"])
-def test_what_is_no_base64(text: str) -> None:
+def test_invalid_base64_decodes_to_none(text: str) -> None:
     assert small_files.decode_base64(text) is None
 
 
 @pytest.mark.parametrize(
     "answer", ["QQ\u00fc=", "A" * 5_000_000, "\x1b]52;c;ZQ==\x07"], ids=["no ASCII", "too long", "escape"]
 )
-def test_a_piece_that_is_none(answer: str) -> None:
+def test_an_invalid_piece_of_a_fetched_file_gives_an_error(answer: str) -> None:
     class Hosts:
         def ask(self, asks: dict[str, list[Command]]) -> dict[str, tuple[Result, ...]]:
             return {name: tuple(Result(0, answer) for _ in commands) for name, commands in asks.items()}

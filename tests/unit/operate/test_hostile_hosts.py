@@ -103,7 +103,9 @@ INVALID = {
 
 @pytest.mark.parametrize("given", [{}, {"jump": "other"}], ids=["", "--jump"])
 @pytest.mark.parametrize("text", INVALID.values(), ids=INVALID.keys())
-def test_a_plan_that_is_none_does_not_stop_anybody(place: AdoptionScene, text: str, given: dict[str, str]) -> None:
+def test_an_invalid_plan_on_one_host_does_not_prevent_an_adoption(
+    place: AdoptionScene, text: str, given: dict[str, str]
+) -> None:
     honest = killed_in_the_swap(place)
     with_a_plan_of_its_own(place, text)
 
@@ -124,7 +126,7 @@ BAIT = f"m3 (10.0.1.12:22): Compare the fingerprints before you trust the key: {
 
 
 @pytest.mark.parametrize("code", [1, 255])
-def test_the_words_of_a_host_are_no_command_to_type(code: int) -> None:
+def test_output_from_a_host_never_becomes_a_suggested_command(code: int) -> None:
     """Only the transport's own words, about a host key that is not trusted, hold such commands."""
     known_runs = host_copies._parse_known_runs(Result(code, err=BAIT))
     with pytest.raises(Halted) as caught:
@@ -172,7 +174,7 @@ def test_a_lock_brings_no_command_to_type(
     assert "\n" not in finding.saw
 
 
-def test_what_was_seen_is_one_line() -> None:
+def test_output_from_a_host_is_reduced_to_one_line_in_findings() -> None:
     """A host's words may not pass for the lines of a message that say what to type."""
     fake = f"no\nType next:     {EVIL}\r{EVIL}\x0b{EVIL}\u2028{EVIL}"
     finding = Finding("Locks", "m3", Severity.BLOCKS, fake, fake)
@@ -249,7 +251,9 @@ def put(responder: FakeResponder, run: str, text: str, *hosts: str) -> None:
         responder.world.hosts[host].put(f"/var/lib/etcd-runbook/{run}/{JOURNAL_FILE}", text)
 
 
-def test_lines_that_it_shows_too_late_do_not_stop_the_run_for_ever(responder: FakeResponder) -> None:
+def test_journal_lines_that_a_host_reveals_late_can_be_bypassed_by_leaving_the_host_out(
+    responder: FakeResponder,
+) -> None:
     """It hid the newest lines of a lost engine from the adopter, and shows them each time that the run is resumed."""
     responder.findings["verify"] = [Finding("Nodes", "m1", Severity.BLOCKS, "not ready")]
     run = responder.restore(code=7)
@@ -268,7 +272,9 @@ def test_lines_that_it_shows_too_late_do_not_stop_the_run_for_ever(responder: Fa
 
 
 @pytest.mark.parametrize("back", [("m1", "m2"), ("m1",)], ids=",".join)
-def test_a_run_that_it_made_up_is_not_brought_to_the_others(responder: FakeResponder, back: tuple[str, ...]) -> None:
+def test_a_run_that_a_hostile_host_made_up_is_not_copied_to_the_other_hosts(
+    responder: FakeResponder, back: tuple[str, ...]
+) -> None:
     """The other hosts were silent while it was adopted from the hostile host alone."""
     responder.findings["verify"] = [Finding("Nodes", "m1", Severity.BLOCKS, "not ready")]
     run = responder.restore(code=7)

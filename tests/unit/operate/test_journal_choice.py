@@ -71,7 +71,7 @@ def facts(notes: Iterable[str]) -> list[str]:
 PLAIN = copy(*BASE)
 
 
-def test_equal_copies() -> None:
+def test_equal_copies_are_accepted_without_notes() -> None:
     choice = choose(m1=PLAIN, m2=PLAIN, m3=PLAIN)
     assert choice == JournalChoice("m1", raw(*BASE), b"text", b"", choice.history, 1, (), (), is_end_confirmed=True)
     assert choice.history.owners == ("a",)
@@ -103,7 +103,7 @@ WINNERS: dict[str, tuple[list[HostCopy | str], list[str]]] = {
 
 
 @pytest.mark.parametrize("name", WINNERS)
-def test_the_second_copy_wins(name: str) -> None:
+def test_the_better_copy_wins_and_the_differences_are_noted(name: str) -> None:
     copies, notes = WINNERS[name]
     choice = choose(**{f"m{number}": each for number, each in enumerate(copies, 1)})
     assert (choice.source, facts(choice.differences)) == ("m2", notes)
@@ -121,7 +121,7 @@ def test_a_lost_journal_is_not_reported_like_an_outvoted_one() -> None:
     assert lost != outvoted
 
 
-def test_hosts_that_know_only_other_engines() -> None:
+def test_hosts_that_know_only_other_engines_are_noted_as_differences() -> None:
     choice = choose(m0=replace(PLAIN, is_local=True), m1=HostCopy(epoch=1, owner="x"), m2=HostCopy(epoch=5, owner="y"))
     assert facts(choice.differences) == ["m2 5", "m1 1", "", "m1 m2"]
 
@@ -190,7 +190,7 @@ def test_the_plan_must_match_the_journal() -> None:
     assert journal_choice.find_valid_plans(useless | {"m1": PLAIN, "m2": PLAIN}, "r") == [b"text"]
 
 
-def test_one_host_against_another() -> None:
+def test_two_hosts_that_contradict_each_other_halt_the_adoption() -> None:
     error = refusal(m1=PLAIN, m2=copy(HEAD | {PUBLIC_KEY_FIELD: "other"}))
     reference, (more, last) = advice(error)
     assert (reference, more, last.endswith(AGAIN)) == ("hosts-contradict", f"{AGAIN} --host HOST", True)

@@ -204,7 +204,7 @@ def test_a_run_that_keeps_a_copy_gives_way_to_the_next(responder, cluster, wait)
     assert responder.world.hosts[host].exists(path)
 
 
-def test_only_its_id_means_a_run_that_has_nothing_but_the_copy(responder, cluster):
+def test_a_run_that_only_keeps_a_snapshot_copy_must_be_named_by_its_id(responder, cluster):
     reachable_by_address(responder.world)
     pause(responder)
     cluster.source.unlink()

@@ -69,7 +69,9 @@ def no_trace(responder: FakeResponder, *texts: str) -> None:
         assert b"very-secret" not in content
 
 
-def test_a_restore_and_its_rollback(responder: FakeResponder, hook: WebhookServer) -> None:
+def test_a_restore_and_its_rollback_each_post_the_outage_and_the_result(
+    responder: FakeResponder, hook: WebhookServer
+) -> None:
     run = responder.restore()
     assert hook.events == ["outage", "complete"]
     responder.type("rollback", run.id, "--discard-writes")

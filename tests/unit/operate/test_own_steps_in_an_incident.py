@@ -29,7 +29,7 @@ def lose_host_in_first_command(team: Team) -> None:
     team.injector = FaultInjector()
 
 
-def test_any_is_undone_where_it_ran_although_the_first_node_is_back(team: Team) -> None:
+def test_a_step_on_any_node_is_undone_where_it_ran_although_the_first_node_is_back(team: Team) -> None:
     team.write(step("a", "before-controllers", on="any"))
     team.silent = team.world.absent = {"m1"}
     run = team.restore("--without", "m1")
@@ -42,7 +42,7 @@ def test_any_is_undone_where_it_ran_although_the_first_node_is_back(team: Team) 
     assert team.ran == ["a@m2", "undo a@m2"]
 
 
-def test_any_moves_on_from_an_absent_node_only_with_what_has_not_succeeded(team: Team) -> None:
+def test_a_step_on_any_node_moves_from_an_absent_node_only_if_it_has_not_succeeded(team: Team) -> None:
     team.world.hosts["m2"].put("/var/lib/ready", "")
     team.write(step("a", on="any"), step("b", on="any", run="note b; test -e /var/lib/ready"), pause("before-outage"))
     team.stops()
@@ -52,7 +52,7 @@ def test_any_moves_on_from_an_absent_node_only_with_what_has_not_succeeded(team:
     assert team.ran == ["a@m1", "b@m1", "b@m2", "undo b@m2", "undo a@m2"]
 
 
-def test_any_halts_if_its_absent_node_may_have_run_it(team: Team) -> None:
+def test_a_step_on_any_node_halts_if_the_absent_node_may_have_run_it(team: Team) -> None:
     team.write(step("a", on="any"), pause("before-outage"))
     lose_host_in_first_command(team)
     team.silent = team.world.absent = {"m1"}

@@ -38,14 +38,14 @@ def plan(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("content", [GOOD, b"text", None], ids=["plain", "text", "missing"])
-def test_any_other_file_stays_on_its_node(plan, content):
+def test_a_file_that_is_not_packed_stays_on_its_node(plan, content):
     if content:
         plan.snapshot.path.write_bytes(content)
     with snapshot_supply.local_snapshot(plan, "", None) as here:
         assert here is plan
 
 
-def test_it_is_unpacked_for_the_run_and_again_for_its_resume(plan, tmp_path):
+def test_a_packed_snapshot_is_unpacked_for_the_run_and_again_for_its_resume(plan, tmp_path):
     plan.snapshot.path.write_bytes(gzip.compress(GOOD))
     with snapshot_supply.local_snapshot(plan, "", None) as here:
         assert (here.snapshot.node, here.snapshot.path.read_bytes() == GOOD) == (None, True)

@@ -15,12 +15,12 @@ from runbook.operate.planning import run_inputs
 from tests.fake.sessions import plan
 
 
-def test_the_binding_and_its_note_come_back(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_background_hashing_returns_the_inputs_and_the_note(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(run_inputs, "offline_inputs", lambda _: (RunInputs(sha256="ab"), "a note"))
     assert run_inputs.hash_inputs_in_background(plan()) == (RunInputs(sha256="ab"), "a note")
 
 
-def test_what_is_wrong_with_the_snapshot_is_raised_here(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_error_in_background_hashing_is_raised_in_the_caller(monkeypatch: pytest.MonkeyPatch) -> None:
     def damaged(_: Plan) -> tuple[RunInputs, str]:
         raise Refused("it is empty", reference="internal-error", facts="t", meaning="m", next=("n",))
 

@@ -121,7 +121,9 @@ def left(responder: FakeResponder) -> list[str]:
     return [path.name for path in (responder.home / "tmp").iterdir()]
 
 
-def test_a_run_takes_the_latest_verified_one(responder: FakeResponder, shelf: FilledStore, sent: list[Path]) -> None:
+def test_a_run_takes_the_latest_verified_snapshot(
+    responder: FakeResponder, shelf: FilledStore, sent: list[Path]
+) -> None:
     put(shelf, 9)
     name = put(shelf, 3)
     put(shelf, 1, verified=False)
@@ -145,7 +147,7 @@ def test_a_run_takes_the_latest_verified_one(responder: FakeResponder, shelf: Fi
     assert OWN not in run.journal_path.read_text() + typed.err + typed.out
 
 
-def test_a_run_that_goes_on_takes_the_same_one(responder: FakeResponder, shelf: FilledStore, sent: list[Path]) -> None:
+def test_a_resumed_run_takes_the_same_snapshot(responder: FakeResponder, shelf: FilledStore, sent: list[Path]) -> None:
     name = put(shelf, 3)
     run = halted(responder, 30)
     assert not sent
@@ -306,7 +308,7 @@ def test_the_store_is_not_asked_once_the_outage_has_begun(responder, shelf):
     assert not resume_warns(responder)
 
 
-def test_another_file_under_the_runs_name(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_a_resume_halts_if_the_snapshot_in_the_store_was_replaced(responder: FakeResponder, shelf: FilledStore) -> None:
     told = shelf.put(now=datetime.now(UTC), recipients=(PUBLIC,))
     run = halted(responder, 30)
     other = shelf.put(
@@ -331,7 +333,9 @@ def test_the_way_to_the_store_may_change_meanwhile(responder: FakeResponder, she
     assert replay_run(run).status == "complete"
 
 
-def test_the_environments_identity_is_stronger(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_the_identity_in_the_environment_overrides_the_identity_in_the_plan(
+    responder: FakeResponder, shelf: FilledStore
+) -> None:
     put(shelf)
     (responder.home / "keys.txt").rename(responder.home / "elsewhere.txt")
     responder.patch.setenv(age_keys.IDENTITY_VARIABLE, str(responder.home / "elsewhere.txt"))
@@ -345,7 +349,9 @@ def test_the_environments_identity_is_stronger(responder: FakeResponder, shelf: 
 # --- an absent host gets it when it is back ---
 
 
-def test_a_host_that_is_back_gets_the_runs_own(responder: FakeResponder, shelf: FilledStore, sent: list[Path]) -> None:
+def test_a_returning_host_gets_the_snapshot_of_the_run_and_not_a_newer_snapshot(
+    responder: FakeResponder, shelf: FilledStore, sent: list[Path]
+) -> None:
     put(shelf, 3)
     responder.silent = {"m3"}
     run = responder.restore("--without", "m3")
@@ -390,43 +396,49 @@ def refused(responder: FakeResponder, *told: str) -> CommandOutput:
     return typed
 
 
-def test_a_store_that_is_not_there(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_a_missing_store_is_refused(responder: FakeResponder, shelf: FilledStore) -> None:
     empty(shelf)
     refused(responder, "spec.snapshot.from", f"{shelf.url}: No such file or directory", f"-ld {shelf.store.path}")
 
 
-def test_none_that_was_verified(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_a_store_without_a_verified_snapshot_is_refused(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf, 5, verified=False)
     refused(responder, shelf.url, name)
 
 
-def test_no_identity(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_an_encrypted_snapshot_without_an_identity_is_refused(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     takes(responder, f"{shelf.url}?latest=verified", "")
     typed = refused(responder, f"{shelf.url}/{name}", PUBLIC)
     assert typed.next[0].startswith(f"export {age_keys.IDENTITY_VARIABLE}=FILE")
 
 
-def test_another_identity(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_a_wrong_identity_is_refused(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     (responder.home / "keys.txt").write_text(f"{pyrage.x25519.Identity.generate()}\n")
     typed = refused(responder, f"{shelf.url}/{name}", PUBLIC)
     assert typed.next[0].startswith(f"runbook snapshot list {shelf.url}   # ")
 
 
-def test_a_file_that_is_no_identity(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_an_invalid_identity_file_is_refused_without_showing_its_content(
+    responder: FakeResponder, shelf: FilledStore
+) -> None:
     put(shelf)
     (responder.home / "keys.txt").write_text("SECRET stuff\n")
     assert "stuff" not in refused(responder, "keys.txt").err
 
 
-def test_sums_that_do_not_match(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_a_snapshot_that_does_not_match_the_checksum_in_its_metadata_is_refused(
+    responder: FakeResponder, shelf: FilledStore
+) -> None:
     told = shelf.put(now=datetime.now(UTC), recipients=(PUBLIC,))
     shelf.write(replace(told, sha256="f" * 64))
     refused(responder, told.name, str(told.size), "f" * 64)
 
 
-def test_a_snapshot_that_is_none_although_its_sums_match(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_a_damaged_snapshot_is_refused_although_its_checksums_match(
+    responder: FakeResponder, shelf: FilledStore
+) -> None:
     """Somebody sealed a file that was damaged by then: the trailer tells."""
     data = bytearray(SAMPLE.read_bytes())
     data[5000] ^= 1
@@ -434,20 +446,22 @@ def test_a_snapshot_that_is_none_although_its_sums_match(responder: FakeResponde
     refused(responder, f"{shelf.url}/{name}: ", f"runbook snapshot list {shelf.url}")
 
 
-def test_no_room(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_a_download_without_enough_free_space_is_refused(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     responder.patch.setattr(scratch, "RESERVE", 1 << 60)
     refused(responder, f"{shelf.url}/{name}: ", "TMPDIR")
 
 
-def test_no_sidecar(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_a_snapshot_without_its_metadata_file_is_refused(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     (shelf.path / (name + SUFFIX)).unlink()
     takes(responder, f"{shelf.url}/{name}")
     refused(responder, f"{shelf.url}/{name}")
 
 
-def test_the_plans_sum_is_another(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_a_snapshot_that_does_not_match_the_checksum_in_the_plan_is_refused(
+    responder: FakeResponder, shelf: FilledStore
+) -> None:
     put(shelf)
     takes(responder, f"{shelf.url}?latest=verified", f', sha256: "{"7e" * 32}"')
     refused(responder, sha256(SAMPLE), "7e" * 32)
@@ -507,7 +521,9 @@ def test_the_digest_of_a_check_approves_what_a_selector_gave(responder: FakeResp
     assert responder.restore("--approve", digest).read_lines()[0]["preview_digest"] == digest
 
 
-def test_a_check_brings_it_here(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_a_dry_run_downloads_the_snapshot_and_removes_it_afterwards(
+    responder: FakeResponder, shelf: FilledStore
+) -> None:
     name = put(shelf)
     checks(responder)
     typed = responder.type("preview", str(responder.plan_path), "--check")
@@ -519,7 +535,9 @@ def test_a_check_brings_it_here(responder: FakeResponder, shelf: FilledStore) ->
     assert adds_content(typed.out.split()[-1], offline=plain.split()[-1])
 
 
-def test_a_check_tells_that_it_cannot_be_had_beside_all_else(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_a_dry_run_reports_an_unavailable_snapshot_together_with_the_other_findings(
+    responder: FakeResponder, shelf: FilledStore
+) -> None:
     put(shelf, verified=False)
     checks(responder, Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
     typed = responder.type("preview", str(responder.plan_path), "--check", code=3)
@@ -537,7 +555,7 @@ def checks(responder: FakeResponder, *others: Finding) -> None:
     everywhere(responder.patch, "runbook.checks.runner.inspect", inspect)
 
 
-def test_who_waits_is_told_how_much_has_come(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_the_progress_of_the_download_is_reported(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     octets = next(entry.size for entry in shelf.store.entries() if entry.name == name)
     set_waits(responder.patch, first_notice=0.01, next_notice=0.01, redrawn_notice=0.01)
@@ -554,7 +572,7 @@ def test_who_waits_is_told_how_much_has_come(responder: FakeResponder, shelf: Fi
     assert whole not in typed.out
 
 
-def test_a_person_is_told_which_one_before_being_asked(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_the_prompt_names_the_selected_snapshot(responder: FakeResponder, shelf: FilledStore) -> None:
     name = put(shelf)
     questions: list[str] = []
     everywhere(responder.patch, "runbook.cli.run.build_confirmer", lambda *_, **__: questions.append)
@@ -563,7 +581,7 @@ def test_a_person_is_told_which_one_before_being_asked(responder: FakeResponder,
     assert name in questions[0]
 
 
-def test_it_is_taken_while_the_person_thinks(responder: FakeResponder, shelf: FilledStore) -> None:
+def test_a_snapshot_that_is_added_during_the_prompt_is_not_used(responder: FakeResponder, shelf: FilledStore) -> None:
     """What was agreed to is what was shown, whatever was added since."""
     name = put(shelf, 3)
     everywhere(responder.patch, "runbook.cli.run.build_confirmer", lambda *_, **__: lambda _: put(shelf, 0.1))

@@ -96,7 +96,7 @@ def test_finish_goes_by_the_accepted_revision_and_not_by_counts(responder, creat
 
 
 @pytest.mark.parametrize("is_here", [True, False], ids=["here", "on a colleague's machine"])
-def test_the_list_is_offered_only_where_it_is(responder, is_here):
+def test_the_list_of_lost_objects_is_offered_only_on_the_machine_that_has_it(responder, is_here):
     listing = responder.home / "lost.txt"
     if is_here:
         listing.touch()

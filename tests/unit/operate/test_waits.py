@@ -165,7 +165,7 @@ def data_in_place(responder):
 
 
 @pytest.mark.parametrize(("wait", "change", "where"), list(cells()))
-def test_each_wait_with_each_change(responder, wait, change, where):
+def test_each_change_of_the_cluster_during_each_wait_gets_the_expected_outcome(responder, wait, change, where):
     beginning, happen = CHANGES[change]
     cluster = WaitingCluster(responder, **beginning)
     command = wait(cluster)
@@ -212,7 +212,7 @@ def test_each_wait_with_each_change(responder, wait, change, where):
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_the_short_way_has_the_answer_of_the_long_way(tmp_path, change):
+def test_the_quick_recheck_gives_the_same_result_as_the_full_recheck(tmp_path, change):
     def answer(way):
         (tmp_path / way).mkdir()
         with pytest.MonkeyPatch.context() as patch:

@@ -33,7 +33,9 @@ TRIAGE_ON_M1 = triage_command(replace(plan(), snapshot=ON_M1))
         (["m1"], [TRIAGE_ON_M1, "$EDITOR plan.yaml", "runbook run plan.yaml --without m1"]),
     ],
 )
-def test_a_silent_minority(silent: Sequence[str], commands: Sequence[str]) -> None:
+def test_the_advice_for_a_silent_minority_leaves_those_nodes_out(
+    silent: Sequence[str], commands: Sequence[str]
+) -> None:
     found = [
         Finding("Reachable", name, Severity.BLOCKS, "no answer", code=HostFailureCause.UNREACHABLE) for name in silent
     ]

@@ -120,7 +120,7 @@ OTHER = {"public_keys": ["new"], "own_key": "new"}
         ({"etcd_peer": {"key_fits": False, "own_key": "x"}}, {}, "investigate", [Reissue("m2")]),
     ],
 )
-def test_new_pairs(files, member, first: str, repairs) -> None:
+def test_certificates_that_do_not_fit_their_host_are_reissued(files, member, first: str, repairs) -> None:
     hosts = {"all": {"certificates": {"files": SIGNS}}, "m2": with_files(**files)}
     finding, _, entries = judged("reissue-certificates", hosts, {"m2": STOPPED | member})
     assert (finding, entries) == (first, repairs)

@@ -107,7 +107,7 @@ def test_an_old_file_with_a_late_date_does_not_win(tmp_path, decoy, count):
 
 
 @pytest.mark.parametrize("count", [3, 14])
-def test_rotated_files_that_were_copied(tmp_path, count):
+def test_the_newest_of_several_copied_rotated_backups_is_chosen(tmp_path, count):
     write(tmp_path / "b", {f"etcd.db.{number}.gz": gzip.compress(taken(number)) for number in range(1, count)})
     assert run_for_json("verify", tmp_path / "b")["revision"] == 8998
 
@@ -138,7 +138,7 @@ def test_backups_of_the_empty_cluster_hide_nothing(tmp_path, hours):
         "var/lib/etcd-runbook/repair/before-repair.db",
     ],
 )
-def test_where_people_and_runs_put_them(tmp_path, path):
+def test_backups_are_found_in_the_usual_directories(tmp_path, path):
     write(tmp_path / "m1", {path: taken(1), f"{USUAL}/etcd.db": taken(2)})
     assert triage(tmp_path).ways[0].source == f"host://m1/{path}"
 

@@ -150,7 +150,7 @@ from tests.unit.triage.sketches import (
         ("empty", {}, "snapshot"),
     ],
 )
-def test_the_open_ways_in_their_order(states: str, facts: dict[str, Any], ways: str) -> None:
+def test_recovery_options_are_offered_in_the_expected_order(states: str, facts: dict[str, Any], ways: str) -> None:
     assert [way.id for way in decide(cluster(states, **facts)) if way.open] == ways.split()
 
 
@@ -165,7 +165,9 @@ def test_the_open_ways_in_their_order(states: str, facts: dict[str, Any], ways: 
         (100, 500, Cure.SNAPSHOT, "s3://b/?latest"),
     ],
 )
-def test_the_source_for_a_deletion(taken: int | None, compacted: int, kind: Cure, source: str) -> None:
+def test_the_source_that_undoes_a_deletion_depends_on_the_snapshot_and_the_compaction(
+    taken: int | None, compacted: int, kind: Cure, source: str
+) -> None:
     snapshot = SnapshotCandidate("s3://b/?latest", revision=taken)
     way = restore(cluster("up", deletions=DELETED, snapshot=snapshot, compacted=compacted, logged=300))
     assert (way.id, way.source) == (kind, source)
@@ -208,7 +210,7 @@ def test_the_restore_goes_back_before_the_first_of_a_burst(log: list[str], targe
     assert ("more-deletions" in dict(warnings(cluster_facts))) == ("ci" in log[0])
 
 
-def test_of_a_burst_that_was_compacted_in_part_the_rest_comes_back() -> None:
+def test_a_partly_compacted_burst_of_deletions_is_undone_as_far_as_possible() -> None:
     found = find_deletions(events("1 put pods/x/p", "9 delete namespaces/a", "9 delete namespaces/b"), 0)[1]
     assert restore(cluster("up", deletions=found, compacted=2)).source.endswith("namespace/b")
 
@@ -233,11 +235,11 @@ def test_a_failed_read_condemns_no_member_that_serves(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("word", ["--since=x", "-o/dev/null/a"])
-def test_bad_options(word: str) -> None:
+def test_invalid_options_are_usage_errors(word: str) -> None:
     assert CliRunner().invoke(triage, ["--host=cp1.invalid", word]).exit_code == 2
 
 
-def test_wording() -> None:
+def test_the_explained_report_has_the_recorded_wording() -> None:
     clusters = (
         cluster("empty up no-api"),
         cluster("expired up silent", alarms=("NOSPACE",), deletions=DELETED),
@@ -284,7 +286,9 @@ def test_the_last_screen_has_all_steps(commands: tuple[str, ...]) -> None:
         ),
     ],
 )
-def test_the_losses_for_programs(states: str, facts: dict[str, Any], losses: list[LostWrites]) -> None:
+def test_the_recommended_option_lists_its_lost_writes_as_data(
+    states: str, facts: dict[str, Any], losses: list[LostWrites]
+) -> None:
     assert list(decide(cluster(states, **facts))[0].losses) == losses
 
 

@@ -76,7 +76,7 @@ def external(states):
         (external("up no-api"), "restart"),
     ],
 )
-def test_the_open_ways(c, ways):
+def test_each_guard_leaves_only_the_expected_recovery_options_open(c, ways):
     assert [way.id for way in decide(c) if way.open] == ways.split()
     assert not any(way.outage for way in decide(c) if not way.open)
 
@@ -178,7 +178,7 @@ def test_a_source_with_a_log_is_preferred(kind, c, source):
     assert next(way for way in decide(c) if way.id is kind).source.startswith(source)
 
 
-def test_what_is_promised_of_the_data():
+def test_the_reason_and_loss_of_each_recommendation_have_the_recorded_wording():
     clusters = (
         cluster("unverified unverified wiped"),
         cluster("fenced-empty up up"),
@@ -190,7 +190,7 @@ def test_what_is_promised_of_the_data():
     golden(*(f"{way.why} / {way.loses}" for way, *_ in map(decide, clusters)))
 
 
-def test_how_a_removed_members_place_is_filled():
+def test_the_manual_steps_to_replace_a_removed_member_have_the_recorded_wording():
     clusters = cluster("up up silent", stacked=False), cluster("up up reset"), cluster("up up unstarted")
     golden(*(line for cluster_facts in clusters for line in work_of(Cure.REPLACE, cluster_facts).by_hand))
 

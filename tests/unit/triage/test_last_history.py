@@ -67,7 +67,7 @@ def test_two_usable_histories_stay_a_choice(tmp_path):
     assert examined(tmp_path, replace(RUINED, damaged=False)).last_history is None
 
 
-def test_with_a_quorum_the_others_join_it():
+def test_the_other_members_join_the_last_history_if_it_has_a_quorum():
     cluster_facts = changed(cluster("forced wiped killed"), 2, data=MemberDataState.DAMAGED)
     cluster_facts = replace(
         split_cluster(cluster_facts, "m1", "m3", knows="m1"),

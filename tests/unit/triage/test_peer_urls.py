@@ -49,7 +49,7 @@ def test_without_a_quorum_the_members_own_data_is_restored(url, states, ids):
         pytest.param("stopped stopped silent", WRONG[0], (1, 2, 3), id="an unread disk may be newer"),
     ],
 )
-def test_a_start_comes_first(states, url, ids):
+def test_stopped_members_are_restarted_before_their_peer_urls_are_corrected(states, url, ids):
     assert decide(listed_at(states, url, ids))[0].id is Cure.RESTART
 
 

@@ -170,7 +170,7 @@ def test_a_history_has_its_plan_although_a_host_looks_unfit(triage):
         pytest.param("bad-flag wiped wiped", replace(BAD_FLAG, severity=Severity.WARNS), id="no-check-would-stop-it"),
     ],
 )
-def test_otherwise_an_unfit_host_gets_no_restore(triage, states, finding):
+def test_an_unfit_host_gets_no_restore_plan_if_none_is_needed_or_a_guard_refuses(triage, states, finding):
     triage_result = triage(states, finding)
     assert [way.id for way in triage_result.ways if way.open] == ["investigate"]
     assert not (PLANS / "survivor.yaml").exists()

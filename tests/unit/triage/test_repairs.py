@@ -63,7 +63,7 @@ def entries(cluster_facts: ClusterFacts, kind: Cure) -> str:
         ("refused hash-1 diverged", Cure.REPLACE, "replace m3 m1"),
     ],
 )
-def test_the_entries(states: str, kind: Cure, expected: str) -> None:
+def test_each_cluster_state_gets_the_expected_repair_entries(states: str, kind: Cure, expected: str) -> None:
     assert entries(cluster(states), kind) == expected
 
 
@@ -116,7 +116,7 @@ def test_a_cluster_whose_log_lacks_writes_is_restored_instead_of_grown() -> None
 
 
 @pytest.mark.parametrize(("states", "first"), [("up up up", Cure.NOTHING), ("up up unstarted", Cure.REPLACE)])
-def test_such_a_log_only_warns_while_no_host_joins(states, first) -> None:
+def test_a_log_that_lacks_writes_only_warns_while_no_host_joins(states, first) -> None:
     cluster_facts = cluster(states, log_lacks_writes=True)
     assert decide(cluster_facts)[0].id is first
     assert len(warnings(cluster_facts)) == len(warnings(cluster(states))) + 1

@@ -20,7 +20,7 @@ TOKEN = "abcdef.0123456789abcdef"
 
 
 @pytest.mark.parametrize("state", STATES)
-def test_the_last_screen(state):
+def test_the_last_screen_is_well_formed_for_every_member_state(state):
     check_report(report(cluster(f"{state} up bad-flag")))
 
 
@@ -57,7 +57,7 @@ def test_consequences_come_after_their_root_cause():
         *((states, False) for states in ("up", "wiped", "waits silent silent", "hash-1 hash-2", "moved wiped wiped")),
     ],
 )
-def test_do_not_restore(states, said):
+def test_do_not_restore_is_printed_only_if_a_restore_is_not_needed(states, said):
     assert ("do not restore" in last_screen(report(cluster(states)))) == said
 
 
@@ -88,7 +88,7 @@ def triage(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("case", "code"), [({}, 0), ({"control_planes": 2}, 10), ({"hosts": {"m3": None}}, 9)])
-def test_exit_codes(triage, case, code):
+def test_the_exit_code_reflects_the_verdict_only_with_the_exit_code_option(triage, case, code):
     text = saved.serialize(facts_of(case))
     assert (triage(text)["exit_code"], triage(text, "--exit-code")["exit_code"]) == (0, code)
 
@@ -111,7 +111,7 @@ def test_saved_facts_are_read_as_they_were(tmp_path):
         ('"intact"', '"fine"', "facts-invalid"),
     ],
 )
-def test_a_bad_file(triage, old, new, reference):
+def test_an_invalid_facts_file_is_a_usage_error(triage, old, new, reference):
     triage_result = triage(saved.serialize(healthy_facts(1)).replace(old, new, 1))
     assert (triage_result["exit_code"], triage_result["reference"]) == (2, reference)
 

@@ -16,7 +16,7 @@ def situation(m2, tmp_path):
 
 
 @pytest.mark.parametrize("role", ["kubelet.conf", "kubelet-client"])
-def test_a_kubelet_that_would_not_start_again(role, tmp_path):
+def test_an_unreadable_kubelet_credential_is_named_as_work_before_the_restore(role, tmp_path):
     this_situation = situation({"certificates": {"files": {role: {"unreadable": "is empty"}}}}, tmp_path)
     (step,) = restoring.plan_preparation(this_situation, starts_kubelets=False).by_hand
     assert role in step

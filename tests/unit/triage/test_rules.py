@@ -62,14 +62,14 @@ def check(cluster_facts):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("state", STATES)
-def test_each_state_beside_the_usual_others(state):
+def test_the_rules_hold_for_each_member_state_beside_the_usual_other_states(state):
     for others in ("", "up up", "up wiped", "stopped stopped", "waits silent", "wiped empty"):
         check(cluster(f"{state} {others}", snapshot=SNAPSHOT))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("third", ["up", "stopped", "wiped"])
-def test_every_pair_of_states(third):
+def test_the_rules_hold_for_every_pair_of_member_states(third):
     for states in itertools.combinations_with_replacement(STATES, 2):
         check(cluster(" ".join((*states, third))))
 

@@ -20,7 +20,7 @@ from tests.unit.triage.sketches import changed, cluster, decide
         ("wiped wiped waits", "database-damaged", {}, "survivor"),
     ],
 )
-def test_the_open_ways(states, fault, facts, ways):
+def test_salvage_is_offered_only_if_no_better_option_is_left(states, fault, facts, ways):
     cluster_facts = cluster(states)
     cluster_facts = replace(
         cluster_facts,

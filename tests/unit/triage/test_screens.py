@@ -51,7 +51,7 @@ def test_three_healthy_hosts_with_one_risk():
         ),
     ],
 )
-def test_one_root_cause(live, states, more, out):
+def test_the_screen_for_a_single_root_cause_has_the_recorded_wording(live, states, more, out):
     triage_result = live(sketches.facts_of(sketches.cluster(states, **more)), out)
     text = triage_result.text(TERMINAL)
     golden(text)

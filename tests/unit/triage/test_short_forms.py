@@ -27,7 +27,7 @@ def form(made, saving):
 
 
 @pytest.mark.parametrize("sentence", ["m{0} has revision {0}00", "/data{0} on m{0} is full"])
-def test_other_figures_are_not_likewise(sentence):
+def test_evidence_with_different_numbers_is_not_merged(sentence):
     finding = [UNKNOWN.report(f"m{number}", sentence.format(number)) for number in (1, 2)]
     assert describe_evidence(finding) == [one.evidence for one in finding]
 
@@ -141,7 +141,7 @@ def test_an_expired_certificate_explains_only_the_wait_for_etcd(file, line, othe
     assert history.ways[0].id is Cure.RENEW
 
 
-def test_work_before_a_restore_says_how():
+def test_the_work_before_a_restore_includes_the_systemctl_commands():
     stopped = ("kubelet", "container runtime", "etcd")
     cluster_facts = changed(
         cluster("stopped wiped wiped"), unit="etcd.service", stopped=stopped, forces_new_cluster=True
@@ -150,7 +150,7 @@ def test_work_before_a_restore_says_how():
     assert all(f"`systemctl {words}`" in work for words in ("start containerd", "start kubelet", "daemon-reload"))
 
 
-def test_stopping_etcd_says_how():
+def test_the_advice_to_stop_etcd_includes_the_command():
     cluster_facts = changed(cluster("up"), unit="etcd.service")
     assert "`systemctl stop etcd.service" in advise_stopping_etcd(
         situation(cluster_facts), cluster_facts.members[0], "it is empty"

@@ -24,7 +24,7 @@ def test_the_sandbox_image_and_its_remedy_stand_once():
     assert verdict.count("/etc/containerd/config.toml") == 1
 
 
-def test_a_flag_outlasts_the_cut():
+def test_a_shortened_log_line_keeps_the_name_of_the_flag():
     scheduler = {"running": False, "exit": {"code": 1, "fatal": [f"{FILLER}unknown flag: --old-option {FILLER}"]}}
     verdict = shortest_verdict({"services": {"services": {"kube-scheduler": scheduler}}})
     assert "--old-option" in verdict

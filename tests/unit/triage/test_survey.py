@@ -96,7 +96,9 @@ def fingerprints(*histories: str) -> dict[str, Fingerprint]:
         (("ab", "aX"), [], True),
     ],
 )
-def test_only_a_majority_at_one_revision_condemns(histories: tuple, corrupt: list[str], disputed: bool) -> None:
+def test_a_member_is_called_corrupt_only_if_a_majority_disagrees_at_the_same_revision(
+    histories: tuple, corrupt: list[str], disputed: bool
+) -> None:
     cluster_facts = hashes.vote_on_fingerprints(cluster("stopped up up"), fingerprints(*histories))
     assert ([member.name for member in cluster_facts.broken_members], cluster_facts.hashes_disagree) == (
         corrupt,

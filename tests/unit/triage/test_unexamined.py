@@ -27,7 +27,7 @@ def marked(cluster_facts, locations):
     "location", [UNMOUNTED, SPARE, DataLocation(off_volume="--data-dir=/x"), DataLocation(unknown="slow")]
 )
 @pytest.mark.parametrize("states", ["wiped", "empty", "stopped", "wiped up up", "empty up up", "wiped wiped stopped"])
-def test_a_person_looks_first(states: str, location: DataLocation) -> None:
+def test_data_that_could_not_be_examined_must_be_investigated_first(states: str, location: DataLocation) -> None:
     cluster_facts = marked(cluster(states, snapshot=SnapshotCandidate("file:///s.db", revision=5)), {"m1": location})
     assert [way.id for way in decide(cluster_facts) if way.open and way.id is not Cure.FENCE] == [Cure.INVESTIGATE]
     assert cluster_facts.members[0].data is not MemberDataState.MISSING
@@ -37,7 +37,9 @@ def test_a_person_looks_first(states: str, location: DataLocation) -> None:
     ("states", "location", "kind"),
     [("up up up", UNMOUNTED, Cure.NOTHING), ("up", SPARE, Cure.NOTHING), ("wiped up up", DELETED, Cure.REPLACE)],
 )
-def test_it_is_only_a_warning_if_the_data_is_known(states: str, location: DataLocation, kind: Cure) -> None:
+def test_misplaced_data_only_warns_if_the_state_of_the_data_is_known(
+    states: str, location: DataLocation, kind: Cure
+) -> None:
     cluster_facts = marked(cluster(states), {"m1": location})
     assert (decide(cluster_facts)[0].id, list(dict(warnings(cluster_facts)))) == (kind, ["data-misplaced"])
 
