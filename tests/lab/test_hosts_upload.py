@@ -67,7 +67,7 @@ def test_small_ones_to_all_hosts_as_any_user(bench: Bench, tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("content", [b"", b"x"])
-def test_tiny_ones(bench: Bench, content: bytes) -> None:
+def test_empty_and_one_byte_files_are_uploaded(bench: Bench, content: bytes) -> None:
     assert upload_one(bench, Upload(DEST, sha(content), content=content)).ok
     assert bench.sh(f'cat "{DEST}"') == content.decode()
 

@@ -501,7 +501,9 @@ def corrupt(alarms: Any) -> None:
     ],
     ids=lambda value: value.__name__ if callable(value) else value if value in ALL else "",
 )
-def test_crafted(recorded: dict[str, tuple[Question, Result]], clause: str, change: Edit, figures: str) -> None:
+def test_each_clause_of_the_proof_fails_on_a_crafted_answer(
+    recorded: dict[str, tuple[Question, Result]], clause: str, change: Edit, figures: str
+) -> None:
     """Why not on a real cluster.
 
     A learner: see above. No leader, two leaders: a member that knows no leader says so among its errors, and two

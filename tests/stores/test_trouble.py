@@ -58,7 +58,7 @@ def test_a_wrong_key_of_azure(azure: Site, monkeypatch: pytest.MonkeyPatch, name
 
 
 @pytest.mark.long
-def test_a_key_that_is_none(azure: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_invalid_azure_key_is_reported_without_showing_the_key(azure: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("AZURE_STORAGE_ACCOUNT_KEY", "this is no base64!")
     text = told(azure.open)
     golden(text.replace(azure.place().url, "<URL>"))
@@ -68,7 +68,7 @@ def test_a_key_that_is_none(azure: Site, monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 @pytest.mark.long
-def test_who_may_not(azure: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_read_only_token_can_read_but_is_denied_writes(azure: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     """A token that allows to list and to read, and nothing else."""
     assert isinstance(azure.server, Azure)
     azure.foreign("old.db", b"old")
@@ -126,14 +126,14 @@ def test_the_bucket_is_elsewhere(aws: Site) -> None:
 @pytest.mark.parametrize(
     "url", ["s3://", "s3:///x", "http://x/y", "s3://key:secret@bucket/x", "s3://bucket/x?secret=1", ""]
 )
-def test_no_place(url: str) -> None:
+def test_an_invalid_bucket_url_is_refused_with_the_expected_form(url: str) -> None:
     text = told(lambda: ObjectStorage(StoreLocation(url)))
     assert "s3://BUCKET/PREFIX" in text
     assert "secret@" not in text
 
 
 @pytest.mark.parametrize("url", ["gs://bucket/x", "az://bucket/x"])
-def test_encryption_is_s3s(url: str) -> None:
+def test_server_side_encryption_is_refused_for_stores_other_than_s3(url: str) -> None:
     assert "serverSideEncryption" in told(lambda: ObjectStorage(StoreLocation(url, server_side="AES256")))
 
 

@@ -36,7 +36,7 @@ def test_a_reserved_name_is_found(text, names):
     assert reserved_in(text) == names
 
 
-def test_no_script_has_one():
+def test_no_script_uses_a_name_that_gnu_awk_reserves():
     root = Path(runbook.__file__).parent
     for path in (*root.rglob("*.sh"), *filter(Path.is_file, root.glob("lab/bin/*"))):
         text = re.sub(r"(?m)^\s*#.*", "", path.read_text())

@@ -30,7 +30,7 @@ def by_lines(text):
     return [line.strip() for line in code.splitlines() if LINE_TOOL.search(line) and YAML.search(line)]
 
 
-def test_no_script_does():
+def test_no_script_reads_yaml_line_by_line():
     found = {str(path.relative_to(ROOT)): lines for path in ROOT.rglob("*.sh") if (lines := by_lines(path.read_text()))}
     assert found.keys() == EXCEPTIONS.keys(), found
 

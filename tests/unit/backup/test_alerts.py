@@ -56,7 +56,7 @@ def selectors(node: Any) -> Iterator[Any]:
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_the_operator_takes_it(tmp_path: Path, version: str) -> None:
+def test_the_alert_rules_match_the_schema_of_the_prometheus_operator(tmp_path: Path, version: str) -> None:
     assert schema_violations(rules(make_backup_plan(tmp_path)), version) == []
 
 
@@ -85,7 +85,7 @@ def test_every_expression_is_promql(tmp_path: Path) -> None:
     assert seen == WRITTEN | OF_KUBE_STATE_METRICS
 
 
-def test_a_parser_that_says_no() -> None:
+def test_the_promql_parser_rejects_an_invalid_expression() -> None:
     """Or the test above says nothing."""
     with pytest.raises(ValueError, match="invalid promql"):
         promql_parser.parse('time() - max by (cluster) (x{cluster="y"}) >')

@@ -355,7 +355,7 @@ def test_a_shell_that_is_killed_leaves_nothing_either(tmp_path: Path, at: str) -
         time.sleep(0.02)
 
 
-def test_one_may_begin_while_another_ends(tmp_path: Path) -> None:
+def test_a_capture_can_begin_while_another_capture_cleans_up(tmp_path: Path) -> None:
     """The directory goes with the one that ends, and never from under the one that begins."""
     host = Host(tmp_path)
     hosts = [Host(tmp_path) for _ in range(3)]

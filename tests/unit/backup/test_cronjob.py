@@ -45,7 +45,7 @@ def any_backup(request: pytest.FixtureRequest, tmp_path: Path) -> Backup:
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_kubernetes_takes_it(any_backup: Backup, version: str) -> None:
+def test_the_cronjob_matches_the_kubernetes_schemas(any_backup: Backup, version: str) -> None:
     for made in cronjob(any_backup):
         assert schema_violations(made, version) == []
 

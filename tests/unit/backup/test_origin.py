@@ -29,7 +29,7 @@ def test_nothing_said_is_nothing_known() -> None:
 
 
 @pytest.mark.parametrize(("member", "etcd"), [("a b", ""), ("-x", ""), ("", "three"), ("", "3.5"), ("", "3.5.21;")])
-def test_what_no_member_and_no_version_is_called(member: str, etcd: str) -> None:
+def test_an_invalid_member_name_or_etcd_version_is_a_usage_error(member: str, etcd: str) -> None:
     with pytest.raises(UsageError) as caught:
         read_origin(member, etcd, None, lambda _: None)
     assert caught.value.reference == "origin-invalid"

@@ -39,5 +39,5 @@ def test_a_size(octets: int, told: str) -> None:
         (2 << 30, 2 << 30, "all 2048 MiB"),
     ],
 )
-def test_how_much_of_it_has_come(came: int, whole: int, told: str) -> None:
+def test_progress_is_formatted_as_a_part_of_the_total_size(came: int, whole: int, told: str) -> None:
     assert format_progress(came, whole) == told

@@ -156,7 +156,7 @@ def test_investigate_passes_only_if_nothing_is_worse() -> None:
         ({"named": 7}, 9, True),
     ],
 )
-def test_the_goals_of_the_table(changed: dict[str, Any], count: int, met: bool) -> None:
+def test_the_results_table_says_whether_its_goals_are_met(changed: dict[str, Any], count: int, met: bool) -> None:
     results = [asdict(judge(outcome())) | {"seed": seed} | (changed if seed < count else {}) for seed in range(100)]
     assert table(results)[1] == met
     assert not table([*results, {"seed": 100, "error": "the lab did not boot"}])[1]

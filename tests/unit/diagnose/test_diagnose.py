@@ -421,7 +421,7 @@ def test_no_file_loses_its_place(responder: FakeResponder, tmp_path: Path) -> No
     assert sum(hosts.asked.values()) == 0, "it is refused before anybody is asked"
 
 
-def test_nor_one_that_comes_meanwhile(responder: FakeResponder, tmp_path: Path) -> None:
+def test_a_file_that_appears_during_the_collection_is_not_overwritten(responder: FakeResponder, tmp_path: Path) -> None:
     def meanwhile(name: str, number: int, command: Command) -> Result:
         (tmp_path / "late.tar.zst").write_text("mine")
         return well(name, number, command)

@@ -582,7 +582,7 @@ def test_whatever_hosts_say_it_ends_in_a_plan_or_in_words(seed: int) -> None:
     assert all(c.isprintable() or c == "\n" for c in text)
 
 
-def test_a_listed_url_that_is_none() -> None:
+def test_an_invalid_peer_url_in_the_member_list_is_a_plan_error() -> None:
     m3 = replace(PLAN.nodes[2], peer_urls=("https://[10.0.1.12:2380",), client_urls=())
     odd = replace(PLAN, nodes=(*PLAN.nodes[:2], m3))
     half = HALF | {"plan": odd, "nodes": nodes_json()}

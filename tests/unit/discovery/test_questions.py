@@ -143,11 +143,11 @@ def test_manifests_that_somebody_put_aside_and_signs_of_others(host: Path) -> No
 
 
 @pytest.mark.parametrize("out", ["", "garbage", "uid 0\n", "\x00\x01end\n", "end\n"])
-def test_what_is_no_answer(out: str) -> None:
+def test_a_host_with_an_unreadable_answer_counts_as_silent(out: str) -> None:
     assert setup_of(lambda _: Result(0, out)).why_silent
 
 
-def test_a_manifest_put_aside_that_is_none() -> None:
+def test_an_invalid_manifest_that_was_moved_aside_names_no_member() -> None:
     for text in ("é", "!!", base64.b64encode(b"kind: Pad").decode(), base64.b64encode(b"\xff").decode()):
         found = seen_of([Machine("w1", words={"stray-text": text})])[0].setup
         assert not found.why_silent

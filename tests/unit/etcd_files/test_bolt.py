@@ -104,7 +104,7 @@ def test_the_second_meta_page_serves_alone() -> None:
     [b"", b"\0" * 100000, struct.pack(">QHHIII", 0, 4, 0, 0, 0xED0CDAED, 2).ljust(20000, b"\0")],
     ids=["empty", "no magic", "big-endian"],
 )
-def test_no_database(data: bytes) -> None:
+def test_a_file_that_is_not_a_bbolt_database_is_refused(data: bytes) -> None:
     with raises_golden(NotBolt):
         last(data)
 
@@ -116,7 +116,7 @@ def test_another_programs_database() -> None:
         last(writer.file(root))
 
 
-def test_a_key_that_is_no_bucket() -> None:
+def test_a_database_whose_key_entry_is_not_a_bucket_is_refused() -> None:
     writer = Writer()
     root = writer.tree([(0, b"key", struct.pack("<QQ", 2, 0))], 3)
     with raises_golden(NotBolt):

@@ -230,7 +230,7 @@ def test_a_tree_that_turns_in_a_circle() -> None:
 @pytest.mark.parametrize(
     "value", [b"\x0a", b"\x0a\x05abc", b"\x12\x01a", b"\x0a\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"]
 )
-def test_what_is_no_key_and_value(value: bytes) -> None:
+def test_a_malformed_key_value_record_is_refused(value: bytes) -> None:
     writer = Writer()
     inner = struct.pack("<QQ", writer.add(*leaf([(0, revision(2), value)])), 0)
     with raises_golden(NotBolt):

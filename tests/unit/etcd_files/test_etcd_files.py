@@ -88,7 +88,7 @@ def etcd(tmp_path: Path) -> Iterator[Etcd]:
             process.wait(30)
 
 
-def test_an_empty_one(etcd: Etcd, tmp_path: Path) -> None:
+def test_the_revision_of_an_empty_snapshot_agrees_with_etcdutl(etcd: Etcd, tmp_path: Path) -> None:
     path = etcd.snapshot(tmp_path / "empty.db")
     assert inspect_file(path).revision == etcd.status(path)
 

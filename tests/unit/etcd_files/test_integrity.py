@@ -48,7 +48,7 @@ def refused(path: Path, *, allow: bool = False, sha256: str | None = None) -> Sn
     return caught.value
 
 
-def test_a_whole_one(snapshot: Path) -> None:
+def test_an_intact_snapshot_has_the_expected_facts_and_no_flaws(snapshot: Path) -> None:
     told: list[int] = []
     facts = inspect_file(snapshot, sha256=hashlib.sha256(WHOLE).hexdigest().upper(), progress=told.append)
     assert facts == SnapshotFacts(

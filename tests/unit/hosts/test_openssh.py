@@ -99,7 +99,9 @@ def test_a_second_login_for_an_upload_takes_no_detour(there: Address, way: str) 
     assert direct_ssh_command(there) is None
 
 
-def test_when_it_is_not_asked(there: Address, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_system_ssh_is_not_used_if_it_is_missing_or_the_settings_rule_it_out(
+    there: Address, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     assert direct_ssh_command(replace(there, transport="fabric")) is None
     assert direct_ssh_command(replace(there, identity_file=str(tmp_path / "none"))) is None
     assert direct_ssh_command(replace(there, host="-oProxyCommand=x")) is None

@@ -176,7 +176,7 @@ def test_leaving_early_ends_it(opened: Opener, tmp_path: Path) -> None:
     assert not (tmp_path / "seen").exists(), "it did not see the end of its input as if all had come"
 
 
-def test_ctrl_c_does_not_reach_it(opened: Opener) -> None:
+def test_the_upload_process_has_its_own_session_so_that_ctrl_c_does_not_reach_it(opened: Opener) -> None:
     with opened("ps -o sid= -p $$; frame start 0; cat") as session:
         session.next_frame(60)
         shown = subprocess.run(

@@ -54,7 +54,7 @@ def test_a_database_that_says_neither(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("version", [b"three", b"", b"3.5", b"99999.1.2", b"3.5\x1b[2J.0", "3.٥.0".encode()], ids=str)
-def test_a_version_that_is_none(tmp_path: Path, version: bytes) -> None:
+def test_an_invalid_cluster_version_is_read_as_unknown(tmp_path: Path, version: bytes) -> None:
     data = keyspace([(1, b"a", b"b")], cluster={b"clusterVersion": version})
     assert facts(LocalHosts(), laid(tmp_path, data)) == (0, "")
 

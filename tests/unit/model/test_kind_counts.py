@@ -17,5 +17,5 @@ from runbook.model.kinds import inflect_kind
         ("other", "other key", "other keys"),
     ],
 )
-def test_one_and_two(kind, singular, plural):
+def test_a_kind_is_singular_for_one_object_and_plural_for_two(kind, singular, plural):
     assert (inflect_kind(1, kind), inflect_kind(2, kind)) == (singular, plural)

@@ -50,7 +50,7 @@ def key(path: str) -> bytes:
         ("/registry/deployments", "", []),
     ],
 )
-def test_what_is_meant(words: str, namespace: str, meant: list[str]) -> None:
+def test_a_typed_object_name_matches_the_expected_keys(words: str, namespace: str, meant: list[str]) -> None:
     names = parse_objects(shlex.split(words), namespace)
     assert [path for path in KEYS if any(matches(name, key(path)) for name in names)] == meant
     assert tuple(parse_object(str(name)) for name in names if not name.key) == tuple(n for n in names if not n.key)
@@ -67,7 +67,7 @@ def test_in_a_url(typed: str) -> None:
 
 
 @pytest.mark.parametrize("typed", ["", "a/b/c/d", "deploy//web", "deploy/a/b -n c", "deploy/b -n Shop", "pod/a\x1b"])
-def test_what_is_no_name(typed: str) -> None:
+def test_an_invalid_object_name_is_refused_with_the_reason(typed: str) -> None:
     with pytest.raises(ValueError, match=r"\w") as caught:
         parse_object(typed)
     golden(caught.value)

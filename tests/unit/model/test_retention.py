@@ -23,7 +23,7 @@ def kept(taken: list[DatedSnapshot], keep: RetentionCounts) -> list[str]:
     return [name for name, why in find_keep_reasons(taken, keep, NOW).items() if why]
 
 
-def test_the_last_ones() -> None:
+def test_keep_last_retains_the_newest_snapshots() -> None:
     assert kept(hourly(5), RetentionCounts(last=2)) == ["s0", "s1"]
 
 
@@ -87,7 +87,9 @@ KEEP = st.tuples(st.integers(1, 5), NUMBERS, NUMBERS, NUMBERS, NUMBERS).map(lamb
 
 
 @given(TAKEN, KEEP)
-def test_what_must_never_happen(taken: list[DatedSnapshot], keep: RetentionCounts) -> None:
+def test_the_newest_verified_the_most_recent_and_undated_snapshots_are_never_pruned(
+    taken: list[DatedSnapshot], keep: RetentionCounts
+) -> None:
     why = find_keep_reasons(taken, keep, NOW)
     gone = {t.name for t in taken if not why[t.name]}
     dated = sorted(

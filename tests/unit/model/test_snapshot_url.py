@@ -79,7 +79,7 @@ def test_what_is_meant(text: str, reference: SnapshotReference) -> None:
         "http://srv/a.db",
     ],
 )
-def test_what_cannot_be_meant(text: str) -> None:
+def test_an_invalid_snapshot_url_is_refused_with_the_reason(text: str) -> None:
     with pytest.raises(ValueError, match=r"\w") as caught:
         parse_reference(text)
     golden(caught.value)

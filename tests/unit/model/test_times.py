@@ -113,7 +113,7 @@ def test_a_url_in_rfc_3339_or_with_a_revision_keeps_its_text(url: str) -> None:
         *("2026-12-25 14:05 +2026", "0001-01-01T00:00:00+02:00"),
     ],
 )
-def test_what_is_no_time(typed: str) -> None:
+def test_an_invalid_time_is_refused_with_the_reason(typed: str) -> None:
     with pytest.raises(ValueError, match=r"\w") as caught:
         parse_time(typed, NOW)
     golden(caught.value)

@@ -115,7 +115,7 @@ def test_a_placeholder_is_named_with_the_right_form(source: str, right: str) -> 
 
 
 @pytest.mark.parametrize("source", ["etcd-2026-04-09_14:00:00/snapshot.db", "s3://bucket/a?latest", "a.db?until=7"])
-def test_a_real_source_is_none(source: str) -> None:
+def test_a_real_source_is_not_taken_for_a_placeholder(source: str) -> None:
     assert read(PLAN.replace("etcd.db", source).encode(), FILE)[1] == ()
 
 

@@ -67,7 +67,7 @@ def test_by_a_clock_that_is_behind_no_old_one_is_the_newest(shelf: FilledStore) 
     assert find(shelf.store, SnapshotReference(shelf.url, newest.name), NOW).name == newest.name
 
 
-def test_anothers_are_not_the_next_best(shelf: FilledStore) -> None:
+def test_a_snapshot_of_another_cluster_is_never_used_as_a_fallback(shelf: FilledStore) -> None:
     """Where the cluster's own are not verified, or too young, no other cluster's takes their place."""
     shelf.put(SMALL, hours=5, cluster="prod-eu1")
     mine = shelf.put(SMALL, hours=3, cluster="prod-eu2", verified=False)
@@ -126,7 +126,7 @@ def test_one_cluster_may_be_called_otherwise_than_the_plan(shelf: FilledStore) -
     assert latest(shelf, "restore-drill").name == only.name
 
 
-def test_one_by_its_name(shelf: FilledStore) -> None:
+def test_a_snapshot_can_be_selected_by_its_name(shelf: FilledStore) -> None:
     wanted = shelf.put(SMALL, verified=False)
     shelf.put(SMALL, hours=0.1)
     assert find(shelf.store, SnapshotReference(shelf.url, wanted.name), NOW).sidecar == wanted

@@ -183,7 +183,7 @@ def test_a_trial_finds_out_what_a_writer_would(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("options", ["ro", "size=256k"])
-def test_a_trial_on_such_a_disk(tmp_path: Path, options: str) -> None:
+def test_a_trial_write_reports_a_read_only_or_full_disk(tmp_path: Path, options: str) -> None:
     """As root, who may do everything but this."""
     mounted = 'mount -t tmpfs -o "$1" none "$2" && exec "$3" -c "$4" "$2"'
     program = "import os, sys; from pathlib import Path; from runbook.stores.files import LocalStore\n"

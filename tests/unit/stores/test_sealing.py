@@ -103,7 +103,7 @@ def test_the_wrong_key_and_none() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "age1qqq", "ssh-ed25519 AAAA", "AGE-SECRET-KEY-1", "/etc/passwd"])
-def test_what_is_no_recipient(text: str) -> None:
+def test_an_invalid_age_recipient_is_refused(text: str) -> None:
     with raises_golden(NoKey, mask=r"(?<=\): ).*"):
         parse_recipient(text)
 

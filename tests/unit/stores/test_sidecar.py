@@ -67,7 +67,7 @@ def changed(**keys: Any) -> str:
         pytest.param(changed(verified="yes"), id="verified"),
     ],
 )
-def test_what_is_no_sidecar(text: str) -> None:
+def test_an_invalid_sidecar_is_refused_with_the_reason(text: str) -> None:
     with raises_golden(NoSidecar, mask=re.escape(__version__)):
         Sidecar.from_json(text)
 

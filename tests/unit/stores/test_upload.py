@@ -252,7 +252,7 @@ def test_others_are_never_touched(store: LocalStore) -> None:
     assert {n for n in names(store) if not n.endswith(SUFFIX)} == left
 
 
-def test_one_of_which_something_is_wrong_stays(store: LocalStore) -> None:
+def test_a_damaged_snapshot_is_not_pruned(store: LocalStore) -> None:
     old, new = shipped(store, NOW - timedelta(days=9)), shipped(store)
     (store.path / old.name).write_bytes(b"cut")
     assert pruned(store, RetentionCounts(last=1)) == []
@@ -303,7 +303,7 @@ def test_metrics_outlive_a_run_that_fails(tmp_path: Path) -> None:
     assert path.stat().st_mode & 0o777 == 0o644
 
 
-def test_what_stands_there_and_is_none_is_written_anew(tmp_path: Path) -> None:
+def test_an_unreadable_metrics_file_is_rewritten(tmp_path: Path) -> None:
     metrics.file(tmp_path, "prod").write_bytes(b'\xff\xferunbook_snapshot_revision{cluster="prod"} x\n')
     metrics.write(tmp_path, "prod", {"revision": 4}, 7)
     assert metrics.read(metrics.file(tmp_path, "prod")) == {"revision": 4}

@@ -142,6 +142,6 @@ def test_what_is_no_etcd_is_not_kept(host: Host) -> None:
     assert host.kept == ""
 
 
-def test_3_5_is_not_3_50(host: Host) -> None:
+def test_etcd_3_50_is_not_taken_for_series_3_5(host: Host) -> None:
     host.etcd("etcd", "3.50.1")
     assert host.keep(series="3.5").returncode == 1

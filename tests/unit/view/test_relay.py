@@ -283,7 +283,9 @@ def test_a_reader_that_comes_back_is_told_what_it_missed(
     assert due == 1000
 
 
-def test_plain_says_it_too(full: tuple[int, io.TextIOWrapper], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_plain_view_reports_dropped_lines(
+    full: tuple[int, io.TextIOWrapper], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(DropQueue.__init__, "__defaults__", (20,))
     reader, stream = full
     view = make_listener("text", stream, io.StringIO())

@@ -338,7 +338,7 @@ def test_an_escaped_text_is_one_cell(value: str) -> None:
 
 
 @given(st.text(st.characters(categories=["L", "N", "P", "S"])))
-def test_code_comes_back(value: str) -> None:
+def test_text_in_a_markdown_code_span_is_unchanged(value: str) -> None:
     shown = code(value)
     fence = re.match(r"`*", shown)
     assert fence is not None

@@ -121,7 +121,7 @@ def test_the_content_dates_the_snapshot(tmp_path):
     assert checked(planned(tmp_path, dated=TAKEN.timestamp() - 8 * 3600))[0].data["taken"] == TAKEN.isoformat()
 
 
-def test_a_lease_from_the_future_does_not(tmp_path):
+def test_a_lease_from_the_future_does_not_date_the_snapshot(tmp_path):
     found = checked(planned(tmp_path, TAKEN.replace(year=2099), TAKEN.timestamp()))
     assert (found[0].data["taken"], found[0].data["dated"]) == (TAKEN.isoformat(), True)
     golden(stated(run(found, None)))

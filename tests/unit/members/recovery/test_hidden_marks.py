@@ -56,7 +56,7 @@ def test_an_update_after_the_last_creation_makes_it_early_and_never_late() -> No
 
 
 @pytest.mark.parametrize("story", HIDDEN)
-def test_otherwise_it_is_refused(story: str) -> None:
+def test_an_encrypted_deletion_whose_moment_is_hidden_is_refused(story: str) -> None:
     with pytest.raises(Refused) as caught:
         offset(story)
     assert caught.value.reference == "deletion-encrypted"

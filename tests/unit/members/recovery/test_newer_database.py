@@ -25,11 +25,11 @@ def test_a_whole_log_of_the_cluster_gives_way() -> None:
     [{"restored": True}, {"first": 4}, {"voters": (1, 2, 9)}, {"voters": (2,)}, {"configured": False}],
     ids=str,
 )
-def test_a_log_that_may_be_of_a_later_history_does_not(log: dict) -> None:
+def test_a_database_does_not_win_over_a_log_that_may_be_of_a_later_history(log: dict) -> None:
     assert elect(hosts(**{"configured": True, **log})).histories == (("m1",), ("m2",))
 
 
-def test_the_intact_logs_of_a_majority_do_not() -> None:
+def test_a_database_does_not_win_over_the_intact_logs_of_a_majority() -> None:
     """No entry that they lack can have been committed in their history. Its source must have a database."""
     assert elect([*hosts(configured=True), member(3, 250, configured=True)]).histories == (("m1",), ("m3", "m2"))
 
