@@ -60,7 +60,9 @@ def of(found: Sequence[Finding]) -> list[tuple[str, str, Severity, str]]:
     return [(f.check, f.host, f.severity, f.saw) for f in found if f.check not in elsewhere]
 
 
-def test_the_checks_say_the_same_of_it(lab: Lab, plan: Plan, there: Plan, tmp_path: Path) -> None:
+def test_a_snapshot_on_a_host_gets_the_same_findings_as_a_local_snapshot(
+    lab: Lab, plan: Plan, there: Plan, tmp_path: Path
+) -> None:
     path = kit.encrypted_snapshot(lab, tmp_path / "enc.db")
     bring(lab, path)
     verify = Verify(secrets=("default/known", "default/none"))
@@ -80,7 +82,7 @@ def test_the_checks_say_the_same_of_it(lab: Lab, plan: Plan, there: Plan, tmp_pa
     assert not any(kit.SECRET in f.saw + f.do for f in found)
 
 
-def test_all_are_silent_on_a_healthy_one(lab: Lab, there: Plan, snapshot: Path) -> None:
+def test_all_checks_pass_on_a_healthy_snapshot_on_a_host(lab: Lab, there: Plan, snapshot: Path) -> None:
     bring(lab, snapshot)
     plan = replace(there, verify=Verify(secrets=("default/known",), rbac=("clusterrole/cluster-admin",)))
     found = kit.survey(lab, plan)
@@ -119,7 +121,7 @@ def test_who_waits_for_it_is_told_how_far_it_is(
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT], ids=["killed", "ctrl-c"])
-def test_nothing_is_left_of_it(
+def test_an_interrupted_fetch_leaves_no_copy_and_no_reading_process(
     lab: Lab, tmp_path: Path, there: Plan, snapshot: Path, number: signal.Signals, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     responder = LabResponder(lab, tmp_path)

@@ -160,7 +160,7 @@ def the_restore(responder):
     assert not any(run in line for line in responder.tree())
 
 
-def test_one_story_has_them_all(tmp_path, monkeypatch):
+def test_every_command_is_typed_once_on_one_lab(tmp_path, monkeypatch):
     responder = Typist(Lab(f"{NAME}-all"), tmp_path)
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(responder.identity))
     try:

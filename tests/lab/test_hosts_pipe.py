@@ -142,7 +142,9 @@ def test_an_ssh_that_cannot_start_it(
     assert (by_interpreter, children(), files_left(bench)) == (["m1"], [], ["it's the file"])
 
 
-def test_a_jump_host_is_not_for_it(bench: Bench, large: Path, by_interpreter: list[str]) -> None:
+def test_an_upload_through_a_jump_host_does_not_use_the_system_ssh(
+    bench: Bench, large: Path, by_interpreter: list[str]
+) -> None:
     ssh_hosts = bench.connect("m2", jump="root@10.0.1.10")
     assert ssh_hosts.act({"m2": [upload(large)]}, bench.key(), ListRecorder())["m2"].ok
     assert by_interpreter == ["m2"]

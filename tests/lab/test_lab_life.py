@@ -201,7 +201,7 @@ def test_a_lab_killed_half_way_up_can_be_brought_up_again(fresh_lab: Callable[..
     assert fresh_lab(nodes=1).name == name
 
 
-def test_only_one_of_a_name_and_only_what_makes_sense(lab: Lab) -> None:
+def test_duplicate_labs_and_invalid_lab_arguments_are_refused(lab: Lab) -> None:
     with pytest.raises(LabUsageError, match="already running"):
         Lab.up(lab.name)
     with pytest.raises(LabUsageError, match="only m1, m2, m3"):

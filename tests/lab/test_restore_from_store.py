@@ -93,7 +93,7 @@ def found(responder: Keeper) -> str:
     return str(responder.lines()[0]["snapshot_found"]).rpartition("/")[2]
 
 
-def test_the_latest_one_to_the_end(responder: Keeper) -> None:
+def test_the_latest_snapshot_of_a_store_is_restored_and_finished(responder: Keeper) -> None:
     before = responder.tree()
     responder.write_plan()
     revision = responder.take_snapshot()

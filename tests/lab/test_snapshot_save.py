@@ -87,7 +87,7 @@ def test_the_list_says_what_is_there_the_newest_good_one_first(responder: Backup
     assert document["snapshots"][1]["why"] in " ".join(text.split())
 
 
-def test_old_ones_go_as_the_plan_says(responder: BackupResponder) -> None:
+def test_old_snapshots_are_pruned_as_the_plan_says(responder: BackupResponder) -> None:
     responder.write_backup(keep={"last": 2, "daily": 0, "weekly": 0, "monthly": 0})
     (responder.store / "foreign-20200101t000000z-abcd.db").write_text("not ours")
     names = [responder.saved()["name"] for _ in range(3)]
@@ -276,7 +276,7 @@ def held(slow: BackupResponder) -> Iterator[None]:
             slow.lab.exec(host.name, ["rm", "-f", "/var/lib/slow-etcdctl.held"], check=True)
 
 
-def test_two_at_once(slow: BackupResponder) -> None:
+def test_a_second_save_on_the_same_host_is_refused_while_the_first_runs(slow: BackupResponder) -> None:
     with held(slow):
         first = slow.popen("snapshot", "save", slow.backup)
         eventually("it is taken", lambda: taking(slow))

@@ -95,7 +95,7 @@ def test_what_is_not_there(site: Site) -> None:
     store.remove(NAME)
 
 
-def test_removed(site: Site) -> None:
+def test_a_removed_file_is_no_longer_listed(site: Site) -> None:
     store = site.open()
     store.write(NAME, [b"x"])
     store.remove(NAME)
@@ -140,7 +140,7 @@ def test_the_newest_good_backup_of_another_tool(site: Site) -> None:
 @pytest.mark.parametrize(
     "name", ["a", "9-x_y.Z", "with space.db", "a+b=c@d,e.db", "50%.db", "ünï.db", "~x'(1)!.db", "a#b?c&d"]
 )
-def test_names(site: Site, name: str) -> None:
+def test_files_with_unusual_names_can_be_written_read_and_removed(site: Site, name: str) -> None:
     store = site.open()
     store.write(name, [name.encode()])
     assert names(store) == [name]
@@ -267,7 +267,7 @@ def test_what_is_read_is_asked_for_in_pieces(site: Site) -> None:
     assert threading.active_count() <= before
 
 
-def test_more_than_a_sidecar_has(site: Site) -> None:
+def test_reading_a_small_file_fails_above_its_size_limit(site: Site) -> None:
     store = site.open()
     store.write(NAME, [b"x" * 100])
     assert store.read_small(NAME, 100) == b"x" * 100

@@ -132,7 +132,7 @@ def test_what_etcdctl_says_is_told(tmp_path: Path) -> None:
     assert host.left() == []
 
 
-def test_no_room(tmp_path: Path) -> None:
+def test_a_capture_without_enough_free_space_fails_and_leaves_nothing(tmp_path: Path) -> None:
     host = Host(tmp_path)
     names, _, _, err = ended(host.begin(need=str(1 << 60)))
     assert names[-1] == "full"
@@ -140,7 +140,7 @@ def test_no_room(tmp_path: Path) -> None:
     assert host.left() == []
 
 
-def test_a_second_one_is_told_and_takes_nothing_from_the_first(tmp_path: Path) -> None:
+def test_a_second_capture_reports_busy_and_does_not_disturb_the_first(tmp_path: Path) -> None:
     host = Host(tmp_path)
     first = host.begin()  # it keeps its snapshot until it is told to send it
     deadline = time.monotonic() + 60

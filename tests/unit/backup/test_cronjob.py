@@ -61,7 +61,7 @@ def test_the_schemas_are_strict(tmp_path: Path) -> None:
     assert "hostNetwrok" in " ".join(said)
 
 
-def test_it_says_where_it_is_from(any_backup: Backup) -> None:
+def test_the_first_line_names_the_plan_and_the_version_of_runbook(any_backup: Backup) -> None:
     text = render(any_backup, "cronjob")
     assert any_backup.name in text.splitlines()[0]
     golden(text.splitlines()[0].replace(__version__, "<VERSION>"))
@@ -227,7 +227,9 @@ def test_nothing_of_this_machine_goes_into_the_cluster(tmp_path: Path) -> None:
         ({"schedule": {"cron": "*/20 * * * *"}}, "spec.schedule.deadline"),
     ],
 )
-def test_what_stands_in_the_way(tmp_path: Path, changes: dict[str, Any], says: str) -> None:
+def test_a_plan_that_cannot_run_as_a_cronjob_is_refused_with_the_key_at_fault(
+    tmp_path: Path, changes: dict[str, Any], says: str
+) -> None:
     plan = make_backup_plan(tmp_path, **changes)
     with pytest.raises(UsageError) as error:
         render(plan, "kubernetes")

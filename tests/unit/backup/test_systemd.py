@@ -60,7 +60,7 @@ def test_cron_in_systemds_words(cron: str, lines: list[str]) -> None:
         "0 0 *,3 * sat",
     ],
 )
-def test_the_same_moments(cron: str) -> None:
+def test_the_systemd_calendar_fires_at_the_same_times_as_cron(cron: str) -> None:
     """What systemd computes of the lines is when cron fires."""
     start = datetime(2026, 4, 9, 14, 0, tzinfo=UTC)
     found: set[str] = set()
@@ -105,7 +105,7 @@ def test_what_the_service_may_write(tmp_path: Path) -> None:
     assert 'ReadWritePaths="/mnt/two words"\nReadWritePaths=/var/lib/metrics\n' in units(plan)[SERVICE]
 
 
-def test_what_it_starts(tmp_path: Path) -> None:
+def test_the_service_command_has_absolute_and_escaped_paths(tmp_path: Path) -> None:
     """Absolute, and nothing in a path is a variable or a specifier to systemd."""
     odd = tmp_path / "100% $HOME"
     odd.mkdir()

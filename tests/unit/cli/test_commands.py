@@ -89,7 +89,7 @@ def test_a_run_that_meets_another_says_that_alone(responder: FakeResponder) -> N
     assert commands_of(typed)[-1] == f"runbook preview --check {responder.quoted}"
 
 
-def test_a_check_before_says_the_same(responder: FakeResponder) -> None:
+def test_a_dry_run_that_meets_another_run_reports_only_the_lock(responder: FakeResponder) -> None:
     lock(responder, "m2")
     responder.findings["preflight"] += [
         Finding("Locks", "m2", Severity.LOCKED_BY_OTHER_RUN, "held by the run other-1", "ask"),

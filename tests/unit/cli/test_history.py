@@ -57,7 +57,7 @@ def history(*words: str, code: int = 0) -> Result:
         (("--object", "po", "--since", "30s ago"), []),
     ],
 )
-def test_what_is_listed(words: tuple[str, ...], found: list[str]) -> None:
+def test_the_options_filter_the_listed_changes(words: tuple[str, ...], found: list[str]) -> None:
     assert [change["object"] for change in json.loads(history(*words, "--output=json").stdout)["changes"]] == found
 
 

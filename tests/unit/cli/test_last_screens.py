@@ -117,7 +117,7 @@ def test_a_full_disk(you):
     assert "/debug.log" in screen
 
 
-def test_the_result(you):
+def test_the_result_screen_shows_the_loss_and_the_finish_and_rollback_commands(you):
     you.responder.findings["verify"] = MANY[:6]
     screen = you.sees("run", "plan.yaml", "--yes")
     run = all_runs()[0].id
@@ -216,7 +216,7 @@ def test_a_halt_in_the_outage_and_its_status(you):
         assert f"\n  runbook resume {run} --without m3\n" in screen
 
 
-def test_the_question(you):
+def test_the_prompt_shows_the_loss_and_the_diff_command_on_one_screen(you):
     plan = healthy_cluster.PLAN
     source = replace(plan.snapshot, source="file:///srv/etcd.db", path=Path("/srv/etcd.db"))
     plan = replace(plan, snapshot=source, file=Path("plan.yaml"))

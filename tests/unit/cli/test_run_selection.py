@@ -186,7 +186,7 @@ def test_of_many_runs_the_newest_are_listed_and_the_others_counted() -> None:
     golden(caught.value.message.splitlines()[-1])
 
 
-def test_by_name() -> None:
+def test_a_run_is_selected_by_its_id_and_an_exact_id_beats_a_prefix() -> None:
     first, second = made("prod-1", "complete", age=3), made("prod-12", "halted")
     made("prod-13", "halted")
     assert run_selection.select_run("prod-1", "resume") == first, "an exact id, though it begins another"

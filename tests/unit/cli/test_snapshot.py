@@ -147,7 +147,7 @@ def test_a_wrong_key_says_nothing_of_the_snapshot(responder: BackupResponder) ->
     assert responder.json("list", responder.plan)["newest"] == told.name
 
 
-def test_what_was_never_verified_is_so_once_it_is_proven(responder: BackupResponder) -> None:
+def test_verify_marks_an_unverified_snapshot_as_verified(responder: BackupResponder) -> None:
     told = responder.put()
     path = responder.store.path / (told.name + SUFFIX)
     path.write_text(json.dumps(json.loads(path.read_text()) | {"verified": ""}))
@@ -192,7 +192,7 @@ def test_no_part_of_a_plain_snapshot_stays_whatever_ends_a_fetch(
     assert responder.left() == []
 
 
-def test_a_fetched_one_has_its_name_only_once_it_is_whole(responder: BackupResponder) -> None:
+def test_a_fetched_snapshot_gets_its_file_name_only_once_it_is_complete(responder: BackupResponder) -> None:
     told = responder.put()
     done = responder.json("fetch", f"{responder.store.url}/{told.name}")
     plain = responder.home / told.name.removesuffix(".zst.age")

@@ -62,13 +62,13 @@ def test_a_typo_is_mended(typed: str, known: str) -> None:
         ("pause", []),
     ],
 )
-def test_commands(typed: str, meant: list[str]) -> None:
+def test_an_unknown_command_suggests_the_intended_command(typed: str, meant: list[str]) -> None:
     result = CliRunner().invoke(cli, [typed], prog_name="runbook")
     assert (result.exit_code, re.findall("`runbook (.*)`", result.stderr)) == (2, meant)
 
 
 @pytest.mark.parametrize("typed", ["--keep-writes", "--no-discard-writes", "--discard-write", "--discard"])
-def test_options(typed: str) -> None:
+def test_a_mistyped_option_never_suggests_its_opposite(typed: str) -> None:
     result = CliRunner().invoke(cli, ["rollback", typed], prog_name="runbook")
     assert ("--discard-writes" in result.stderr) == typed.startswith("--discard")
 

@@ -116,7 +116,7 @@ def counts(out: str) -> list[str]:
     return [word for word in summary(out).split() if word.isdecimal()][:3]
 
 
-def test_everything_is_in_it_by_names_that_never_change(responder: FakeResponder) -> None:
+def test_the_archive_has_all_files_under_stable_names(responder: FakeResponder) -> None:
     files, manifest, out = diagnosed(responder, str(responder.plan_path))
     hosts = {f"hosts/{host}/{topic}.txt" for host in ("m1", "m2", "m3") for topic in LISTED}
     assert set(files) == {*hosts, "plan.yaml", "facts.json", "MANIFEST.json", "README.txt"}
@@ -328,7 +328,7 @@ def test_a_run_is_worth_an_archive_even_then(responder: FakeResponder) -> None:
     assert not any(host["answered"] for host in manifest["hosts"].values())
 
 
-def test_a_lab_that_is_down_is_like_hosts_that_are(responder: FakeResponder) -> None:
+def test_a_lab_that_is_down_is_treated_like_unreachable_hosts(responder: FakeResponder) -> None:
     run = responder.restore()
 
     def down(*_: object) -> None:

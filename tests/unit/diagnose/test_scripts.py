@@ -40,7 +40,7 @@ def program(folder: Path, name: str, text: str) -> None:
     (folder / name).chmod(0o755)
 
 
-def test_it_reads_as_a_terminal(shell: list[str]) -> None:
+def test_the_output_reads_like_a_terminal_transcript(shell: list[str]) -> None:
     done = ran(shell, scripts.ONE, "sh", "-c", "echo one; echo two >&2; exit 7")
     assert done.stdout == "\n$ sh -c echo one; echo two >&2; exit 7\none\ntwo\n[exit code 7]\n"
     assert done.returncode == 7

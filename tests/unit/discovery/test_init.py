@@ -409,7 +409,7 @@ def test_hosts_cloned_from_one_template_are_hosts_of_their_own(responder: InitRe
     golden(done.stderr)
 
 
-def test_what_hosts_say_and_no_plan_can_hold(responder: InitResponder) -> None:
+def test_a_member_name_that_is_invalid_in_a_plan_is_refused(responder: InitResponder) -> None:
     responder.machines[1].files = {
         k: (v or "").replace("--name=m2", "--name=m2=x,y") for k, v in responder.machines[1].files.items()
     }

@@ -249,7 +249,7 @@ ADDED: list[tuple[str, str, list[str]]] = [  # what is below spec at the end of 
 
 
 @pytest.mark.parametrize(("text", "place", "data"), ADDED, ids=[row[0] for row in ADDED])
-def test_one_mistake_more(text: str, place: str, data: list[str]) -> None:
+def test_an_invalid_added_line_gives_exactly_one_error(text: str, place: str, data: list[str]) -> None:
     is_one(errors(GOOD + f"  {text}\n"), f"{END}{place.removeprefix('0')}", data)
 
 
@@ -343,7 +343,7 @@ def test_yaml_1_1_has_no_say() -> None:
     assert (plan.verify.checks[0].name, plan.verify.checks[0].on, plan.verify.checks[0].run) == ("yes", "no", "off")
 
 
-def test_files(tmp_path: Path) -> None:
+def test_a_missing_unreadable_or_huge_plan_file_is_an_error(tmp_path: Path) -> None:
     missing = tmp_path / "none.yaml"
     assert [str(p).startswith(f"{missing}:1:1: ") for p in validate(missing)] == [True]
     assert [str(p).startswith(f"{tmp_path}:1:1: ") for p in validate(tmp_path)] == [True]

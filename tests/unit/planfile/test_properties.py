@@ -310,7 +310,7 @@ def test_every_typo_in_a_key_is_found_and_a_key_suggested(spot: tuple[str, int, 
 
 
 @given(st.text(max_size=12), st.lists(st.text(max_size=12), max_size=5))
-def test_what_is_nearest_is_known(word: str, known: list[str]) -> None:
+def test_the_closest_word_is_always_a_known_word_or_empty(word: str, known: list[str]) -> None:
     assert closest_word(word, known) in (*known, "")
     assert closest_word(word, [word]) == word
 
@@ -344,7 +344,7 @@ def test_durations_are_go_s(text: str, seconds: float) -> None:
     "text", ["", "5", "1.5", "s", ".s", "-1s", "+1s", "1 x", "1w", "90S", "24h1ns", "0s", "0.0h",
              "1e3s", "٣s", "1s\n", "9" * 80 + "s", "1h30", "1m m"]
 )  # fmt: skip
-def test_durations_are_nothing_else(text: str) -> None:
+def test_an_invalid_duration_is_refused_with_the_reason(text: str) -> None:
     with pytest.raises(ValueError, match=r"\w") as caught:
         parse_duration(text)
     golden(caught.value)

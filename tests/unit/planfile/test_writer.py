@@ -22,7 +22,7 @@ VALUE = st.recursive(LEAF, lambda inner: st.lists(inner) | st.dictionaries(TEXT,
 @settings(max_examples=examples(400), suppress_health_check=[HealthCheck.too_slow])
 @given(st.dictionaries(TEXT, VALUE, min_size=1))
 @pytest.mark.slow
-def test_it_reads_as_it_was_meant(value: dict[str, Any]) -> None:
+def test_written_yaml_is_read_back_as_the_same_value(value: dict[str, Any]) -> None:
     assert yaml.safe_load(format_document(value)) == value
 
 
@@ -84,7 +84,7 @@ def test_long_comments_are_wrapped_and_commands_are_not() -> None:
 
 
 @pytest.mark.parametrize("text", ["a\nb: c\x1b[0m", "  a\nb: c\x1b[0m"])
-def test_a_comment_stays_one(text: str) -> None:
+def test_a_comment_with_control_characters_stays_one_printable_line(text: str) -> None:
     (line,) = format_comment(text)
     assert line.startswith("# ")
     assert line.isprintable()

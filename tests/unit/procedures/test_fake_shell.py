@@ -353,7 +353,7 @@ TEXTS_IN_SMALL = [
 
 
 @pytest.mark.parametrize("text", TEXTS_IN_SMALL)
-def test_the_language(text: str, tmp_path: Path) -> None:
+def test_the_fake_shell_agrees_with_the_real_shell_on_small_scripts(text: str, tmp_path: Path) -> None:
     words = ["a", "b", ""]
     real = really(tmp_path / "root", {}, text, words, "sh")
     text = text.replace("false", "[ -n '' ]")
@@ -362,7 +362,7 @@ def test_the_language(text: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["echo `ls`", "a() { :;", "if true", "until :; do :; done"])
-def test_what_it_does_not_know_it_refuses(text: str, tmp_path: Path) -> None:
+def test_the_fake_shell_refuses_syntax_that_it_does_not_support(text: str, tmp_path: Path) -> None:
     with pytest.raises((Unsupported, KeyError, AssertionError)):
         on_the_fake(tmp_path, {}, text, [])
 

@@ -84,7 +84,7 @@ def test_a_halted_run_knows_from_where() -> None:
     assert (history.status, history.halted_from, history.why) == ("halted", "outage", "a cable")
 
 
-def test_closed_and_accepted() -> None:
+def test_the_accepted_and_closed_events_are_replayed() -> None:
     history = replay(make_journal((1, {"event": "accepted"}), (2, {"event": "closed"})))
     assert history.failures_accepted
     assert history.closed

@@ -60,7 +60,9 @@ def bring_into(
 
 @pytest.mark.parametrize("recipients", [(), (PUBLIC,)])
 @pytest.mark.parametrize("compress", [True, False])
-def test_it_is_what_was_taken(shelf: FilledStore, compress: bool, recipients: tuple[str, ...]) -> None:
+def test_a_downloaded_snapshot_equals_the_snapshot_that_was_stored(
+    shelf: FilledStore, compress: bool, recipients: tuple[str, ...]
+) -> None:
     told = shelf.put(compress=compress, recipients=recipients, hours=7)
     coming = DownloadProgress(f"fetching {told.name}", told.stored.size)
     with open_snapshot(backup_of(shelf.store, found(told)), Use.TRUST, download=Download([IDENTITY], coming)) as opened:
@@ -72,7 +74,7 @@ def test_it_is_what_was_taken(shelf: FilledStore, compress: bool, recipients: tu
         assert str(coming) == f"fetching {told.name}: all {coming.size / 1024:.0f} KiB downloaded, verifying"
 
 
-def test_how_much_has_come() -> None:
+def test_the_download_progress_shows_received_and_total_size() -> None:
     coming = DownloadProgress("fetching it", 500 << 20)
     golden(coming)
     coming.received = 120 << 20

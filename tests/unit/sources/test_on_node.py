@@ -77,7 +77,7 @@ def there(tmp_path: Path) -> HostSnapshot:
     return HostSnapshot(ADDRESS.to_json(), str(path), WANTED)
 
 
-def test_it_is_what_it_would_be_on_this_machine(host: Host, there: HostSnapshot) -> None:
+def test_a_fetched_snapshot_has_the_same_facts_and_content_as_the_original(host: Host, there: HostSnapshot) -> None:
     path = Path(there.path)
     found = on_node.fetch(there)
     assert found.facts.sha256 == hashlib.sha256(path.read_bytes()).hexdigest()

@@ -39,7 +39,7 @@ def at(shelf: FilledStore, hours: float) -> SelectedSnapshot:
     return find(shelf.store, SnapshotReference(shelf.url, at=moment), NOW)
 
 
-def test_the_newest_verified_one(shelf: FilledStore) -> None:
+def test_latest_selects_the_newest_verified_snapshot(shelf: FilledStore) -> None:
     shelf.put(SMALL, hours=30)
     wanted = shelf.put(SMALL, hours=3, recipients=(PUBLIC,))
     shelf.put(SMALL, hours=2, verified=False)
@@ -153,7 +153,7 @@ def test_a_folder_that_is_taken_for_a_snapshot(shelf: FilledStore) -> None:
 
 
 @pytest.mark.parametrize("name", ["a-20260409t140000z-3f2a.db.zst", "a.db.age", "a.db.zst.age"])
-def test_a_sealed_one_needs_its_sidecar(shelf: FilledStore, name: str) -> None:
+def test_a_compressed_or_encrypted_snapshot_needs_its_sidecar(shelf: FilledStore, name: str) -> None:
     (shelf.path / name).write_bytes(SMALL)
     with raises_golden(NoneFits, match=name):
         find(shelf.store, SnapshotReference(shelf.url, name), NOW)
@@ -167,7 +167,7 @@ def test_a_name_that_is_not_there(shelf: FilledStore) -> None:
         find(FilledStore(shelf.path / "empty").store, SnapshotReference("x", "none.db"), NOW)
 
 
-def test_a_sidecar_that_is_anothers(shelf: FilledStore) -> None:
+def test_the_sidecar_of_another_snapshot_is_refused(shelf: FilledStore) -> None:
     one, other = shelf.put(SMALL), shelf.put(SMALL)
     shelf.write(one, other.name)
     with raises_golden(NoneFits, match=one.name):
@@ -225,11 +225,11 @@ def test_a_newer_programs_sidecar_is_understood(shelf: FilledStore) -> None:
     assert latest(shelf).sidecar == one
 
 
-def test_how_old() -> None:
+def test_the_age_of_a_snapshot_has_the_recorded_wording() -> None:
     golden(*(f"{hours} hours: {describe_age(NOW - timedelta(hours=hours), NOW)}" for hours in (0.5, 60, 100, -2)))
 
 
-def test_two_of_the_same_second(shelf: FilledStore) -> None:
+def test_the_name_decides_between_two_snapshots_of_the_same_second(shelf: FilledStore) -> None:
     one, two = shelf.put(SMALL), shelf.put(SMALL)
     assert latest(shelf).name == max(one.name, two.name)
 

@@ -66,7 +66,7 @@ def test_what_is_not_there(store: LocalStore) -> None:
     store.remove(NAME)
 
 
-def test_removed(store: LocalStore) -> None:
+def test_a_removed_file_is_no_longer_listed(store: LocalStore) -> None:
     store.write(NAME, [b"x"])
     store.remove(NAME)
     assert names(store) == []
@@ -114,7 +114,7 @@ def test_a_full_disk(store: LocalStore, monkeypatch: pytest.MonkeyPatch) -> None
     assert names(store) == []
 
 
-def test_more_than_a_sidecar_has(store: LocalStore) -> None:
+def test_reading_a_small_file_fails_above_its_size_limit(store: LocalStore) -> None:
     store.write(NAME, [b"x" * 100])
     assert store.read_small(NAME, 100) == b"x" * 100
     with raises_golden(StoreTrouble):

@@ -87,7 +87,9 @@ def test_any_json_is_read_or_refused(value: object) -> None:
     ("compressed", "encrypted", "ends"),
     [(True, True, ".db.zst.age"), (True, False, ".db.zst"), (False, True, ".db.age"), (False, False, ".db")],
 )
-def test_names(compressed: bool, encrypted: bool, ends: str) -> None:
+def test_a_new_name_has_the_cluster_the_time_and_the_right_extension(
+    compressed: bool, encrypted: bool, ends: str
+) -> None:
     made = new_name("prod-eu1", AT, compressed=compressed, encrypted=encrypted)
     assert re.fullmatch(r"prod-eu1-20260409t140000z-[0-9a-f]{4}" + re.escape(ends), made)
     assert is_name(made)

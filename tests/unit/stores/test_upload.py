@@ -166,7 +166,7 @@ def test_what_is_known_only_at_the_end_stands_in_the_sidecar(store: LocalStore) 
 # The catalogue.
 
 
-def test_the_newest_good_one_is_first(store: LocalStore) -> None:
+def test_the_catalogue_lists_the_newest_good_snapshot_first(store: LocalStore) -> None:
     old, new = shipped(store, NOW - timedelta(days=2)), shipped(store)
     found = catalogue.read(store, NOW)
     assert [i.name for i in found.items] == [new.name, old.name]
@@ -201,7 +201,7 @@ def test_a_sidecar_that_does_not_match(store: LocalStore, changes: dict[str, obj
     assert not found.items[1].is_good
 
 
-def test_one_that_nobody_verified_is_never_the_newest(store: LocalStore) -> None:
+def test_an_unverified_snapshot_never_counts_as_the_newest(store: LocalStore) -> None:
     good, bad = shipped(store, NOW - timedelta(days=1)), shipped(store)
     edited(store, bad, verified="")
     newest = catalogue.read(store, NOW).newest()
@@ -242,7 +242,7 @@ def test_the_last_verified_one_stays_whatever_is_newer(store: LocalStore) -> Non
     assert good.name in names(store)
 
 
-def test_others_are_never_touched(store: LocalStore) -> None:
+def test_pruning_never_touches_foreign_files_or_other_clusters(store: LocalStore) -> None:
     mine, theirs = shipped(store, NOW - timedelta(days=9)), shipped(store, NOW - timedelta(days=9), "other")
     newer = shipped(store)
     (store.path / "prod-20200101t000000z-abcd.db").write_text("without a sidecar")

@@ -108,7 +108,7 @@ def test_one_command_line_mends_what_keeps_etcd_out(host, fault):
 
 @as_root
 @pytest.mark.slow
-def test_what_is_no_obstacle(host):
+def test_access_through_a_group_a_mount_or_a_state_directory_is_not_denied(host):
     host.sh("chown 0:77 pki/key; chmod 640 pki/key; chmod 700 lib")
     in_group = replace(ETCD, further_groups=("77",))
     assert host.access(account=in_group, mounts=(("/data", f"{host.top}/lib/data"),)).denials == ()

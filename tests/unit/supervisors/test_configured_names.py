@@ -13,10 +13,10 @@ STORED = json.dumps({"kvs": [{"value": base64.b64encode(MAP.encode()).decode()}]
 
 
 @pytest.mark.parametrize("answer", [f"served {MAP}", f"kubelet clusterDomain: other\nserved \nstored {STORED}"])
-def test_they_are_those_of_kubeadm_config(answer):
+def test_the_certificate_names_come_from_the_kubeadm_config_map(answer):
     assert parse_names(answer) == [f"{SERVICE}.own", "lb.example", "a.example"]
 
 
 @pytest.mark.parametrize(("line", "domain"), [('clusterDomain: "own"', "own"), ("", "cluster.local")])
-def test_without_that_the_domain_is_the_kubelets_or_the_default(line, domain):
+def test_without_a_kubeadm_config_map_the_domain_comes_from_the_kubelet_or_the_default(line, domain):
     assert parse_names(f'kubelet {line}\nserved []\nstored {{"kvs": [{{"value": "azhz"}}]}}') == [f"{SERVICE}.{domain}"]

@@ -190,7 +190,7 @@ def test_a_manifest_that_is_not_utf_8_is_no_pod() -> None:
     assert (file.pod, "UTF-8" in file.why) == (None, True)
 
 
-def test_kubeadms_own_is_silent() -> None:
+def test_the_default_etcd_manifests_of_kubeadm_raise_no_warning() -> None:
     for host in ("m1", "m2"):
         pod = pod_manifest.parse_manifest(sample(f"kubeadm-1.30-etcd-{host}.yaml"))
         assert [

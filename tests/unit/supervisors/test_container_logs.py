@@ -70,7 +70,7 @@ def inspect(code: int = 2, attempt: int = 4, **more: object) -> str:
     ],
     ids=["error", "killed", "first start", "not started", "nothing", "no code"],
 )
-def test_how_it_ended(about: str) -> None:
+def test_the_last_exit_of_a_container_is_described_with_its_log_line(about: str) -> None:
     said = describe_last_exit("etcd", f"{about}\n----\n{PANIC}\n")
     assert said.endswith(f": {PANIC}")
     golden(said)

@@ -110,7 +110,7 @@ def test_only_the_program_of_the_manifests_image_is_asked(host, etcd):
         ("/bin/podman --log-level=info run etcd", "", False, None),
     ],
 )
-def test_a_unit_is_asked_unless_it_runs_so(start, running_flag, is_same_program, asked):
+def test_the_flags_of_a_unit_are_tried_unless_etcd_already_runs_with_them(start, running_flag, is_same_program, asked):
     text = f"[Service]\nEnvironment=MORE=--pre-vote\nExecStart={start}\n"
     answer = FakeUnit({"/etc/systemd/system/etcd.service": text}).answer()
     if is_same_program:

@@ -105,7 +105,7 @@ def test_a_second_manifest_is_a_copy(tmp_path: Path, first: str, second: str) ->
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_it_is_parked_and_returns_under_its_name(tmp_path: Path, name: str) -> None:
+def test_a_manifest_is_parked_and_returns_under_its_own_name(tmp_path: Path, name: str) -> None:
     host = Host(tmp_path, {name: ETCD})
     host.run(scripts.SAVE, "etcd.yaml")
     host.run(scripts.PARK, "", "etcd")

@@ -420,7 +420,9 @@ CASES: dict[str, tuple[Callable[[Runtime], None], int]] = {
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_what_crictl_could_not_stop(runtime: Runtime, case: str) -> None:
+def test_a_container_that_crictl_could_not_stop_counts_as_stopped_only_if_it_is_gone(
+    runtime: Runtime, case: str
+) -> None:
     """Then crictl knows no such container, and it is gone all the same; what stays is not, nor what is unheard of."""
     make, code = CASES[case]
     runtime.has(ps=container("etcd"))

@@ -28,7 +28,7 @@ def judged(made, *live, plan=PLAN, unserved=""):
     )
 
 
-def test_the_question():
+def test_the_undelete_prompt_has_the_recorded_wording():
     made = pack_parcel(
         SHOP,
         WEB,

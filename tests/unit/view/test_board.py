@@ -101,7 +101,7 @@ def test_the_hosts_of_a_step_are_named_only_if_they_differ(runs: dict[str, lifel
     assert "m1" in unknown
 
 
-def test_what_is_lost(runs: dict[str, lifelike.ReportedRun]) -> None:
+def test_the_page_shows_the_loss_during_and_after_a_run(runs: dict[str, lifelike.ReportedRun]) -> None:
     during, after = at(runs["plain"], "StartEtcd", "ACTING"), ended(runs["plain"])
     assert "2026-04-09 07:51:20 UTC" in str(after.parts["lost-since"])
     assert len(items(after, "loss")) == 2

@@ -16,7 +16,7 @@ from tests.support.steady import lines_with
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
-def test_it_fits_on_a_page(nodes: int) -> None:
+def test_the_summary_fits_on_a_page(nodes: int) -> None:
     lines = summary.render(plan(nodes), RUN_INPUTS, PROCEDURE).splitlines()
     assert len(lines) <= 60
     assert max(map(len, lines)) <= 120

@@ -117,7 +117,7 @@ def test_what_is_in_the_way_is_looked_at_again_without_the_node(responder: FakeR
     assert typed.next == [again, f"runbook run {responder.quoted} --without m3"]
 
 
-def test_who_is_to_confirm_types_the_same_again(responder: FakeResponder) -> None:
+def test_the_suggested_commands_to_confirm_keep_the_without_option(responder: FakeResponder) -> None:
     typed = responder.type("run", str(responder.plan_path), "--without", "m3", code=2)
     again = f"runbook run {responder.quoted} --without m3"
     assert typed.next[0] == f"{again} --yes"

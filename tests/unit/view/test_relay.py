@@ -221,7 +221,7 @@ def test_a_view_gets_every_line_in_order(tmp_path: Path) -> None:
     book.close()
 
 
-def test_the_past_is_that_of_the_moment(tmp_path: Path) -> None:
+def test_a_view_gets_the_journal_lines_as_they_were_when_it_started(tmp_path: Path) -> None:
     """The list of lines grows while the view's thread has not begun yet."""
     seen: list[int] = []
 

@@ -341,7 +341,7 @@ def test_what_was_begun_and_not_proven_is_told_with_what_is_known() -> None:
 # The words that facts are put together with.
 
 
-def test_the_same_of_several_hosts_is_one_sentence() -> None:
+def test_hosts_with_the_same_message_share_one_sentence() -> None:
     said = [
         ("m1", "no answer; look"),
         ("m2", "no answer; look"),
