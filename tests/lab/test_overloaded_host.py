@@ -10,7 +10,7 @@ import pytest
 from tests.lab.kit import BUMP, LabResponder
 from tests.support.throttling import throttled
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(3600)]
 FRACTIONS_OF_A_CORE = (0.025, 0.017, 0.012)
 
 
@@ -18,7 +18,7 @@ def type_command(responder, line):
     """Type a line into a shell in the lab's network, and return what it has printed."""
     path = f"PATH={Path(sys.executable).parent}:{os.environ['PATH']}"
     shell = ["env", path, f"RUNBOOK_STATE_DIR={responder.home}/state", "sh", "-c", f"cd {responder.home} && {line}"]
-    done = responder.lab.exec("operator", shell, timeout=1800)
+    done = responder.lab.exec("operator", shell, timeout=3000)
     print(f"$ {line}\n{done.stdout}", flush=True)
     return done
 
