@@ -9,7 +9,7 @@
 # question gets only a moment if the member says that it has no leader, and nothing here is connected to etcd on another
 # host: then no election is under way, and the API server has no other member. The kernel keeps a connection to a host
 # that has left the network for a quarter of an hour. After five retransmissions in a row, which take more than six
-# seconds, such a connection does not count.
+# seconds, such a connection does not count. Neither does an idle one whose last three keepalive probes had no answer.
 #
 # An API server whose etcd has started again empty may hang too, or refuse the admin. It has no Node to show but those in
 # its cache, and these come at once. The exit code 69 says that a longer wait is of no use.
@@ -25,6 +25,7 @@ is_alone() {
   sockets=$(ss -Htno state established "( $connects )") || return 1
   printf '%s\n' "$sockets" | while read -r _ _ here there timer; do
     case $timer in 'timer:(on,'*,[5-9]')' | 'timer:(on,'*,[1-9][0-9]')') continue ;; esac
+    case $timer in 'timer:(keepalive,'*,[3-9]')') continue ;; esac
     [ "${here%:*}" = "${there%:*}" ] || exit 1
   done
 }

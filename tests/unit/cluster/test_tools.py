@@ -259,7 +259,15 @@ def test_only_a_lone_member_without_a_leader_is_not_waited_for(
 
 @pytest.mark.parametrize(
     ("timer", "hurried"),
-    [("timer:(on,14sec,10)", True), ("timer:(on,3sec,5)", True), ("timer:(on,200ms,1)", False), ("", False)],
+    [
+        ("timer:(on,14sec,10)", True),
+        ("timer:(on,3sec,5)", True),
+        ("timer:(keepalive,2.932ms,4)", True),
+        ("timer:(keepalive,4.468ms,1)", False),
+        ("timer:(keepalive,118min,0)", False),
+        ("timer:(on,200ms,1)", False),
+        ("", False),
+    ],
 )
 def test_a_connection_to_a_host_that_has_left_the_network_is_no_election(host: Host, timer: str, hurried: bool) -> None:
     host.program("bin/ss", f'echo "0 124 10.0.0.1:44156 10.0.0.3:2380 {timer}"')
