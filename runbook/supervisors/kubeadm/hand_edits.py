@@ -20,10 +20,12 @@ from runbook.model.network_address import host_of, is_self_address, normalize_ho
 from runbook.model.services import API_SERVER, ETCD
 from runbook.supervisors.kubeadm.mirror_pods import Json, list_containers
 from runbook.supervisors.static_pods import edits, pod_manifest
-from runbook.supervisors.static_pods.pod_manifest import StaticPod
+from runbook.supervisors.static_pods.pod_manifest import Container, StaticPod
 
-_FLAG = re.compile(r"(--[A-Za-z][\w.-]*|-[A-Za-z][\w.-]*(?==)|-[A-Za-z])(=.*)?", re.DOTALL)
-"""A word such as ``-pSECRET`` is not taken for a flag, because its name would show the value."""
+_FLAG = re.compile(r"(--[A-Za-z][\w.-]*|-[A-Za-z][\w.-]*(?==[^=])|-[A-Za-z])(=.*)?", re.DOTALL)
+"""A word such as ``-pSECRET`` or ``-BASE64==`` is not taken for a flag, because its name would show the value."""
+_ETCD_FLAG = re.compile(r"(--?[A-Za-z][\w.-]*)(=.*)?", re.DOTALL)
+"""etcd uses Go's package flag, for which one dash is as good as two."""
 _MEMBER_SETTING = re.compile(r"name|force-new-cluster|initial-cluster.*")
 """The run decides these for each new member."""
 _BOOTSTRAP = re.compile(r"force.new.cluster|initial.cluster", re.IGNORECASE)
@@ -44,7 +46,13 @@ class Manifest:
     @cached_property
     def flags(self) -> dict[str, list[str]]:
         """The words of each flag, which may be repeated."""
-        return _group_flags(self.main)
+        pattern = _ETCD_FLAG if self.pod.name == ETCD else _FLAG
+        return _group_flags(self.main, self.pod.main, pattern)
+
+    @cached_property
+    def unlistable_volumes(self) -> list[str]:
+        """The volumes whose content comes from a place that a plan does not show, such as an image or a server."""
+        return [name for name, volume in self.volumes.items() if volume.keys() - {"name", "hostPath", "emptyDir"}]
 
     @cached_property
     def variables(self) -> dict[str, Json]:
@@ -117,6 +125,8 @@ class HandEdits:
         for flag in self._changed_flags():
             if not self._is_portable(flag) and not _MEMBER_SETTING.fullmatch(_setting_of(flag)):
                 yield f"{flag}, which names an address that a new machine does not have"
+        for name in self.old.unlistable_volumes:
+            yield printable(f"the volume {name}, which is neither a host path nor an empty directory")
         kubeadms_containers = {container["name"] for container in list_containers(self.kubeadms.data)}
         for container in list_containers(self.old.data):
             if container is not self.old.main and container["name"] not in kubeadms_containers:
@@ -209,7 +219,8 @@ class HandEdits:
 
     def _changed_mounts(self) -> list[str]:
         old = self.old
-        return [path for path in old.mounts if old.describe_mount(path) != self.kubeadms.describe_mount(path)]
+        listable = (path for path, mount in old.mounts.items() if mount["name"] not in old.unlistable_volumes)
+        return [path for path in listable if old.describe_mount(path) != self.kubeadms.describe_mount(path)]
 
     def _changed_probes(self) -> list[str]:
         """With a flag such as --anonymous-auth=false, kubeadm's own probe would make the kubelet restart the pod."""
@@ -243,11 +254,13 @@ class HandEdits:
 def list_whole_pod(path: str, manifest: Json) -> MirroredPod:
     """Return the entry for a static pod that kubeadm does not know. ``path`` is that of its manifest."""
     containers = list_containers(manifest)
+    pod = Manifest(manifest).pod
+    with_parsed = zip(containers, (*pod.init_containers, *pod.containers), strict=True)
     volumes = manifest["spec"].get("volumes") or ()
     return MirroredPod(
         path,
         images=_names(container["image"] for container in containers),
-        flags=_names(flag for container in containers for flag in _group_flags(container)),
+        flags=_names(flag for container, parsed in with_parsed for flag in _group_flags(container, parsed, _FLAG)),
         env=_names(variable["name"] for container in containers for variable in container.get("env") or ()),
         host_paths=_names(volume["hostPath"]["path"] for volume in volumes if volume.get("hostPath")),
         host_aliases=_alias_names(manifest["spec"].get("hostAliases") or ()),
@@ -301,12 +314,13 @@ def move_to_host(text: str, old: tuple[str, str], new: tuple[str, str], *, with_
     return edit_yaml(text, change)
 
 
-def _group_flags(container: Json) -> dict[str, list[str]]:
-    """A word that is no flag is the value of the flag before it."""
+def _group_flags(container: Json, parsed: Container, pattern: re.Pattern[str]) -> dict[str, list[str]]:
+    """A word that is no flag is the value of the flag before it. A ``$(VARIABLE)`` counts as what it stands for."""
+    words = map(str, (*(container.get("command") or ()), *(container.get("args") or ())))
     groups: dict[str, list[str]] = {}
     current: list[str] = []
-    for word in map(str, (*(container.get("command") or ()), *(container.get("args") or ()))):
-        if flag := _FLAG.fullmatch(word):
+    for word, expanded in zip(words, parsed.command, strict=True):
+        if flag := pattern.fullmatch(expanded):
             current = groups.setdefault(flag[1], [])
         current.append(word)
     return groups

@@ -91,6 +91,8 @@ def _restore_manifest(namespace: str, name: str, mirror: Json, node: Json) -> Js
     manifest = mirror_pods.restore_manifest(name, mirror)
     if name not in COMPONENTS and hand_edits.runs_etcd_or_api_server(manifest):
         raise ParseError("it runs another etcd or API server, which could use the restored data or its ports")
+    if name not in COMPONENTS and (volumes := hand_edits.Manifest(manifest).unlistable_volumes):
+        raise ParseError(f"its volume {volumes[0]} is neither a host path nor an empty directory")
     return manifest
 
 

@@ -185,6 +185,36 @@ def test_what_belongs_to_the_old_member_is_never_carried_over(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize(
+    "words",
+    [("-force-new-cluster",), ("-initial-cluster-token", "old"), ("$(HIDDEN)",), ("--force-$(PART)-cluster=true",)],
+)
+def test_no_spelling_of_a_bootstrap_flag_passes_as_part_of_another_flag(tmp_path: Path, words: tuple[str, ...]) -> None:
+    variables = [{"name": "HIDDEN", "value": "--force-new-cluster"}, {"name": "PART", "value": "new"}]
+    bundle = initialised(backup(tmp_path, kubeadms("etcd", "--max-wals=9", *words, "-debug", env=variables)))
+    assert yaml.safe_load(bundle.pods["etcd"].text) == kubeadms("etcd", "--max-wals=9", "-debug", env=variables)
+    assert bundle.mirrored[0].flags == ("--max-wals", "-debug")
+
+
+@pytest.mark.parametrize("padding", ["=", "=="])
+def test_a_base64_value_that_begins_with_a_dash_is_not_listed_as_a_flag(tmp_path: Path, padding: str) -> None:
+    bundle = initialised(backup(tmp_path, other(args=["--token", f"-{SECRET}{padding}", "-port=80"])))
+    assert bundle.mirrored[0].flags == ("--token", "-port")
+
+
+@pytest.mark.parametrize(
+    "source", [{"image": {"reference": "example.org/unlisted:1"}}, {"nfs": {"server": "192.0.2.1", "path": "/bin"}}]
+)
+def test_a_volume_that_the_plan_cannot_list_is_only_named(tmp_path: Path, source: dict) -> None:
+    pods = [mounting(pod, "/usr/local/bin") for pod in (kubeadms("etcd", "--max-wals=9"), other())]
+    for pod in pods:
+        pod["spec"]["volumes"][-1] = {"name": "added", **source}
+    bundle = initialised(backup(tmp_path, *pods))
+    assert yaml.safe_load(bundle.pods["etcd"].text) == kubeadms("etcd", "--max-wals=9")
+    assert "kube-vip" not in bundle.pods
+    assert left_out(bundle).count("volume added") == 2
+
+
+@pytest.mark.parametrize(
     "metadata",
     [
         {"ownerReferences": []},
