@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 from runbook.base.errors import NotFound, Refused, UsageError
 from runbook.base.text import visible
+from runbook.model.host_paths import is_within
 from runbook.model.plan import Plan, Snapshot
 from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.repairs import Undelete
@@ -17,6 +18,8 @@ from runbook.model.snapshot_url import LATEST
 from runbook.operate.undelete.deleted_objects import open_sources
 from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.planfile.sources import store_file_url
+from runbook.sources.copies.in_store import STRANGE_OWNER
+from runbook.sources.copies.search import WORK_DIRECTORIES, Listing
 from runbook.sources.foreign import names
 from runbook.stores.sidecar import is_name
 from runbook.survey.facts import HostFacts
@@ -59,17 +62,21 @@ def places_on_hosts(hosts: Sequence[HostFacts]) -> list[BackupPlace]:
     for host in hosts:
         if not host.setup.member:
             continue
-        exposed_folders = {posixpath.dirname(hit.path) for hit in host.backups.backups(exposed=True)}
         for hit in host.backups.backups():
             folder, name = posixpath.split(hit.path)
             folder_url = f"host://{host.label}{folder}"
-            if is_name(name) and folder not in exposed_folders:
+            if is_name(name) and not _may_have_strangers_files(folder, host.backups):
                 place = BackupPlace(folder_url, is_store=True)
             else:
                 place = BackupPlace(store_file_url(folder_url, name))
             dated.append((names.time_taken(hit.entry), place))
     dated.sort(key=lambda pair: pair[0], reverse=True)
     return list(dict.fromkeys(place for _, place in dated))
+
+
+def _may_have_strangers_files(folder: str, listing: Listing) -> bool:
+    """A store is read with its subfolders and its shipped log, so one trusted snapshot does not vouch for all of it."""
+    return folder in WORK_DIRECTORIES or any(hit.exposed and is_within(hit.path, folder) for hit in listing.hits)
 
 
 def find_sources(
@@ -111,7 +118,9 @@ def _look_in(
     place: BackupPlace, entry: Undelete, sources: DeletionSources, stream: TextIO, *, is_planned: bool
 ) -> _Found | None:
     """Return None if the place lacks the object. A backup that nobody has named must prove to be of this cluster."""
-    doubts = (note_ids.OTHER_CLUSTER,) if is_planned else (note_ids.OTHER_CLUSTER, note_ids.UNKNOWN_CLUSTER)
+    doubts = [note_ids.OTHER_CLUSTER]
+    if not is_planned:
+        doubts += [note_ids.UNKNOWN_CLUSTER, STRANGE_OWNER]
     for source in _sources_in(place, entry):
         try:
             (deletion,) = sources.find_deletions(replace(entry, source=source))

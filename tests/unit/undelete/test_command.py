@@ -18,6 +18,8 @@ from runbook.members.recovery.rebuild import open_database
 from runbook.operate.undelete import backup_search
 from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.planfile import load as planfile
+from runbook.sources.copies.in_store import STRANGE_OWNER
+from runbook.sources.copies.search import Hit, Listing
 from runbook.undelete.cluster_objects import undelete_entries
 from runbook.undelete.history import DeletionHistory
 from tests.support import repair_plans
@@ -140,6 +142,29 @@ def test_a_backup_of_another_cluster_is_not_taken(world, team_plan):
     world.delete(blog)
     world.compact()
     assert with_plan(team_plan, "ns/blog")[1] == [PLANNED]
+
+
+def test_a_backup_with_a_strange_owner_is_only_taken_if_the_plan_names_it(world, team_plan, monkeypatch):
+    note = {"id": STRANGE_OWNER, "saw": "it is owned by the user 1001", "do": "name another file"}
+    monkeypatch.setattr(DeletionSources, "_notes_for", lambda *_: [note])
+    assert with_plan(team_plan, "ns/blog")[1] == [PLANNED]
+
+
+@pytest.mark.parametrize(
+    ("folder", "strangers_file", "is_store"),
+    [
+        ("/backup/a", "/backup/ab/etcd.db", True),
+        ("/backup/a", "/backup/a/uploads/etcd.db", False),
+        ("/backup/a", "/backup/a/anything", False),
+        ("/var/tmp", "/backup/a/etcd.db", False),
+    ],
+)
+def test_a_folder_to_which_strangers_add_files_is_not_searched_as_a_store(folder, strangers_file, is_store):
+    name = "etcd-20260102t030405z-abcd.db"
+    listing = Listing((Hit(f"{folder}/{name}", 20512), Hit(strangers_file, exposed="it is owned by the user 1001")))
+    host = SimpleNamespace(label="m1", setup=SimpleNamespace(member=True), backups=listing)
+    url = f"host://m1{folder}" if is_store else f"host://m1{folder}?name={name}"
+    assert backup_search.places_on_hosts([host]) == [backup_search.BackupPlace(url, is_store)]
 
 
 def test_a_namespace_that_exists_is_not_filled_from_a_backup_unasked(world, team_plan):
