@@ -23,6 +23,8 @@ from runbook.survey.facts.setup import Roster
 QUICK_TIMEOUT = 5.0
 """Seconds for the first try: a server that works answers at once."""
 PATIENT_TIMEOUT = QUICK_TIMEOUT * RETRY_TIMEOUT_FACTOR
+SLOW_HOST_LAG = 2.0
+"""Seconds. A host whose answer takes so much longer than the quickest host's is slow."""
 TOOL_SEARCH_SECONDS = 3.0
 """Seconds more for finding a tool in etcd's image."""
 NOT_INSTALLED = (126, 127)
@@ -74,13 +76,21 @@ def is_quorum_possible(visit: Visit) -> bool:
 
 
 def speaks_for_cluster(visit: Visit) -> bool:
-    """Return True for the one host that asks about the whole cluster: a ready one, with the data that most have."""
+    """Return True for the one host that asks about the whole cluster: a ready one, with the data that most have.
+
+    A host that was much slower than the others is passed over. Its revision may be the highest only because it was
+    read last.
+    """
     statuses = {host.name: host.member.status for host in visit.known.hosts if host.member and host.member.status}
     sizes = Counter(status.cluster_id for status in statuses.values())
+    seconds = {
+        host.name: host.member.answer.seconds for host in visit.known.hosts if host.member and host.member.status
+    }
+    longest_prompt_answer = min(seconds.values(), default=0.0) + SLOW_HOST_LAG
 
     def rank(host: HostFacts) -> tuple[int, bool, int]:
         status = statuses.get(host.name)
-        has_time = not host.overload
+        has_time = not host.overload and seconds.get(host.name, 0.0) <= longest_prompt_answer
         return (sizes[status.cluster_id], has_time, status.revision) if status else (0, has_time, 0)
 
     ready_hosts = [host for host in visit.known.hosts if host.api and host.api.ready and not host.api.admin_error]

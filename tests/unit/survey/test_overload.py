@@ -2,6 +2,7 @@
 
 import subprocess
 from dataclasses import replace
+from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
@@ -12,7 +13,10 @@ from runbook.model.plan import Node
 from runbook.model.step import Command, Result, Target
 from runbook.survey.errors import error_of
 from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts.client import ApiState
+from runbook.survey.facts.member import MemberState
 from runbook.survey.overload import LOAD_QUESTION, OverloadWatch, parse_load
+from runbook.survey.requests import speaks_for_cluster
 from runbook.triage.decision import decide
 from runbook.triage.situation import Situation
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS
@@ -108,3 +112,13 @@ def test_an_overload_hides_no_other_cause_and_rules_out_no_recovery_option(path)
     assert roots_before <= roots_after
     open_before, open_after = ({way.id for way in decide(one) if way.open} for one in (plain, overloaded))
     assert open_before - {"nothing"} <= open_after
+
+
+def test_a_slow_host_does_not_speak_for_the_cluster_although_its_late_answer_has_the_highest_revision():
+    def host(name, revision, seconds):
+        member = MemberState(Mock(cluster_id="a", revision=revision), answer=Result(0, seconds=seconds))
+        return SimpleNamespace(name=name, member=member, api=ApiState(ready=True), overload=None)
+
+    hosts = [host("m1", 100, 0.3), host("m2", 190, 9.0), host("m3", 101, 0.6)]
+    visits = [Mock(known=Mock(hosts=hosts), target=facts) for facts in hosts]
+    assert [speaks_for_cluster(visit) for visit in visits] == [False, False, True]
