@@ -75,7 +75,7 @@ def test_a_refused_variable_can_be_ignored_and_hides_no_guard(monkeypatch, name:
             else healthy_answer(target, command)
         )
 
-    monkeypatch.setattr("tests.support.healthy_cluster.healthy", read_settings)
+    monkeypatch.setattr("tests.support.healthy_cluster.healthy_answer", read_settings)
     findings = found("replace: m2", {"RepairSettings"})
     assert "10k" in findings[0].saw
     assert [finding.is_ignorable for finding in findings] == ignorable

@@ -30,7 +30,7 @@ def test_only_predictions_are_ignored(monkeypatch: pytest.MonkeyPatch, edits, ig
             return Result(0, etcd.answer())
         return usual(target, command)
 
-    monkeypatch.setattr(healthy, "healthy", answer)
+    monkeypatch.setattr(healthy, "healthy_answer", answer)
     inputs = healthy.RUN_INPUTS.ignoring(["repair-unit"])
     targets = [Target(PLAN, inputs, node) for node in PLAN.nodes]
     checks = CheckList("alone", (RepairUnit(),))

@@ -48,7 +48,7 @@ def bad_findings(
             ),
         )
 
-    patch.setattr(healthy, "healthy", answer)
+    patch.setattr(healthy, "healthy_answer", answer)
     return healthy.not_ok(healthy.findings(plan=PLAN, inputs=replace(healthy.RUN_INPUTS, absent=absent)))
 
 
