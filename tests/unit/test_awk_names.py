@@ -32,7 +32,7 @@ def reserved_in(text: str) -> list[str]:
         ("""awk -v a="$namespace" '/this or that/ { print "and" }'""", []),
     ],
 )
-def test_a_reserved_name_is_found(text, names):
+def test_a_name_that_gnu_awk_reserves_is_detected(text, names):
     assert reserved_in(text) == names
 
 

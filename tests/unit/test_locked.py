@@ -47,6 +47,6 @@ def test_no_paramiko_is_allowed_that_signs_with_sha1() -> None:
     assert "4.0.0" not in asked.specifier, "CVE-2026-44405"
 
 
-def test_both_files_agree() -> None:
+def test_both_requirements_files_pin_the_same_versions() -> None:
     everything = locked("requirements-dev.txt")
     assert {name: everything.get(name) for name in locked("requirements.txt")} == locked("requirements.txt")

@@ -61,7 +61,7 @@ def test_a_repeat_has_the_last_failures_of_its_seed_and_forgets_none(tmp_path):
 
 
 @pytest.mark.parametrize(("skips_the_last", "kills"), [(False, 3), (True, 1)])
-def test_each_draw_of_kills_meets_the_run(skips_the_last, kills, tmp_path):
+def test_each_drawn_kill_hits_a_command_that_the_run_executes(skips_the_last, kills, tmp_path):
     for number in range(50):  # the steps' IDs decide the draw, as the seed does
         sizes = {f"First-{number}": 3, "Last-1": 6}
         steps = [

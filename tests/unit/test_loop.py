@@ -28,7 +28,7 @@ def test_help_lists_every_target() -> None:
     assert set(phony[0].replace("\\\n", " ").split()) == rules
 
 
-def test_what_the_documentation_types_exists() -> None:
+def test_every_make_target_in_the_documentation_exists() -> None:
     pages = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *(ROOT / "docs").rglob("*.md")]
     typed = {name for page in pages for name in re.findall(r"(?:\$ |`)make ([a-z][\w.-]*)", page.read_text())}
     assert "test" in typed

@@ -38,5 +38,5 @@ def test_no_script_reads_yaml_line_by_line():
 @pytest.mark.parametrize(
     "text", ["sed -n 's/^ *server: *//p' $f", 'grep -q x \\\n "$1/etcd.yaml"', "cat $f |\n awk '/staticPodPath\"*:/'"]
 )
-def test_such_a_script_is_noticed(text):
+def test_a_script_that_reads_yaml_line_by_line_is_detected(text):
     assert by_lines(text)

@@ -27,7 +27,7 @@ old
 SHOWN = "2 purple cats were seen in 3.1 s\nthe green dog sleeps on m1\nthe blue bird sings\nthe red fox runs\n"
 
 
-def test_commands_answers_and_their_output():
+def test_a_page_is_parsed_into_commands_answers_and_output():
     found = [(move.command, move.answer, move.interrupt, move.shown) for move in page.moves(PAGE)]
     assert found == [("one \\\n    --more", "", "", ""), ("two", "", "", "old\n"), ("", "yes", "Step", "")]
 

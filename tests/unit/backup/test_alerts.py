@@ -101,7 +101,9 @@ def test_the_promql_parser_rejects_an_invalid_expression() -> None:
         ({"cron": "0 */5 * * *", "deadline": "90m"}, 10 * 3600, "24h", "6h30m"),
     ],
 )
-def test_two_intervals_of_the_schedule(tmp_path: Path, schedule: Json, seconds: int, window: str, unknown: str) -> None:
+def test_the_alerts_fire_after_two_intervals_of_the_schedule(
+    tmp_path: Path, schedule: Json, seconds: int, window: str, unknown: str
+) -> None:
     """The interval is the longest time between two firings: a weekend without any is no alarm."""
     by_name = alerts(rules(make_backup_plan(tmp_path, schedule=schedule)))
     for name in ("EtcdSnapshotStale", "EtcdSnapshotJobStale"):
@@ -110,7 +112,7 @@ def test_two_intervals_of_the_schedule(tmp_path: Path, schedule: Json, seconds: 
     assert by_name["EtcdSnapshotUnknown"]["for"] == unknown
 
 
-def test_each_says_how_grave_it_is_and_what_to_type(tmp_path: Path) -> None:
+def test_each_alert_has_a_severity_and_ends_with_commands_to_type(tmp_path: Path) -> None:
     for name, rule in alerts(rules(make_backup_plan(tmp_path))).items():
         assert rule["labels"]["severity"] in ("critical", "warning")
         assert rule["labels"]["cluster"] == "prod-eu1"
@@ -140,6 +142,6 @@ def test_a_path_is_no_template_of_prometheus(tmp_path: Path) -> None:
     assert "'" + str(tmp_path) + '/a {{ "{{" }} b/backup.yaml' + "'" in described
 
 
-def test_a_schedule_that_cannot_be_kept(tmp_path: Path) -> None:
+def test_alerts_are_refused_for_a_deadline_that_does_not_fit_the_schedule(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"spec\.schedule\.deadline"):
         rules(make_backup_plan(tmp_path, schedule={"cron": "*/10 * * * *"}))

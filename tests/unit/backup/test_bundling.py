@@ -50,7 +50,7 @@ def test_a_host_as_kubeadm_made_it_gives_the_shared_files_and_four_manifests(hos
 
 @pytest.mark.slow
 @pytest.mark.parametrize("flags", NAMED)
-def test_each_named_file_is_copied_and_is_missed(host, flags):
+def test_each_file_that_a_flag_names_is_bundled_and_is_reported_if_missing(host, flags):
     files = {f"/srv/out/{name}": text for name, text in NAMED[flags].items()}
     host.put(files)
     host.api_server(flags.split(), {"/in": "/srv/out"})
@@ -113,7 +113,7 @@ def test_without_an_api_server_the_files_are_kept_and_another_host_can_help(host
     assert read(host, KubeadmHost(tmp_path, 2)).bundle.complete
 
 
-def test_what_is_left_out_is_named(host):
+def test_a_file_that_is_left_out_of_the_bundle_gets_a_warning(host):
     left = {f"{API}.bak": host.at(API).read_text(), f"{TOP}/pki/large": "x" * 1_000_001, f"{TOP}/pki/a b": "x"}
     host.put(left | {f"{MANIFESTS}/a.yaml": pod("a", {"/data": "/srv/data"}), "/srv/data/state": "x"})
     found = read(host)

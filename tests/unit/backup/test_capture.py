@@ -90,7 +90,7 @@ def ended(process: subprocess.Popen[bytes], says: bytes = b"go\n") -> tuple[list
     return names[0], seen[0].unframed_data(), bodies[0], bodies[1]
 
 
-def test_signs_of_life_and_then_the_snapshot(tmp_path: Path) -> None:
+def test_a_capture_sends_heartbeats_and_then_the_snapshot(tmp_path: Path) -> None:
     host = Host(tmp_path, sleep=2.5)
     names, rest, out, _ = ended(host.begin())
     assert names[0] == "start"
@@ -103,7 +103,7 @@ def test_signs_of_life_and_then_the_snapshot(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("sleep", [0.0, 0.95, 1.0, 1.05])
-def test_no_sign_of_life_is_cut_in_two(tmp_path: Path, sleep: float) -> None:
+def test_a_heartbeat_is_never_mixed_into_the_snapshot(tmp_path: Path, sleep: float) -> None:
     for _ in range(3):
         names, rest, _, _ = ended(Host(tmp_path, sleep=sleep).begin())
         assert names[-1] == "saved"
@@ -157,7 +157,9 @@ def test_a_second_capture_reports_busy_and_does_not_disturb_the_first(tmp_path: 
 
 @pytest.mark.parametrize("delay", range(0, 20, 4))
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGHUP])
-def test_a_signal_takes_all_away(tmp_path: Path, how: signal.Signals, delay: int) -> None:
+def test_a_signal_at_any_moment_removes_the_files_of_the_capture(
+    tmp_path: Path, how: signal.Signals, delay: int
+) -> None:
     """At whatever moment, some of them between the begin of something beside and the taking down of its number."""
     host = Host(tmp_path, sleep=20)
     process = host.begin()
@@ -171,7 +173,7 @@ def test_a_signal_takes_all_away(tmp_path: Path, how: signal.Signals, delay: int
     assert host.left() == []
 
 
-def test_whoever_leaves_is_noticed_while_etcd_still_saves(tmp_path: Path) -> None:
+def test_a_closed_connection_ends_the_capture_while_etcd_is_still_saving(tmp_path: Path) -> None:
     """Both ends of the connection's pipes are closed, as sshd closes them."""
     host = Host(tmp_path, sleep=20)
     process = host.begin()
@@ -189,7 +191,7 @@ def test_whoever_leaves_is_noticed_while_etcd_still_saves(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("says", [b"", b"go\n", b"packed\n"])
-def test_whoever_takes_nothing_more_is_given_up(tmp_path: Path, says: bytes) -> None:
+def test_a_capture_ends_if_the_receiver_stops_reading(tmp_path: Path, says: bytes) -> None:
     """As after a cable was pulled: the connection stands, and nobody reads."""
     host = Host(tmp_path)
     (tmp_path / "data").write_bytes(os.urandom(4_000_000))
@@ -202,7 +204,7 @@ def test_whoever_takes_nothing_more_is_given_up(tmp_path: Path, says: bytes) -> 
     process.communicate(timeout=5)
 
 
-def test_whoever_is_slow_is_waited_for(tmp_path: Path) -> None:
+def test_a_capture_waits_for_a_slow_receiver(tmp_path: Path) -> None:
     host = Host(tmp_path)
     data = os.urandom(8_000_000)
     (tmp_path / "data").write_bytes(data)
@@ -221,7 +223,7 @@ def test_whoever_is_slow_is_waited_for(tmp_path: Path) -> None:
     assert host.left() == []
 
 
-def test_what_was_left_by_who_had_no_time_is_removed(tmp_path: Path) -> None:
+def test_the_leftovers_of_an_earlier_capture_are_removed(tmp_path: Path) -> None:
     host = Host(tmp_path)
     (host.dir / "old.taking").mkdir(parents=True)
     (host.dir / "old.taking" / "snapshot.db").write_text("secret")
@@ -253,7 +255,7 @@ def feed(process: subprocess.Popen[bytes], data: bytes) -> None:
     process.stdin.flush()
 
 
-def test_programs_that_are_brought_take_it_and_stay_until_whoever_sent_them_leaves(tmp_path: Path) -> None:
+def test_uploaded_tools_take_the_snapshot_and_stay_until_the_connection_closes(tmp_path: Path) -> None:
     host = Host(tmp_path)
     words, tools = brought(host)
     process = host.begin(bring=words)
@@ -304,7 +306,7 @@ def test_a_program_that_does_not_run_there_is_told_of(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("leaves", [True, False])
-def test_whoever_brings_no_more_of_it_is_given_up(tmp_path: Path, leaves: bool) -> None:
+def test_a_capture_ends_if_the_upload_of_a_tool_stalls(tmp_path: Path, leaves: bool) -> None:
     host = Host(tmp_path)
     words, tools = brought(host)
     process = host.begin(bring=words, stall="1")
@@ -320,7 +322,7 @@ def test_whoever_brings_no_more_of_it_is_given_up(tmp_path: Path, leaves: bool) 
 
 
 @pytest.mark.parametrize("shell", [name for name in ("dash", "bash") if shutil.which(name)])
-def test_a_shell_beside_that_a_signal_ends_takes_nothing_away(tmp_path: Path, shell: str) -> None:
+def test_the_exit_trap_of_a_subshell_does_not_remove_the_files_of_the_capture(tmp_path: Path, shell: str) -> None:
     """One that bash has only just forked has its parent's traps yet: what it would remove is not its own."""
     begun, ends, _ = TAKE.partition("trap 'exit 1' HUP INT TERM PIPE\n")
     beside = 'mkdir "$own"; : >"$own/kept"; (end 2>/dev/null); echo "$(ls "$own")"\n'
@@ -332,7 +334,7 @@ def test_a_shell_beside_that_a_signal_ends_takes_nothing_away(tmp_path: Path, sh
 
 
 @pytest.mark.parametrize("at", ["saving", "sending"])
-def test_a_shell_that_is_killed_leaves_nothing_either(tmp_path: Path, at: str) -> None:
+def test_a_capture_whose_shell_is_killed_leaves_no_files(tmp_path: Path, at: str) -> None:
     """Nothing can be trapped then: what works beside it notices."""
     host = Host(tmp_path, sleep=20 if at == "saving" else 0)
     (tmp_path / "data").write_bytes(os.urandom(4_000_000))
@@ -370,7 +372,7 @@ def test_a_capture_can_begin_while_another_capture_cleans_up(tmp_path: Path) -> 
     assert host.left() == []
 
 
-def test_what_a_power_cut_left_is_tidied_away_with_its_directory(tmp_path: Path) -> None:
+def test_the_leftovers_of_a_power_cut_are_removed_with_their_directory(tmp_path: Path) -> None:
     place = tmp_path / "workspace" / "snapshots"
     (place / "old.taking").mkdir(parents=True)
     for _ in range(2):

@@ -151,7 +151,7 @@ def test_a_ca_that_does_not_lie_where_push_looks_is_not_promised(tmp_path: Path)
     assert "--pki /etc/kubernetes/pki\n" in containers(cronjob(make_backup_plan(tmp_path))[1])[-1]["args"][0]
 
 
-def test_the_numbers_follow_the_schedule(tmp_path: Path) -> None:
+def test_the_deadlines_of_the_cronjob_follow_the_schedule(tmp_path: Path) -> None:
     made = cronjob(make_backup_plan(tmp_path, schedule={"cron": "0,20 4 * * *", "deadline": "10m"}))[1]["spec"]
     assert (made["schedule"], made["startingDeadlineSeconds"]) == ("0,20 4 * * *", 600)
     assert made["jobTemplate"]["spec"]["activeDeadlineSeconds"] == 600
@@ -168,7 +168,7 @@ def test_the_numbers_follow_the_schedule(tmp_path: Path) -> None:
         ("mirror.internal:5000/etcd:3.7.0@sha256:" + "0" * 64, "etcdutl"),
     ],
 )
-def test_the_tool_that_the_image_has(tmp_path: Path, image: str, tool: str) -> None:
+def test_the_cronjob_uses_etcdutl_only_if_the_image_has_it(tmp_path: Path, image: str, tool: str) -> None:
     """Kubernetes' images of etcd 3.5 have no etcdutl, and etcd 3.6's etcdctl has no ``snapshot status``."""
     plan = make_backup_plan(tmp_path, schedule={"etcdImage": image})
     status = next(c for c in containers(cronjob(plan)[1]) if c["name"] == "status")
@@ -176,7 +176,7 @@ def test_the_tool_that_the_image_has(tmp_path: Path, image: str, tool: str) -> N
     assert ("without etcdutl" in render(plan, "cronjob")) == (tool == "etcdctl")
 
 
-def test_an_image_that_was_asked_of_the_hosts(tmp_path: Path) -> None:
+def test_the_cronjob_uses_the_etcd_image_of_the_hosts_if_the_plan_names_none(tmp_path: Path) -> None:
     plan = make_backup_plan(tmp_path, schedule={"etcdImage": ""})
     made = cronjob(plan, "registry.k8s.io/etcd:3.5.21-0")[1]
     assert containers(made)[0]["image"] == "registry.k8s.io/etcd:3.5.21-0"
@@ -190,7 +190,7 @@ def test_a_directory_is_mounted_and_never_made(tmp_path: Path) -> None:
     assert containers(made)[-1]["volumeMounts"][-1] == {"name": "store", "mountPath": "/mnt/two words"}
 
 
-def test_the_plan_inside_is_a_plan(any_backup: Backup, tmp_path: Path) -> None:
+def test_the_plan_in_the_config_map_has_the_same_settings_as_the_original(any_backup: Backup, tmp_path: Path) -> None:
     """What push and prune read there says the same of store, keys and keeping."""
     inside = tmp_path / "inside.yaml"
     inside.write_text(cronjob(any_backup)[0]["data"]["backup.yaml"])
@@ -239,7 +239,7 @@ def test_a_plan_that_cannot_run_as_a_cronjob_is_refused_with_the_key_at_fault(
     assert error.value.next
 
 
-def test_everything_that_stands_in_the_way_at_once(tmp_path: Path) -> None:
+def test_all_reasons_to_refuse_a_cronjob_are_reported_at_once(tmp_path: Path) -> None:
     plan = make_backup_plan(tmp_path, store={"url": "host://m1/backups"}, schedule=dict.fromkeys(IMAGES, ""))
     with pytest.raises(UsageError) as error:
         cronjob(plan)

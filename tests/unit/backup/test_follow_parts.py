@@ -48,7 +48,7 @@ def test_refusals(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, spec: Any, co
     assert said["reference"] == reference
 
 
-def test_urls_that_name_only_a_store() -> None:
+def test_a_url_that_names_only_a_store_is_recovered_from_that_store() -> None:
     stores = ["s3://b?latest", "s3://a.b?until=5", "file:///snapshots?until=5", "gs://b/v1.2?latest&until=5"]
     others = ["s3://b?latest=verified", "s3://b?latest=verified&until=5", "file:///a.db?until=5", "file:///a/?until=5"]
     assert [url for url in stores + others if (how := parse_recovery(url)) and how.from_store] == stores

@@ -13,7 +13,9 @@ from tests.support.store import SAMPLE
 @pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
 @pytest.mark.parametrize("python", ["as installed", "of conda-forge"])
 @pytest.mark.parametrize(("available", "limit", "fits"), [(10**6, "max", True), (9, "max", False), (10**6, "9", False)])
-def test_it_needs_no_disk_if_there_is_plenty_of_memory(tmp_path, monkeypatch, python, available, limit, fits):
+def test_an_inspection_needs_no_disk_if_there_is_plenty_of_memory(
+    tmp_path, monkeypatch, python, available, limit, fits
+):
     if python == "of conda-forge":
         monkeypatch.delattr(os, "memfd_create", raising=False)
     files = {"proc/meminfo": f"MemAvailable: {available} kB", "proc/self/cgroup": "0::/slice/unit"}

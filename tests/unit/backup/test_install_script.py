@@ -45,7 +45,7 @@ class Machine:
         return {unit.name: unit.read_text() for unit in self.stand_ins.glob("etc/systemd/system/*")}
 
 
-def test_it_installs_starts_and_tries_everything_and_can_be_repeated(tmp_path):
+def test_the_install_script_starts_and_tries_every_unit_and_can_be_repeated(tmp_path):
     machine = Machine(tmp_path, follow={}, drill={})
     calls = machine.install()
     assert calls == [
@@ -96,7 +96,7 @@ def test_nothing_is_installed_over_another_plans_units(tmp_path):
         (f"systemctl is-active --quiet {FOLLOWER}", 1),
     ],
 )
-def test_it_fails_if_a_job_does(tmp_path, failing, code):
+def test_the_install_script_fails_and_shows_the_log_if_a_job_fails(tmp_path, failing, code):
     calls = Machine(tmp_path, follow={}, drill={}).install(failing, code)
     assert failing in calls
     assert (calls[-1] == f"journalctl --no-pager -n 20 -u {failing.split()[-1]}") == bool(code)

@@ -12,7 +12,7 @@ def stored(value):
     return Result(0, json.dumps({"kvs": [{"value": base64.b64encode(value).decode()}]}))
 
 
-def test_only_what_etcd_shows_plainly_is_taken():
+def test_only_unencrypted_kubeadm_settings_from_etcd_go_into_the_bundle():
     config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {}, "data": {"ClusterConfiguration": "a: b"}}
     answers = [stored(json.dumps(config_map).encode()), stored(b"k8s:enc:aescbc:v1:key:\xff")]
     empty = Bundle(host="m1", manifests="/m", files=(), cluster_configuration="", kubelet_configuration="")

@@ -73,7 +73,7 @@ def test_a_backup_uses_the_images_tools_and_warns_of_what_a_restore_would_lack(t
         pytest.param("5: 5: 9:", "m3", id="no keys are listed"),
     ],
 )
-def test_of_members_that_differ_the_best_is_saved(tmp_path: Path, members: str, best: str) -> None:
+def test_the_best_member_is_saved_if_the_members_differ(tmp_path: Path, members: str, best: str) -> None:
     chosen, usual = (
         choose(make_backup_plan(tmp_path), cast("Hosts", Differing(said)), datetime.now(UTC))
         for said in (members, "9: 9: 9:")

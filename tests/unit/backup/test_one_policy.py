@@ -154,7 +154,7 @@ def test_a_store_whose_clock_is_behind_keeps_the_running_log(site):
     assert segment in site.store.files
 
 
-def test_a_full_disk_takes_an_empty_hold(site, monkeypatch):
+def test_a_hold_is_stored_as_an_empty_file_if_the_store_is_full(site, monkeypatch):
     write = site.store.write
 
     def write_only_empty_files(name, pieces, **options):
@@ -253,7 +253,7 @@ def test_a_hold_ends_without_the_right_to_delete(site, monkeypatch):
 
 
 @pytest.mark.parametrize("content", [b"", b"[]", b'{"format": "runbook/hold/v2", "held": false}'])
-def test_a_hold_that_cannot_be_understood_holds(site, content):
+def test_a_hold_that_cannot_be_parsed_still_prevents_pruning(site, content):
     site.store.write("prod.hold.json", [content])
     assert site.prune()["removed"] == []
 
@@ -295,7 +295,7 @@ def test_a_full_store_is_pruned_by_the_policy_and_no_further(site):
     assert site.save().pruned == (site.old[0].name, site.old[1].name)
 
 
-def test_a_plan_that_changes_during_a_round_is_not_pruned_by(site):
+def test_the_follower_prunes_nothing_if_the_plan_changes_during_a_round(site):
     site.follow(lambda: site.write_plan(last=1000))
     assert site.count() == 3
 

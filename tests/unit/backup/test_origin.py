@@ -12,7 +12,7 @@ from runbook.lab.pki import Authority
 from tests.support.golden import golden
 
 
-def test_what_was_said_and_the_cas_that_are_there(tmp_path: Path) -> None:
+def test_the_origin_has_the_member_the_version_and_the_fingerprints_of_existing_cas(tmp_path: Path) -> None:
     (tmp_path / "etcd").mkdir()
     (tmp_path / "etcd" / "ca.crt").write_text(pem := Authority("etcd-ca").crt.decode())
     told: list[str] = []
@@ -24,7 +24,7 @@ def test_what_was_said_and_the_cas_that_are_there(tmp_path: Path) -> None:
     assert told == []
 
 
-def test_nothing_said_is_nothing_known() -> None:
+def test_the_origin_is_empty_without_any_input() -> None:
     assert read_origin("", "", None, lambda _: None) == SnapshotOrigin()
 
 

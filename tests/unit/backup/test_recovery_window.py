@@ -270,7 +270,7 @@ def test_frozen_data_passes_only_if_the_store_shows_a_recent_write(history, clus
     [([3], {}, ""), ([8], {}, "backup-too-old"), ([3, 2], {}, "backup-too-old"), ([3], OTHER_FILE, "backup-too-old")],
     ids=["recent", "old", "saved twice", "no copy"],
 )
-def test_a_pushed_copy_of_a_saved_snapshot_is_as_old_as_that(history, saved, pushed, reference):
+def test_a_pushed_copy_of_a_saved_snapshot_is_as_old_as_the_original(history, saved, pushed, reference):
     history.save(9, cluster_id="a", revision=40)
     for hours in saved:
         history.save(hours, cluster_id="a", revision=50)
@@ -573,7 +573,7 @@ def test_a_large_store_costs_no_more_than_latest_but_for_the_ends_of_older_logs(
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_the_shortcut_has_the_same_answer(seed):
+def test_the_recovery_window_is_the_same_whether_or_not_all_metadata_is_read(seed):
     dice = random.Random(seed)  # noqa: S311 - a seeded draw
     store = MemoryStore()
     now = datetime.now(UTC).replace(microsecond=0)

@@ -40,7 +40,7 @@ SERVICE, TIMER = "runbook-snapshot-prod-eu1.service", "runbook-snapshot-prod-eu1
         ("0 0 1-31 * sun", ["*-*-* 00:00:00 UTC", "Sun *-*-* 00:00:00 UTC"]),
     ],
 )
-def test_cron_in_systemds_words(cron: str, lines: list[str]) -> None:
+def test_cron_expressions_are_converted_to_systemd_calendar_lines(cron: str, lines: list[str]) -> None:
     assert to_calendar_lines(parse_cron(cron)) == lines
 
 
@@ -89,7 +89,7 @@ def test_systemd_takes_the_units(tmp_path: Path, store: Json | None) -> None:
 
 @pytest.mark.slow
 @needs_systemd
-def test_systemd_says_no_to_a_wrong_one(tmp_path: Path) -> None:
+def test_systemd_analyze_reports_a_unit_with_an_invalid_setting(tmp_path: Path) -> None:
     """Or the test above says nothing."""
     text = units(make_backup_plan(tmp_path), Path(sys.executable))[SERVICE]
     (tmp_path / SERVICE).write_text(text.replace("ProtectSystem=strict", "ProtectSystem=always"))
@@ -99,7 +99,7 @@ def test_systemd_says_no_to_a_wrong_one(tmp_path: Path) -> None:
     assert "Failed to parse" in done.stderr
 
 
-def test_what_the_service_may_write(tmp_path: Path) -> None:
+def test_the_service_may_write_only_to_a_local_store_and_the_metrics_directory(tmp_path: Path) -> None:
     assert "ReadWritePaths=" not in units(make_backup_plan(tmp_path))[SERVICE]
     plan = make_backup_plan(tmp_path, store={"url": "file:///mnt/two%20words"}, metrics="/var/lib/metrics")
     assert 'ReadWritePaths="/mnt/two words"\nReadWritePaths=/var/lib/metrics\n' in units(plan)[SERVICE]
@@ -119,7 +119,7 @@ def test_the_service_command_has_absolute_and_escaped_paths(tmp_path: Path) -> N
     ("text", "quoted"),
     [("/a/b-c_d.e", "/a/b-c_d.e"), ("a b", '"a b"'), ('a"b\\c', '"a\\"b\\\\c"'), ("50%", '"50%%"'), ("$x", '"$x"')],
 )
-def test_words_of_a_unit_file(text: str, quoted: str) -> None:
+def test_words_are_quoted_for_a_unit_file(text: str, quoted: str) -> None:
     assert quote_word(text) == quoted
 
 
@@ -141,7 +141,7 @@ def test_a_node_of_the_cluster_may_be_the_store(tmp_path: Path) -> None:
     assert "ExecStart=/opt/runbook snapshot save" in text
 
 
-def test_a_schedule_that_cannot_be_kept(tmp_path: Path) -> None:
+def test_units_are_refused_for_a_deadline_that_does_not_fit_the_schedule(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"spec\.schedule\.deadline"):
         units(make_backup_plan(tmp_path, schedule={"cron": "*/10 * * * *"}))
 

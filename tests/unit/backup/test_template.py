@@ -32,7 +32,9 @@ ODD = [
 ]
 
 
-def test_lines_without_a_value_and_lines_with_several(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_a_template_drops_lines_without_a_value_and_repeats_lines_for_a_list(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     (tmp_path / "templates").mkdir()
     (tmp_path / "templates/x").write_text(
         "# Of ${none}.\n# Of ${odd}.\na: ${odd}\n# Why b.\nb: [${none}]\n"
@@ -80,7 +82,7 @@ def test_every_place_of_a_manifest_keeps_an_odd_text(name: str) -> None:
 
 
 @pytest.mark.parametrize("odd", ODD)
-def test_odd_names_of_files_and_directories(tmp_path: Path, odd: str) -> None:
+def test_odd_characters_in_paths_survive_in_the_cronjob_the_alerts_and_the_units(tmp_path: Path, odd: str) -> None:
     (tmp_path / odd).mkdir()
     plan = make_backup_plan(tmp_path / odd)
     plan = replace(plan, store=StoreLocation(f"file:///{odd.replace('%', '%25')}"))

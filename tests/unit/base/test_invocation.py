@@ -24,7 +24,9 @@ SUDO = {"SUDO_USER": "ops", "SUDO_COMMAND": "./runbook run plan.yaml"}
         ("{}/runbook", {}, False, "runbook"),
     ],
 )
-def test_screens_and_json_repeat_the_start(tmp_path, monkeypatch, program, variables, on_terminal, start):
+def test_advised_commands_start_the_program_as_the_user_started_it(
+    tmp_path, monkeypatch, program, variables, on_terminal, start
+):
     (tmp_path / "runbook").touch(0o755)
     monkeypatch.chdir(tmp_path)
     with monkeypatch.context() as patch:

@@ -84,6 +84,6 @@ def test_shortening_says_that_there_is_more():
     assert NARROW.cut("waiting for m1, m2: the kubelet answers") == "waiting for m1, m2: the …"
 
 
-def test_plural():
+def test_plural_adds_the_ending_unless_the_count_is_one():
     assert [plural(n, "object") for n in (0, 1, 2)] == ["0 objects", "1 object", "2 objects"]
     assert plural(2, "entry", "entries") == "2 entries"

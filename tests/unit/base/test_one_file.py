@@ -9,7 +9,7 @@ import pytest
 from runbook.base import one_file
 
 
-def test_only_a_program_that_was_unpacked_has_a_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_the_unpacked_one_file_program_reports_its_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("PEX", raising=False)
     assert one_file.path() is None
     monkeypatch.setenv("PEX", "runbook.pyz")

@@ -266,7 +266,7 @@ def test_ordinary_text_stays_as_it_is(text: str) -> None:
 
 @settings(deadline=None)
 @given(st.text(max_size=300))
-def test_any_text_is_taken_and_masked_but_once(text: str) -> None:
+def test_redacting_any_text_repeatedly_gives_a_stable_result(text: str) -> None:
     hidden = redact(text)
     assert redact(hidden) == redact(redact(hidden))
 
@@ -389,7 +389,7 @@ CERTIFICATE = f"-----BEGIN CERTIFICATE-----\n{INNER}\nlast==\n-----END CERTIFICA
         "/registry/secrets/default/known\n/registry/secrets/default/other",
     ],
 )
-def test_what_stands_in_lines_like_theirs_stays(text: str) -> None:
+def test_harmless_lines_that_resemble_secrets_are_not_masked(text: str) -> None:
     assert masked(text) == (text, {})
 
 
@@ -406,7 +406,7 @@ def test_what_stands_in_lines_like_theirs_stays(text: str) -> None:
         "http://h:1/@x and http://h:2379",
     ],
 )
-def test_what_only_looks_like_them_stays(text: str) -> None:
+def test_harmless_text_that_resembles_a_secret_is_not_redacted(text: str) -> None:
     assert redact(text) == text
 
 
@@ -504,7 +504,7 @@ REPEATED = [
     ("before", "unit"),
     [(("", "password: ", "-----END PRIVATE KEY-----")[number % 3], unit) for number, unit in enumerate(REPEATED)],
 )
-def test_no_text_takes_longer_than_its_length(unit: str, before: str) -> None:
+def test_redaction_is_fast_for_long_repetitive_text(unit: str, before: str) -> None:
     """40 kB took a second once, and 2 MB forty minutes: 200 kB are quick now, whatever is repeated."""
     text = before + unit * (200_000 // len(unit))
     began = time.process_time()

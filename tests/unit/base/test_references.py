@@ -49,6 +49,6 @@ def test_the_table_of_checks_fits_into_100_columns() -> None:
     assert max(map(len, findings.format_table(found, ("cp1", "cp2", "cp3")))) <= 100
 
 
-def test_the_page_is_in_step() -> None:
+def test_the_page_of_errors_is_up_to_date() -> None:
     page = Path(__file__).parents[3] / "docs/reference/errors.md"
     assert page.read_text() == docs.errors_page(), "run: make docs"

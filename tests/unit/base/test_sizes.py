@@ -22,7 +22,7 @@ from runbook.base.text import format_progress, size
         (-2048, "-2 KiB"),
     ],
 )
-def test_a_size(octets: int, told: str) -> None:
+def test_a_size_is_formatted_with_its_unit(octets: int, told: str) -> None:
     assert size(octets) == told
 
 

@@ -27,11 +27,11 @@ from tests.support.golden import golden
         (6364 * 3600, "265 d 4 h"),
     ],
 )
-def test_a_duration(seconds: float, told: str) -> None:
+def test_a_duration_is_formatted_with_its_units(seconds: float, told: str) -> None:
     assert duration(seconds) == told
 
 
-def test_a_moment() -> None:
+def test_a_timestamp_is_formatted_in_utc_and_other_text_is_kept() -> None:
     assert format_timestamp("2026-04-09T14:02:00.123456Z") == "2026-04-09 14:02:00 UTC"
     assert format_timestamp("2026-04-09T16:02:00+02:00") == "2026-04-09 14:02:00 UTC"
     assert format_timestamp("some time ago") == "some time ago"

@@ -55,7 +55,9 @@ def test_a_whole_cluster_passes() -> None:
         (B, "m2", Loss("anything"), 1, 0),
     ],
 )
-def test_a_write_that_is_gone(write: Write, holder: str, loss: Loss | None, unnamed: int, named: int) -> None:
+def test_a_lost_write_passes_only_if_the_loss_was_named(
+    write: Write, holder: str, loss: Loss | None, unnamed: int, named: int
+) -> None:
     had = {holder: frozenset("b")} if holder else {}
     verdict = judge(outcome(writes=[A, write], had=had, has=had, losses=[loss] if loss else []))
     assert (len(verdict.unnamed), len(verdict.named), verdict.passed) == (unnamed, named, not unnamed)
@@ -75,7 +77,9 @@ def test_a_write_that_is_gone(write: Write, holder: str, loss: Loss | None, unna
         ([*range(50, 80), *range(140, 160)], float("inf"), False),
     ],
 )
-def test_a_silence_during_a_command(served: list[float], announced: float, lost: bool) -> None:
+def test_a_silence_during_a_command_is_judged_by_the_announced_outage(
+    served: list[float], announced: float, lost: bool
+) -> None:
     verdict = judge(outcome(served=served, commands=[Command("run", 100, 150, outage=announced)]))
     assert (bool(verdict.quorum_lost), verdict.passed) == (lost, not lost)
 

@@ -26,5 +26,5 @@ def test_a_terminal_gets_colours_and_the_same_words(monkeypatch: pytest.MonkeyPa
     assert colourise(TEXT, Terminal()) == TEXT
 
 
-def test_a_file_gets_none() -> None:
+def test_output_to_a_file_gets_no_colours() -> None:
     assert colourise(TEXT, io.StringIO()) == TEXT

@@ -100,7 +100,7 @@ def test_a_dry_run_that_meets_another_run_reports_only_the_lock(responder: FakeR
     assert "etcd.yaml is missing" not in typed.out + typed.err
 
 
-def test_a_lock_that_is_taken_just_before_ours(responder: FakeResponder) -> None:
+def test_a_run_exits_with_6_if_another_run_takes_the_lock_just_before_it(responder: FakeResponder) -> None:
     lock(responder, "m3")
     typed = responder.type("run", str(responder.plan_path), "--yes", code=6)
     assert re.search(f"m3: {WHO}", typed.err)
@@ -148,7 +148,7 @@ def test_an_old_run_under_the_lock_of_a_new_one(responder: FakeResponder, words:
     assert not replay_run(old).finishing
 
 
-def test_a_bump_too_small_is_sent_back_first(responder: FakeResponder) -> None:
+def test_the_advice_for_a_bump_that_is_too_small_begins_with_a_rollback(responder: FakeResponder) -> None:
     """What is pinned cannot be mended in the middle of a run."""
     responder.restore()
     typed = responder.type("run", str(responder.plan_path), "--yes", code=4)
@@ -156,7 +156,7 @@ def test_a_bump_too_small_is_sent_back_first(responder: FakeResponder) -> None:
     assert "bumpRevision" in typed.next[0]
 
 
-def test_a_lock_that_nobody_can_read(responder: FakeResponder) -> None:
+def test_an_unreadable_lock_is_quoted_with_the_command_that_removes_it(responder: FakeResponder) -> None:
     lock(responder, "m1", text="what is this")
     responder.findings["preflight"].append(
         Finding("Locks", "m1", Severity.LOCKED_BY_OTHER_RUN, f"{HOST_LOCK_PATH} is there: what is this", "look")
@@ -284,7 +284,7 @@ def test_a_check_tells_the_sum_of_a_snapshot_that_lies_on_a_node(responder: Fake
     )
 
 
-def test_a_sum_that_the_plan_says_is_what_its_digest_speaks_of(responder: FakeResponder) -> None:
+def test_a_checked_preview_shows_the_checksum_that_the_plan_states(responder: FakeResponder) -> None:
     host = f'host://m2/opt/etcd.db", sha256: "{"7e" * 32}'
     responder.plan_path.write_text(responder.plan_path.read_text().replace("file:///s.db", host))
     known = (RunInputs(sha256="7e" * 32), "NOT READ YET")
@@ -413,7 +413,7 @@ def test_an_edited_plan_is_brought_back_and_the_same_command_typed_again(respond
     ]
 
 
-def test_other_settings_in_an_edited_plan_go_on_by_a_copy(responder: FakeResponder) -> None:
+def test_a_resume_takes_changed_settings_from_a_copy_of_the_edited_plan(responder: FakeResponder) -> None:
     run = responder.restore()
     cut = next(i for i, line in enumerate(run.read_lines()) if line.get("step") == "StartEtcd")
     run.journal_path.write_bytes(b"".join(run.journal_path.read_bytes().splitlines(keepends=True)[:cut]))
@@ -445,7 +445,9 @@ def test_a_journal_that_cannot_be_bound_to_its_plan_is_damaged(responder: FakeRe
 
 
 @pytest.mark.parametrize("words", [("status",), ("runs",), ("resume",), ("report",)])
-def test_a_line_that_says_nothing_takes_no_command_down(responder: FakeResponder, words: tuple[str, ...]) -> None:
+def test_a_journal_line_that_cannot_be_replayed_is_reported_as_damage(
+    responder: FakeResponder, words: tuple[str, ...]
+) -> None:
     """Its chain is whole, and yet nobody can replay it: named, with exit code 4, and only for that run."""
     run = responder.restore()
     raw = run.journal_path.read_bytes().splitlines()
@@ -521,7 +523,7 @@ class Interrupting(Tty):
         raise KeyboardInterrupt
 
 
-def test_nobody_to_confirm_gets_the_whole_command(responder: FakeResponder) -> None:
+def test_a_run_without_a_terminal_prints_the_whole_command_with_yes(responder: FakeResponder) -> None:
     typed = responder.type("run", str(responder.plan_path), code=2)
     assert typed.next[0] == f"runbook run {responder.quoted} --yes"
     assert typed.next[1].startswith(f"runbook run {responder.quoted} --approve DIGEST   # ")
@@ -733,7 +735,7 @@ def test_the_handlers_of_signals_are_given_back(responder: FakeResponder) -> Non
     assert signal.getsignal(signal.SIGTERM) is before
 
 
-def test_no_room_for_a_journal(responder: FakeResponder) -> None:
+def test_an_unwritable_state_directory_is_reported_with_advice(responder: FakeResponder) -> None:
     (responder.home / "state").write_text("a file where the directory should be")
     typed = responder.type("run", str(responder.plan_path), "--yes", code=1)
     assert "state-directory-unwritable" in typed.err
@@ -935,7 +937,7 @@ def test_the_exit_code_is_the_commands_own_also_where_nobody_listens(tmp_path: P
         assert subprocess.run(["sh", "-c", line, sys.executable], env=env, check=False).returncode == code
 
 
-def test_a_closed_standard_stream_is_no_files_number(tmp_path: Path) -> None:
+def test_no_file_gets_the_descriptor_of_a_closed_standard_stream(tmp_path: Path) -> None:
     """The journal must not become what a child process takes for its standard error."""
     look = "import os; from runbook.base import process; process.prepare_streams(); print(os.open('/dev/null', 0))"
     for closed in ("<&-", "2>&-", "<&- 2>&-"):

@@ -88,7 +88,7 @@ def test_a_character_that_the_terminal_lacks_is_replaced(tmp_path: Path, encodin
     assert "\\u" not in text, "the program's own symbols have a simpler form"
 
 
-def test_who_stops_reading_does_not_change_the_exit_code(tmp_path: Path) -> None:
+def test_a_closed_output_pipe_does_not_change_the_exit_code(tmp_path: Path) -> None:
     bad = tmp_path / "bad.yaml"
     bad.write_text("kind: EtcdRestore\n")
     for words, code in ((("preview", PLAN), 0), (("validate", bad, "--output", "json"), 2)):

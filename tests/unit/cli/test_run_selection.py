@@ -44,7 +44,7 @@ VERBS = ("resume", "rollback", "status", "finish", "report")
 
 
 @pytest.mark.parametrize("verb", VERBS)
-def test_the_only_open_run_is_meant(verb: str) -> None:
+def test_the_only_open_run_is_selected(verb: str) -> None:
     only = made("a-1", "complete")
     made("b-1", "complete", closed=True)
     assert run_selection.select_run(None, verb) == only
@@ -52,7 +52,7 @@ def test_the_only_open_run_is_meant(verb: str) -> None:
 
 @pytest.mark.parametrize("state", ["halted", "unverified", "stuck", "outage", "rolling-back"])
 @pytest.mark.parametrize("verb", ["resume", "rollback", "status"])
-def test_the_only_run_that_is_part_way_is_meant(verb: str, state: str) -> None:
+def test_the_only_unfinished_run_is_selected(verb: str, state: str) -> None:
     made("old-1", "complete", age=9)
     meant = made("b-1", state, age=5)
     made("new-1", "rolled-back")
@@ -109,7 +109,7 @@ def test_status_of_complete_runs_is_the_newest() -> None:
     assert run_selection.select_run(None, "status") == newest
 
 
-def test_what_cannot_be_taken_back_is_never_guessed() -> None:
+def test_finish_never_guesses_among_several_open_runs() -> None:
     made("a-1", "complete", age=5)
     made("b-1", "halted")
     with pytest.raises(UsageError) as caught:
@@ -145,7 +145,7 @@ def test_to_diagnose_without_a_run_takes_a_plan(name: str | None) -> None:
     assert not any("diagnose" in words for words in caught.value.next)
 
 
-def test_no_run_at_all_and_none_that_is_open() -> None:
+def test_selecting_a_run_fails_if_there_is_no_run_or_no_open_run() -> None:
     with pytest.raises(UsageError, match=str(runs.state_dir())) as caught:
         run_selection.select_run(None, "status")
     assert caught.value.reference == "no-run-known"
@@ -155,7 +155,7 @@ def test_no_run_at_all_and_none_that_is_open() -> None:
     assert caught.value.next == ("runbook report a-1",)
 
 
-def test_where_all_are_closed_status_takes_the_newest_and_nothing_else_does() -> None:
+def test_only_status_selects_the_newest_run_if_all_runs_are_closed() -> None:
     """Whoever has just finished a run, and asks how things stand, has made no mistake."""
     made("a-1", "complete", age=5, closed=True)
     newest = made("b-1", "rolled-back", closed=True)

@@ -88,7 +88,7 @@ def damage(path: Path) -> None:
 
 
 @pytest.mark.parametrize("command", ["verify", "fetch"])
-def test_what_is_found_damaged_is_no_longer_the_newest_nor_kept_in_a_good_ones_place(
+def test_a_snapshot_found_damaged_is_no_longer_the_newest_and_displaces_no_good_one(
     responder: BackupResponder, command: str
 ) -> None:
     old, new = responder.put(days=2), responder.put()
@@ -297,7 +297,7 @@ def test_metrics_tell_of_a_store_that_cannot_even_be_opened(responder: BackupRes
     assert 'runbook_snapshot_last_run_success{cluster="prod"} 0\n' in text
 
 
-def test_whatever_is_to_be_typed_is_quoted(responder: BackupResponder) -> None:
+def test_a_path_in_an_advised_command_is_quoted(responder: BackupResponder) -> None:
     responder.store.path.rmdir()
     done = responder.type("save", responder.plan, code=3)
     assert f"runbook snapshot list '{responder.plan}'" in done.stderr
@@ -315,7 +315,7 @@ def test_an_orphaned_sidecar_alone_is_asked_about_by_its_name(responder: BackupR
     assert sorted(os.listdir(responder.store.path)) == [kept.name, kept.name + SUFFIX]
 
 
-def test_what_a_pushed_file_does_not_tell_is_left_open(responder: BackupResponder) -> None:
+def test_a_pushed_file_gets_no_guessed_versions_or_member(responder: BackupResponder) -> None:
     """The cluster version that stands in it (3.5.0) is not the version of the member's program (3.5.16)."""
     made = responder.json("push", SAMPLE, responder.plan)
     assert (made["etcd"], made["kubernetes"], made["member"]) == ("", "", "")

@@ -30,7 +30,7 @@ from tests.support.store import SAMPLE
     ids=lambda words: "-".join(words[:2]),
 )
 @pytest.mark.parametrize("when", ["opened", "listed"])
-def test_what_is_typed_next_reaches_the_same_store(
+def test_the_advised_command_keeps_the_endpoint_and_region_of_the_store(
     words: list[str], when: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Without its endpoint the command would ask the provider's own store, with this one's credentials."""

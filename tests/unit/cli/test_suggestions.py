@@ -81,7 +81,7 @@ def test_a_mistyped_option_never_suggests_its_opposite(typed: str) -> None:
         ("at: after-verify, run: x, host: m1", "on"),
     ],
 )
-def test_words_of_a_step(tmp_path: Path, keys: str, meant: str) -> None:
+def test_a_mistyped_word_in_a_custom_step_gets_a_suggestion(tmp_path: Path, keys: str, meant: str) -> None:
     file = tmp_path / "plan.yaml"
     file.write_text(f"{PLAN}  steps: [{{name: a, {keys}}}]\n")
     assert any(problem.message.endswith(f" {meant}?") for problem in planfile.validate(file))

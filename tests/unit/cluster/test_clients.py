@@ -32,18 +32,18 @@ def asked(place: Path, says: str, times: int, seconds: int = 3) -> tuple[subproc
 
 
 @pytest.mark.parametrize("times", [0, 1, 3])
-def test_what_is_forbidden_for_a_moment_is_asked_again(tmp_path: Path, times: int) -> None:
+def test_a_request_that_is_briefly_forbidden_is_retried(tmp_path: Path, times: int) -> None:
     done, count = asked(tmp_path, FORBIDDEN, times, seconds=20)
     assert (done.returncode, done.stdout, done.stderr) == (0, "the answer\n\n", "a warning\n")
     assert count == times + 1
 
 
-def test_what_stays_forbidden_is_told_as_it_is(tmp_path: Path) -> None:
+def test_a_request_that_stays_forbidden_fails_with_the_original_message(tmp_path: Path) -> None:
     done, count = asked(tmp_path, FORBIDDEN, 10_000, seconds=4)
     assert (done.returncode, done.stdout, done.stderr) == (1, "", f"{FORBIDDEN}\n")
     assert count > 1
 
 
-def test_any_other_error_is_told_at_once(tmp_path: Path) -> None:
+def test_an_error_other_than_forbidden_is_not_retried(tmp_path: Path) -> None:
     done, count = asked(tmp_path, "The connection to the server was refused", 10_000, seconds=20)
     assert (done.returncode, count) == (1, 1)

@@ -39,7 +39,9 @@ def look(root: Path, files: dict[str, str], data: object = "/d/lib/etcd", port: 
         ("a /d/lib/etc xfs rw\nb /d/lib/etcd-backup xfs rw\nc /d/lib/etcd/backup xfs rw\nd /e/etcd xfs rw", "", []),
     ],
 )
-def test_fstab(tmp_path: Path, fstab: str, mounted: str, missing: list[str]) -> None:
+def test_a_disk_in_fstab_that_is_not_mounted_is_found(
+    tmp_path: Path, fstab: str, mounted: str, missing: list[str]
+) -> None:
     found = look(tmp_path, {"etc/fstab": fstab, "proc/self/mountinfo": f"1 1 8:1 / {mounted} source rw\n"})
     assert [mount.point for mount in found.unmounted] == missing
 

@@ -16,7 +16,7 @@ from runbook.cluster.address_edits import edit_config_map_endpoint, edit_kubecon
         '{"clusters": [{"cluster": {"server": "https://a:1"}}]}',
     ],
 )
-def test_a_kubeconfig(text):
+def test_only_the_matching_endpoint_of_a_kubeconfig_is_replaced(text):
     assert edit_kubeconfig_endpoint(text, "a:1", "b:2") == text.replace("a:1", "b:2")
     assert edit_kubeconfig_endpoint(text, "c:3", "b:2") == text
 
@@ -28,7 +28,7 @@ def test_an_error_quotes_no_key():
 
 
 @pytest.mark.parametrize("before", ["kind: X\n", '{kind: X, "controlPlaneEndpoint": "a:1"}'])
-def test_kubeadm_s_configuration(before):
+def test_the_endpoint_in_the_kubeadm_config_map_is_replaced(before):
     key = "ClusterConfiguration"
     after = edit_config_map_endpoint(json.dumps({"data": {key: before}}), key, "a:1", "[::2]:2")
     assert yaml.safe_load(json.loads(after)["data"][key]) == {"kind": "X", "controlPlaneEndpoint": "[::2]:2"}

@@ -77,7 +77,7 @@ def test_a_new_directory_would_lack_a_configuration_file_that_is_in_the_old_one(
     assert "/var/lib/etcd/etcd.yml" in finding.saw
 
 
-def test_variables_with_references(tmp_path: Path) -> None:
+def test_settings_are_read_from_variables_that_refer_to_other_variables(tmp_path: Path) -> None:
     pod = yaml.safe_load(KUBEADMS)
     into_variables(pod, "10.0.1.10")
     assert same_as_kubeadms(read(tmp_path, pod))
@@ -118,7 +118,7 @@ def test_a_value_from_the_pods_fields_is_read_from_its_newest_container(tmp_path
         ("name: [", None),
     ],
 )
-def test_the_files_keys(text: str, found: dict[str, str] | None) -> None:
+def test_the_keys_of_a_configuration_file_are_read_as_settings(text: str, found: dict[str, str] | None) -> None:
     settings = parse_etcd_settings([], {"ETCD_CONFIG_FILE": Word("/c")}, text)
     assert {name: it.value for name, it in settings.by_name.items()} == {"config-file": "/c", **(found or {})}
     assert bool(settings.faults) == (found is None)
@@ -139,6 +139,8 @@ def test_etcd_does_not_start_with_a_flag_and_its_variable(variable: str, value: 
         ("fd00::1", "[fd00::1]:8443", ["[fd00::1]"], ["[fd00::10]"]),
     ],
 )
-def test_which_sockets_are_the_api_servers(bound: str, socket: str, own: list[str], others: list[str]) -> None:
+def test_only_sockets_on_the_address_of_the_api_server_collide_with_it(
+    bound: str, socket: str, own: list[str], others: list[str]
+) -> None:
     at = ApiServer(bound, 8443)
     assert (at.socket, list(filter(at.collides_with, own + others))) == (socket, own)

@@ -30,7 +30,7 @@ def test_no_known_fault(version: Version) -> None:
     assert known_bugs(version) == []
 
 
-def test_each_fault_is_told_once_and_what_is_better_has_none() -> None:
+def test_each_known_bug_is_listed_once_and_the_recommended_version_has_none() -> None:
     assert len(known_bugs((3, 5, 1), (3, 5, 2))) == len(set(known_bugs((3, 5, 1)))) == 3
     for version in ((3, 5, 1), (3, 6, 0), (3, 7, 0)):
         assert known_bugs(recommended_version(version)) == []

@@ -42,7 +42,7 @@ def read(file, without):
         ("-data: Y2VydA==\n    client-key-data: S0VZ", ": own.pem\n    client-key: own.pem"),
     ],
 )
-def test_kubectl_agrees(tmp_path, old, new):
+def test_a_kubeconfig_is_read_without_kubectl_as_kubectl_reads_it(tmp_path, old, new):
     (file := tmp_path / "admin.conf").write_text(USUAL.replace(old, new))
     (tmp_path / "own.pem").touch()
     found = read(file, without="kubectl")
@@ -63,6 +63,6 @@ def test_kubectl_agrees(tmp_path, old, new):
         ("S0VZ\n", "S0VZ\noops\n"),
     ],
 )
-def test_anything_else_is_left_to_kubectl(tmp_path, old, new):
+def test_an_unusual_kubeconfig_is_left_to_kubectl(tmp_path, old, new):
     (file := tmp_path / "admin.conf").write_text(USUAL.replace(old, new))
     assert read(file, without="kubectl") == []

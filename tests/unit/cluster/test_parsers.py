@@ -340,14 +340,14 @@ def total(parser: Callable[[str], Any], text: str) -> None:
 @pytest.mark.parametrize("name", TEXTS)
 @settings(max_examples=examples(60), deadline=None)
 @given(text=st.text(max_size=200))
-def test_any_text(name: str, text: str) -> None:
+def test_no_text_crashes_a_parser(name: str, text: str) -> None:
     total(TEXTS[name][0], text)
 
 
 @pytest.mark.parametrize("name", TEXTS)
 @settings(max_examples=examples(60), deadline=None)
 @given(data=st.data())
-def test_damaged_output(name: str, data: st.DataObject) -> None:
+def test_truncated_or_corrupt_output_crashes_no_parser(name: str, data: st.DataObject) -> None:
     """Real output, cut or with a piece of it replaced: a lost connection, another version."""
     parser, file = TEXTS[name]
     text = sample(file)
@@ -366,7 +366,7 @@ def _spots(value: Any) -> list[tuple[Any, Any]]:
 @pytest.mark.parametrize("name", [n for n in PARSERS if n != "manifest"])
 @settings(max_examples=examples(150), deadline=None)
 @given(data=st.data())
-def test_another_shape(name: str, data: st.DataObject) -> None:
+def test_json_of_an_unexpected_shape_crashes_no_parser(name: str, data: st.DataObject) -> None:
     """Valid JSON with one value replaced by another: another program's, or a later version's."""
     parser, file = PARSERS[name]
     value = json.loads(sample(file))

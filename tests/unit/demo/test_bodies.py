@@ -20,7 +20,7 @@ SECRET = "azhzAAoMCgJ2MRIGU2VjcmV0EisKGQoFbG9naW4SABoEc2hvcCIAKgAyADgAQgASCQoEd2
     ],
     ids=["namespace", "configmap", "secret"],
 )
-def test_protobuf(sent, wanted):
+def test_a_protobuf_request_body_is_parsed(sent, wanted):
     body = base64.b64decode(sent)
     assert body.startswith(bodies.MAGIC)
     assert wanted.items() <= bodies.parse(body).items()

@@ -24,7 +24,7 @@ def answer(values, revision):
 @pytest.mark.parametrize(
     ("values", "revision"), [({}, 11), (RIGHT | {"prices": "NA=="}, 11), (RIGHT | {"apology": ""}, 11), (RIGHT, 10)]
 )
-def test_one_member_with_wrong_data_fails_it(values, revision):
+def test_the_demo_fails_if_one_member_has_wrong_data(values, revision):
     hosts = [
         SimpleNamespace(name="m1", says=answer(RIGHT, 11)),
         SimpleNamespace(name="m2", says=answer(values, revision)),

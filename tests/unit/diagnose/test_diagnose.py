@@ -147,7 +147,7 @@ def test_a_plan_has_its_own_hosts_and_login(responder: FakeResponder, option: st
     responder.type("diagnose", str(responder.plan_path), option, "cp1.invalid", code=2)
 
 
-def test_it_is_private_and_has_a_name_by_itself(responder: FakeResponder) -> None:
+def test_the_archive_is_private_and_gets_a_default_name(responder: FakeResponder) -> None:
     old = os.umask(0)
     try:
         typed = responder.type("diagnose", str(responder.plan_path))
@@ -182,7 +182,7 @@ def test_a_run_brings_its_journal_and_report(responder: FakeResponder) -> None:
 
 
 @pytest.mark.parametrize("how", ["nothing", "prefix", "plan"])
-def test_the_run_that_is_meant(responder: FakeResponder, how: str) -> None:
+def test_the_run_is_selected_by_default_by_a_prefix_or_by_its_plan(responder: FakeResponder, how: str) -> None:
     run = responder.restore()
     words = {"nothing": [], "prefix": [run.id[:20]], "plan": [str(responder.plan_path)]}[how]
     files, manifest, _ = diagnosed(responder, *words)
@@ -196,13 +196,13 @@ def test_a_closed_run_of_the_plan_stays_out(responder: FakeResponder) -> None:
     assert diagnosed(responder, str(responder.plan_path))[1]["run"] == ""
 
 
-def test_the_run_that_is_part_way_is_meant_before_one_that_is_not(responder: FakeResponder) -> None:
+def test_an_unfinished_run_is_selected_before_a_complete_one(responder: FakeResponder) -> None:
     responder.restore()
     halted = responder.restore(code=4)
     assert diagnosed(responder)[1]["run"] == halted.id
 
 
-def test_a_worker_is_asked_what_it_can_tell() -> None:
+def test_a_worker_is_not_asked_about_the_control_plane() -> None:
     node = plan(1).nodes[0]
     worker = Worker("w 1/..", node.ssh, node.paths)
     names = {t.name for t in questions.list_topics(Target(replace(plan(1), workers=(worker,)), RunInputs(), worker))}
@@ -283,7 +283,7 @@ def test_a_host_that_never_comes_back_is_not_waited_for(responder: FakeResponder
     assert manifest["hosts"]["m3"]["why"] in out
 
 
-def test_what_has_come_in_time_is_taken_however_slow_we_are(responder: FakeResponder) -> None:
+def test_answers_that_arrived_in_time_are_kept_even_if_processing_them_is_slow(responder: FakeResponder) -> None:
     set_waits(responder.patch, diagnosis=3600.0)
     slow, skipped = redaction.masked, []
     responder.patch.setattr(ask_hosts, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + sum(skipped)))
@@ -311,7 +311,7 @@ def nobody(name: str, number: int, command: Command) -> Result:
     return Result(None, err="no route")
 
 
-def test_where_nothing_can_be_had_there_is_no_archive(responder: FakeResponder) -> None:
+def test_no_archive_is_written_if_no_host_answers_and_there_is_no_run(responder: FakeResponder) -> None:
     answering(responder, nobody)
     typed = responder.type("diagnose", str(responder.plan_path), code=3)
     assert "no-host-answers" in typed.err
@@ -319,7 +319,7 @@ def test_where_nothing_can_be_had_there_is_no_archive(responder: FakeResponder) 
     assert left_over(responder) == []
 
 
-def test_a_run_is_worth_an_archive_even_then(responder: FakeResponder) -> None:
+def test_the_archive_of_a_run_is_written_even_if_no_host_answers(responder: FakeResponder) -> None:
     run = responder.restore()
     answering(responder, nobody)
     files, manifest, out = diagnosed(responder, run.id)
@@ -343,7 +343,7 @@ def test_a_lab_that_is_down_is_treated_like_unreachable_hosts(responder: FakeRes
 
 
 @pytest.mark.parametrize("what", ["journal", "plan", "gone"])
-def test_a_damaged_run_is_when_help_is_needed(responder: FakeResponder, what: str) -> None:
+def test_a_damaged_run_can_still_be_diagnosed(responder: FakeResponder, what: str) -> None:
     run = responder.restore()
     if what == "journal":
         text = run.journal_path.read_text()
@@ -440,7 +440,7 @@ def test_a_place_that_cannot_be_written_is_told_first(responder: FakeResponder) 
     assert sum(hosts.asked.values()) == 0
 
 
-def test_without_links_it_is_renamed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_archive_is_renamed_into_place_if_hard_links_fail(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def no_links(*_: object) -> None:
         raise PermissionError(1, "Operation not permitted")
 
@@ -521,7 +521,7 @@ def test_a_plan_needs_no_ending(responder: FakeResponder) -> None:
 # What costs time.
 
 
-def test_at_worst_a_round_trip_takes_no_longer_than_all_have() -> None:
+def test_the_timeouts_of_a_batch_of_questions_stay_within_the_limit() -> None:
     topics = questions.list_topics(Target(plan(3), RunInputs(), plan(3).nodes[0]))
     while topics:
         batch = ask_hosts._next_batch(topics)

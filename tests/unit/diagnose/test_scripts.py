@@ -48,7 +48,7 @@ def test_the_output_reads_like_a_terminal_transcript(shell: list[str]) -> None:
     assert ran(shell, scripts.ONE, "true").stdout == "\n$ true\n[no output]\n"
 
 
-def test_of_much_the_end_is_kept_from_a_whole_line_on(shell: list[str]) -> None:
+def test_long_output_is_cut_to_its_last_whole_lines(shell: list[str]) -> None:
     done = ran(shell, scripts.ONE, "seq", "100000", "100999")
     lines = done.stdout.splitlines()
     assert lines[2].startswith(scripts.CUT)
@@ -67,7 +67,7 @@ def test_a_line_longer_than_that_is_left_out() -> None:
     golden(out[out.index(scripts.CUT) :])
 
 
-def test_megabytes_take_no_time(shell: list[str]) -> None:
+def test_megabytes_of_output_are_cut_quickly(shell: list[str]) -> None:
     began = sum(os.times()[2:4])
     done = ran(shell, scripts.ONE, "sh", "-c", "seq 1000000 1900000", cap=questions.MAX_LOG_BYTES)
     assert len(done.stdout) > questions.MAX_LOG_BYTES - 100
@@ -107,7 +107,9 @@ SECRET = "dGhlIGtleSB0aGF0IG1heSBub3QgbGVhdmU="
     "flag", ["    - --encryption-provider-config={}", "    - --encryption-provider-config\n    - {}"]
 )
 @pytest.mark.usefixtures("kubectl")
-def test_of_the_encryption_only_kinds_and_names_leave(shell: list[str], tmp_path: Path, shape: str, flag: str) -> None:
+def test_the_encryption_configuration_is_collected_without_its_keys(
+    shell: list[str], tmp_path: Path, shape: str, flag: str
+) -> None:
     conf = tmp_path / "enc.yaml"
     conf.write_text(ENCRYPTION[shape].format(SECRET))
     (tmp_path / "kube-apiserver.yaml").write_text(f"{POD}{flag.format(conf)}\n    - {RELOAD}=true\n")
@@ -128,7 +130,7 @@ def test_without_encryption_it_says_so(tmp_path: Path) -> None:
     assert {done.returncode for done in every} == {0}
 
 
-def test_logs_of_all_containers_the_newest_in_full(shell: list[str], tmp_path: Path) -> None:
+def test_the_logs_of_all_containers_are_collected_and_the_newest_is_not_cut(shell: list[str], tmp_path: Path) -> None:
     ids = ["a" * 64, "b" * 64]
     listed = "\n".join(ids)
     program(
@@ -203,7 +205,7 @@ def test_nothing_that_is_asked_changes_anything() -> None:
         assert not words & {"rm", "mv", "cp", "touch", "tee", "mkdir", "mktemp", "kill", "systemctl restart", "dd"}
 
 
-def test_what_is_asked_of_a_node_is_about_its_own_plan() -> None:
+def test_the_questions_for_a_node_use_its_own_endpoints_and_run_directory() -> None:
     node = Target(plan(3), RunInputs("r-1"), plan(3).nodes[1])
     asked = {t.name: t.command.unmasked_argv() for t in questions.list_topics(node)}
     assert f"--endpoints={','.join(u for n in plan(3).nodes for u in n.client_urls)}" in asked["etcd-status"]

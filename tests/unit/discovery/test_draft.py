@@ -110,7 +110,7 @@ def test_a_client_s_pair_where_etcd_refuses_its_own(living: bool) -> None:
     golden(*draft.notes("nodes"))
 
 
-def test_the_pair_of_a_user_where_etcd_has_authentication() -> None:
+def test_the_plan_gets_the_client_certificate_of_a_user_if_etcd_has_authentication() -> None:
     """Etcd 3.5 tells its status to anybody."""
     draft = draft_plan(cluster(**{name: {"more": ("users",)} for name in IPS}))
     assert draft.paths.etcd_cert == f"{CLIENT}.crt"
@@ -122,7 +122,7 @@ def test_no_pair_is_found() -> None:
     assert any("etcdCert" in text for text in draft.warnings)
 
 
-def test_what_is_asked_only_once_is_asked_of_one_host() -> None:
+def test_questions_about_the_whole_cluster_go_to_only_one_host() -> None:
     machines = cluster()
     hosts = Machines({m.ip: m for m in machines})
     survey(hosts, places(machines))
@@ -133,7 +133,7 @@ def test_what_is_asked_only_once_is_asked_of_one_host() -> None:
 
 
 @pytest.mark.parametrize(("snapshot", "bump"), [(4000, 1_000_000_000), (None, 1_000_000_000)])
-def test_the_usual_bump_where_it_is_enough(snapshot: int | None, bump: int) -> None:
+def test_the_plan_keeps_the_default_bump_if_it_is_enough(snapshot: int | None, bump: int) -> None:
     assert draft_plan(cluster(), SnapshotCandidate("x", revision=snapshot)).bump == bump
 
 
@@ -500,7 +500,7 @@ def test_manifests_put_aside_are_read_where_they_lie() -> None:
         ({"address": "-", "host-key": "-", "boot": "-"}, False),
     ],
 )
-def test_when_two_words_mean_one_machine(differs: dict[str, str], *, one: bool) -> None:
+def test_two_hosts_are_the_same_machine_only_if_nothing_known_differs(differs: dict[str, str], *, one: bool) -> None:
     """One difference is enough, a machine-id is none; what nobody could read tells nothing."""
     (a,), (b,) = seen_of([Machine("m1")]), seen_of([Machine("m1", words=differs)])
     assert is_same_machine(a, b) == one
@@ -557,7 +557,7 @@ def test_snapshots_on_hosts_are_named_where_none_was_given() -> None:
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_whatever_hosts_say_it_ends_in_a_plan_or_in_words(seed: int) -> None:
+def test_garbled_answers_give_a_plan_or_a_clean_error(seed: int) -> None:
     """Answers cut off, shuffled, with strange characters: an exception of any other kind would be a fault of ours."""
     chance = random.Random(seed)  # noqa: S311 - no secret depends on it
     strange = ["\0", '"', "{", "}", ":", "0", "-", "\n", " ", "é", "#", "\u2028", "\\ud800"]

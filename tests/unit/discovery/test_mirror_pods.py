@@ -204,7 +204,7 @@ def test_a_base64_value_that_begins_with_a_dash_is_not_listed_as_a_flag(tmp_path
 @pytest.mark.parametrize(
     "source", [{"image": {"reference": "example.org/unlisted:1"}}, {"nfs": {"server": "192.0.2.1", "path": "/bin"}}]
 )
-def test_a_volume_that_the_plan_cannot_list_is_only_named(tmp_path: Path, source: dict) -> None:
+def test_a_volume_that_the_plan_cannot_list_is_reported_and_left_out(tmp_path: Path, source: dict) -> None:
     pods = [mounting(pod, "/usr/local/bin") for pod in (kubeadms("etcd", "--max-wals=9"), other())]
     for pod in pods:
         pod["spec"]["volumes"][-1] = {"name": "added", **source}
@@ -249,7 +249,7 @@ def test_a_manifest_in_the_backup_wins(tmp_path: Path) -> None:
     assert [bundle.pods[name].content for name in ("etcd", "vip")] == list(own.values())
 
 
-def test_what_only_another_control_plane_had_is_named(tmp_path: Path) -> None:
+def test_pods_and_flags_that_only_another_control_plane_had_are_reported(tmp_path: Path) -> None:
     labels = {"node-role.kubernetes.io/control-plane": ""}
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "m2", "uid": "uid-m2", "labels": labels}}
     pods = [mirror(other("haproxy"), "m2"), mirror(kubeadms("etcd", "--max-wals=9", "--name=m2"), "m2")]

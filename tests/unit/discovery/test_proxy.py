@@ -26,7 +26,7 @@ NODE = {"metadata": {"name": "cp1", "labels": {"node-role.kubernetes.io/control-
         (".a.test,*.b.test", "x.a.test x.b.test", "a.test b.test"),
     ],
 )
-def test_exemptions(rules, direct, proxied):
+def test_no_proxy_rules_exempt_the_matching_hosts(rules, direct, proxied):
     env = {"HTTPS_PROXY": "squid:3128", "https_proxy": "other", "NO_PROXY": "", "no_proxy": rules}
     wanted = dict.fromkeys(direct.split(), "") | dict.fromkeys(proxied.split(), "http://squid:3128")
     assert {host: from_environment(host, 6443, env) for host in wanted} == wanted

@@ -116,7 +116,7 @@ def test_without_any_config_kubeadms_own_place_is_looked_at(host: Path) -> None:
 
 
 @pytest.mark.usefixtures("kubectl")
-def test_the_clusters_name_without_its_key(host: Path) -> None:
+def test_the_cluster_name_is_read_from_the_kubeconfig_without_its_key(host: Path) -> None:
     text = "clusters:\n- cluster:\n    server: https://x:6443\n  name: eu-1\ncontexts:\n- context: {}\n"
     text += "  name: admin\nusers:\n- user:\n    client-key-data: S3CRETAA\n"
     (host / "etc/kubernetes/admin.conf").write_text(text)
@@ -126,7 +126,7 @@ def test_the_clusters_name_without_its_key(host: Path) -> None:
 
 
 @pytest.mark.slow
-def test_manifests_that_somebody_put_aside_and_signs_of_others(host: Path) -> None:
+def test_moved_manifests_and_files_of_other_distributions_are_found(host: Path) -> None:
     assert look(host).member is None
     (host / "tmp/saved").mkdir()
     (host / "tmp/saved/etcd.yaml").write_text(re.sub("path: (/.*)", rf'path: "{host}\1"', ETCD))
@@ -168,7 +168,7 @@ def test_manifests_that_were_not_read_in_time_are_not_missing() -> None:
     ).why_silent
 
 
-def test_who_owns_what(tmp_path: Path) -> None:
+def test_stat_reports_the_owner_mode_and_kind_of_each_path(tmp_path: Path) -> None:
     paths = (str(tmp_path), f"{tmp_path}/none", str(DB))
     found = data.parse_stats(paths, sh(tmp_path, data.STAT_SCRIPT, *paths))
     own = tmp_path.stat()
@@ -188,7 +188,7 @@ def test_lines_that_are_no_stat_are_left_out() -> None:
     }
 
 
-def test_the_newest_snapshots(tmp_path: Path) -> None:
+def test_the_search_lists_snapshots_newest_first_and_skips_other_files(tmp_path: Path) -> None:
     for number in range(5):
         file = tmp_path / f"etcd {number}.db"
         file.write_bytes(bytes(20_000))
@@ -319,7 +319,7 @@ def _any_etcdctl(path: Path) -> str:
     return f'PATH="{path}:$PATH"\nset -- etcdctl /nowhere "" "$@"\n{tools.RUN_SCRIPT}'
 
 
-def test_any_etcdctl_is_the_hosts_own_or_the_containers(tmp_path: Path) -> None:
+def test_etcdctl_is_taken_from_the_host_or_else_from_the_etcd_container(tmp_path: Path) -> None:
     crictl = tmp_path / "crictl"
     kubeadms = "*io.kubernetes.pod.namespace=kube-system*"
     ps = f'case $* in ps*{kubeadms}) cat "$0.ids"; exit ;; ps*) echo another; exit ;; esac'

@@ -30,7 +30,7 @@ def init(*words, code=0):
     return done
 
 
-def test_it_has_the_backup_plans_name_hosts_and_store(responder):
+def test_the_restore_plan_has_the_name_hosts_and_store_of_the_backup_plan(responder):
     write_backup_plan(responder, "--store=s3://backups/prod", f"--endpoint={ENDPOINT}", "--region=eu")
     init()
     backup, _ = planfile.load_backup(Path("backup.yaml"))
@@ -55,7 +55,7 @@ def test_init_logs_in_like_the_backups_but_the_plan_names_no_person(responder):
     assert [file for file in (responder.key, responder.known) if str(file) in Path("restore.yaml").read_text()] == []
 
 
-def test_nothing_of_the_day_is_written(responder):
+def test_the_shared_plan_has_no_bump_checksum_or_secrets_that_could_become_outdated(responder):
     write_backup_plan(responder)
     for machine in responder.machines:
         machine.etcd = machine.api = machine.db = False  # any other plan gets a bump from the clock

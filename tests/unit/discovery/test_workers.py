@@ -50,7 +50,7 @@ def workers(responder, source):
     return [worker.host for worker in planfile.read(done.stdout.encode(), Path("plan.yaml"))[0].workers]
 
 
-def test_from_the_newest_member_without_deleted_nodes(responder):
+def test_workers_are_read_from_the_newest_member_without_deleted_nodes(responder):
     keeps(responder, 0, data("w1", "w3"), 10)
     keeps(responder, 2, data("w1", "w2", deleted=["w3"]), 20)
     assert workers(responder, "member://freshest") == ["10.0.2.1", "10.0.2.2"]
@@ -58,7 +58,7 @@ def test_from_the_newest_member_without_deleted_nodes(responder):
 
 
 @pytest.mark.parametrize("newest", [None, bytes(32768), data(control_planes=())], ids=["lost", "damaged", "empty"])
-def test_from_the_next_member(responder, newest):
+def test_workers_are_read_from_the_next_member_if_the_newest_is_unusable(responder, newest):
     keeps(responder, 0, newest, 20)
     keeps(responder, 1, data("w1"), 10)
     assert workers(responder, "member://freshest") == ["10.0.2.1"]
@@ -75,7 +75,7 @@ def test_the_api_server_of_an_empty_cluster_is_not_believed(responder):
 @pytest.mark.parametrize(
     "source", ["a.db", "a.db?until=5", "copy", "host://m2/a.db", "{}?latest=verified", "{}?latest"]
 )
-def test_from_every_kind_of_snapshot(responder, source):
+def test_workers_are_read_from_every_kind_of_snapshot(responder, source):
     Path("a.db").write_bytes(whole := snapshot(data("w1")))
     Path("copy/member/snap").mkdir(parents=True)
     Path("copy/member/snap/db").write_bytes(data("w1"))
@@ -84,7 +84,7 @@ def test_from_every_kind_of_snapshot(responder, source):
     assert workers(responder, source.format(shelf.url)) == ["10.0.2.1"]
 
 
-def test_from_data_that_was_set_aside(responder):
+def test_workers_are_read_from_data_that_was_set_aside(responder):
     responder.files[IPS["m2"], "/var/lib/etcd/member.bak/snap/db"] = data("w1")
     assert workers(responder, "member://m2?dir=/var/lib/etcd/member.bak") == ["10.0.2.1"]
 

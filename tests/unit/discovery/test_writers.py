@@ -66,7 +66,9 @@ def search(root):
         as_root(f"chown -R {CONFIGURED} backup; rmdir etcd", ""),
     ],
 )
-def test_the_file_its_folders_and_its_links_count(tmp_path, monkeypatch, change, blamed):
+def test_a_backup_is_not_trusted_if_others_can_change_the_file_its_folders_or_its_links(
+    tmp_path, monkeypatch, change, blamed
+):
     prepare(tmp_path, change)
     (seen,) = seen_of([Machine("m1", backups=search(tmp_path).out)])
     assert [one.path for one in seen.backups.backups()] == ([] if blamed else [f"{tmp_path}/{FILE}"])
@@ -81,7 +83,7 @@ def test_many_newer_files_of_others_hide_no_backup(tmp_path):
     assert [one.path for one in Listing.parse(search(tmp_path)).backups()] == [f"{tmp_path}/{FILE}"]
 
 
-def test_an_acl_counts(tmp_path):
+def test_an_acl_that_lets_others_write_marks_a_backup_as_exposed(tmp_path):
     prepare(tmp_path, "")
     entries = ((0x01, 6, -1), (0x02, 6, OTHER), (0x04, 4, -1), (0x10, 6, -1), (0x20, 4, -1))  # setfacl -m u:OTHER:rw
     try:
@@ -101,7 +103,7 @@ def test_a_name_is_not_taken_for_two_lines(tmp_path, separator):
 
 
 @pytest.mark.parametrize("part", ["", "snap/db", "wal", "wal/0.wal"])
-def test_copied_directories_and_kept_snapshots_too(tmp_path, part):
+def test_copied_directories_and_kept_snapshots_are_checked_for_other_writers_too(tmp_path, part):
     prepare(tmp_path, "mkdir -m 777 runs; touch runs/snapshot.db")
     prepare(tmp_path, f"mkdir etcd/old; cd etcd/old; mkdir snap wal; touch snap/db wal/0.wal; chmod o+w ./{part}")
     found = Listing.parse(ask(SEARCH_SCRIPT, *arguments("set_aside", tmp_path / "etcd", workspace=tmp_path / "runs")))

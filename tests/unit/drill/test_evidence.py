@@ -76,7 +76,7 @@ def test_only_the_auditors_keys_count(drills: Drills, signed: Signed) -> None:
     drills.type("evidence", "verify", forged, code=2)
 
 
-def test_a_sample_of_single_bit_changes(signed: Signed) -> None:
+def test_evidence_with_one_changed_bit_is_never_accepted(signed: Signed) -> None:
     assert accepted(signed, 60) == 0
 
 

@@ -42,7 +42,7 @@ def test_leaving_early_does_not_tell_the_fault() -> None:
 
 
 @pytest.mark.parametrize("words", [["--seed=0"], ["--game-day", "--level=api"], ["--game-day", "--seed=-1"]])
-def test_options_that_do_not_fit(drills: Drills, words: list[str]) -> None:
+def test_options_that_do_not_fit_a_game_day_are_a_usage_error(drills: Drills, words: list[str]) -> None:
     drills.run(drills.put(), *words, code=2)
 
 

@@ -111,7 +111,7 @@ def test_the_data_goes_even_if_the_lab_stays(drills: Drills, monkeypatch: pytest
     assert [file.name for file in box.directory.iterdir()] == ["lab"]
 
 
-def test_no_snapshot_and_a_foreign_one(drills: Drills) -> None:
+def test_a_drill_is_refused_without_a_snapshot_of_its_own_cluster(drills: Drills) -> None:
     assert drills.run(code=3)["reference"] == "drill-no-snapshot"
     drills.put(cluster="staging")
     assert drills.run(code=3)["reference"] == "snapshot-foreign"
@@ -180,7 +180,7 @@ def test_an_interrupted_drill_names_the_next_command(drills: Drills, monkeypatch
     assert again.startswith("runbook drill ")
 
 
-def test_no_room(drills: Drills) -> None:
+def test_a_lack_of_disk_space_is_reported_as_a_failure_of_the_machine(drills: Drills) -> None:
     drills.put(size=1 << 60)
     assert drills.run(code=8)["reference"] == "drill-machine-failed"
 
@@ -193,7 +193,9 @@ def test_a_loopback_that_is_down_is_no_fault_of_the_snapshot(drills: Drills) -> 
     assert (done.returncode, json.loads(done.stdout.splitlines()[-1])["reference"]) == (8, "drill-machine-failed")
 
 
-def test_a_port_is_taken(drills: Drills, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_port_that_is_in_use_fails_the_drill_with_its_own_reference(
+    drills: Drills, monkeypatch: pytest.MonkeyPatch
+) -> None:
     drills.put()
     with socket.create_server(("127.0.0.1", 0)) as taken:
         monkeypatch.setattr(level_data, "free_ports", lambda count: [taken.getsockname()[1]] * count)

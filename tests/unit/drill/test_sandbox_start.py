@@ -8,7 +8,7 @@ from runbook.drill import sandbox
 
 
 @pytest.mark.parametrize("started", [0, 1])
-def test_a_signal_before_the_janitor_runs(started, tmp_path, monkeypatch):
+def test_a_signal_while_the_sandbox_starts_leaves_no_directory(started, tmp_path, monkeypatch):
     allowed = [subprocess.Popen] * started
 
     def popen(*args, **options):

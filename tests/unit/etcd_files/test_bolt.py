@@ -41,7 +41,7 @@ def test_the_last_revision_is_found_in_every_shape(
 
 
 @given(mains=st.lists(st.integers(1, 2**62), unique=True, max_size=9).map(sorted))
-def test_in_an_inline_bucket_too(mains: list[int]) -> None:
+def test_the_last_revision_is_found_in_an_inline_bucket(mains: list[int]) -> None:
     assert last(database(mains, inline=True)) == (mains[-1] if mains else 0)
 
 
@@ -58,7 +58,9 @@ REVISION_OF_AUTH: Entry = (0, b"authRevision", bytes(8))
         ([(0, b"authEnable", b"\1"), (0, b"authEnabled2", b"\1")], [], (False, False)),
     ],
 )
-def test_what_a_cluster_begins_with_is_told(auth: list[Entry], alarms: list[Entry], told: tuple[bool, bool]) -> None:
+def test_enabled_authentication_and_alarms_are_read_from_the_database(
+    auth: list[Entry], alarms: list[Entry], told: tuple[bool, bool]
+) -> None:
     data = database([1, 2], auth=auth, alarms=alarms)
     with opened(data) as fd:
         found = Database(fd, len(data))
@@ -186,7 +188,7 @@ def test_a_page_that_goes_on_past_the_end() -> None:
 
 @given(st.data())
 @settings(max_examples=examples(400), deadline=None)
-def test_damage_is_a_clean_error_or_no_harm(data: st.DataObject) -> None:
+def test_random_damage_gives_a_clean_error_or_a_result(data: st.DataObject) -> None:
     raw = bytearray(database([1, 2, 3, 4, 5], fan=2, inline=data.draw(st.booleans())))
     used = [i for i, b in enumerate(raw) if b]
     spots = st.one_of(st.sampled_from(used), st.integers(0, len(raw) - 1))
@@ -202,7 +204,7 @@ def test_damage_is_a_clean_error_or_no_harm(data: st.DataObject) -> None:
 
 
 @given(st.binary(max_size=3000))
-def test_a_meta_page_before_noise(noise: bytes) -> None:
+def test_a_valid_meta_page_followed_by_noise_is_refused(noise: bytes) -> None:
     writer = Writer(512)
     writer.pages += [b""] * 4
     data = writer.meta(0, 3, 5) + writer.meta(1, 3, 4) + bytes(512) + noise.ljust(3 * 512, b"\xff")
@@ -210,7 +212,7 @@ def test_a_meta_page_before_noise(noise: bytes) -> None:
         last(data)
 
 
-def test_it_reads_little(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_finding_the_last_revision_reads_only_a_few_bytes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path = tmp_path / "db"
     path.write_bytes(database(list(range(1, 3000)), fan=50, value=500))
     read, pread = [0], os.pread
@@ -290,7 +292,7 @@ def sharing(writer: Writer) -> int:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("shape", [shared_leaf, ladder, circle, overlapping, sharing], ids=lambda s: s.__name__)
-def test_a_crafted_tree_takes_no_longer_than_the_file_is(shape: Callable[[Writer], int]) -> None:
+def test_a_crafted_tree_is_refused_after_a_bounded_number_of_entries(shape: Callable[[Writer], int]) -> None:
     count, why = everything(crafted(shape))
     assert count < 100_000
     assert why

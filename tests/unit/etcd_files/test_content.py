@@ -67,7 +67,7 @@ def told(data: bytes, wanted: frozenset[bytes] = frozenset(), most: int = 600_00
         (b"", "other"),
     ],
 )
-def test_kinds(key: bytes, kind: str) -> None:
+def test_the_kind_of_an_object_is_derived_from_its_key(key: bytes, kind: str) -> None:
     assert kind_of(key) == kind
 
 
@@ -115,7 +115,7 @@ def test_the_mark_of_a_bump_is_no_key() -> None:
     assert told(writer.file(writer.tree([(1, b"key", inner)], 2))).count_by_kind_path == {b"pods": 1}
 
 
-def test_a_real_etcds_file() -> None:
+def test_the_content_of_a_snapshot_of_a_real_etcd_is_read() -> None:
     found = read(SAMPLE, ["/registry/secrets/default/known", "/registry/secrets/default/none"])
     assert (found.revision, found.keys, found.objects, found.kinds["pods"], found.kinds["nodes"]) == (51, 50, 49, 34, 3)
     assert found.present == ("/registry/secrets/default/known",)
@@ -126,7 +126,7 @@ def test_a_real_etcds_file() -> None:
     assert Content.from_json(found.json()) == found
 
 
-def test_what_the_small_buckets_say(tmp_path: Path) -> None:
+def test_versions_members_and_the_compaction_are_read_from_the_small_buckets(tmp_path: Path) -> None:
     meta = {
         b"storageVersion": b"3.6.0",
         b"finishedCompactRev": revision(9),
@@ -148,7 +148,7 @@ def test_what_the_small_buckets_say(tmp_path: Path) -> None:
 SECRET = b"TOP-SECRET-VALUE"
 
 
-def test_encryption_is_counted_of_what_lives_and_no_value_is_told(tmp_path: Path) -> None:
+def test_encrypted_live_objects_are_counted_without_showing_a_value(tmp_path: Path) -> None:
     history: History = [
         (2, b"/registry/secrets/a/1", b"k8s:enc:aescbc:v1:old:" + SECRET),
         (3, b"/registry/secrets/a/1", b"k8s:enc:aescbc:v1:key1:" + SECRET),
@@ -208,7 +208,7 @@ def test_large_values_are_not_read(tmp_path: Path, monkeypatch: pytest.MonkeyPat
 
 @given(st.data())
 @settings(max_examples=examples(150), deadline=None)
-def test_damage_is_a_clean_error_or_no_harm(data: st.DataObject) -> None:
+def test_random_damage_gives_a_clean_error_or_a_result(data: st.DataObject) -> None:
     history = [(i, KEYS[i % len(KEYS)], b"v" * (100_000 if i == 9 else 30)) for i in range(2, 20)]
     raw = bytearray(keyspace(history, fan=2, meta={b"term": bytes(8)}))
     used = [i for i, b in enumerate(raw) if b and b != 0x76]
@@ -256,7 +256,7 @@ def test_a_page_whose_elements_or_values_do_not_fit() -> None:
 
 
 @pytest.mark.slow
-def test_it_is_read_once_as_long_as_nobody_touches_it(tmp_path: Path) -> None:
+def test_an_unchanged_file_is_read_only_once(tmp_path: Path) -> None:
     path = tmp_path / "s.db"
     path.write_bytes(SAMPLE.read_bytes())
     first = reader.begin(path)
@@ -280,7 +280,7 @@ def test_what_cannot_be_read_is_told(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_the_reading_process_ends_with_whoever_wants_to_know(tmp_path: Path) -> None:
+def test_the_reading_process_ends_if_its_parent_is_gone(tmp_path: Path) -> None:
     """Here nobody does: its parent is another than it was told."""
     path = tmp_path / "s.db"
     path.write_bytes(snapshot(keyspace([(i, b"/registry/pods/a/%d" % i, b"v") for i in range(2, 8_000)], fan=40)))
@@ -306,7 +306,9 @@ def test_a_file_that_is_written_to_meanwhile(tmp_path: Path, monkeypatch: pytest
         read(path)
 
 
-def test_another_mode_is_no_other_content(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_change_of_the_file_mode_during_the_reading_is_harmless(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     path = tmp_path / "s.db"
     path.write_bytes(SAMPLE.read_bytes())
     whole = content._content
@@ -319,7 +321,7 @@ def test_another_mode_is_no_other_content(tmp_path: Path, monkeypatch: pytest.Mo
     assert read(path).keys == 50
 
 
-def test_it_opens_the_file_only_for_reading(tmp_path: Path) -> None:
+def test_the_snapshot_is_opened_only_for_reading(tmp_path: Path) -> None:
     path = tmp_path / "s.db"
     path.write_bytes(SAMPLE.read_bytes())
     path.chmod(0o400)

@@ -93,7 +93,7 @@ def test_the_revision_of_an_empty_snapshot_agrees_with_etcdutl(etcd: Etcd, tmp_p
     assert inspect_file(path).revision == etcd.status(path)
 
 
-def test_as_it_grows(etcd: Etcd, tmp_path: Path) -> None:
+def test_the_revision_agrees_with_etcdutl_as_the_database_grows(etcd: Etcd, tmp_path: Path) -> None:
     """Many keys, large values, deletions, a compaction: after each, our figure is etcdutl's."""
     big = tmp_path / "big"
     big.write_text("x" * 1_000_000)
@@ -120,7 +120,7 @@ def test_as_it_grows(etcd: Etcd, tmp_path: Path) -> None:
     assert seen[-1] > 100
 
 
-def test_a_raw_copy_and_a_restored_one(etcd: Etcd, tmp_path: Path) -> None:
+def test_a_raw_or_restored_database_is_read_only_if_a_missing_trailer_is_allowed(etcd: Etcd, tmp_path: Path) -> None:
     for n in range(10):
         etcd.ctl("put", f"k{n}", "v")
     whole = etcd.snapshot(tmp_path / "whole.db")
@@ -147,7 +147,7 @@ def test_a_raw_copy_and_a_restored_one(etcd: Etcd, tmp_path: Path) -> None:
     assert inspect_file(db, allow_missing_trailer=True).revision == 1_000_000_011
 
 
-def test_what_etcdutl_accepts_and_we_do_not(etcd: Etcd, tmp_path: Path) -> None:
+def test_a_flipped_byte_that_etcdutl_accepts_is_refused(etcd: Etcd, tmp_path: Path) -> None:
     """Why this check exists: a flipped byte of a value passes ``snapshot status``."""
     etcd.ctl("put", "marker", "find-me-in-the-file")
     path = etcd.snapshot(tmp_path / "flipped.db")
@@ -161,7 +161,7 @@ def test_what_etcdutl_accepts_and_we_do_not(etcd: Etcd, tmp_path: Path) -> None:
     assert caught.value.reason == "trailer"
 
 
-def test_what_lives_is_what_etcd_says(etcd: Etcd, tmp_path: Path) -> None:
+def test_the_live_keys_agree_with_etcd_also_after_a_restore(etcd: Etcd, tmp_path: Path) -> None:
     """With history, compacted half-way; and in what a restore with a bump makes of it."""
     for number in range(30):
         etcd.ctl("put", f"/registry/pods/a/{number % 7}", f"v{number}")

@@ -88,7 +88,7 @@ def test_a_raw_copy_with_room_at_its_end(snapshot: Path) -> None:
     assert inspect_file(snapshot, allow_missing_trailer=True).revision == 39
 
 
-def test_readable_by_all_is_warned_of(snapshot: Path) -> None:
+def test_a_snapshot_that_everybody_can_read_gets_a_warning(snapshot: Path) -> None:
     snapshot.chmod(0o644)
     facts = inspect_file(snapshot)
     assert facts.world_readable
@@ -132,7 +132,7 @@ def test_one_that_is_cut_where_a_raw_copy_could_end(snapshot: Path, page_size: i
     assert "allowMissingTrailer" not in str(error)
 
 
-def test_the_newer_good_meta_page_says_how_long_it_was(snapshot: Path) -> None:
+def test_truncation_is_detected_with_the_intact_meta_page(snapshot: Path) -> None:
     data = bytearray(BODY)
     data[100:4096] = bytes(3996)
     data[64:72] = bytes(8)  # the first one's checksum is wrong now; the second still says it
@@ -140,7 +140,7 @@ def test_the_newer_good_meta_page_says_how_long_it_was(snapshot: Path) -> None:
     assert refused(snapshot).reason == "truncated"
 
 
-def test_a_flipped_byte(snapshot: Path) -> None:
+def test_a_flipped_byte_is_refused_even_if_a_missing_trailer_is_allowed(snapshot: Path) -> None:
     data = bytearray(WHOLE)
     data[9000] ^= 1
     snapshot.write_bytes(data)
@@ -148,7 +148,7 @@ def test_a_flipped_byte(snapshot: Path) -> None:
     assert refused(snapshot, allow=True).reason == "trailer"  # the permission is for no trailer, not for a wrong one
 
 
-def test_another_sha256_than_the_plans(snapshot: Path) -> None:
+def test_a_sha256_that_differs_from_the_plan_is_refused(snapshot: Path) -> None:
     error = refused(snapshot, sha256="0" * 64)
     assert error.reason == "sha256"
     assert hashlib.sha256(WHOLE).hexdigest() in str(error)
@@ -163,7 +163,7 @@ def test_a_good_trailer_on_another_programs_database(snapshot: Path) -> None:
     golden(error.message)
 
 
-def test_places(tmp_path: Path, snapshot: Path) -> None:
+def test_a_path_that_is_not_a_finished_regular_file_is_refused_with_its_reason(tmp_path: Path, snapshot: Path) -> None:
     assert refused(tmp_path / "none.db").reason == "missing"
     assert refused(tmp_path).reason == "kind"
     assert refused(snapshot / "below").reason == "unreadable"
@@ -186,7 +186,7 @@ def test_permission_denied(snapshot: Path, monkeypatch: pytest.MonkeyPatch) -> N
     assert refused(snapshot).reason == "unreadable"
 
 
-def test_a_bad_disk(snapshot: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_read_error_of_the_disk_is_reported(snapshot: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def broken(*_: object, **__: object) -> int:
         raise OSError(5, "Input/output error")
 

@@ -122,12 +122,12 @@ def test_after_a_rotation_only_the_new_token_fits() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("password", "warnings"), [(FULL, 0), ("", 1)], ids=["whole token", "none"])
-def test_what_old_releases_encrypted_with(password: str, warnings: int) -> None:
+def test_the_passwords_that_old_releases_encrypted_with_are_tried(password: str, warnings: int) -> None:
     assert len(checked(FULL, having([(3, key(password), sealed(password))]))["warnings"]) == warnings
 
 
 @pytest.mark.slow
-def test_the_right_key_is_not_enough() -> None:
+def test_bootstrap_data_that_does_not_decrypt_under_the_right_key_is_damaged() -> None:
     for value in (sealed("other"), b"salt:!", b"salt:AAAA"):
         assert checked(FULL, having([(3, key(PASSWORD), value)]), code=3)["reference"] == "bootstrap-data-damaged"
 

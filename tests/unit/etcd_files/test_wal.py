@@ -29,7 +29,7 @@ def grown(files: Files, first: int, last: int, term: int = 2, commit: int = 0) -
     return files.state(term, NODE, commit or last)
 
 
-def test_what_a_log_says() -> None:
+def test_ids_indexes_terms_and_voters_are_read_from_a_log() -> None:
     files = grown(new_cluster_log([NODE, 0xB2, 0xC3]), 4, 20, commit=18)
     log = read(files.files)
     assert (log.cluster_id, log.node_id) == (CLUSTER, NODE)
@@ -54,7 +54,7 @@ def test_the_size_of_the_pieces_does_not_matter() -> None:
         assert read(files.files, piece) == expected
 
 
-def test_frames_are_etcds() -> None:
+def test_frames_are_encoded_as_etcd_encodes_them() -> None:
     """Eight bytes of length, the padding in the high byte, crc32c of the data after what came before."""
     frame, crc = records.encode_record(records.STATE, records.encode_hard_state(2, 3, 4), 0)
     assert crc == google_crc32c.value(b"\x08\x02\x10\x03\x18\x04")
@@ -98,7 +98,7 @@ def test_a_snapshot_from_the_leader_within_a_log_of_another_leader() -> None:
     assert (log.last_index, log.last_term) == (15, 5)
 
 
-def test_a_snapshot_of_ones_own_changes_nothing_of_the_log() -> None:
+def test_a_members_own_snapshot_record_does_not_change_the_log() -> None:
     files = grown(new_cluster_log(), 2, 20, term=2)
     files.snap(15, 2, [NODE])
     log = read(files.files)
@@ -125,7 +125,7 @@ def test_purged_files_and_a_snapshot_before_the_first_entry() -> None:
     assert read(files.files).voters == ids(NODE, 0xB2)
 
 
-def test_members_change() -> None:
+def test_configuration_changes_update_the_voters_and_learners() -> None:
     files = new_cluster_log([NODE, 0xB2])
     files.change(3, 2, records.ADD_LEARNER, 0xC3)
     assert read(files.files).learners == ids(0xC3)
@@ -146,7 +146,7 @@ def test_a_snapshot_of_an_old_etcd_does_not_name_the_members() -> None:
     assert read(files.files).voters is None
 
 
-def test_packed_members() -> None:
+def test_voters_are_read_from_a_packed_protobuf_field() -> None:
     files = grown(new_cluster_log(), 2, 20)
     files.add(
         records.SNAPSHOT,
@@ -282,7 +282,7 @@ def test_a_gap_between_entries() -> None:
 
 @settings(max_examples=examples(300), deadline=None)
 @given(st.binary(max_size=600), st.integers(1, 700))
-def test_nothing_that_is_fed_raises(data: bytes, piece: int) -> None:
+def test_no_input_makes_the_reader_raise(data: bytes, piece: int) -> None:
     assert read({"0" * 16 + "-" + "0" * 16 + ".wal": data}, piece).last_index == 0
     files, _ = whole()
     read({files.name: files.files[files.name] + data}, piece)

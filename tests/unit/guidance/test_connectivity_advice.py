@@ -66,7 +66,7 @@ SCAN = "ssh-keyscan 10.0.1.10"
     ],
     ids=lambda value: value.cause if isinstance(value, HostFailure) else "",
 )
-def test_the_plans_key_and_what_to_type(trouble: HostFailure, words: tuple[str, ...]) -> None:
+def test_the_advice_names_the_key_of_the_plan_and_what_to_type(trouble: HostFailure, words: tuple[str, ...]) -> None:
     finding = found(trouble)
     assert all(word in finding.do for word in words), finding.do
     assert finding.reference == trouble.cause

@@ -53,7 +53,7 @@ def test_known_checks_are_shown_by_their_titles() -> None:
     golden(lines[-1])
 
 
-def test_what_is_restored_and_how_old_it_is_is_told_where_all_is_well_too() -> None:
+def test_the_snapshot_content_is_shown_even_if_its_check_passes() -> None:
     seen = Finding("SnapshotContent", "", Severity.OK, f"244 live keys {HOSTILE}")
     lines = findings.format_table([seen, Finding("DiskSpace", "m1", Severity.OK, "room")], ["m1"])
     assert [one for one in lines if "✓ 244 live keys" in one]
@@ -65,7 +65,7 @@ def test_no_findings_at_all() -> None:
     golden(findings.format_table([], ["m1"])[-1])
 
 
-def test_the_document() -> None:
+def test_the_json_document_has_all_fields_of_each_finding() -> None:
     document = json.loads(json.dumps(findings.build_document(FINDINGS)))
     space = {"check": "Space", "reference": "space", "host": "m1", "severity": "warns"}
     assert document[2] == {**space, "saw": "8% free", "do": "make room", "rank": "unranked"}
@@ -78,7 +78,7 @@ def test_the_same_on_several_hosts_is_told_once() -> None:
     golden(*findings.format_groups(findings.group_problems([*same, other])))
 
 
-def test_a_run_is_taken_over_by_one_host_of_it_not_by_each() -> None:
+def test_adopt_is_advised_for_only_one_of_the_locked_hosts() -> None:
     """``adopt`` asks the others itself."""
     lock = Result(0, '\nlock {"run": "r-1", "holder": "eve@laptop", "since": "2026-04-09T14:00:00Z"}')
     unread = Result(0, "\nlock ")
@@ -95,12 +95,12 @@ def test_hosts_that_are_silent_for_one_reason_share_a_line() -> None:
     assert findings.format_groups(findings.group_problems(silent)) == ["✗ m1, m2: no answer"]
 
 
-def test_where_another_run_holds_a_host_that_alone_counts() -> None:
+def test_the_lock_of_another_run_hides_all_other_findings() -> None:
     assert findings.drop_follow_on_findings(FINDINGS) == [FINDINGS[5]]
     assert findings.drop_follow_on_findings(FINDINGS[:5]) == FINDINGS[:5]
 
 
-def test_beside_a_snapshot_that_blocks_its_unread_revision_is_no_news() -> None:
+def test_an_unusable_snapshot_hides_the_finding_that_its_revision_is_unknown() -> None:
     """Missing, a directory, or no snapshot: one error tells it. A copy that did not come over is none of these."""
     whole = Finding("SnapshotWhole", "", Severity.BLOCKS, "/s.db: No such file or directory", "name another")
     unread = next(iter(Bump().judge(plan(1), RUN_INPUTS, survey_answers(plan(1), {"m1": (Result(0),)}, STATUS))))
@@ -139,7 +139,7 @@ def test_a_check_that_no_host_answered_does_not_say_that_all_is_well() -> None:
     assert any(line.startswith("? ") for line in findings.format_table(honest, ["m1", "m2", "m3"], missed))
 
 
-def test_a_check_that_one_host_answered_may_say_so() -> None:
+def test_a_check_may_pass_if_at_least_one_host_answered() -> None:
     well = [Finding("ControlPlaneNodes", "", Severity.OK, "none is missing")]
     found = [*silent("m1", "m2"), *well]
     missed = findings.find_unasked_hosts(plan(3), targets(), found)
@@ -149,7 +149,7 @@ def test_a_check_that_one_host_answered_may_say_so() -> None:
     assert rows["ControlPlaneNodes"] == ["?", "?", " ", "✓"]
 
 
-def test_every_host_answered() -> None:
+def test_no_host_is_listed_as_unasked_if_all_hosts_answered() -> None:
     assert findings.find_unasked_hosts(plan(3), targets(), []) == {}
 
 

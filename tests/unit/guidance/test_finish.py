@@ -143,7 +143,7 @@ def test_a_cluster_that_serves_is_finished_and_said_to_have_served(nodes: int, *
     assert format_timestamp(history.served_at) in explanation.describe_meaning(history)
 
 
-def test_a_silent_host_is_no_yes() -> None:
+def test_finish_halts_if_a_host_is_silent() -> None:
     simulation = complete()
     simulation.session("finish", silent={"m2"})
     assert isinstance(simulation.error, Halted)
@@ -220,7 +220,7 @@ def test_where_removing_has_begun_a_host_is_not_asked_for_what_is_gone() -> None
         assert again.after_finish() == [], at
 
 
-def test_consent_to_one_host_that_does_not_serve_is_none_to_the_others() -> None:
+def test_accepting_one_host_that_does_not_serve_does_not_accept_the_others() -> None:
     """A `finish` that was cut off is typed again, days later: by then the cluster may have lost its data."""
     simulation = complete()
     etcd_crashes(simulation.world.hosts["m1"])

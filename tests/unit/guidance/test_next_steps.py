@@ -32,7 +32,7 @@ def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("worker", ["FAILED", "UNKNOWN"])
-def test_a_run_that_is_not_verified_says_of_no_host_that_it_is(worker: str) -> None:
+def test_no_host_of_an_unverified_run_is_described_as_verified(worker: str) -> None:
     """All checks passed, but a worker's kubelet was not restarted: exit 7, and the removal after --accept too."""
     lines = [
         line("run", 0, **HEADER | {"workers": ["w1"]}),
@@ -221,7 +221,7 @@ PAIRS = [
 
 
 @pytest.mark.parametrize(("run_state", "name", "to"), PAIRS)
-def test_no_place_in_the_run_is_without_them(run_state: str, name: str, to: str) -> None:
+def test_every_step_of_a_run_has_facts_a_meaning_and_next_commands(run_state: str, name: str, to: str) -> None:
     history = at_step(name, to, run_state, {"m1": "yes", "m2": "unknown: lost"})
     said = next_steps.describe_situation(
         history,
@@ -301,7 +301,7 @@ def test_a_rollback_asks_for_consent_from_the_first_api_server_on() -> None:
         assert all(("--discard-writes" in c) == wanted for c in back), (name, back)
 
 
-def test_what_is_pinned_is_mended_by_going_back() -> None:
+def test_a_rollback_is_advised_if_a_pinned_setting_must_change() -> None:
     halted = state(52, "outage", "halted") | {"reason": BUMP_TOO_SMALL}
     history = at_step("StopEtcd", "BLOCKED", "outage", {"m1": "no: small"}, halted)
     assert run_commands.advised_commands(history, RUN)[0] == f"runbook rollback {RUN}"

@@ -70,7 +70,7 @@ def test_a_closed_run_is_over(state: str) -> None:
     golden(*map(str, said))
 
 
-def test_a_complete_run_that_owes_is_resumed_and_one_that_owes_nothing_is_not() -> None:
+def test_a_complete_run_is_resumed_only_if_a_node_was_absent() -> None:
     assert check_resume(past("complete", absent={"m3": {}}), RUN) is None
     assert check_resume(past("complete"), RUN) == preconditions.NoWork.COMPLETE
 
@@ -112,7 +112,9 @@ ONE_FILE = {"file": "runbook.pyz", "sha256": SUM}
         ("x" * 1000, "0.0", "runbook report"),
     ],
 )
-def test_the_program_that_began_a_run_is_named_and_no_strangers(origin: object, shown: str, typed: str) -> None:
+def test_the_advice_names_the_program_that_began_the_run_and_no_untrusted_source(
+    origin: object, shown: str, typed: str
+) -> None:
     header = {"version": "0.0", "installed": origin, "holder": "ada@bastion"}
     with pytest.raises(UsageError) as refused:
         check_resume(RunHistory(PROCEDURE.effects, run_id=RUN, status="halted", header=header), RUN)
@@ -184,7 +186,7 @@ def test_the_one_file_program_is_known_by_its_checksum(tmp_path: Path, monkeypat
     assert program_source._identify_one_file() == {}
 
 
-def test_the_distribution_is_not_called_as_a_strangers() -> None:
+def test_no_advice_installs_a_package_by_name_from_an_index() -> None:
     project = tomllib.loads((Path(program_source.__file__).parents[2] / "pyproject.toml").read_text())["project"]
     assert project["name"] == program_source.DISTRIBUTION == "etcd-runbook"
     assert list(project["scripts"]) == ["runbook"]

@@ -92,7 +92,9 @@ def test_the_algorithms_to_ask_for_are_those_that_can_be_compared(tmp_path: Path
         ("::1", None, "::1", None),
     ],
 )
-def test_jump_hosts(word: str, user: str | None, host: str, port: int | None) -> None:
+def test_a_jump_host_is_parsed_into_user_host_and_port(
+    word: str, user: str | None, host: str, port: int | None
+) -> None:
     hop = Address.from_ssh("m1", "cp1", Ssh(jump="x", known_hosts_file=Path("/k"))).jump_host(word)
     assert (hop.user, hop.host, hop.port, hop.jump, hop.known_hosts_file) == (user, host, port, "", "/k")
 
@@ -101,7 +103,7 @@ def test_jump_hosts(word: str, user: str | None, host: str, port: int | None) ->
     ("user", "sudo", "elevates"),
     [("root", "auto", False), ("ops", "auto", True), ("root", "always", True), ("ops", "never", False)],
 )
-def test_sudo(user: str, sudo: str, elevates: bool) -> None:
+def test_the_use_of_sudo_follows_from_the_user_and_the_setting(user: str, sudo: str, elevates: bool) -> None:
     address = Address("m1", "cp1", user=user, sudo=sudo)
     assert address.uses_sudo is elevates
     assert Address.from_json(address.to_json()) == address
@@ -127,7 +129,7 @@ def test_importing_the_package_does_not_import_fabric() -> None:
         ("", False),
     ],
 )
-def test_what_a_private_key_looks_like(tmp_path: Path, text: str, is_one: bool) -> None:
+def test_a_private_key_file_is_recognised_by_its_content(tmp_path: Path, text: str, is_one: bool) -> None:
     (tmp_path / "key").write_bytes(text.encode())
     assert is_private_key(tmp_path / "key") is is_one
 

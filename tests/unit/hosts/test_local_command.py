@@ -27,7 +27,7 @@ def shell(text: str, directory: Path, timeout: float = 60) -> Result:
     return run_locally(Command(("sh", "-c", text), timeout), directory)
 
 
-def test_it_has_no_input_and_both_streams_are_kept(tmp_path: Path) -> None:
+def test_a_local_command_gets_no_input_and_both_output_streams_are_kept(tmp_path: Path) -> None:
     assert shell(r"cat; echo a; printf '\377' >&2; exit 3", tmp_path) == Result(3, err="a\n\ufffd")
 
 
@@ -39,7 +39,7 @@ def test_the_beginning_and_the_end_of_a_long_output_are_kept(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("text", ["sleep 600", "yes", "exec >&- 2>&-; sleep 600"])
-def test_it_is_ended_after_its_time(tmp_path: Path, text: str) -> None:
+def test_a_local_command_is_ended_at_its_timeout(tmp_path: Path, text: str) -> None:
     assert shell(text, tmp_path, timeout=0.05).code == TIMED_OUT
 
 
@@ -54,7 +54,7 @@ def test_a_directory_that_is_gone_is_a_failure(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_it_ends_with_a_runbook_that_is_killed(tmp_path: Path) -> None:
+def test_a_local_command_ends_when_runbook_is_killed(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
     with subprocess.Popen([sys.executable, "-c", KILLED], cwd=tmp_path) as runbook:
         assert (tmp_path / "pipe").read_text() == ""  # it returns once no process has the pipe open

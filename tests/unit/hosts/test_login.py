@@ -56,10 +56,10 @@ def test_a_name_that_nobody_knows_is_checked_where_it_was_written(
     assert check in str(caught.value)
 
 
-def test_the_way_through_the_ssh_configuration_is_its_own() -> None:
+def test_a_jump_host_from_the_ssh_configuration_names_proxyjump_as_its_origin() -> None:
     assert Address.from_target(target()).jump_host("bastion").named_by == "`ProxyJump` in ~/.ssh/config"
 
 
-def test_a_sender_process_is_told_it_too() -> None:
+def test_an_address_survives_the_json_round_trip_to_a_sender_process() -> None:
     address = Address.from_target(target())
     assert Address.from_json(address.to_json()) == address

@@ -147,6 +147,8 @@ def test_every_setting_that_is_not_known_to_work_without_ssh_needs_it(
         ("Unable to negotiate with cp1 port 22: no matching cipher found.", HostFailureCause.SETTINGS, Retry.NEVER),
     ],
 )
-def test_its_words_have_a_cause(there: Address, log: str, cause: HostFailureCause, again: Retry) -> None:
+def test_each_error_message_of_ssh_is_mapped_to_a_cause(
+    there: Address, log: str, cause: HostFailureCause, again: Retry
+) -> None:
     error = ssh_errors.parse_login_failure(find_route(there)[0], "", f"{log}\r\n".encode(), b"")
     assert (error.trouble.cause, error.retry) == (cause, again)

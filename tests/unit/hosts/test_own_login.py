@@ -141,7 +141,7 @@ def test_a_failure_before_the_host_decides_nothing(failure: str) -> None:
 
 
 @pytest.mark.parametrize("lines", ["ProxyJump %r@bastion", "Match user ops\n  ProxyJump bastion"])
-def test_root_may_have_another_way(tmp_path: Path, lines: str) -> None:
+def test_root_is_tried_if_the_ssh_configuration_gives_it_another_route(tmp_path: Path, lines: str) -> None:
     (tmp_path / ".ssh/config").write_text(f"User ops\n{lines}\n")
     assert Host("bastion refuses", "key").chosen() == ("root", "ops root")
 

@@ -58,7 +58,7 @@ def scripts(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return sent
 
 
-def test_a_start_nobody_heard_of_is_barred_by_whatever_comes_next(scripts: list[str]) -> None:
+def test_a_command_with_an_unknown_start_is_barred_by_the_next_script(scripts: list[str]) -> None:
     hosts = fleet("m1", "m2")
     assert hosts.act({"m1": [SHOULD_RUN]}, "first", Quiet())["m1"].unknown
     assert "first.0" in scripts[0]
@@ -103,7 +103,9 @@ def test_a_key_that_names_no_file_is_the_callers_error() -> None:
 
 
 @pytest.mark.parametrize("again", [Retry.LATER, Retry.NEVER])
-def test_what_failed_ahead_some_time_ago_is_tried_once_more(monkeypatch: pytest.MonkeyPatch, again: Retry) -> None:
+def test_an_early_connection_that_failed_temporarily_is_retried_once(
+    monkeypatch: pytest.MonkeyPatch, again: Retry
+) -> None:
     """A host that was starting then may be up now; a refused key stays refused."""
     dialed: list[str] = []
 

@@ -10,7 +10,7 @@ from runbook.hosts import ssh_channel
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
-def test_it_is_enlarged_also_by_a_python_that_lacks_the_constant(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_pipe_is_enlarged_even_if_python_lacks_the_constant(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(fcntl, "F_SETPIPE_SZ", raising=False)
     reader, writer = os.pipe()
     with open(reader, "rb"), open(writer, "wb"):

@@ -9,7 +9,7 @@ from runbook.hosts import prompts
 
 
 @pytest.mark.parametrize(("version", "times"), [((9, 2), 1), ((8, 4), 2)])
-def test_it_is_repeated_only_if_ssh_marks_the_questions_of_servers(monkeypatch, version, times):
+def test_a_passphrase_is_reused_only_if_ssh_marks_the_prompts_of_servers(monkeypatch, version, times):
     asked = []
     monkeypatch.setattr(prompts, "_PASSPHRASES", {})
     monkeypatch.setattr(prompts, "_ssh_version", lambda: version)

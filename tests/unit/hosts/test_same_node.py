@@ -16,7 +16,9 @@ from tests.support.script_host import pieces
 @pytest.mark.parametrize(
     ("meant", "records_nodes", "runs"), [("m1", True, False), ("m2", True, True), ("m1", False, True)]
 )
-def test_a_host_that_was_locked_as_m2(tmp_path, monkeypatch, meant, records_nodes, runs):
+def test_a_host_that_was_locked_as_one_node_runs_no_command_for_another(
+    tmp_path, monkeypatch, meant, records_nodes, runs
+):
     monkeypatch.setattr(host, "HOST_LOCK_PATH", str(tmp_path / "lock"))
     node = Node("m2", "cp2", (), (), paths=Paths(workspace=str(tmp_path)))
     m2 = Target(

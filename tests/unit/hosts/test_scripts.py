@@ -255,7 +255,7 @@ def test_another_command_is_refused_while_one_runs(host: Host) -> None:
 
 
 @pytest.mark.slow
-def test_a_waiter_says_that_it_lives(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_heartbeats_are_sent_while_a_command_runs(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     set_waits(monkeypatch, heartbeat=1)
     nonce = "ef" * 16
     found = host.run(nonce, host.guarded().run(nonce, "k.0", "{}", Command(("sleep", "2.5"))))
@@ -376,7 +376,7 @@ def test_a_damaged_epoch_is_replaced(host: Host, content: str) -> None:
         ("rubbish\n", "98"),
     ],
 )
-def test_the_hosts_lock(host: Host, content: str, code: str) -> None:
+def test_a_command_runs_only_if_the_host_lock_permits_it(host: Host, content: str, code: str) -> None:
     host.lock.write_text(content)
     done = host.command("a", "touch", str(host.root / "ran"))
     assert done[0] == code
@@ -385,7 +385,7 @@ def test_the_hosts_lock(host: Host, content: str, code: str) -> None:
         assert done[1].decode().strip() == content.strip(), "who holds it stands in the output"
 
 
-def test_a_run_directory_that_is_gone(host: Host) -> None:
+def test_nothing_runs_if_the_run_directory_is_gone(host: Host) -> None:
     host.dir.rmdir()
     assert host.command("a", "touch", str(host.root / "ran"))[0] == "95"
     assert host.settle()[0] == "95"
@@ -416,7 +416,7 @@ def test_a_directory_that_cannot_be_written_starts_nothing(host: Host) -> None:
 
 
 @pytest.mark.slow
-def test_settling_waits_and_claims(host: Host) -> None:
+def test_settling_waits_for_the_running_command_and_then_claims_the_epoch(host: Host) -> None:
     nonce = "ef" * 16
     running = host.start(host.guarded().run(nonce, "k.0", "{}", Command(("sleep", "2"))))
     host.wait_for("commands/k.0.out")
@@ -428,7 +428,7 @@ def test_settling_waits_and_claims(host: Host) -> None:
     assert host.settle(epoch=2)[0] == "97"
 
 
-def test_a_start_given_up_on_cannot_begin_any_more(host: Host) -> None:
+def test_a_command_that_was_declared_void_cannot_start_later(host: Host) -> None:
     assert host.settle(void=("late.0", "k.0"))[0] == "0"
     assert host.command("late.0", "touch", str(host.root / "ran"))[0] == "lost"
     assert not (host.root / "ran").exists()
@@ -443,14 +443,14 @@ def test_a_command_without_an_exit_code_was_ended_by_a_reboot_only_if_the_boot_i
     assert host.command("k.0", "true")[0] == "rebooted"
 
 
-def test_settling_tells_what_was_ever_begun_there_but_nothing_that_was_barred(host: Host) -> None:
+def test_settling_lists_the_commands_that_began_and_not_the_void_ones(host: Host) -> None:
     assert host.settle() == ("0", b"", b"")
     host.command("StopEtcd.do.1.7.0", "true")
     host.command("SwapData.do.1.9.0", "false")
     assert host.settle(epoch=2, void=("late.0",)) == ("0", b"StopEtcd.do.1.7.0\nSwapData.do.1.9.0\n", b"")
 
 
-def test_giving_up_does_not_hide_what_did_run(host: Host) -> None:
+def test_declaring_a_command_void_keeps_the_result_if_it_did_run(host: Host) -> None:
     assert host.command("k.0", "sh", "-c", "exit 5")[0] == "5"
     assert host.settle(void=("k.0",))[0] == "0"
     assert host.command("k.0", "true")[0] == "5"

@@ -60,7 +60,7 @@ def test_a_superseded_engine_writes_nothing(host: Host) -> None:
     assert (host.dir / "journal.jsonl").read_bytes() == b"new\n"
 
 
-def test_no_directory_is_no_copy(host: Host) -> None:
+def test_no_copy_is_written_if_the_run_directory_is_gone(host: Host) -> None:
     host.dir.rmdir()
     assert keep(host, Claim(1), FileChunk("journal.jsonl", 0, b"x"))[0] == "95"
 
@@ -145,7 +145,7 @@ def test_a_host_writes_down_each_engine_that_claims_it_and_its_key(host: Host) -
 
 
 @pytest.mark.parametrize("epoch", ["9" * 5000, "9" * 17, "", "x", "-1", "1e9"])
-def test_an_epoch_that_no_engine_has_keeps_nobody_out(host: Host, epoch: str) -> None:
+def test_an_impossible_epoch_does_not_lock_an_engine_out(host: Host, epoch: str) -> None:
     (host.dir / "epoch").write_text(f"{epoch} zz\n")
     assert keep(host, Claim(10**12 + 1, "aa", (ANY_OWNER,), KEYS[1]), FileChunk("journal.jsonl", 0, b"x\n"))[0] == "0"
     assert (host.dir / "epoch").read_text() == f"{10**12 + 1} aa\n"
@@ -175,7 +175,7 @@ def a_journal(tmp_path: Path, lines: int) -> Journal:
     return book
 
 
-def test_no_copy_that_has_more_is_overwritten(tmp_path: Path) -> None:
+def test_a_longer_copy_of_the_journal_is_never_overwritten(tmp_path: Path) -> None:
     long = a_journal(tmp_path, 9).path.read_bytes()
     lines = long.splitlines(keepends=True)
     (tmp_path / "journal.jsonl").write_bytes(b"".join(lines[:4]))
@@ -204,7 +204,7 @@ def test_no_copy_that_has_more_is_overwritten(tmp_path: Path) -> None:
     assert not {"longer", "as long", "silent"} & set(hosts.sent)
 
 
-def test_an_adopter_has_compared_already(tmp_path: Path) -> None:
+def test_replication_after_an_adoption_skips_the_comparison(tmp_path: Path) -> None:
     long = a_journal(tmp_path, 9).path.read_bytes()
     (tmp_path / "journal.jsonl").write_bytes(b"".join(long.splitlines(keepends=True)[:4]))
     hosts = Kept({"m1": long})

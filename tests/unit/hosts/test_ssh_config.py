@@ -72,7 +72,9 @@ CASES: dict[str, dict[str, str]] = {
 @pytest.mark.skipif(not shutil.which("ssh"), reason="needs ssh")
 @pytest.mark.parametrize("files", CASES.values(), ids=CASES.keys())
 @pytest.mark.parametrize("host", ["m1", "m2", "x"])
-def test_what_applies_is_what_openssh_says(home: Path, files: dict[str, str], host: str) -> None:
+def test_the_values_read_from_the_configuration_agree_with_openssh(
+    home: Path, files: dict[str, str], host: str
+) -> None:
     write(home, files)
     said = subprocess.run(["ssh", "-G", "-F", str(home / MAIN), host], capture_output=True, text=True, check=True)
     theirs = dict(line.split(" ", 1) for line in said.stdout.splitlines() if " " in line)

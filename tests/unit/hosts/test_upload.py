@@ -124,14 +124,14 @@ def test_a_program_that_takes_nothing_and_one_that_has_ended(opened: Opener, fil
 @pytest.mark.parametrize(
     "text", ["echo no >&2; exit 255", "exit 1", "kill -9 $$", "sleep 60", "exec >&- 2>&-; sleep 1"]
 )
-def test_what_never_began_is_for_another_way(opened: Opener, text: str) -> None:
+def test_a_session_that_never_began_is_reported_as_not_started(opened: Opener, text: str) -> None:
     with opened(text) as session:
         session.send_script(b"script")
         with pytest.raises(SshNotStarted):
             session.next_frame(0.2)
 
 
-def test_a_program_that_is_not_there(link: Link) -> None:
+def test_a_missing_ssh_program_is_reported_as_not_started(link: Link) -> None:
     with (
         pytest.raises(SshNotStarted, match="No such file"),
         DirectSession(link, ["/none/ssh"], WORD, 9, threading.Event()),
@@ -147,14 +147,14 @@ def test_a_program_that_is_not_there(link: Link) -> None:
         ("root@m1: Permission denied (publickey).", Retry.NEVER),
     ],
 )
-def test_what_once_began_is_tried_again_unless_refused(opened: Opener, said: str, again: Retry) -> None:
+def test_a_failed_session_is_retried_unless_the_login_was_refused(opened: Opener, said: str, again: Retry) -> None:
     with pytest.raises(Unreachable, match="m1") as error, opened(f"echo '{said}' >&2; exit 255", began=True) as session:
         session.next_frame(60)
     assert error.value.retry is again
     assert said.rstrip(".") in str(error.value)
 
 
-def test_a_connection_that_breaks_and_a_link_that_is_dropped(opened: Opener, link: Link) -> None:
+def test_a_broken_connection_and_a_dropped_link_are_reported_as_a_lost_host(opened: Opener, link: Link) -> None:
     with opened("frame start 0; echo 'Timeout, server m1 not responding.' >&2; exit 255") as session:
         session.next_frame(60)
         with pytest.raises(HostLost, match="not responding"):
@@ -168,7 +168,7 @@ def test_a_connection_that_breaks_and_a_link_that_is_dropped(opened: Opener, lin
         assert not isinstance(lost.value, HostSilent), "it has not waited until its time was over"
 
 
-def test_leaving_early_ends_it(opened: Opener, tmp_path: Path) -> None:
+def test_an_exception_ends_the_session_without_signalling_the_end_of_input(opened: Opener, tmp_path: Path) -> None:
     session = opened(f"frame start 0; cat; touch {tmp_path}/seen")
     session.__enter__().next_frame(60)
     session.__exit__(ValueError, ValueError(), None)

@@ -36,7 +36,7 @@ def etcds(applied: int = 77, size: int = 10, pages: int = 4096) -> bytes:
 
 
 @pytest.mark.parametrize("pages", [4096, 65536])
-def test_what_was_applied_and_by_which_series(tmp_path: Path, pages: int) -> None:
+def test_the_applied_index_and_the_etcd_series_are_read(tmp_path: Path, pages: int) -> None:
     directory = laid(tmp_path / "it's old", etcds(pages=pages))
     assert facts(LocalHosts(), directory) == (77, "3.5")
 
@@ -49,7 +49,7 @@ def test_of_a_large_file_only_some_pieces_are_read(tmp_path: Path) -> None:
     assert len(hosts.asked) <= 8
 
 
-def test_a_database_that_says_neither(tmp_path: Path) -> None:
+def test_a_database_without_an_applied_index_or_a_version_gives_defaults(tmp_path: Path) -> None:
     assert facts(LocalHosts(), laid(tmp_path, database([1, 2]))) == (0, "")
 
 
@@ -76,7 +76,7 @@ def test_what_cannot_be_read_is_told(tmp_path: Path) -> None:
         "4096\n" + base64.b64encode(bytes(PIECE_BYTES + 3)).decode(),
     ],
 )
-def test_a_host_that_lies_is_bounded(tmp_path: Path, answer: str) -> None:
+def test_a_false_answer_of_the_host_gives_a_read_error(tmp_path: Path, answer: str) -> None:
     def meddle(host: str, command: Command, result: Result) -> Result:
         return Result(0, answer)
 

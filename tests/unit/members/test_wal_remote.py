@@ -69,7 +69,7 @@ def test_logs_of_several_hosts_are_read_to_the_end_of_their_records(tmp_path: Pa
 
 
 @pytest.mark.slow
-def test_places_can_ask_for_a_cut_and_for_names(tmp_path: Path) -> None:
+def test_a_scan_can_cut_the_log_and_name_the_uncertain_writes(tmp_path: Path) -> None:
     place = laid(tmp_path, big().files)
     log = a_log(scanned(LocalHosts(), place, last_index=20, committed_index=30))
     assert (log.cut.index, log.end.index, log.uncertain.entries) == (20, 40, 10)

@@ -33,7 +33,7 @@ def firings(text: str, first: int, last: int) -> Iterator[datetime]:
 
 
 @pytest.mark.parametrize("row", ROBFIG, ids=lambda row: str(row["cron"]))
-def test_as_kubernetes_reads_it(row: dict[str, object]) -> None:
+def test_cron_expressions_are_read_as_kubernetes_reads_them(row: dict[str, object]) -> None:
     """The sample is what robfig/cron 3.0.1, the controller's parser, makes of each: the next twelve, or an error."""
     text = str(row["cron"])
     if "error" in row:
@@ -90,7 +90,7 @@ def test_what_is_wrong_with_it(text: str) -> None:
         ("0 0 29 2 *", 8 * 365 * DAY + DAY, 4 * 365 * DAY + DAY),
     ],
 )
-def test_gaps(text: str, longest: float, shortest: float) -> None:
+def test_the_longest_and_shortest_gaps_of_a_schedule_are_computed(text: str, longest: float, shortest: float) -> None:
     assert (longest_gap(text), shortest_gap(text)) == (longest, shortest)
 
 
@@ -125,7 +125,7 @@ def matches(text: str, at: datetime) -> bool:
 
 
 @given(WHENEVER, st.dates(date(2024, 1, 1), date(2031, 12, 31)))
-def test_a_day_of_any_schedule(text: str, day: date) -> None:
+def test_the_firings_of_a_day_agree_with_a_check_of_every_minute(text: str, day: date) -> None:
     it = parse_cron(text)
     moments = [datetime(day.year, day.month, day.day) + timedelta(minutes=n) for n in range(24 * 60)]
     held = [at.hour * 60 + at.minute for at in moments if matches(text, at)]
@@ -142,5 +142,5 @@ def test_no_gap_is_longer_or_shorter(text: str, year: int) -> None:
 
 
 @given(st.text(max_size=40) | st.text("0123456789*/-,? monjanTZ=@", max_size=30))
-def test_any_text_is_a_schedule_or_told(text: str) -> None:
+def test_any_text_is_a_valid_schedule_or_gets_an_error_message(text: str) -> None:
     assert check_cron(text) or longest_gap(text) >= shortest_gap(text) >= 60.0

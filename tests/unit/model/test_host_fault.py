@@ -24,7 +24,7 @@ FULL = FileSystem("/var/lib/etcd", "/var/lib", 0)
         (1, "mv: /var/lib/etcd/member: Input/output error", FileSystem("/var/lib/etcd", "/var/lib", 1 << 30)),
     ],
 )
-def test_the_file_system_comes_first(code, output, disk):
+def test_a_fault_of_the_file_system_is_reported_first(code, output, disk):
     assert describe_host_fault(code, output, [ROOMY, disk]).startswith("/var/lib ")
 
 

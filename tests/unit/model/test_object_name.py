@@ -59,7 +59,7 @@ def test_a_typed_object_name_matches_the_expected_keys(words: str, namespace: st
 @pytest.mark.parametrize(
     "typed", ["deploy/shop/web", "deploy/web -n shop", "deploy/web+-n+shop", "deploy/web%20-nshop"]
 )
-def test_in_a_url(typed: str) -> None:
+def test_an_object_name_in_a_url_matches_the_expected_key(typed: str) -> None:
     how = parse_recovery(f"member://freshest?until=before-delete:{typed}")
     name = how and parse_deleted_object(how.until)
     assert name

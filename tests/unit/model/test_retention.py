@@ -27,7 +27,7 @@ def test_keep_last_retains_the_newest_snapshots() -> None:
     assert kept(hourly(5), RetentionCounts(last=2)) == ["s0", "s1"]
 
 
-def test_the_newest_of_each_day() -> None:
+def test_the_daily_tier_keeps_the_newest_snapshot_of_each_day() -> None:
     assert kept(hourly(72), RetentionCounts(daily=3)) == ["s0", "s15", "s39"]
 
 
@@ -52,13 +52,13 @@ def test_a_week_is_of_its_own_year() -> None:
     assert [n for n, why in find_keep_reasons(taken, RetentionCounts(weekly=2), now).items() if why] == ["friday"]
 
 
-def test_the_newest_verified_one_is_never_let_go() -> None:
+def test_the_newest_verified_snapshot_is_never_pruned() -> None:
     taken = [*hourly(5, verified=False), DatedSnapshot("old", NOW - timedelta(days=900), True)]
     assert kept(taken, RetentionCounts(last=1)) == ["s0", "old"]
 
 
 @pytest.mark.parametrize("at", [None, NOW + timedelta(seconds=1)])
-def test_where_the_age_is_not_known_it_is_kept(at: datetime | None) -> None:
+def test_a_snapshot_of_unknown_age_is_kept(at: datetime | None) -> None:
     assert kept([*hourly(3), DatedSnapshot("odd", at)], RetentionCounts(last=1)) == ["s0", "odd"]
 
 
@@ -102,14 +102,16 @@ def test_the_newest_verified_the_most_recent_and_undated_snapshots_are_never_pru
 
 
 @given(TAKEN, KEEP)
-def test_pruned_once_nothing_more_goes(taken: list[DatedSnapshot], keep: RetentionCounts) -> None:
+def test_a_second_pruning_removes_nothing(taken: list[DatedSnapshot], keep: RetentionCounts) -> None:
     why = find_keep_reasons(taken, keep, NOW)
     left = [t for t in taken if why[t.name]]
     assert all(find_keep_reasons(left, keep, NOW).values())
 
 
 @given(TAKEN, KEEP, st.integers(0, 4))
-def test_a_larger_number_never_lets_more_go(taken: list[DatedSnapshot], keep: RetentionCounts, tier: int) -> None:
+def test_a_larger_retention_count_never_prunes_more(
+    taken: list[DatedSnapshot], keep: RetentionCounts, tier: int
+) -> None:
     numbers = [keep.last, keep.hourly, keep.daily, keep.weekly, keep.monthly]
     more = RetentionCounts(*[n + (i == tier) for i, n in enumerate(numbers)])
     assert set(kept(taken, keep)) <= set(kept(taken, more))

@@ -43,7 +43,7 @@ NAME = "prod-20260409t140000z-3f2a.db.zst.age"
         ("s3://bucket?at=2026-04-09T16:00:00+02:00", SnapshotReference("s3://bucket", at="2026-04-09T16:00:00+02:00")),
     ],
 )
-def test_what_is_meant(text: str, reference: SnapshotReference) -> None:
+def test_a_store_url_is_parsed_into_its_reference(text: str, reference: SnapshotReference) -> None:
     assert is_store_reference(text)
     assert parse_reference(text) == reference
     assert check_snapshot_url(text) is None
@@ -96,7 +96,7 @@ def test_an_invalid_snapshot_url_is_refused_with_the_reason(text: str) -> None:
         "http://a/b.db.age",
     ],
 )
-def test_a_plain_file_is_no_stores(text: str) -> None:
+def test_a_plain_file_is_not_a_store_reference(text: str) -> None:
     assert not is_store_reference(text)
 
 
@@ -110,7 +110,7 @@ def test_a_time_has_its_zone() -> None:
 
 
 @given(st.text(max_size=30), st.sampled_from(["s3://b/", "file:///", "host://m1/", "s3://bb?", "s3://b?at=", "gs://"]))
-def test_no_text_is_too_strange(text: str, head: str) -> None:
+def test_any_accepted_url_names_a_store_and_one_way_to_select_a_snapshot(text: str, head: str) -> None:
     """Whatever is taken leads to a store and a snapshot of it."""
     if check_snapshot_url(head + text) or not is_store_reference(head + text):
         return

@@ -32,7 +32,7 @@ def test_a_text_without_an_undo_is_a_promise_that_nobody_keeps() -> None:
 
 
 @pytest.mark.parametrize("name", ["phase", "state_when_done"])
-def test_what_every_step_must_say(name: str) -> None:
+def test_a_step_without_a_required_attribute_is_a_type_error(name: str) -> None:
     with pytest.raises(TypeError, match=f"Toy .*{name}"):
         type("Toy", (Step,), {key: "said" for key in ("phase", "state_when_done") if key != name}, id="Toy")
 

@@ -132,7 +132,7 @@ def test_no_text_is_too_strange(tail: str, head: str) -> None:
     ("typed", "seconds"),
     [("7d", 604800), ("1d12h", 129600), ("1.5d", 129600), ("2w", 1209600), ("3 days", 259200), ("1h 30m", 5400)],
 )
-def test_durations(typed: str, seconds: int) -> None:
+def test_a_duration_is_parsed_and_matches_the_schema(typed: str, seconds: int) -> None:
     assert parse_age(typed) == seconds
     for kind in KINDS:
         assert re.search(schema(kind)["$defs"]["duration"]["pattern"], typed)

@@ -148,7 +148,7 @@ def test_a_drill_counts_from_its_start_and_takes_days() -> None:
     assert (drill.rpo, drill.schedule.overdue) == (86400, 7 * 86400)
 
 
-def test_the_objects_to_verify() -> None:
+def test_the_objects_to_verify_may_be_named_as_in_kubectl() -> None:
     secrets = "[secret/db, secret/a/b, secrets/c -n a, d -n a]"
     rbac = "[ClusterRole/a:b, clusterrole.rbac.authorization.k8s.io/c, roles/d -n a, rolebindings/a/e]"
     verify = f"  verify:\n    secrets: {secrets}\n    rbac: {rbac}\n"

@@ -59,7 +59,7 @@ def test_defaults_are_the_dataclasses(tmp_path: Path) -> None:
     assert type(one.hosts) is Plan
 
 
-def test_everything_given() -> None:
+def test_the_example_backup_plan_is_loaded_with_all_its_values() -> None:
     one, hints = load_backup(ROOT / "plans" / "backup.yaml")
     assert hints == ()
     assert one.store == StoreLocation("s3://example-backups/prod-eu1", "", "eu-central-1", "aws:kms", "")
@@ -97,7 +97,7 @@ def test_the_schema_is_good_closed_and_its_formats_known() -> None:
 
 
 @pytest.mark.parametrize("name", ["node", "ssh", "paths", "duration", "url"])
-def test_what_both_kinds_have_is_the_same(name: str) -> None:
+def test_backup_and_restore_plans_share_the_same_schema_definitions(name: str) -> None:
     assert schema(BACKUP)["$defs"][name] == schema()["$defs"][name]
 
 

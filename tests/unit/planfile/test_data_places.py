@@ -33,7 +33,7 @@ def read(operation, paths):
         ({"dataDir": "/mnt"}, ["swap", "new-directory", "replace"]),
     ],
 )
-def test_which_plans_refuse(paths, refusing):
+def test_only_the_affected_operations_refuse_an_unusual_data_path(paths, refusing):
     assert planfile.has_valid_hosts({"nodes": NODES, "paths": paths})
     refused = []
     for operation in OPERATIONS:

@@ -28,7 +28,7 @@ def errors(text: str | bytes) -> list[str]:
     return str(caught.value).split("\n")
 
 
-def test_the_base_is_good() -> None:
+def test_the_plan_that_these_tests_modify_is_valid() -> None:
     assert read(GOOD.encode(), Path("p.yaml"))[1] == ()
 
 
@@ -335,7 +335,7 @@ def test_a_byte_order_mark_moves_nothing() -> None:
     assert errors(text)[0].startswith("p.yaml:1:13: apiVersion")
 
 
-def test_yaml_1_1_has_no_say() -> None:
+def test_the_booleans_dates_and_numbers_of_yaml_1_1_stay_text() -> None:
     text = GOOD.replace("name: m1", "name: no").replace("name: m2", "name: 2026-04-09").replace("name: m3", "name: 1e3")
     text += "  verify: {checks: [{name: yes, on: no, run: off}]}\n"
     plan, _ = read(text.encode(), Path("p.yaml"))

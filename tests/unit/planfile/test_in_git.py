@@ -60,7 +60,7 @@ def test_a_host_may_have_its_user_and_port(typed: str, login: tuple[str, str, in
 @pytest.mark.parametrize(
     "typed", ["@cp1", "ops@", "cp1:0", "cp1:70000", "-o@cp1", "ops@-cp1", "a b@cp1", "ssh://o@cp1"]
 )
-def test_its_parts_are_checked(typed: str) -> None:
+def test_the_user_and_port_in_a_host_are_validated(typed: str) -> None:
     assert error(PLAN.replace("cp1", typed))[0].startswith("spec.nodes[0].")
 
 

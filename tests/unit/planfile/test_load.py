@@ -62,7 +62,7 @@ def test_the_examples_are_there() -> None:
     assert {p.name for p in PLANS} >= {"ha.yaml", "single-node.yaml", "lab-ha.yaml", "lab-single.yaml"}
 
 
-def test_the_lab_plan() -> None:
+def test_the_example_plan_for_the_lab_is_loaded() -> None:
     one = load(ROOT / "plans" / "lab-ha.yaml")
     assert one.initial_cluster == ("m1=https://10.0.1.10:2380,m2=https://10.0.1.11:2380,m3=https://10.0.1.12:2380")
     assert one.node("m3").client_urls == ("https://10.0.1.12:2379",)
@@ -170,7 +170,7 @@ def test_every_field_has_a_key() -> None:
             assert key in keys, f"{kind.__name__}.{field}"
 
 
-def test_everything_given(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_plan_with_every_key_is_loaded_with_all_its_values(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/responder")
     text = """\
 apiVersion: runbook/v1
@@ -229,7 +229,7 @@ spec:
         ("~/etcd.db", str(Path.home() / "etcd.db")),
     ],
 )
-def test_snapshots_of_this_machine(source: str, path: str) -> None:
+def test_a_local_snapshot_source_becomes_a_path(source: str, path: str) -> None:
     assert plan(with_spec(snapshot={"from": source})).snapshot.path == Path(path)
 
 
@@ -262,7 +262,7 @@ def test_how_a_store_is_reached() -> None:
 
 
 @pytest.mark.parametrize("source", ["/srv/etcd.db", "file:///srv/etcd.db", "host://m1/srv/etcd.db", "a.db.zst.age"])
-def test_plain_files_are_no_stores(source: str) -> None:
+def test_a_plain_snapshot_file_has_no_store(source: str) -> None:
     assert plan(with_spec(snapshot={"from": source})).snapshot.store is None
 
 
@@ -290,7 +290,9 @@ def test_a_copy_of_a_plan_is_read_as_the_original() -> None:
     assert plan(file="/runs/x/plan.yaml", base=Path("/plans")) == plan()
 
 
-def test_relative_plan_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_plan_loaded_by_a_relative_path_gets_an_absolute_snapshot_path(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     (tmp_path / "p.yaml").write_text(MINIMAL)
     monkeypatch.chdir(tmp_path)
     one, warnings = load_with_warnings(Path("p.yaml"))
@@ -327,7 +329,7 @@ THREE = [
         ({"tools": {"upload": "bin"}}, ["spec.tools.upload"]),
     ],
 )  # fmt: skip
-def test_what_a_resume_may_not_change(change: dict[str, Any], keys: list[str] | None) -> None:
+def test_changes_to_pinned_keys_are_detected(change: dict[str, Any], keys: list[str] | None) -> None:
     before: dict[str, Any] = {"nodes": THREE, "workers": ["w1"]}
     old, new = plan(with_spec(**before)), plan(with_spec(**{**before, **change}))
     found = pinned_differences(old, new)

@@ -88,7 +88,7 @@ trees = st.recursive(
 
 @given(trees)
 @settings(max_examples=examples(200), deadline=None)
-def test_no_tree_is_too_strange(tree: Any) -> None:
+def test_no_yaml_tree_crashes_the_loader(tree: Any) -> None:
     text = yaml.safe_dump(tree, allow_unicode=True)
     placed(text, problems(text.encode()))
 
@@ -96,7 +96,7 @@ def test_no_tree_is_too_strange(tree: Any) -> None:
 @given(st.data())
 @settings(max_examples=examples(300), deadline=None)
 @pytest.mark.slow
-def test_no_value_is_too_strange_anywhere(data: st.DataObject) -> None:
+def test_no_value_at_any_key_crashes_the_loader(data: st.DataObject) -> None:
     """The full example, with any of its values replaced by anything."""
     plan = yaml.safe_load(HA)
     for _ in range(data.draw(st.integers(1, 4))):
@@ -112,20 +112,20 @@ def test_no_value_is_too_strange_anywhere(data: st.DataObject) -> None:
 
 
 @given(st.binary(max_size=300))
-def test_no_bytes_are_too_strange(data: bytes) -> None:
+def test_no_bytes_crash_the_loader(data: bytes) -> None:
     problems(data)
 
 
 @given(st.text(alphabet=st.sampled_from("ab:-? \n\t[]{}&*!|>'\"%@`#,<~0.\ufeff\u2028é"), max_size=60))
 @settings(max_examples=examples(400), deadline=None)
 @example("---")
-def test_no_text_is_too_strange(text: str) -> None:
+def test_no_text_crashes_the_loader(text: str) -> None:
     placed(text.removeprefix("\ufeff"), problems(text.encode()))
 
 
 @given(st.integers(0, len(HA.encode())), st.integers(0, 20), st.binary(max_size=6))
 @settings(max_examples=examples(300), deadline=None)
-def test_no_edit_is_too_strange(at: int, drop: int, put: bytes) -> None:
+def test_no_edit_of_a_valid_plan_crashes_the_loader(at: int, drop: int, put: bytes) -> None:
     raw = HA.encode()
     problems(raw[:at] + put + raw[at + drop :])
 
@@ -321,7 +321,7 @@ def test_the_closest_word_is_always_a_known_word_or_empty(word: str, known: list
 @given(durations)
 @example(86400.0)
 @example(0.001)
-def test_durations_come_back(seconds: float) -> None:
+def test_a_formatted_duration_is_parsed_to_the_same_value(seconds: float) -> None:
     assert parse_duration(format_duration(seconds)) == seconds
 
 
@@ -336,7 +336,7 @@ def test_durations_add_up(h: int, m: int, s: int, ms: int) -> None:
     [("90s", 90), ("1h30m", 5400), ("1.5h", 5400), ("500ms", 0.5), (".5s", 0.5), ("1.s", 1), ("3us", 3e-6),
      ("3µs", 3e-6), ("24h", 86400), ("1ns", 1e-9)],
 )  # fmt: skip
-def test_durations_are_go_s(text: str, seconds: float) -> None:
+def test_durations_are_parsed_as_in_go(text: str, seconds: float) -> None:
     assert parse_duration(text) == seconds
 
 
@@ -415,7 +415,7 @@ def changed(good):
 
 
 @pytest.mark.parametrize("name", sorted(SAFE))
-def test_nothing_leaves_its_place_in_a_command_line(name: str) -> None:
+def test_every_accepted_value_is_safe_in_a_command_line(name: str) -> None:
     fault = FORMATS[name].check
     own = [good for good in GOOD if not fault(good)]
     assert own, f"GOOD needs a value of the format {name}"
@@ -454,6 +454,6 @@ def test_the_schema_s_patterns_and_our_checks_agree(data: st.DataObject) -> None
 
 
 @given(st.text(max_size=100))
-def test_what_is_shown_is_harmless(text: str) -> None:
+def test_a_quoted_value_is_always_printable(text: str) -> None:
     assert quote_value(text).isprintable()
     assert quote_value(text).startswith('"')

@@ -47,7 +47,7 @@ DESCRIBED = {"spec.nodes[].clientURLs": ["https://10.0.1.10:2379"], "spec.follow
 """Defaults that follow from other keys, for the node above."""
 
 
-def test_the_page_is_in_step() -> None:
+def test_the_plan_reference_is_up_to_date() -> None:
     assert (ROOT / "docs/reference/plan-reference.md").read_text() == page(), "run `make docs`"
 
 

@@ -44,7 +44,7 @@ def test_the_warning_points_at_the_character(rest, key, character):
     assert f"U+{ord(character):04X}" in warning.message
 
 
-def test_texts_for_people_may_have_them():
+def test_texts_for_people_may_have_typographic_characters():
     assert not warnings_of(f"{STEP}      pause: Ask {OPEN}the DBA{CLOSE}  # 9{EN_DASH}5\n")
 
 

@@ -9,7 +9,7 @@ from runbook.planfile.load import load, load_validated_copy
 from tests.support.golden import ROOT
 
 
-def test_the_short_way_gives_the_same_plan(tmp_path: Path) -> None:
+def test_loading_a_validated_copy_gives_the_same_plan_as_a_full_load(tmp_path: Path) -> None:
     files = [*ROOT.glob("plans/*.yaml"), *ROOT.glob("tests/compat/stored/*/*/runs/*/*.yaml")]
     plans = [file for file in files if re.search("EtcdRestore|EtcdRepair", file.read_text())]
     assert len(plans) > 20

@@ -27,17 +27,17 @@ def one(**entry: Any) -> str:
     return with_spec(notify=[{"urlFrom": {"env": "HOOK"}, **entry}])
 
 
-def test_what_each_key_becomes() -> None:
+def test_the_keys_of_a_webhook_are_loaded_with_their_defaults() -> None:
     assert plan(one()).notify == (Webhook(SecretFrom("HOOK"), EVENTS, "generic"),)
     slack = plan(one(urlFrom={"file": "secrets/hook"}, on=["halted"], **{"as": "slack"})).notify
     assert slack == (Webhook(SecretFrom(file=Path("/plans/secrets/hook")), ("halted",), "slack"),)
 
 
-def test_a_resume_may_change_them() -> None:
+def test_a_resume_may_change_the_webhooks() -> None:
     assert pinned_differences(plan(), plan(one())) == []
 
 
-def test_the_digest_covers_them_and_is_the_old_one_without_them() -> None:
+def test_the_digest_covers_webhooks_and_is_unchanged_without_any() -> None:
     assert plan_digest(plan(with_spec(notify=[]))) == plan_digest(plan())
     others = (one(), one(on=["halted"]), one(headersFrom={"env": "A"}), one(headersFrom={"env": "B"}))
     assert len({plan_digest(plan()), *(plan_digest(plan(text)) for text in others)}) == 5

@@ -111,7 +111,7 @@ def test_without_the_snapshots_figures_nothing_is_compared(host: Host) -> None:
 
 
 @pytest.mark.parametrize(("says", "noted"), [(LEADER, True), (FOLLOWER, True), (ALONE, False)])
-def test_who_serves_is_noted_for_the_way_back(host: Host, says: str, noted: bool) -> None:
+def test_a_member_that_serves_is_recorded_for_the_rollback(host: Host, says: str, noted: bool) -> None:
     """A member without a leader serves nobody: to wait for it later would be in vain."""
     host.says(says)
     assert host.leader_last(note=False).returncode == 0
@@ -143,7 +143,7 @@ def test_an_api_server_is_noted_as_ready_or_not(host: Host, api_port, code, etcd
     assert [name for name in ("ready", "api-unready", "no-etcd") if (host.dir / name).exists()] == noted
 
 
-def test_who_was_ready_is_waited_for_on_the_way_back_and_nobody_else(host: Host, tmp_path: Path) -> None:
+def test_a_rollback_waits_only_for_an_api_server_that_was_ready(host: Host, tmp_path: Path) -> None:
     mark = str(host.dir / "api-answered")
     host.closed()
     assert host.run(scripts.ANSWERED, mark, "6443").returncode == 0
@@ -181,7 +181,7 @@ def test_the_leader_waits_for_the_others_and_not_for_ever(host: Host, tmp_path: 
     assert host.leader_last().returncode == 0, "after a second it stops all the same"
 
 
-def test_what_lives_while_the_figures_are_taken_is_kept(host: Host) -> None:
+def test_the_status_of_a_live_etcd_is_saved_with_the_figures_of_the_snapshot(host: Host) -> None:
     host.tool("etcdutl", "echo '{\"revision\": 5}'")
     (host.dir / "snapshot.json").unlink()
 

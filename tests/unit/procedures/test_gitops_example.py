@@ -47,7 +47,7 @@ def test_no_step_depends_on_one_node_or_on_this_machine(steps):
     assert {step.on for step in steps.values() if step.run} == {"any", "workers"}
 
 
-def test_its_pods_are_stopped_with_the_kubelets(steps, shell):
+def test_the_pods_of_the_application_set_controller_are_stopped_with_the_kubelets(steps, shell):
     _, calls = shell(steps["stop the kubelets"].run)
     pattern = calls[0].removeprefix("pods -q --name ")
     assert re.search(pattern, f"{APPLICATION_SETS}-5b8d7c9f4-x2x7k")
@@ -60,7 +60,7 @@ def test_containers_are_stopped_and_no_sandbox_whose_network_may_need_the_api(st
     assert [call for call in calls if call.startswith("stop")] == ["stop 1", "stop 2"]
 
 
-def test_nothing_in_the_restored_data_can_start_it(steps, shell):
+def test_the_application_set_controller_is_scaled_down_in_the_restored_data(steps, shell):
     _, calls = shell(steps["scale down in the restored data"].run)
     label = f"app.kubernetes.io/name={APPLICATION_SETS}"
     assert [call for call in calls if APPLICATION_SETS in call] == [
@@ -70,7 +70,7 @@ def test_nothing_in_the_restored_data_can_start_it(steps, shell):
     ]
 
 
-def test_the_last_step_and_a_rollback_start_it_again(steps, shell):
+def test_the_last_step_and_a_rollback_scale_the_controller_up_again(steps, shell):
     _, calls = shell(steps["scale up"].run)
     assert f"-n argocd scale deployment {APPLICATION_SETS} --replicas=1" in calls
     assert steps["scale down in the old cluster"].undo == steps["scale up"].run

@@ -110,7 +110,7 @@ def test_from_wherever_a_swap_was_cut(tmp_path: Path, text: str, *, wal: bool, h
 
 @pytest.mark.parametrize("wal", [False, True])
 @pytest.mark.parametrize("cut", CUTS)
-def test_the_card_ends_where_a_rollback_ends(tmp_path: Path, cut: str, wal: bool) -> None:
+def test_the_manual_rollback_ends_in_the_same_state_as_a_rollback(tmp_path: Path, cut: str, wal: bool) -> None:
     n = target(tmp_path, wal=wal)
     tree(tmp_path, n)
     words, member = swap_words(n), tmp_path / "data/member"

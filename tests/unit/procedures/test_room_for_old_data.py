@@ -21,7 +21,9 @@ STAT_OF_A_FULL_DISK = '#!/bin/sh\nif [ "$1" = -f ]; then echo 4096 1 1000; else 
 @pytest.mark.parametrize(
     ("option", "entry", "code"), [("quota", "chain", 28), ("disk-space", "chain", 0), ("quota", "disk-space", 0)]
 )
-def test_a_disk_that_looks_full(tmp_path: Path, option: str, entry: str, code: int) -> None:
+def test_a_disk_that_looks_full_stops_the_snapshot_unless_the_check_is_ignored(
+    tmp_path: Path, option: str, entry: str, code: int
+) -> None:
     for name in ("member/snap/db", "member/wal/0.wal"):
         (tmp_path / name).parent.mkdir(parents=True)
         (tmp_path / name).write_bytes(DATABASE)

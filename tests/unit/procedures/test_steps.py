@@ -106,7 +106,7 @@ def test_a_step_says_what_it_does(step: Step) -> None:
     assert len(title) <= 130
 
 
-def test_titles_and_names_are_their_own() -> None:
+def test_the_titles_and_ids_of_steps_are_unique() -> None:
     assert len({s.title() for s in STEPS}) == len({s.id() for s in STEPS}) == len(STEPS)
 
 
@@ -133,7 +133,7 @@ def test_the_lock_comes_before_anything_is_changed() -> None:
 
 
 @pytest.mark.parametrize("step", STEPS, ids=ids)
-def test_a_step_does_nothing_by_being_asked(step: Step, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_building_the_commands_of_a_step_has_no_side_effects(step: Step, monkeypatch: pytest.MonkeyPatch) -> None:
     found = targets(step, rich())
     assert found
 
@@ -202,7 +202,7 @@ def test_a_word_of_the_plan_that_begins_with_a_dash_is_no_option() -> None:
 
 
 @pytest.mark.parametrize("step", STEPS, ids=ids)
-def test_every_command_has_its_time(step: Step) -> None:
+def test_every_command_of_a_step_has_a_timeout(step: Step) -> None:
     for target in targets(step, rich()):
         for action in changes(step, target):
             assert 0 < action.timeout <= target.plan.timeouts.restore, action
@@ -215,7 +215,7 @@ def test_every_command_has_its_time(step: Step) -> None:
 
 
 @pytest.mark.parametrize("step", STEPS, ids=ids)
-def test_what_is_undone_carries_the_runs_own_mark(step: Step) -> None:
+def test_an_undo_touches_only_the_paths_of_its_own_run(step: Step) -> None:
     """Every path that an undo gets: with the run's id, or a manifest in its directory, or the lock, or their parent."""
     for target in targets(step, rich()):
         places = (
@@ -238,7 +238,7 @@ def test_what_is_undone_carries_the_runs_own_mark(step: Step) -> None:
 
 
 @pytest.mark.parametrize("step", STEPS, ids=ids)
-def test_what_changes_a_host_before_it_serves_again_can_be_undone(step: Step) -> None:
+def test_every_change_before_the_verification_has_an_undo(step: Step) -> None:
     for target in targets(step, rich()):
         if step.do(target) and step.phase is not Phase.VERIFY:
             assert step.undo(target)
@@ -268,7 +268,7 @@ def test_nothing_of_a_procedure_removes_data_before_finish() -> None:
                     assert all(RUN in w for w in action.unmasked_argv() if w.startswith("/"))
 
 
-def test_the_sweep_is_bare_and_only_of_this_run() -> None:
+def test_the_final_cleanup_skips_the_wrapper_and_removes_only_this_runs_files() -> None:
     for target in (*targets(STEPS[1], rich()), Target(rich(), RUN_INPUTS, Worker("w1"))):
         (command,) = data.remove_run_files(target)
         assert command.skips_wrapper, "the wrapper lives in what it removes"
@@ -326,7 +326,7 @@ def test_a_preview_shows_the_placeholders_and_nothing_else_differs() -> None:
                     assert isinstance(b, Upload)
 
 
-def test_going_back_waits_for_what_served_before() -> None:
+def test_a_rollback_waits_for_the_services_that_served_before() -> None:
     """The API server for its etcd, then controllers and kubelet for the API server; each only where it was noted."""
     for target in targets(StopApiServers(), rich()):
         note, _ = (a.unmasked_argv() for a in StopApiServers().do(target) if isinstance(a, Command))

@@ -31,7 +31,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("stamp", ["20261399t140000z", "99999999t999999z", "20260230t250000z", "00000000t000000z"])
-def test_a_directory_with_an_impossible_time(home: Path, stamp: str) -> None:
+def test_a_run_directory_with_an_impossible_time_in_its_name_breaks_no_command(home: Path, stamp: str) -> None:
     runs.create(GOOD, b"plan", {"plan_sha256": "", "nodes": ["m1"]})
     strange = runs.create(f"prod-{stamp}-0002", b"plan", {"plan_sha256": "", "nodes": ["m1"]})
     assert {run.id for run in runs.all_runs()} == {GOOD, strange.id}

@@ -88,7 +88,7 @@ def test_a_run_whose_journal_lost_its_end(known: str, lost: str, then: str) -> N
 
 @pytest.mark.parametrize("then", ["forward", "backward"])
 @pytest.mark.parametrize("known", KNOWN)
-def test_a_lost_end_in_which_only_one_host_has_started_etcd(known: str, then: str) -> None:
+def test_a_run_whose_journal_missed_a_start_of_etcd_can_be_resumed_or_rolled_back(known: str, then: str) -> None:
     simulation = crashed("StartEtcd", "m1")
     assert [host for host, begun in keys(simulation.lines).items() if any("StartEtcd" in key for key in begun)] == [
         "m1"
@@ -100,7 +100,7 @@ def test_a_lost_end_in_which_only_one_host_has_started_etcd(known: str, then: st
 
 
 @pytest.mark.parametrize("known", ["RestoreAside", "StopApiServers"])
-def test_the_outage_is_known_that_began_with_a_journals_last_line(known: str) -> None:
+def test_an_outage_that_began_after_the_last_journal_line_is_recognised(known: str) -> None:
     """The copies on the hosts end where a step is about to begin: with its first command the outage does."""
     simulation = crashed("StopApiServers")
     hosts = [
@@ -117,12 +117,12 @@ def test_the_outage_is_known_that_began_with_a_journals_last_line(known: str) ->
     assert not history.in_outage
 
 
-def test_what_is_announced_already_is_not_recorded_again() -> None:
+def test_a_command_that_the_journal_has_is_not_recorded_again() -> None:
     simulation = crashed("StopApiServers")
     assert host_records.missing_command_lines(keys(simulation.lines), replay(simulation.lines)) == []
 
 
-def test_a_rollback_that_the_journal_does_not_know_is_gone_on_with() -> None:
+def test_a_rollback_that_the_journal_missed_is_continued() -> None:
     simulation = Simulation(plan())
     simulation.until("StartEtcd")
     simulation.session("backward", FaultInjector(150))
@@ -135,7 +135,7 @@ def test_a_rollback_that_the_journal_does_not_know_is_gone_on_with() -> None:
     assert simulation.faults(restored=False) == []
 
 
-def test_a_journal_that_knows_all_gets_nothing() -> None:
+def test_a_complete_journal_gets_no_lines_from_the_hosts() -> None:
     simulation = Simulation(plan())
     simulation.session("forward")
     simulation.session("backward")

@@ -363,7 +363,7 @@ def test_a_failed_sync_does_not_count_as_written(tmp_path: Path, monkeypatch: py
     assert (book.lines, path.read_bytes()) == ([], b"")
 
 
-def test_only_its_owner_may_read_it(tmp_path: Path) -> None:
+def test_only_the_owner_may_read_the_journal(tmp_path: Path) -> None:
     path = tmp_path / "journal.jsonl"
     old = os.umask(0)
     try:

@@ -79,7 +79,7 @@ def test_a_step_has_begun_once_it_may_have_acted(to: str) -> None:
     assert not history.has_begun("SwapData")
 
 
-def test_a_halted_run_knows_from_where() -> None:
+def test_a_halted_run_records_the_state_in_which_it_halted() -> None:
     history = replay(make_journal((1, state("planned", "preparing")), (2, state("outage", "halted", "a cable"))))
     assert (history.status, history.halted_from, history.why) == ("halted", "outage", "a cable")
 

@@ -92,7 +92,7 @@ def test_another_tools_plain_file(shelf: FilledStore) -> None:
             bring_into(shelf, SelectedSnapshot("etcd.db", None, size), file)
 
 
-def test_the_copy_has_no_name_and_is_nobody_elses(shelf: FilledStore, tmp_path: Path) -> None:
+def test_the_downloaded_copy_is_private_and_has_no_file_name(shelf: FilledStore, tmp_path: Path) -> None:
     told = shelf.put()
     with scratch.file_with_path(told.size, private) as (file, path):
         bring_into(shelf, found(told), file)
@@ -103,7 +103,7 @@ def test_the_copy_has_no_name_and_is_nobody_elses(shelf: FilledStore, tmp_path: 
     assert not path.exists()
 
 
-def test_whatever_needs_it_can_read_it_by_that_path(shelf: FilledStore, tmp_path: Path) -> None:
+def test_other_processes_can_read_the_nameless_copy_by_its_path(shelf: FilledStore, tmp_path: Path) -> None:
     """The checks, the process that reads its content, and those that send it to the hosts."""
     told = shelf.put()
     with scratch.file_with_path(told.size, private) as (file, path):
@@ -217,7 +217,7 @@ def test_no_room_is_told_before_anything_comes(monkeypatch: pytest.MonkeyPatch, 
 # --- without /proc, as on a Mac ---
 
 
-def test_where_no_process_can_open_a_nameless_file_it_has_a_name(
+def test_the_copy_gets_a_file_name_if_there_is_no_proc_file_system(
     monkeypatch: pytest.MonkeyPatch, shelf: FilledStore, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(scratch, "PROC", tmp_path / "none")
@@ -234,13 +234,15 @@ def test_where_no_process_can_open_a_nameless_file_it_has_a_name(
     assert list(own.iterdir()) == []
 
 
-def test_where_children_may_not_look_it_has_a_name_too(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_the_copy_gets_a_file_name_if_child_processes_may_not_open_it_in_proc(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: os.getuid() + 1)
     with scratch.file_with_path(1, lambda: tmp_path) as (_, path):
         assert path.parent == tmp_path
 
 
-def test_what_a_power_cut_left_there_is_removed_by_the_next_command(
+def test_a_copy_that_a_power_cut_left_is_removed_by_the_next_command(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     own = tmp_path / "state"

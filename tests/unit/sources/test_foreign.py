@@ -112,13 +112,13 @@ def test_the_digest_does_not_depend_on_this_machines_files(cron):
     assert plan_digest(plan_of("cron")) == digest
 
 
-def test_prune_leaves_them_alone(cron):
+def test_prune_leaves_the_backups_of_other_tools_alone(cron):
     now = datetime.now(UTC)
     verdicts = pruning.decide(catalogue.read(LocalStore(cron), now), "etcd", RetentionCounts(last=1), now)
     assert list(pruning.carry_out(LocalStore(cron), verdicts)) == []
 
 
-def test_a_time_chooses_an_older_one(cron):
+def test_a_time_in_the_url_chooses_an_older_backup(cron):
     assert supplied(f"{cron.as_uri()}?at=2026-04-08T23:00:00Z")[1] == 900
 
 
@@ -129,13 +129,13 @@ def test_the_time_of_a_file_does_not_decide(home):
 
 
 @pytest.mark.parametrize("ending", ["?latest", "?latest=verified", "/etcd-2026-04-09.db.gz"])
-def test_a_plan_that_requires_a_signature_takes_none(ending, cron):
+def test_a_plan_that_requires_a_signature_takes_no_backup_of_another_tool(ending, cron):
     with pytest.raises(Refused) as caught:
         supplied(cron.as_uri() + ending, require="signed", signedBy=[KEY])
     assert caught.value.reference == "snapshot-unavailable"
 
 
-def test_a_snapshot_of_runbook_does_not_hide_them(cron, home):
+def test_a_snapshot_of_runbook_does_not_hide_the_backups_of_other_tools(cron, home):
     write(home, {"old.tgz": PACKERS["tgz"](at_revision(800))})
     assert run_for_json("push", "old.tgz", cron, "--name", "prod")["revision"] == 800
     assert supplied("cron")[1] == supplied("cron?latest")[1] == 1000
@@ -143,7 +143,7 @@ def test_a_snapshot_of_runbook_does_not_hide_them(cron, home):
 
 
 @pytest.mark.parametrize(("hour", "revision"), [("09", 800), ("11", 1000), ("13", 1200)])
-def test_a_time_ranks_them_with_a_snapshot_of_runbook(home, hour, revision):
+def test_a_time_ranks_the_backups_of_other_tools_with_the_snapshots_of_runbook(home, hour, revision):
     def written_at(hour):
         lease = json.dumps({"spec": {"renewTime": f"2026-04-09T{hour:02}:00:00.000000Z"}}).encode()
         return at_revision(100 * hour, cluster_data.real_cluster_keys(created=1) | {b"/registry/leases/a/b": lease})
@@ -228,7 +228,7 @@ def test_the_list_shows_revision_and_cluster_once_a_file_was_read(cron, monkeypa
         ("etcd-2026-13-40.db", "2026-05-01T03:00:00"),
     ],
 )
-def test_the_date_in_a_name(name, taken):
+def test_the_time_of_a_backup_is_read_from_its_file_name(name, taken):
     assert names.time_taken(StoreEntry(name, 1, datetime(2026, 5, 1, 3, tzinfo=UTC))).isoformat() == f"{taken}+00:00"
 
 

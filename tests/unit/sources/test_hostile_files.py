@@ -179,7 +179,7 @@ def test_a_whole_number_is_digits_and_nothing_else(text: str) -> None:
     assert parse_digits("0" * 19) == 0
 
 
-def test_an_exit_code_that_is_none_is_unknown() -> None:
+def test_an_invalid_exit_code_is_read_as_unknown() -> None:
     for code in (NINES, "²", "٣", "-1", "", "0x1", "1e3", "1000"):
         assert remote_command._result_from_frame(Frame("0", code, b"", b""), 0.1, 10).code is None
     assert remote_command._result_from_frame(Frame("0", "255", b"", b""), 0.1, 10).code == 255
@@ -338,7 +338,7 @@ def test_any_text_of_a_host_is_read_or_refused(text: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["x" * 256, "ä" * 130, "a/" + "x" * 300 + ".db", "/".join(["x" * 250] * 5)])
-def test_a_snapshot_of_a_name_that_no_file_has_is_refused(name: str, tmp_path: Path) -> None:
+def test_a_snapshot_with_an_impossible_file_name_is_refused(name: str, tmp_path: Path) -> None:
     text = (Path(__file__).parents[3] / "plans/ha.yaml").read_text()
     file = tmp_path / "p.yaml"
     file.write_text(re.sub(r"(\n    from: )[^\n]*", rf"\1{name}", text))

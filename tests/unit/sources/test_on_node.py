@@ -93,7 +93,7 @@ def test_a_fetched_snapshot_has_the_same_facts_and_content_as_the_original(host:
     assert found.content.touched[:4] == file_attributes(path.stat())[:4]
 
 
-def test_it_is_fetched_again_only_after_a_change(host: Host, there: HostSnapshot) -> None:
+def test_a_snapshot_is_fetched_again_only_after_it_has_changed(host: Host, there: HostSnapshot) -> None:
     first, host.streamed = on_node.fetch(there), False
     assert (on_node.fetch(there), host.streamed) == (first, False)
     assert held_copy.path_of(first.facts.sha256).read_bytes() == SAMPLE.read_bytes()
@@ -102,13 +102,13 @@ def test_it_is_fetched_again_only_after_a_change(host: Host, there: HostSnapshot
     assert host.streamed
 
 
-def test_a_file_that_everybody_may_read_there_is_told(host: Host, there: HostSnapshot) -> None:
+def test_a_snapshot_that_everybody_can_read_on_the_node_gets_a_warning(host: Host, there: HostSnapshot) -> None:
     Path(there.path).chmod(0o604)
     (told,) = flaws.find_file_flaws(on_node.fetch(there).facts)
     assert "chmod 600" in told.do
 
 
-def test_the_copy_has_no_name_and_is_nobody_elses(host: Host, there: HostSnapshot, tmp_path: Path) -> None:
+def test_the_fetched_copy_is_private_and_has_no_file_name(host: Host, there: HostSnapshot, tmp_path: Path) -> None:
     copies: list[os.stat_result] = []
 
     def look() -> None:
@@ -123,7 +123,7 @@ def test_the_copy_has_no_name_and_is_nobody_elses(host: Host, there: HostSnapsho
     assert [(s.st_nlink, stat.S_IMODE(s.st_mode)) for s in copies] == [(0, 0o600)]
 
 
-def test_where_no_place_is_named_it_lies_on_a_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_tmpdir_the_copy_goes_to_var_tmp(monkeypatch: pytest.MonkeyPatch) -> None:
     """What lies below /tmp is often in memory."""
     monkeypatch.delenv("TMPDIR", raising=False)
     asked: list[str] = []
@@ -161,7 +161,7 @@ def test_what_is_not_whole_is_not_read(
     assert host.streamed == streamed
 
 
-def test_a_raw_copy_where_the_plan_allows_it(host: Host, there: HostSnapshot) -> None:
+def test_a_raw_copy_is_fetched_if_the_plan_allows_it(host: Host, there: HostSnapshot) -> None:
     path = Path(there.path)
     path.write_bytes(path.read_bytes()[:-32])
     found = on_node.fetch(replace(there, allow_missing_trailer=True))
@@ -214,7 +214,7 @@ def test_a_file_that_changes_meanwhile(host: Host, there: HostSnapshot, tmp_path
         on_node.fetch(there)
 
 
-def test_another_mode_is_no_other_content(host: Host, there: HostSnapshot) -> None:
+def test_a_change_of_the_file_mode_during_the_fetch_is_harmless(host: Host, there: HostSnapshot) -> None:
     host.meanwhile = lambda: Path(there.path).chmod(0o640)
     assert on_node.fetch(there).facts.size == Path(there.path).stat().st_size
 

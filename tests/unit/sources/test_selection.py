@@ -235,7 +235,7 @@ def test_the_name_decides_between_two_snapshots_of_the_same_second(shelf: Filled
 
 
 @pytest.mark.parametrize("newer", [min, max])
-def test_prune_keeps_the_one_of_a_second_that_latest_takes(shelf: FilledStore, newer) -> None:
+def test_prune_keeps_the_snapshot_that_latest_takes_among_those_of_one_second(shelf: FilledStore, newer) -> None:
     wanted = newer(shelf.put(SMALL), shelf.put(SMALL), key=lambda sidecar: sidecar.name)
     shelf.write(replace(wanted, revision=wanted.revision + 1))
     listed = catalogue.read(shelf.store, NOW)

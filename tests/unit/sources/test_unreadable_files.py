@@ -62,7 +62,7 @@ def chosen(store, at="", cluster=""):
 
 @pytest.mark.slow
 @FAULTS
-def test_an_old_sidecar(mock, scheme, fault, reason):
+def test_an_unreadable_old_sidecar_does_not_block_the_newest_snapshot(mock, scheme, fault, reason):
     oldest, old, new = stored(mock, 3, 2, 1)
     mock.files["prod-20200101t000000z-abcd.db.json"] = b"without a snapshot"
     spoil(mock, fault, old, "prod-2020")
@@ -79,7 +79,7 @@ def test_an_old_sidecar(mock, scheme, fault, reason):
 
 
 @FAULTS
-def test_the_newest_sidecar(mock, scheme, fault, reason):
+def test_an_unreadable_newest_sidecar_is_an_error_and_not_a_fallback(mock, scheme, fault, reason):
     old, new = stored(mock, 2, 1)
     spoil(mock, fault, new)
     store = mock.open(scheme)

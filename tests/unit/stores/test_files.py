@@ -60,7 +60,7 @@ def test_a_source_that_breaks_leaves_nothing(store: LocalStore) -> None:
     assert names(store) == []
 
 
-def test_what_is_not_there(store: LocalStore) -> None:
+def test_reading_a_missing_file_fails_and_removing_it_does_not(store: LocalStore) -> None:
     with pytest.raises(NotThere, match=NAME):
         list(store.read(NAME))
     store.remove(NAME)
@@ -93,7 +93,7 @@ def test_nothing_is_removed_from_a_folder(store: LocalStore) -> None:
         store.remove("a/b")
 
 
-def test_links_and_directories_are_not_files_of_it(store: LocalStore, tmp_path: Path) -> None:
+def test_links_and_directories_are_not_listed_as_files_of_the_store(store: LocalStore, tmp_path: Path) -> None:
     (store.path / "link.db").symlink_to("/etc/passwd")
     (store.path / "dir.db").mkdir()
     assert store.entries() == []
@@ -134,7 +134,7 @@ LocalStore(Path(sys.argv[1])).write(sys.argv[2], slow())
 """
 
 
-def test_a_writer_that_is_killed_leaves_what_the_next_one_removes(store: LocalStore) -> None:
+def test_the_next_writer_removes_the_partial_file_of_a_killed_writer(store: LocalStore) -> None:
     """And one that lives is left alone."""
     command = [sys.executable, "-c", WRITER, str(store.path)]
     with (

@@ -169,7 +169,7 @@ def test_a_moment_outlasts_a_logout_and_waits_for_any_one_host(bastion, survivor
     assert bastion.has_the_moment()
 
 
-def test_hosts_with_other_secrets_do_not_open_it(bastion):
+def test_hosts_with_other_secrets_cannot_open_the_kept_copy(bastion):
     bastion.keep_a_moment()
     log_out()
     write(bastion.home, {f"{name}.key": b"another" for name in bastion.up})
@@ -192,7 +192,7 @@ def test_a_warning_if_no_host_gives_a_key(bastion, hosts, monkeypatch):
 
 
 @pytest.mark.parametrize("end", ["a day", "finish"])
-def test_it_ends_although_a_host_could_give_its_key(bastion, end):
+def test_a_kept_copy_is_removed_by_finish_or_by_age_even_if_a_host_has_its_key(bastion, end):
     bastion.keep_a_moment()
     log_out()
     (directory,) = shared_copy.copies_directory().iterdir()

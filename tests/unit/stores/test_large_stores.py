@@ -27,7 +27,7 @@ HOUR = timedelta(hours=1)
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(8))
-def test_the_shortcut_has_the_same_answer(seed):
+def test_the_same_snapshot_is_selected_whether_or_not_all_metadata_is_read(seed):
     dice = random.Random(seed)  # noqa: S311 - a seeded draw
     store = MemoryStore()
     restored = dice.randrange(120)

@@ -52,7 +52,7 @@ def test_what_is_sealed_can_be_opened(recipients: tuple[str, ...], compress: boo
 
 @settings(max_examples=examples(30), deadline=None)
 @given(st.binary(max_size=5000), st.integers(1, 700), st.booleans(), st.booleans())
-def test_any_bytes_in_any_pieces(data: bytes, size: int, compress: bool, encrypt: bool) -> None:
+def test_any_bytes_can_be_unsealed_in_pieces_of_any_size(data: bytes, size: int, compress: bool, encrypt: bool) -> None:
     stored, told = seal(data, (PUBLIC,) if encrypt else (), compress=compress)
     assert b"".join(UnsealedStream(pieces(stored, size), told, [IDENTITY])) == data
 
@@ -108,7 +108,7 @@ def test_an_invalid_age_recipient_is_refused(text: str) -> None:
         parse_recipient(text)
 
 
-def test_identities_of_a_file(tmp_path: Path) -> None:
+def test_identities_are_read_from_a_key_file_with_comments(tmp_path: Path) -> None:
     file = tmp_path / "keys.txt"
     file.write_text(f"# created: today\n# public key: {PUBLIC}\n{IDENTITY}\n")
     stored, told = seal(b"x")
@@ -118,7 +118,7 @@ def test_identities_of_a_file(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "text", ["", "# nothing\n", "AGE-SECRET-KEY-1NONSENSE\n", "-----BEGIN OPENSSH PRIVATE KEY-----\n"]
 )
-def test_a_file_without_an_identity_shows_nothing_of_it(tmp_path: Path, text: str) -> None:
+def test_a_key_file_without_an_identity_is_refused_and_not_quoted(tmp_path: Path, text: str) -> None:
     file = tmp_path / "keys.txt"
     file.write_text(text)
     with pytest.raises(NoKey) as caught:
@@ -168,7 +168,7 @@ class Gone(Exception):
 
 
 @pytest.mark.parametrize("recipients", [(), (PUBLIC,)])
-def test_a_source_that_breaks_tells_its_own_reason(recipients: tuple[str, ...]) -> None:
+def test_the_error_of_a_failing_source_is_passed_on_unchanged(recipients: tuple[str, ...]) -> None:
     def broken() -> Iterator[bytes]:
         yield PLAIN
         raise Gone("the link is lost")
@@ -185,7 +185,7 @@ def test_a_source_that_breaks_tells_its_own_reason(recipients: tuple[str, ...]) 
         list(UnsealedStream(cut(), told, [IDENTITY]))
 
 
-def test_who_leaves_half_way_leaves_no_thread_behind() -> None:
+def test_closing_a_stream_half_way_leaves_no_thread_behind() -> None:
     before = threading.active_count()
     sealed = SealedStream(pieces(os.urandom(20_000_000)), (PUBLIC,))
     next(iter(sealed))

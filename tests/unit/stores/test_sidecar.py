@@ -107,5 +107,5 @@ def test_a_new_name_has_the_cluster_the_time_and_the_right_extension(
         "a-20260409t140000z-3f2a.db.json",
     ],
 )
-def test_names_that_are_not_ours(text: str) -> None:
+def test_the_file_names_of_other_tools_are_not_taken_for_snapshot_names(text: str) -> None:
     assert not is_name(text)

@@ -53,7 +53,7 @@ def test_a_word_after_fifteen_seconds_and_then_ever_more_seldom(clock: Clock) ->
     golden(*told)
 
 
-def test_what_moves_begins_anew_and_what_the_store_does_not_keep_waiting_is_not_counted(clock: Clock) -> None:
+def test_progress_resets_the_silence_and_time_spent_elsewhere_is_not_counted(clock: Clock) -> None:
     told: list[str] = []
     still = Silence(URL, told.append)
     for _ in range(10):
@@ -80,7 +80,7 @@ def test_a_failure_that_is_tried_again_is_the_same_silence(clock: Clock) -> None
 
 
 @pytest.mark.slow
-def test_whoever_waits_looks_meanwhile() -> None:
+def test_each_kind_of_wait_calls_its_callback_while_it_lasts() -> None:
     looks = threading.Semaphore(0)
 
     def two_looks() -> bytes:

@@ -209,7 +209,7 @@ def test_an_unverified_snapshot_never_counts_as_the_newest(store: LocalStore) ->
     assert newest.name == good.name
 
 
-def test_foreign_files_and_what_is_left_of_ours(store: LocalStore) -> None:
+def test_the_catalogue_separates_foreign_files_from_orphaned_snapshots_and_sidecars(store: LocalStore) -> None:
     one, other = shipped(store), shipped(store)
     (store.path / one.name).unlink()
     (store.path / (other.name + SUFFIX)).unlink()
@@ -228,13 +228,13 @@ def pruned(store: LocalStore, keep: RetentionCounts, cluster: str = "prod") -> l
     return list(pruning.carry_out(store, pruning.decide(catalogue.read(store, NOW), cluster, keep, NOW)))
 
 
-def test_what_no_tier_keeps_goes_with_its_sidecar(store: LocalStore) -> None:
+def test_a_pruned_snapshot_is_removed_with_its_sidecar(store: LocalStore) -> None:
     told = [shipped(store, NOW - timedelta(hours=n)) for n in range(4)]
     assert pruned(store, RetentionCounts(last=2)) == [told[3].name, told[2].name]
     assert names(store) == sorted(n for t in told[:2] for n in (t.name, t.name + SUFFIX))
 
 
-def test_the_last_verified_one_stays_whatever_is_newer(store: LocalStore) -> None:
+def test_the_last_verified_snapshot_is_kept_despite_newer_unverified_ones(store: LocalStore) -> None:
     good = shipped(store, NOW - timedelta(days=400))
     for n in range(3):
         edited(store, shipped(store, NOW - timedelta(hours=n)), verified="")
@@ -279,7 +279,7 @@ def test_a_clock_that_jumped_is_told_of_and_nothing_is_pruned_then(store: LocalS
     assert pruning.describe_clock_doubt(store, catalogue.read(store, now), "other", now) == ""
 
 
-def test_no_age_makes_anything_go_so_a_clock_that_is_ahead_loses_nothing(store: LocalStore) -> None:
+def test_a_clock_that_is_ahead_prunes_nothing_because_tiers_ignore_age(store: LocalStore) -> None:
     """A year ahead: the tiers count what there is, newest first, and look at no age."""
     told = [shipped(store, NOW - timedelta(days=n)) for n in range(4)]
     found = catalogue.read(store, NOW + timedelta(days=365))

@@ -121,7 +121,7 @@ def test_access_through_a_group_a_mount_or_a_state_directory_is_not_denied(host)
 
 @as_root
 @pytest.mark.slow
-def test_other_accounts(host):
+def test_access_is_judged_for_root_limited_root_and_unknown_accounts(host):
     assert host.access(account=Account()).denials == ()
     without_capabilities = host.access(account=Account(is_limited=True))
     assert f"{host.top}/lib/data" in {denial.path for denial in without_capabilities.denials}

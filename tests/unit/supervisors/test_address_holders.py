@@ -23,7 +23,9 @@ from runbook.supervisors.static_pods import address_holders
         ("image: haproxy, env: [{name: address, value: 10.0.0.9}]", False, []),
     ],
 )
-def test_a_holder_is_known_by_what_it_runs(container: str, holds: bool, addresses: list[str]) -> None:
+def test_the_holder_of_a_virtual_address_is_recognised_by_its_container(
+    container: str, holds: bool, addresses: list[str]
+) -> None:
     pod = "# see kube-vip\napiVersion: v1\nkind: Pod\nmetadata: {name: lb}\n"
     pod += f"spec: {{containers: [{{name: lb, {container}}}]}}"
     text = " ".join(["file", *(base64.b64encode(one.encode()).decode() for one in ("lb.yaml", pod))])

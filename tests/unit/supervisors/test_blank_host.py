@@ -122,7 +122,7 @@ def test_another_encryption_key_on_the_host_is_neither_used_nor_overwritten(host
 @pytest.mark.parametrize(
     "missing", ["pki/sa.key", "pki/etcd/ca.key", "manifests/kube-scheduler.yaml", "../encryption.yaml"]
 )
-def test_a_donor_that_lacks_a_file_gives_nothing(hosts: Hosts, missing: str) -> None:
+def test_packing_fails_if_the_donor_lacks_a_file(hosts: Hosts, missing: str) -> None:
     (hosts.top / missing).unlink()
     with pytest.raises(ParseError, match=Path(missing).name):
         hosts.packed()

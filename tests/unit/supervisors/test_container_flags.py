@@ -209,7 +209,7 @@ def test_the_default_etcd_manifests_of_kubeadm_raise_no_warning() -> None:
 
 
 @pytest.mark.parametrize("form", ["--unsafe-no-fsync", "-unsafe-no-fsync=true", "--experimental-unsafe-x=true"])
-def test_what_only_weakens_is_a_warning(form: str) -> None:
+def test_an_unsafe_flag_that_destroys_no_data_is_only_a_warning(form: str) -> None:
     pod = pod_manifest.parse_manifest(yaml.safe_dump(flag(joined(), form)))
     assert "unsafe" in "".join(etcd_pod.describe_risky_settings(pod))
     assert not [*etcd_pod.describe_destructive_settings(pod)]
@@ -225,7 +225,7 @@ def test_a_shell_is_named() -> None:
     assert pod.runs("etcd")
 
 
-def test_other_places_of_the_data() -> None:
+def test_a_data_directory_on_an_unusual_volume_is_resolved_or_described() -> None:
     document = joined()
     document["spec"]["volumes"] = [{"name": "etcd-data", "emptyDir": {}}, {"name": "more", "emptyDir": {}}]
     pod = pod_manifest.parse_manifest(yaml.safe_dump(document))
@@ -309,7 +309,7 @@ def test_an_empty_config_file_is_none() -> None:
     )
 
 
-def test_references_as_the_kubelet_fills_them_in() -> None:
+def test_variable_references_are_expanded_as_the_kubelet_expands_them() -> None:
     known = {"A": Word("1"), "B": Word("", "valueFrom of B")}
     told = {text: expand(text, known) for text in ("$(A)", "x$(A)$(A)y", "$$(A)", "$(", "$A", "$(B)$(C)", "$", "$$")}
     assert {text: word.text for text, word in told.items()} == {

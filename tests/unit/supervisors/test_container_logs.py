@@ -129,7 +129,7 @@ esac
 
 
 @pytest.mark.parametrize("there", [True, False])
-def test_the_newest_alone_is_asked_and_its_log_is_bounded(tmp_path: Path, there: bool) -> None:
+def test_only_the_newest_container_is_inspected_and_its_log_is_bounded(tmp_path: Path, there: bool) -> None:
     if there:
         (tmp_path / "crictl").write_text(CRICTL)
         (tmp_path / "crictl").chmod(0o755)
@@ -168,7 +168,7 @@ def test_the_log_that_was_kept_is_told_where_there_is_no_other(said: str, told: 
     assert "swordfish" not in found
 
 
-def test_the_kept_log_of_what_did_not_fail_is_no_news() -> None:
+def test_a_kept_log_without_a_fatal_error_is_not_reported() -> None:
     assert (
         describe_last_exit(
             "etcd", '\n---- kept\n{"level":"info","msg":"ready"}\nE0409 14:03:00.000000 1 a.go:1] "a hiccup"\n'

@@ -9,7 +9,7 @@ from runbook.supervisors import fence
 from runbook.supervisors.static_pods import repair_scripts, scripts
 
 
-def test_only_a_start_that_lifts_gives_it_to_the_kubelet_and_the_undo_hides_it_again(tmp_path: Path) -> None:
+def test_fenced_manifests_stay_hidden_until_the_fence_is_lifted(tmp_path: Path) -> None:
     (manifests := tmp_path / "manifests").mkdir()
     hidden, places = [".etcd.yaml.fenced", ".vip.yaml.fenced"], (manifests, tmp_path / "saved")
     for name in hidden:

@@ -59,7 +59,7 @@ def try_flags(host, program, flags):
         "--name=$(touch${IFS}x)",
     ],
 )
-def test_etcd_only_parses(host, etcd, flags):
+def test_a_trial_of_the_flags_only_lets_etcd_parse_them(host, etcd, flags):
     assert try_flags(host, etcd, flags) == ("accepted\n", Service("etcd"))
 
 

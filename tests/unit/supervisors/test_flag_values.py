@@ -82,7 +82,7 @@ def test_only_what_the_series_reads_is_judged(name, version, is_read):
 
 
 @pytest.mark.parametrize(("word", "is_refusal"), [(Word("true"), True), (Word("$(MORE)", "$(MORE)"), False)])
-def test_what_may_hide_a_flag_is_more_than_a_refusal(word, is_refusal):
+def test_a_word_that_may_hide_a_flag_is_a_fault_but_not_a_refusal(word, is_refusal):
     settings = parse_etcd_settings([Word("--pre-vote"), word], {})
     (fault,) = settings.faults
     assert (fault in settings.refusals) == is_refusal

@@ -75,7 +75,7 @@ def host(tmp_path: Path) -> Host:
     return Host(tmp_path)
 
 
-def test_from_the_image_and_then_from_path(host: Host) -> None:
+def test_the_server_is_taken_from_path_or_the_image_and_replaced_only_for_another_series(host: Host) -> None:
     host.etcd("etcd", "3.6.1")
     assert host.keep().returncode == 0
     assert host.kept == "3.6.1"
@@ -94,7 +94,7 @@ def test_the_image_comes_before_path(host: Host) -> None:
     assert host.kept == "3.5.16"
 
 
-def test_the_plans_own_comes_first_and_gives_way_to_the_series(host: Host) -> None:
+def test_the_server_named_in_the_plan_is_preferred_unless_its_series_is_wrong(host: Host) -> None:
     own = str(host.etcd("mine", "3.6.4"))
     host.image("3.5.16")
     assert host.keep(own).returncode == 0
@@ -103,14 +103,14 @@ def test_the_plans_own_comes_first_and_gives_way_to_the_series(host: Host) -> No
     assert host.kept == "3.5.16"
 
 
-def test_the_plans_own_is_the_only_one_while_a_run_prepares(host: Host) -> None:
+def test_a_missing_server_named_in_the_plan_has_no_fallback_while_a_run_prepares(host: Host) -> None:
     host.etcd("etcd", "3.5.16")
     done = host.keep(str(host.place / "none"))
     assert done.returncode == 1
     assert host.kept == ""
 
 
-def test_none_of_the_series_is_refused_with_what_was_found(host: Host) -> None:
+def test_without_a_server_of_the_series_the_error_lists_the_versions_found(host: Host) -> None:
     host.etcd("etcd", "3.6.1")
     host.image("3.4.30")
     done = host.keep(series="3.5")

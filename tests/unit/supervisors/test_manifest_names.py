@@ -185,7 +185,7 @@ def test_a_former_manifest_gets_the_name_of_the_one_that_it_replaces(tmp_path: P
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_a_bundle_has_it_under_kubeadms_name(name: str) -> None:
+def test_a_bundle_stores_the_manifest_under_kubeadms_name(name: str) -> None:
     (file,) = capture.original_manifests([File(f"/live/{name}", ETCD.encode())], [])
     assert file.path == "/live/etcd.yaml"
 

@@ -177,7 +177,7 @@ def put(runtime: Runtime, place: str, name: str, text: str = "kind: Pod") -> Pat
     return path
 
 
-def test_what_is_not_there_is_gone_at_once_whatever_has_a_similar_name(runtime: Runtime) -> None:
+def test_a_pod_that_is_not_there_counts_as_stopped_without_a_wait(runtime: Runtime) -> None:
     manifest = put(runtime, "manifests", "etcd")
     put(runtime, "saved", "etcd")
     runtime.has(pod("etcd"), container("etcd"))
@@ -217,7 +217,7 @@ def test_refused_pods_are_removed_together(runtime: Runtime) -> None:
     assert runtime.waited < 6, "5 s for the kubelet, and not 5 s for each"
 
 
-def test_a_manifest_without_an_equal_copy_stays_and_so_do_all(runtime: Runtime) -> None:
+def test_no_manifest_is_removed_unless_each_has_an_equal_saved_copy(runtime: Runtime) -> None:
     first, second = put(runtime, "manifests", "etcd"), put(runtime, "manifests", "kube-scheduler")
     put(runtime, "saved", "etcd")
     assert runtime.stop("etcd", "kube-scheduler/10259").returncode != 0
@@ -232,7 +232,7 @@ GOES = 'echo x >> "$AT/count"; [ "$(grep -c x "$AT/count")" -lt 5 ] || : > "$AT/
 
 
 @pytest.mark.parametrize("space", ["", " "], ids=["one space", "two spaces"])
-def test_a_crash_loop_is_not_gone_before_the_kubelet_wants_it_no_more(runtime: Runtime, space: str) -> None:
+def test_a_pod_in_a_crash_loop_counts_as_stopped_only_once_its_sandbox_is_gone(runtime: Runtime, space: str) -> None:
     """No container runs; the sandbox is ready until the kubelet has seen that the manifest is gone."""
     runtime.space = space
     runtime.has(pods=pod("etcd"))
@@ -251,7 +251,7 @@ def test_a_container_may_outlive_its_sandbox(runtime: Runtime) -> None:
     assert not runtime.asked("stop")
 
 
-def test_what_has_ended_goes_too(runtime: Runtime) -> None:
+def test_exited_containers_are_removed_too(runtime: Runtime) -> None:
     """The kubelet would read off it how long the next one has to wait."""
     runtime.has(dead=container("etcd").replace("0a1b", "d1") + container("etcd").replace("0a1b", "d2"))
     assert runtime.stop().returncode == 0
@@ -392,7 +392,7 @@ def test_a_pod_does_not_count_as_stopped_without_a_proof(runtime: Runtime, accid
     assert runtime.asked("try-restart") == [NEW_KUBELET, NEW_KUBELET]
 
 
-def test_where_an_api_server_starts_the_kubelet_can_see_one_again(runtime: Runtime) -> None:
+def test_starting_an_api_server_clears_the_note_that_the_kubelet_refuses_to_stop_pods(runtime: Runtime) -> None:
     put(runtime, "saved", "kube-apiserver")
     (runtime.place / "kubelet-refuses").write_text("5\n")
     words = [str(runtime.place / "manifests"), str(runtime.place / "saved"), "run", "", "", "kube-apiserver"]

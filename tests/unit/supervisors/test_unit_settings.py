@@ -16,7 +16,7 @@ MEMBER = kubespray("etcd1", "10.0.1.10")
 
 
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES.keys())
-def test_what_systemd_starts(case: Case) -> None:
+def test_a_unit_is_parsed_into_the_command_that_systemd_starts(case: Case) -> None:
     start = FakeUnit(case.files).parsed().start
     assert (case.of(start), start.faults) == (case.expected, ())
 
@@ -53,7 +53,7 @@ def test_a_configuration_file_overrides_flags_and_variables() -> None:
         ("User=root", "Environment=ETCD_DISCOVERY_SRV=example.org", "discovery service"),
     ],
 )
-def test_what_is_ambiguous_is_named(old: str, new: str, said: str) -> None:
+def test_an_ambiguous_setting_is_reported_as_unclear(old: str, new: str, said: str) -> None:
     assert said in "; ".join(host_config.member_config(MEMBER.changed(old, new).parsed()).unclear)
 
 

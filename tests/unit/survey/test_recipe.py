@@ -16,7 +16,7 @@ ROOT = Path(__file__).parents[3]
 
 
 @pytest.mark.slow
-def test_a_cause_is_one_row(tmp_path):
+def test_the_recipe_for_adding_a_cause_works_as_written(tmp_path):
     recipe = (ROOT / "CONTRIBUTING.md").read_text().partition("### Add a cause")[2]
     row, case, *_ = re.findall(r"```\w+\n(.*?)```", recipe, re.DOTALL)
     shutil.copytree(ROOT / "runbook", tmp_path / "runbook")

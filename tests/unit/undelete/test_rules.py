@@ -121,7 +121,7 @@ def test_with_kms_the_api_server_must_have_that_very_version(version):
         ("Retain", [], VolumeFate.FORGOTTEN, False),
     ],
 )
-def test_the_fate_of_a_volume(policy, live, fate, retained):
+def test_a_volume_is_retained_freed_or_created_according_to_its_state(policy, live, fate, retained):
     now = seen(pack_parcel(CLAIM, volume(policy)), *live)
     assert [found for _, found in volumes.fates(now)] == [fate]
     assert (bool(patches(work.retain_changes(now))), bool(patches(work.free_changes(now)))) == (
@@ -168,7 +168,7 @@ def test_only_own_objects_are_linked_and_only_to_owners_that_stay():
     assert not patches(work.owner_changes(seen(made, new, own=[make_object("Secret", "db", owner=WEB)])))
 
 
-def test_the_default_account_only_gains():
+def test_the_default_service_account_gains_old_settings_and_loses_no_new_ones():
     old = make_object("ServiceAccount", "default", automountServiceAccountToken=False, imagePullSecrets=[{"name": "a"}])
     new = make_object(
         "ServiceAccount",
@@ -191,7 +191,7 @@ def test_the_default_account_only_gains():
         ([WEB], make_object("Pod", "a", {"finalizers": ["example.com/drop"]}, WEB), "example.com/drop"),
     ],
 )
-def test_the_undo_refuses(own, other, named):
+def test_the_undo_refuses_an_unsafe_deletion_and_names_the_reason(own, other, named):
     with pytest.raises(ParseError, match=named):
         list(undoing.delete_changes(seen(pack_parcel(SHOP, WEB, BOOK, CLAIM), other, own=own)))
 

@@ -31,7 +31,7 @@ def failing(program, call, counter):
 
 
 @pytest.mark.parametrize("program", ["awk", "sed", "gzip"])
-def test_a_look_fails_with_each_call_of_a_program(tmp_path, program):
+def test_the_look_script_fails_if_any_call_of_a_program_fails(tmp_path, program):
     (tmp_path / "objects.gz").write_bytes(gzip.compress(b"scope\tp\tmeta\tNamespace\t\nend\n"))
     (tmp_path / "created").touch()
     for call in itertools.count(1):
@@ -63,7 +63,7 @@ def test_a_group_that_is_down_is_not_taken_for_empty(scope, down, ends):
     assert run(cluster_objects.LOOK, "", "", f"{scope}\t", *kubectl(CORE, 1, down)).returncode == ends
 
 
-def test_changes_fail_with_awk(tmp_path):
+def test_the_scripts_that_change_objects_fail_if_awk_fails(tmp_path):
     (work := tmp_path / "list").write_text("delete\t/path\t{}\n")
     broken = "awk() { false; }"
     assert run(broken + cluster_objects.CHANGE, work, "true").returncode

@@ -116,7 +116,7 @@ def test_advice_on_a_member_outside_the_plan_outlasts_the_restore() -> None:
     assert "ADVICE" not in aftercare.describe_warning({**found, "reference": "clock"})
 
 
-def test_the_pages_of_a_run(responder: FakeResponder) -> None:
+def test_the_pages_of_a_run_show_its_findings_and_its_loss(responder: FakeResponder) -> None:
     responder.findings["preflight"] += [Finding("RestoreNeeded", "", Severity.WARNS, "healthy before the run")]
     responder.findings["verify"] = [
         Finding("NodesReady", "", Severity.OK, "3 nodes Ready"),

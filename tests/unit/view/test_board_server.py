@@ -93,11 +93,11 @@ def test_another_name_is_refused_also_with_the_cookie_or_the_token(site: Site, h
 
 
 @pytest.mark.parametrize("host", ["localhost:9000", "LOCALHOST", "127.0.0.1", "[::1]:80", "10.0.0.5:8443"])
-def test_a_forwarded_port_and_an_address_are_good(site: Site, host: str) -> None:
+def test_a_host_header_with_a_forwarded_port_or_an_address_is_accepted(site: Site, host: str) -> None:
     assert site.ask(Host=host).status == 200
 
 
-def test_the_name_that_was_given_is_good() -> None:
+def test_the_configured_name_is_accepted_as_the_host_header() -> None:
     access = PageAccess("Ops.example.com")
     assert access.is_expected_host("ops.example.com:8443")
     assert not access.is_expected_host("example.com")
@@ -199,7 +199,7 @@ def test_an_error_of_the_page_is_reported_without_the_request(
 
 
 @pytest.mark.parametrize("path", ["/", "/nothing", "/?token=wrong", "/?token=TOKEN", "/events"])
-def test_the_headers_of_every_answer(site: Site, path: str) -> None:
+def test_every_answer_has_the_security_headers(site: Site, path: str) -> None:
     headers = site.ask(path.replace("TOKEN", site.access.token), "HEAD").headers
     assert headers["Cache-Control"] == "no-store"
     assert headers["Referrer-Policy"] == "no-referrer"

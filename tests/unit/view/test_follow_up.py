@@ -63,7 +63,7 @@ def test_a_cluster_without_add_ons_needs_nothing():
 
 
 @pytest.mark.parametrize("failing", [(), ("m1", "m3")])
-def test_what_was_found_is_named(failing):
+def test_each_add_on_that_was_found_gets_a_follow_up_task(failing):
     *certain, address = list_follow_up_tasks(PLAN, RUN_INPUTS, looked(**FULL, failing=failing).data)
     assert [(todo["when"], todo["command"]) for todo in certain] == [
         ("", f"{KUBECTL} -n kube-system rollout restart daemonset kube-proxy"),

@@ -160,7 +160,7 @@ def test_marks_have_colours_and_hosts_no_markup() -> None:
 
 
 @pytest.mark.parametrize("size", [(40, 10), (60, 14), (80, 24), (200, 60)])
-def test_it_fits_the_terminal(size: tuple[int, int]) -> None:
+def test_the_live_view_fits_the_terminal(size: tuple[int, int]) -> None:
     many = replace(plan(5), workers=tuple(Worker(f"worker-{i:02}.example.internal") for i in range(20)))
     live, _, _ = view(many, *size)
     live.start(RunStart(many, PROCEDURE, RUN))

@@ -324,7 +324,7 @@ def test_the_document_has_every_word(plan: Plan) -> None:
 
 @given(st.lists(st.text(st.characters(blacklist_categories=["Cs"], blacklist_characters="\0"))))
 @example(["", "$RUN", "a b", "$RUN'x", "$(x)", "<SWAP>", "~", "#", "$RUN$SHA256/$HOLDER", "\\", "a\tb", "!x"])
-def test_quoted_words_come_back(words: list[str]) -> None:
+def test_a_shell_splits_quoted_words_into_the_original_words(words: list[str]) -> None:
     assert shlex.split(" ".join(quote(w) for w in words)) == words
 
 

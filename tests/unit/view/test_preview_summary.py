@@ -33,7 +33,7 @@ def test_every_step_in_order_with_its_hosts_and_undo() -> None:
     assert sum(summary.BARRIER in line for line in lines) == 2
 
 
-def test_a_step_that_undoes_something_says_what() -> None:
+def test_every_step_with_an_undo_has_a_summary_of_the_undo() -> None:
     from runbook.model.step import Scope, Target
 
     for step in PROCEDURE.steps:

@@ -42,7 +42,7 @@ def commands(shown: dict[str, Any], run: str, holder: str) -> set[tuple[str, str
 
 
 @pytest.mark.parametrize("gone", ["m1", "m3"])
-def test_it_shows_what_a_run_without_the_node_does_and_nothing_else(responder: FakeResponder, gone: str) -> None:
+def test_the_preview_shows_exactly_what_a_run_without_the_node_does(responder: FakeResponder, gone: str) -> None:
     shown = document(responder, "--without", gone)
     responder.silent = {gone}
     run = responder.restore("--without", gone)
@@ -65,7 +65,7 @@ def test_people_are_told_who_gets_nothing(responder: FakeResponder) -> None:
     assert document(responder)["absent"] == []
 
 
-def test_its_digest_approves_the_run_without_the_node_and_no_other(responder: FakeResponder) -> None:
+def test_the_digest_approves_only_the_run_without_that_node(responder: FakeResponder) -> None:
     whole, less, other = digest(responder), digest(responder, "--without", "m3"), digest(responder, "--without", "m2")
     assert len({whole, less, other}) == 3
     responder.silent = {"m3"}
@@ -78,7 +78,7 @@ def test_its_digest_approves_the_run_without_the_node_and_no_other(responder: Fa
     responder.type("run", str(responder.plan_path), "--approve", less, "--without", "m3")
 
 
-def test_the_order_and_a_repetition_are_no_matter(responder: FakeResponder) -> None:
+def test_the_order_and_repetition_of_without_options_do_not_change_the_digest(responder: FakeResponder) -> None:
     four = ["m4", "m5"]
     lines = responder.plan_path.read_text().splitlines()
     more = [lines[8].replace("m3", n).replace("10.0.1.12", f"10.0.1.{i}") for i, n in enumerate(four, 13)]
@@ -108,7 +108,7 @@ def test_the_checks_ask_only_those_that_take_part(responder: FakeResponder) -> N
     assert next_steps("\n".join(lines)) == [f"runbook run {responder.quoted} --without m3"]
 
 
-def test_what_is_in_the_way_is_looked_at_again_without_the_node(responder: FakeResponder) -> None:
+def test_the_advised_commands_after_a_refusal_keep_the_without_option(responder: FakeResponder) -> None:
     responder.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
     again = f"runbook preview --check {responder.quoted} --without m3"
     typed = responder.type("preview", str(responder.plan_path), "--check", "--without", "m3", code=3)

@@ -113,7 +113,7 @@ def test_a_halted_run_names_the_host_and_says_so() -> None:
     assert "m2 is silent" not in text  # the caller prints the error
 
 
-def test_a_resume_knows_the_past_and_says_again() -> None:
+def test_a_resume_marks_repeated_steps_and_continues_the_outage() -> None:
     simulation = halted_life()
     before = len(simulation.lines)
     assert simulation.session("forward") == "complete"
@@ -323,7 +323,7 @@ def test_the_views_hear_what_hosts_answer() -> None:
     watched.close()
 
 
-def test_what_was_told_when_a_command_ended_is_not_told_again() -> None:
+def test_the_error_of_a_command_is_not_repeated_when_its_step_fails() -> None:
     lines = [
         step("ACTING"),
         line("begin", 1, step="SwapData", host="m2", key="k.1", action="mv a b"),
@@ -365,7 +365,7 @@ def test_a_rollback_does_not_claim_that_the_old_api_servers_are_ready() -> None:
     assert RestartWorkerKubelets().name() not in text, "there are no workers, so there is nothing to take back"
 
 
-def test_the_watch_speaks_by_itself() -> None:
+def test_the_plain_view_prints_a_waiting_line_without_a_new_event() -> None:
     out = io.StringIO()
     view = plain_lines.PlainView(out, patience=0.05)
     view.start(RunStart(plan(1), PROCEDURE, RUN))

@@ -70,7 +70,7 @@ def test_order_is_kept_and_nothing_is_lost() -> None:
     assert missed == []
 
 
-def test_it_is_bounded_and_the_oldest_are_dropped_and_counted() -> None:
+def test_a_full_queue_drops_and_counts_its_oldest_entries() -> None:
     gate, missed = Gate(), []
     queue: DropQueue[int] = DropQueue("t", gate.take, lambda n: missed.append((len(gate.took), n)), entries=10)
     queue.put(0)
@@ -99,7 +99,7 @@ def test_bytes_are_bounded_too(monkeypatch: pytest.MonkeyPatch) -> None:
     assert queue.dropped == 20
 
 
-def test_what_does_not_count_is_dropped_silently() -> None:
+def test_entries_that_do_not_count_are_dropped_silently() -> None:
     gate, missed = Gate(), list[int]()
     queue: DropQueue[int] = DropQueue("t", gate.take, missed.append, entries=2)
     queue.put(0)
@@ -112,7 +112,7 @@ def test_what_does_not_count_is_dropped_silently() -> None:
     assert gate.took == [0, 7, 8]
 
 
-def test_what_a_taker_raises_stops_nothing() -> None:
+def test_an_exception_in_the_consumer_does_not_stop_the_queue() -> None:
     took: list[int] = []
 
     def take(number: int) -> None:
@@ -127,7 +127,7 @@ def test_what_a_taker_raises_stops_nothing() -> None:
     assert took == [0, 2, 4, 6, 8]
 
 
-def test_the_end_waits_as_long_as_something_moves_and_no_longer(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_draining_waits_only_as_long_as_the_consumer_makes_progress(monkeypatch: pytest.MonkeyPatch) -> None:
     """The clock moves on only while the end is waited for; the slow reader takes an entry in each tenth of a second."""
     now, turns, took = [1000.0], threading.Semaphore(0), []
 
@@ -157,7 +157,7 @@ def test_the_end_waits_as_long_as_something_moves_and_no_longer(monkeypatch: pyt
 
 @settings(max_examples=examples(60), deadline=None)
 @given(st.lists(st.tuples(st.integers(0, 3), st.booleans()), max_size=60), st.integers(1, 8))
-def test_dropped_and_taken_are_all_and_in_order(script: list[tuple[int, bool]], most: int) -> None:
+def test_every_entry_is_delivered_in_order_or_counted_as_dropped(script: list[tuple[int, bool]], most: int) -> None:
     took: list[int] = []
     missed: list[int] = []
     queue: DropQueue[int] = DropQueue("t", took.append, missed.append, entries=most)

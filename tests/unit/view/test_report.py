@@ -189,7 +189,7 @@ def test_attempts_are_told_one_by_one() -> None:
     assert found[1].saw == {"m1": "yes"}
 
 
-def test_what_a_host_that_came_back_was_given_names_it() -> None:
+def test_the_steps_for_a_host_that_came_back_name_that_host() -> None:
     """Or the table looks like a second run."""
     lines = [
         line("run", 0, epoch=0, **HEADER),
@@ -266,7 +266,7 @@ def test_the_proof_is_told_only_where_it_was_seen() -> None:
     assert report.COMPACTED in proof["says"]
 
 
-def test_a_host_that_came_back_joins_those_that_saw_the_proof() -> None:
+def test_a_host_that_came_back_is_listed_in_the_member_comparison() -> None:
     seen = [
         step(1, "DONE", "StartEtcd", saw={"m1": "yes", "m2": "yes"}),
         step(9, "DONE", "StartEtcd", saw={"m3": "yes"}, joining="m3") | {"seq": 9},

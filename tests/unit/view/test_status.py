@@ -89,7 +89,7 @@ def test_a_run_that_is_complete() -> None:
     assert made["next"][1] == f"runbook finish {RUN}"
 
 
-def test_every_moment_of_every_fate_has_a_status() -> None:
+def test_a_run_has_a_status_after_any_fault_at_any_moment() -> None:
     for kind in ("engine", "silent", "power"):
         for at in range(0, 900, 61):
             simulation = begun()
@@ -228,7 +228,7 @@ def test_what_was_last_seen_has_its_time() -> None:
     assert re.search(f"^on w1 +{host_facts.UNTOUCHED}$", text, re.MULTILINE)
 
 
-def test_what_the_state_says_is_not_said_again_of_each_host() -> None:
+def test_the_reason_for_a_halt_is_not_repeated_for_each_host() -> None:
     saw = dict.fromkeys(("m1", "m2", "m3"), "no: Secret default/knwon is not there")
     why = "Start the controllers: m1, m2, m3: Secret default/knwon is not there"
     lines = [

@@ -46,7 +46,7 @@ def said(stream: io.StringIO, times: int) -> str:
 
 
 @pytest.mark.slow
-def test_lines_that_come_seldom_where_nothing_can_be_written_over(quick: pytest.MonkeyPatch) -> None:
+def test_without_a_terminal_the_notice_is_repeated_only_seldom(quick: pytest.MonkeyPatch) -> None:
     began = time.monotonic()
     text = said(io.StringIO(), 3)
     assert set(text.splitlines()) == {LINE}
@@ -54,7 +54,7 @@ def test_lines_that_come_seldom_where_nothing_can_be_written_over(quick: pytest.
 
 
 @pytest.mark.slow
-def test_one_line_on_a_terminal_which_is_gone_in_the_end(quick: pytest.MonkeyPatch) -> None:
+def test_on_a_terminal_the_notice_is_one_line_that_is_erased_at_the_end(quick: pytest.MonkeyPatch) -> None:
     quick.setenv("TERM", "xterm")
     quick.delenv("NO_COLOR", raising=False)
     text = said(Terminal(), 2)
@@ -65,7 +65,7 @@ def test_one_line_on_a_terminal_which_is_gone_in_the_end(quick: pytest.MonkeyPat
     assert waiting.CLEAR not in said(Terminal(), 1)
 
 
-def test_nothing_where_it_is_quick_or_nothing_comes(quick: pytest.MonkeyPatch) -> None:
+def test_no_notice_is_shown_for_a_short_wait_or_without_progress_to_report(quick: pytest.MonkeyPatch) -> None:
     set_waits(quick, first_notice=3600.0)
     assert said(io.StringIO(), 0) == ""
     set_waits(quick, first_notice=0.01)
@@ -95,7 +95,7 @@ def test_a_stream_that_is_gone_stops_nothing(quick: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("output", ["text", "json"])
-def test_a_preview_with_checks_says_it_on_standard_error_alone(
+def test_a_checked_preview_prints_its_progress_only_on_standard_error(
     quick: pytest.MonkeyPatch, tmp_path: Path, output: str
 ) -> None:
     responder, looks = FakeResponder(tmp_path, quick), threading.Semaphore(0)

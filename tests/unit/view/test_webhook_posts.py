@@ -61,7 +61,7 @@ def test_a_certificate_for_another_name_is_not_trusted(ca: Path) -> None:
 
 
 @pytest.mark.parametrize("status", [400, 404, 500])
-def test_a_refusing_server(ca: Path, status: int) -> None:
+def test_a_refusal_of_the_server_is_reported_with_its_status(ca: Path, status: int) -> None:
     with serving(refusing(status), ca) as refuser:
         assert post(refuser.url, BODY) == PostResult(Fault.REFUSED, status)
 
@@ -86,7 +86,9 @@ def test_a_redirect_is_not_followed(ca: Path, status: int) -> None:
         (429, "3600", []),
     ],
 )
-def test_when_a_post_is_repeated(monkeypatch: pytest.MonkeyPatch, status: int, retry_after: str, pauses: list) -> None:
+def test_a_post_is_retried_according_to_the_status_and_retry_after(
+    monkeypatch: pytest.MonkeyPatch, status: int, retry_after: str, pauses: list
+) -> None:
     def answer(request: BaseHTTPRequestHandler) -> None:
         request.send_response(status)
         request.send_header("Retry-After", retry_after)

@@ -217,7 +217,7 @@ def test_a_comparison_keeps_neither_keys_nor_differences() -> None:
         ("cert/shop/web", ["certificates.a.io/shop/web"]),
     ],
 )
-def test_names_as_in_kubectl(words: str, found: list[str]) -> None:
+def test_objects_can_be_named_as_in_kubectl(words: str, found: list[str]) -> None:
     names = {"plural": "certificates", "kind": "Certificate", "shortNames": ["cert"]}
     definition = ("apiextensions.k8s.io/customresourcedefinitions/certificates.a.io", made(spec={"names": names}))
     keys = ("deployments/shop/web", "deployments/blog/web", "a.io/certificates/shop/web")

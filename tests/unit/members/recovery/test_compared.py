@@ -37,7 +37,9 @@ def keys(tmp_path):
         pytest.param([HISTORY[0], (3, AFTER, b"v")], COMPACTED, [AFTER], [OLD], True, id="the proof is compacted"),
     ],
 )
-def test_what_the_snapshot_lacks(keys, member, restored, created, changed, is_doubtful):
+def test_created_and_changed_keys_that_the_snapshot_lacks_are_listed(
+    keys, member, restored, created, changed, is_doubtful
+):
     loss = compare_keys("m1", keys(member), keys(restored))
     assert (list(loss.changes.created), list(loss.changes.changed)) == (created, changed)
     assert bool(loss.doubt) == is_doubtful

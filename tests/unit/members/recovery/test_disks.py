@@ -69,7 +69,7 @@ def append(member: Member, keep: int | None = None) -> None:
         file.write(records.encode_record(records.ENTRY, entry, disk.log.end.crc)[0][:keep])
 
 
-def test_a_member_that_lags_loses(members: list[Member]) -> None:
+def test_a_member_that_lags_is_chosen_only_by_name(members: list[Member]) -> None:
     account = recover(members)
     assert (account.member, account.complete, read_built_keys(members)) == ("m2", True, ALL)
     assert [note["data"]["name"] for note in account.notes if note["id"] == "disk"] == ["m1", "m2", "m3"]
@@ -196,7 +196,7 @@ def test_a_resumed_run_gets_the_same_bytes() -> None:
         assert files[0] == files[1]
 
 
-def test_a_purged_log() -> None:
+def test_a_purged_log_needs_a_base_that_is_recent_enough() -> None:
     with cluster() as (member,):
         old = member.snapshot()
         for _ in range(66):

@@ -14,7 +14,7 @@ from tests.support.members import cluster, notes_by_id, recover
 
 
 @pytest.mark.slow
-def test_it_gives_the_moment_only_if_the_log_agrees(monkeypatch):
+def test_the_early_copy_is_used_only_if_it_agrees_with_the_log(monkeypatch):
     with cluster() as (member,):
         for number in range(20):
             member.put(f"key-{number}")
@@ -37,7 +37,7 @@ def test_it_gives_the_moment_only_if_the_log_agrees(monkeypatch):
                 recover([member], wanted)
 
 
-def test_the_responder_is_warned_if_it_has_no_room():
+def test_a_warning_is_shown_if_there_is_no_room_for_the_early_copy():
     disk, screen = Mock(HostDisk, applied=1, files=Mock(), database_path="db"), io.StringIO()
     disk.files.measure.return_value = [Mock(used=1 << 60)]
     with waiting.printing_notices(screen):

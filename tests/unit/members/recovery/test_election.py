@@ -106,7 +106,7 @@ def test_a_database_of_a_later_term_beats_the_longer_log_of_a_deposed_leader():
         ({}, {"revision": 1_000_040}, False),
     ],
 )
-def test_it_wins_unasked_only_if_it_continues_that_log(log, database, wins):
+def test_a_newer_database_wins_automatically_only_if_it_continues_the_deposed_leaders_log(log, database, wins):
     deposed = member(1, 60, **{"commit": 40, "applied": 40, "revision": 35} | log)
     members = member(2, 60).database.members
     newer = member_without_log(2, **{"applied": 45, "term": 3, "revision": 39, "members": members} | database)

@@ -81,7 +81,7 @@ def test_only_a_restore_shows_the_choice_between_two_kubernetes_clusters(guarded
         (member(3, 55, first=50, history="b"), Standing.OTHER),
     ],
 )
-def test_what_can_be_an_earlier_state_of_the_winner(old, standing):
+def test_an_old_member_is_judged_by_whether_it_can_be_an_earlier_state_of_the_winner(old, standing):
     assert elect([member(1, 60, first=50), member(2, 60, first=50), old], "m1").standing["m3"] is standing
 
 

@@ -63,5 +63,5 @@ def test_an_encrypted_deletion_whose_moment_is_hidden_is_refused(story: str) -> 
 
 
 @pytest.mark.parametrize("story", [*SHOWN, *HIDDEN, "a a | !a -a", "ns a ns | !ns -a !ns"])
-def test_with_the_key_it_is_exact(story: str) -> None:
+def test_the_moment_of_an_encrypted_deletion_is_exact_with_the_key(story: str) -> None:
     assert offset(story, lambda _key, value: value.removeprefix(PREFIX)) == 0

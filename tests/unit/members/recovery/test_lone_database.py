@@ -50,7 +50,7 @@ def warnings(place: Path) -> set[str]:
 
 
 @pytest.mark.parametrize("first", [1, 50])
-def test_an_undamaged_disk(tmp_path: Path, first: int) -> None:
+def test_an_undamaged_disk_is_recovered_without_a_warning_of_a_shortened_log(tmp_path: Path, first: int) -> None:
     assert "shortened" not in warnings(disk(tmp_path, first))
     assert Content((tmp_path / "built.db").read_bytes()).revision == 9
 

@@ -71,7 +71,7 @@ def story() -> Iterator[Story]:
         ("2026-04-09T14:00:30Z", "snapshot"),
     ],
 )
-def test_the_moment(story: Story, until: str, moment: str) -> None:
+def test_each_form_of_until_gives_the_expected_revision(story: Story, until: str, moment: str) -> None:
     assert recover([story.member], until, story.base).revision == story.at[moment]
 
 
@@ -93,7 +93,7 @@ def test_what_is_kept_and_lost_is_named(story: Story) -> None:
 
 
 @pytest.mark.parametrize("until", ["3", "999", "2026-04-09T13:59:00Z", "2026-04-09T20:00:00Z"])
-def test_outside_the_window(story: Story, until: str) -> None:
+def test_a_moment_outside_the_window_is_refused(story: Story, until: str) -> None:
     with pytest.raises(Refused) as refused:
         recover([story.member], until, story.base)
     assert refused.value.reference == "moment-outside-window"
@@ -205,6 +205,6 @@ def _exact(found: Iterator[LogEvent]) -> set[tuple[int, bytes]]:
     return {(event.revision, event.key) for event in found if event.exact}
 
 
-def test_marks() -> None:
+def test_only_a_deletion_timestamp_marks_an_object_as_terminating() -> None:
     created, deleted = (b"k8s\0" + proto((2, proto((1, proto((field, proto((1, 5)))))))) for field in (8, 9))
     assert (is_terminating(created), is_terminating(deleted)) == (False, True)

@@ -16,7 +16,7 @@ def hosts(**log):
     return [replace(member(1, 300, 3), log=None), replace(member(2, 250, **log), database=Position())]
 
 
-def test_a_whole_log_of_the_cluster_gives_way() -> None:
+def test_a_newer_database_wins_over_a_complete_log_of_the_same_cluster() -> None:
     assert elect_undisputed(hosts(configured=True)).winner == "m1"
 
 

@@ -26,7 +26,7 @@ def series(request: pytest.FixtureRequest) -> str:
 
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("count", [3, pytest.param(300, marks=pytest.mark.sweep)])
-def test_random_revisions(series: str, count: int) -> None:
+def test_the_replay_to_random_revisions_gives_the_same_hashes_as_etcd(series: str, count: int) -> None:
     with cluster(1, series, "--snapshot-count=100") as (member,):
         work = Workload(member, count)
         work.run(100)

@@ -74,7 +74,7 @@ def test_the_log_corrects_a_changed_bit(disk, old, new):
     assert disk.save().change(disk.database, old, new).salvage()[0] == BOTH
 
 
-def test_either_file_is_enough(disk):
+def test_a_salvage_needs_only_the_database_or_the_log(disk):
     disk.save().database.unlink()
     assert disk.salvage()[0] == BOTH
     disk.save().log.unlink()
@@ -88,7 +88,7 @@ def test_either_file_is_enough(disk):
 
 
 @pytest.mark.parametrize(("member", "reference"), [("m1", "salvage-needless"), ("freshest", "recovery-url-invalid")])
-def test_it_is_refused_beside_an_intact_member(disk, member, reference):
+def test_a_salvage_is_refused_beside_an_intact_member(disk, member, reference):
     place = disk.purge_log().save().place
     with contextlib.closing(CopiedDisk(place, "m2")) as other, pytest.raises(Refused) as refused:
         salvage([CopiedDisk(place / "lost", "m1"), other], Recovery(member, salvage=True), io.BytesIO())
