@@ -40,7 +40,7 @@ def test_a_replacement_is_rolled_back(release, responder):
 
 @pytest.mark.parametrize("step", ["RenewCertificates-1", "RestartClients-1"])
 @pytest.mark.parametrize("way", ["resume", "rollback"])
-def test_a_renewal_is_ended(release, responder, way, step):
+def test_a_killed_renewal_is_resumed_or_rolled_back(release, responder, way, step):
     at = responder
     before, tree = {host: certificate(at, host) for host in RENEWED}, at.tree()
     kill_after(at, release, plan(at, *({"renewCertificates": host} for host in RENEWED)), step)
@@ -53,7 +53,7 @@ def test_a_renewal_is_ended(release, responder, way, step):
 
 
 @pytest.mark.parametrize("way", ["resume", "rollback"])
-def test_a_restore_on_units_is_ended(release, fresh_lab, tmp_path, way):
+def test_a_killed_restore_on_units_is_resumed_or_rolled_back(release, fresh_lab, tmp_path, way):
     at = Responder(fresh_lab(units="all"), tmp_path)
     before = [at.sh(node.name, FILES) for node in at.lab.nodes]
     at.init(release, at.snapshot)

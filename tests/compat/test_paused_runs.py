@@ -22,7 +22,7 @@ def _nothing_is_left(responder):
 @pytest.mark.parametrize("laptop", ["kept", "lost"])
 @pytest.mark.parametrize("way", ["resume", "rollback"])
 @pytest.mark.parametrize("point", ["before-outage", "before-controllers"])
-def test_a_paused_run_is_ended(release, responder, point, way, laptop):
+def test_a_paused_run_of_a_release_is_resumed_or_rolled_back(release, responder, point, way, laptop):
     at, checkout, approval = responder, responder.home, ()
     at.write_plan(steps=with_pause_at(point))
     paused = at.released(release, "run", at.plan, "--yes", "--output", "json", code=4)

@@ -33,7 +33,7 @@ def test_a_salvage_claims_no_more_than_is_true(tmp_path):
     assert sum(result.is_good for result in results[:40]) >= 32
 
 
-def test_a_skim_neither_loses_nor_promises_more(tmp_path):
+def test_a_quick_reading_of_a_damaged_disk_is_never_worse_than_a_full_one(tmp_path):
     of_three = [case for case in chosen(recorded(tmp_path), tmp_path, seed=1) if case.others][: len(KINDS)]
     of_one = chosen([only_member("3.5", tmp_path / "one")], tmp_path, seed=1, most=len(KINDS))
     judged = list(depths.sweep([*of_three, *of_one], tmp_path))

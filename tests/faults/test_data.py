@@ -70,7 +70,7 @@ def other_copy(row: Row, host: str, *, token: str = "", snapshot: str = "snapsho
 
 
 @pytest.mark.sample
-def test_a_staged_snapshot_is_replaced(row: Row) -> None:
+def test_a_run_is_refused_if_the_staged_snapshot_is_replaced(row: Row) -> None:
     """The staged snapshot is replaced by another whole one | on one host, after staging."""
 
     def replace() -> None:
@@ -97,7 +97,7 @@ exec REAL "$@"
 """
 
 
-def test_a_snapshot_is_replaced_as_it_is_restored(row: Row) -> None:
+def test_a_run_is_refused_if_the_snapshot_is_replaced_just_before_etcdutl_reads_it(row: Row) -> None:
     """The staged snapshot is replaced by another whole one | on one host, just before etcdutl reads it."""
     other, place = row.lab.snapshot(row.home / "other.db"), "/usr/local/sbin/etcdutl"
     row.lab.exec_bytes("m2", ["sh", "-c", "umask 077; cat > /root/other.db"], other.read_bytes())
@@ -120,7 +120,7 @@ exec REAL "$@"
 """etcdutl, on a disk that somebody fills in the moment before it restores."""
 
 
-def test_the_data_disk_fills_up(fresh: Fresh) -> None:
+def test_a_full_data_disk_refuses_the_run_and_changes_nothing(fresh: Fresh) -> None:
     """The data disk is full | on one host, while restoring beside the data."""
     row, place = fresh(disk="900m"), "/usr/local/sbin/etcdutl"
     real = row.sh("m2", "command -v etcdutl").strip()
@@ -138,7 +138,7 @@ def test_the_data_disk_fills_up(fresh: Fresh) -> None:
     row.restored()
 
 
-def test_etcdutl_is_killed(row: Row) -> None:
+def test_a_killed_etcdutl_refuses_the_run_and_changes_nothing(row: Row) -> None:
     """Etcdutl is killed | on one host, half-way through its restore."""
     place = "/usr/local/sbin/etcdutl"
     real = row.sh("m2", "command -v etcdutl").strip()
@@ -157,7 +157,7 @@ def test_etcdutl_is_killed(row: Row) -> None:
 # --- what was restored is not what was planned ---
 
 
-def test_the_wal_is_missing(row: Row) -> None:
+def test_a_missing_restored_wal_halts_the_run_before_etcd_starts(row: Row) -> None:
     """The restored WAL is missing | on one host, when the outage begins."""
     row.kill_at(("run", row.plan, "--yes"), reaches("StopApiServers", "ACTING"))
     row.sh("m2", f"rm -r {DATA}/.{run_of(row)}.restored/member/wal")
@@ -170,7 +170,7 @@ def test_the_wal_is_missing(row: Row) -> None:
     row.rolled_back()
 
 
-def test_one_member_has_other_data(row: Row) -> None:
+def test_a_member_with_other_data_halts_the_run_before_the_api_servers_start(row: Row) -> None:
     """Another snapshot's data, same token, same names | restored on one host."""
     row.write_plan(timeouts={"quorum": "40s"})
     row.lab.snapshot(row.home / "other.db")
@@ -189,7 +189,7 @@ def test_one_member_has_other_data(row: Row) -> None:
     row.rolled_back()
 
 
-def test_another_token(row: Row) -> None:
+def test_a_member_with_another_cluster_token_halts_the_run_before_the_api_servers_start(row: Row) -> None:
     """Another cluster token | in the restored copy of one host."""
     row.write_plan(timeouts={"quorum": "40s"})
     row.kill_at(("run", row.plan, "--yes"), reaches("StopApiServers", "ACTING"))
@@ -205,7 +205,7 @@ def test_another_token(row: Row) -> None:
 # --- what comes back with a snapshot ---
 
 
-def test_an_alarm_in_the_snapshot(row: Row) -> None:
+def test_an_alarm_in_the_snapshot_is_cleared_by_the_run(row: Row) -> None:
     """A NOSPACE alarm | in the snapshot."""
 
     def alarm(action: str) -> None:
@@ -231,7 +231,7 @@ def test_an_alarm_in_the_snapshot(row: Row) -> None:
     row.restored()
 
 
-def test_authentication_in_the_snapshot(row: Row) -> None:
+def test_a_snapshot_with_authentication_and_no_matching_user_is_refused_before_the_outage(row: Row) -> None:
     """Authentication is enabled | in the snapshot."""
     root = ("--user", "root:pw")
 
@@ -262,7 +262,7 @@ def test_authentication_in_the_snapshot(row: Row) -> None:
     row.etcdctl("m1", "role", "delete", "root")
 
 
-def test_the_same_snapshot_twice(row: Row) -> None:
+def test_restoring_the_same_snapshot_again_needs_a_larger_bump(row: Row) -> None:
     """The same snapshot is restored again | under a living revision that is higher by now."""
     row.runbook("run", row.plan, "--yes")
     first = run_of(row)
@@ -286,7 +286,7 @@ def test_the_same_snapshot_twice(row: Row) -> None:
 
 
 @pytest.mark.parametrize("what", BREAK)
-def test_the_old_data_is_lost(row: Row, what: str) -> None:
+def test_a_restore_works_if_the_old_data_is_missing_or_garbage(row: Row, what: str) -> None:
     """The data directory is missing, or full of garbage | on all hosts."""
     for host in row.lab.nodes:
         row.sh(host.name, STOPPED.format(m=MANIFESTS))
@@ -302,7 +302,7 @@ def test_the_old_data_is_lost(row: Row, what: str) -> None:
     row.restored()
 
 
-def test_the_old_directory_was_removed(row: Row) -> None:
+def test_a_rollback_halts_and_changes_nothing_if_the_kept_old_data_was_removed(row: Row) -> None:
     """The kept old data was removed by hand | on one host, before a rollback."""
 
     def seen() -> list[str]:
@@ -323,7 +323,7 @@ def test_the_old_directory_was_removed(row: Row) -> None:
     row.rolled_back()
 
 
-def test_finish_of_a_cluster_that_is_gone(fresh: Fresh) -> None:
+def test_finish_removes_nothing_if_the_restored_cluster_is_gone(fresh: Fresh) -> None:
     """The manifests and the restored data are removed by hand | on every host, after the restore, then `finish`."""
     row = fresh()
     row.runbook("run", row.plan, "--yes")

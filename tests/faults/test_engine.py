@@ -19,7 +19,7 @@ def typed(row: Row) -> tuple[str | Path, ...]:
     return "run", row.plan, "--yes"
 
 
-def test_killed_twice(row: Row) -> None:
+def test_a_run_that_is_killed_twice_can_be_resumed(row: Row) -> None:
     """The engine is killed, and its successor too | in the swap, and while etcd starts."""
     row.kill_when(typed(row), ends("SwapData"))
     row.kill_when(("resume",), begins("StartEtcd"))
@@ -28,7 +28,7 @@ def test_killed_twice(row: Row) -> None:
 
 
 @pytest.mark.parametrize("point", ["StartEtcd", "StopEtcd", "RestoreAside"])
-def test_killed_in_a_rollback(row: Row, point: str) -> None:
+def test_a_killed_rollback_is_completed_by_a_resume(row: Row, point: str) -> None:
     """The engine is killed while it rolls back, then resumed | at the undoing of a step."""
     row.kill_when(typed(row), reaches("StartEtcd", "DONE"))
     # On a busy machine the kill comes late, when an API server was started already; else the option is harmless.
@@ -37,7 +37,7 @@ def test_killed_in_a_rollback(row: Row, point: str) -> None:
     row.rolled_back()
 
 
-def test_two_engines(row: Row) -> None:
+def test_a_second_engine_on_the_same_run_is_refused(row: Row) -> None:
     """A second engine is started on the run | in the outage."""
 
     def second() -> None:
@@ -64,7 +64,7 @@ def interrupt(row: Row, *pauses: float) -> tuple[int, str]:
     return process.returncode, err
 
 
-def test_ctrl_c(row: Row) -> None:
+def test_ctrl_c_halts_the_run_and_a_resume_completes_it(row: Row) -> None:
     """Ctrl-C | in the swap."""
     code, said = interrupt(row)
     assert code == 130, said
@@ -74,7 +74,7 @@ def test_ctrl_c(row: Row) -> None:
     row.restored()
 
 
-def test_ctrl_c_twice(row: Row) -> None:
+def test_a_second_ctrl_c_leaves_a_run_that_can_be_resumed(row: Row) -> None:
     """Ctrl-C, and once more at once | in the swap."""
     code, said = interrupt(row, 0.01)
     assert code in (130, -signal.SIGINT), said
@@ -84,7 +84,7 @@ def test_ctrl_c_twice(row: Row) -> None:
     row.restored()
 
 
-def test_a_stale_lock(row: Row) -> None:
+def test_the_lock_of_another_run_is_reported_and_left_in_place(row: Row) -> None:
     """The lock of another run lies on a host | before the run."""
     text = '{"run": "other-20260101t000000z-beef", "holder": "ada@bastion", "since": "2026-01-01T00:00:00Z"}'
     row.later(lambda: row.sh("m3", f"! grep -q ada {LOCK} || rm {LOCK}", check=False))
@@ -96,7 +96,7 @@ def test_a_stale_lock(row: Row) -> None:
     row.untouched()
 
 
-def test_rolled_back_while_a_restore_still_runs(row: Row) -> None:
+def test_a_rollback_is_clean_even_if_a_command_of_the_killed_engine_still_runs(row: Row) -> None:
     """Rolled back while a command of the killed engine still runs on a host | restoring beside the living data."""
     row.slow_restore("m2", 15)
     row.kill_when(typed(row), lambda line: begins("RestoreAside", "m2")(line) and row.restoring("m2"))
@@ -108,7 +108,7 @@ def test_rolled_back_while_a_restore_still_runs(row: Row) -> None:
         assert row.sh(node.name, "ls -A /var/lib/etcd").split() == ["member"]
 
 
-def test_a_rollback_that_restores_is_cut_off(row: Row) -> None:
+def test_a_killed_rollback_resumes_above_every_revision_that_clients_saw(row: Row) -> None:
     """A rollback is killed (SIGKILL) after clients saw the restored cluster | in the swap; then back again."""
     row.runbook(*typed(row))
     row.put("born", "after-the-restore")
@@ -127,7 +127,7 @@ def test_a_rollback_that_restores_is_cut_off(row: Row) -> None:
     row.rolled_back()
 
 
-def test_a_later_run_is_in_the_way(row: Row) -> None:
+def test_an_earlier_run_cannot_be_rolled_back_after_a_later_run(row: Row) -> None:
     """An earlier run is to be rolled back | after a later run."""
     row.runbook(*typed(row))
     first = row.status()["run"]
@@ -154,7 +154,7 @@ def comes_back(row: Row, *command: str) -> None:
     assert row.status()["absent"] == []
 
 
-def test_without_a_host_from_the_beginning(row: Row) -> None:
+def test_a_run_goes_on_without_a_dead_host_which_joins_later(row: Row) -> None:
     """One host is dead, and the run goes without it; later it is back | from the beginning."""
     row.lab.crash("m3")
     refused = row.runbook(*typed(row), code=3)
@@ -168,7 +168,7 @@ def test_without_a_host_from_the_beginning(row: Row) -> None:
 
 
 @pytest.mark.parametrize("step", ["RestoreAside", "StopEtcd", "SwapData", "StartEtcd"])
-def test_without_a_host_that_died_on_the_way(row: Row, step: str) -> None:
+def test_a_run_resumes_without_a_host_that_died_and_the_host_joins_later(row: Row, step: str) -> None:
     """One host dies, the run goes on without it; later it is back | after a step, before and in the outage."""
     row.kill_when(typed(row), reaches(step, "DONE"))
     row.lab.crash("m3")
@@ -181,7 +181,7 @@ def test_without_a_host_that_died_on_the_way(row: Row, step: str) -> None:
 
 
 @pytest.mark.parametrize("step", ["StopApiServers", "SwapData"])
-def test_rolled_back_without_a_host(row: Row, step: str) -> None:
+def test_a_rollback_goes_on_without_a_dead_host_which_joins_later(row: Row, step: str) -> None:
     """One host dies, and it is rolled back without it; later it is back | after a step of the outage."""
     row.kill_when(typed(row), reaches(step, "DONE"))
     row.lab.crash("m3")
@@ -193,7 +193,7 @@ def test_rolled_back_without_a_host(row: Row, step: str) -> None:
     row.rolled_back()
 
 
-def test_rolled_back_after_a_run_without_a_host(row: Row) -> None:
+def test_a_run_that_left_a_host_out_can_be_rolled_back(row: Row) -> None:
     """A run that was complete without a dead host is rolled back; later that host is back | after the end."""
     row.lab.crash("m3")
     row.runbook(*typed(row), "--without", "m3")

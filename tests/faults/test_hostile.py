@@ -85,7 +85,7 @@ FORGED: list[Callable[[Row, str], None]] = [
     FORGED,
     ids=lambda f: f.__name__,
 )
-def test_hostile_copies(row: Row, forge: Callable[[Row, str], None]) -> None:
+def test_forged_copies_on_one_host_do_not_mislead_an_adoption(row: Row, forge: Callable[[Row, str], None]) -> None:
     """Hostile copies: root on one host forges what it holds, and the laptop is lost | in the swap."""
     row.kill_at(("run", row.plan, "--yes"), begins("SwapData"))
     run = row.lines()[0]["run"]
@@ -102,7 +102,7 @@ def test_hostile_copies(row: Row, forge: Callable[[Row, str], None]) -> None:
     row.outcome = second.outcome
 
 
-def test_hostile_copies_while_preparing(row: Row) -> None:
+def test_a_forged_claim_of_completion_does_not_prevent_a_rollback_after_an_adoption(row: Row) -> None:
     """Hostile copies: one host says that the run is complete, and the laptop is lost | before the outage."""
     row.kill_at(("run", row.plan, "--yes"), begins("StageSnapshot"))
     run = row.lines()[0]["run"]
@@ -129,7 +129,7 @@ EVERY = """\
 """
 
 
-def test_local_checks_after_an_adoption(row: Row) -> None:
+def test_local_checks_need_an_approval_after_an_adoption(row: Row) -> None:
     """The laptop is lost; the plan has checks that run on the responder's machine | in the outage."""
     head = row.plan.read_text().partition("  verify:")[0]
     row.plan.write_text(head + EVERY.replace("HOME", str(row.home)))
@@ -149,7 +149,7 @@ def test_local_checks_after_an_adoption(row: Row) -> None:
     row.outcome = second.outcome
 
 
-def test_an_end_that_is_known_from_copies(row: Row) -> None:
+def test_an_adopted_complete_run_is_verified_again_before_finish(row: Row) -> None:
     """The laptop is lost; the copies say that the run is complete, and the hosts are asked | after the end."""
     row.runbook("run", row.plan, "--yes")
     second = row.lose_laptop()
@@ -163,7 +163,7 @@ def test_an_end_that_is_known_from_copies(row: Row) -> None:
     row.outcome = second.outcome
 
 
-def test_a_journal_that_was_put_back_from_a_backup(row: Row) -> None:
+def test_an_outdated_journal_overwrites_no_copy_and_is_replaced_by_an_adoption(row: Row) -> None:
     """The responder's journal is put back from an old backup | in the outage."""
     row.kill_at(("run", row.plan, "--yes"), begins("StopApiServers"))
     path = next((row.home / "state/runs").glob("*/journal.jsonl"))

@@ -56,7 +56,7 @@ def run_of(row: Row) -> str:
 # --- what the first checks find ---
 
 
-def test_the_host_path_points_elsewhere(row: Row) -> None:
+def test_a_run_is_refused_if_the_host_path_of_etcd_points_elsewhere(row: Row) -> None:
     """The hostPath of etcd.yaml points elsewhere | on one host."""
 
     def put(script: str) -> None:
@@ -77,7 +77,7 @@ def test_the_host_path_points_elsewhere(row: Row) -> None:
     row.untouched()
 
 
-def test_a_member_is_not_in_the_plan(row: Row) -> None:
+def test_a_run_is_refused_if_a_live_member_is_not_in_the_plan(row: Row) -> None:
     """A living member is not in the plan | two of three nodes are planned."""
     nodes = [{"name": h.name, "host": h.ip, "peerURLs": [f"https://{h.ip}:2380"]} for h in row.lab.nodes[:2]]
     row.write_plan(nodes=nodes)
@@ -87,7 +87,7 @@ def test_a_member_is_not_in_the_plan(row: Row) -> None:
     row.untouched()
 
 
-def test_the_login_environment_has_settings_for_the_tools(row: Row) -> None:
+def test_settings_in_the_login_environment_do_not_reach_the_tools(row: Row) -> None:
     """The login environment has settings for etcdctl, kubectl and crictl | on all hosts."""
     for host in row.lab.nodes:
         row.later(partial(row.sh, host.name, "mv /root/.bashrc.saved /root/.bashrc 2>/dev/null || rm -f /root/.bashrc"))
@@ -98,7 +98,7 @@ def test_the_login_environment_has_settings_for_the_tools(row: Row) -> None:
     row.restored()
 
 
-def test_etcd_refuses_the_certificate(row: Row) -> None:
+def test_a_run_is_refused_if_etcd_rejects_the_client_certificate(row: Row) -> None:
     """The certificate of the plan is refused by a living etcd | on one host."""
 
     def put(script: str) -> None:
@@ -130,7 +130,7 @@ def test_etcd_refuses_the_certificate(row: Row) -> None:
 # --- in the outage ---
 
 
-def test_a_container_outlives_its_manifest(row: Row) -> None:
+def test_a_container_that_outlives_its_manifest_is_stopped_through_the_runtime(row: Row) -> None:
     """A kubelet is restarted while every API server is down, and deletes no pod | on one host."""
     stopping = reaches("StopEtcd", "ACTING")
     row.during(("run", row.plan, "--yes"), stopping, lambda: row.sh("m2", "systemctl restart kubelet"))
@@ -142,7 +142,7 @@ def test_a_container_outlives_its_manifest(row: Row) -> None:
     row.restored()
 
 
-def test_a_listener_is_left_on_6443(row: Row) -> None:
+def test_another_listener_on_the_api_servers_port_halts_the_run(row: Row) -> None:
     """Something else listens on 6443 | on one host, once its API server is gone."""
     process = row.lab.popen("m2", ["/usr/bin/python3", "-c", LISTENER])
 
@@ -161,7 +161,7 @@ def test_a_listener_is_left_on_6443(row: Row) -> None:
     row.restored()
 
 
-def test_a_static_pod_does_not_come_back(row: Row) -> None:
+def test_a_static_pod_that_does_not_start_halts_the_run(row: Row) -> None:
     """The kubelet is stopped | on one host, when the API servers are started."""
     row.write_plan(timeouts={"apiServer": "30s"})
     row.later(lambda: row.sh("m2", "systemctl start kubelet"))
@@ -178,7 +178,7 @@ def test_a_static_pod_does_not_come_back(row: Row) -> None:
 # --- going back ---
 
 
-def test_what_is_discarded_is_saved(row: Row) -> None:
+def test_a_rollback_saves_the_writes_that_it_discards(row: Row) -> None:
     """Writes of the restored cluster are discarded | by a rollback after the end."""
     row.runbook("run", row.plan, "--yes")
     row.put("born", "after-the-restore")
@@ -198,7 +198,7 @@ def test_what_is_discarded_is_saved(row: Row) -> None:
     assert row.lab.exec("m1", ["test", "-e", kept]).returncode == 1
 
 
-def test_the_card_for_going_back_by_hand(row: Row) -> None:
+def test_a_stuck_rollback_prints_manual_commands_that_work(row: Row) -> None:
     """The kept old data cannot be moved | on one host, in a rollback."""
     row.kill_at(("run", row.plan, "--yes"), reaches("StartEtcd", "ACTING"))
     old = f"{DATA}/.{run_of(row)}.old/member"
@@ -222,7 +222,7 @@ def test_the_card_for_going_back_by_hand(row: Row) -> None:
 # --- directories ---
 
 
-def test_the_data_directory_is_a_mount_point(fresh: Fresh) -> None:
+def test_a_restore_works_if_the_data_directory_is_a_mount_point(fresh: Fresh) -> None:
     """The data directory is a mount point with lost+found | on all hosts."""
     row = fresh()
     for host in row.lab.nodes:
@@ -243,7 +243,7 @@ CUTS = {
 
 
 @pytest.mark.parametrize("cut", CUTS)
-def test_a_host_crashes_between_the_renames(fresh: Fresh, cut: str) -> None:
+def test_a_host_crash_between_the_renames_can_be_resumed_or_rolled_back(fresh: Fresh, cut: str) -> None:
     """The power fails between the renames of the swap, the WAL directory being apart | on one host."""
     match, command = CUTS[cut]
     row = fresh(wal_dir=WAL)

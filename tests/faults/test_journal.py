@@ -24,7 +24,7 @@ def journal(row: Row) -> Path:
     return path
 
 
-def test_the_last_line_is_torn(row: Row) -> None:
+def test_a_run_resumes_although_the_last_journal_line_is_torn(row: Row) -> None:
     """The last line of the journal is torn | after a crash in the outage."""
     row.kill_when(typed(row), begins("StopEtcd"))
     with journal(row).open("ab") as file:
@@ -34,7 +34,7 @@ def test_the_last_line_is_torn(row: Row) -> None:
     row.restored()
 
 
-def test_a_line_in_the_middle_is_forged(row: Row) -> None:
+def test_a_journal_with_a_forged_line_is_refused_and_rebuilt_from_the_hosts(row: Row) -> None:
     """A line in the middle of the journal is changed by hand | in the outage; rebuilt from the hosts' copies."""
     row.kill_when(typed(row), reaches("StopEtcd", "ACTING"))
     path = journal(row)
@@ -54,7 +54,7 @@ def test_a_line_in_the_middle_is_forged(row: Row) -> None:
     row.restored()
 
 
-def test_the_disk_is_full(row: Row) -> None:
+def test_a_full_disk_under_the_journal_halts_the_run_until_there_is_room(row: Row) -> None:
     """The responder's disk is full, then enlarged | in the outage."""
     state = row.home / "state"
     state.mkdir()
@@ -84,7 +84,7 @@ def test_the_disk_is_full(row: Row) -> None:
     row.restored()
 
 
-def test_the_plan_is_edited(row: Row) -> None:
+def test_an_edited_copy_of_the_plan_blocks_resume_and_rollback(row: Row) -> None:
     """The run's copy of the plan is edited | between run and resume."""
     row.kill_when(typed(row), reaches("SwapData", "ACTING"))
     copy = journal(row).with_name("plan.yaml")

@@ -37,7 +37,7 @@ def halts(row: Row, said: str, *names: str) -> None:
     assert row.status()["state"] == "halted"
 
 
-def test_a_link_is_down_between_two_steps(row: Row) -> None:
+def test_a_lost_link_between_two_steps_halts_the_run_until_it_is_resumed(row: Row) -> None:
     """The cable of one host is pulled | between two steps of the outage."""
     done = row.during(typed(row), reaches("StopApiServers", "DONE"), lambda: row.lab.unplug("m2"), code=4)
     halts(row, done.stderr, "m2")
@@ -46,7 +46,7 @@ def test_a_link_is_down_between_two_steps(row: Row) -> None:
     row.restored()
 
 
-def test_a_link_is_down_while_a_detached_restore_runs(row: Row) -> None:
+def test_a_restore_on_a_host_runs_once_although_the_link_is_lost_meanwhile(row: Row) -> None:
     """The cable of one host is pulled until its restore has ended by itself | restoring beside the living data."""
     row.slow_restore("m2", 15)
 
@@ -68,7 +68,7 @@ def test_a_link_is_down_while_a_detached_restore_runs(row: Row) -> None:
     row.restored()
 
 
-def test_a_link_is_down_for_five_seconds(row: Row) -> None:
+def test_a_run_survives_a_link_that_is_down_for_five_seconds(row: Row) -> None:
     """The cable of one host is pulled for five seconds | while etcd is being stopped."""
     back = threading.Timer(5, lambda: row.lab.plug("m2"))
 
@@ -82,7 +82,7 @@ def test_a_link_is_down_for_five_seconds(row: Row) -> None:
     row.restored()
 
 
-def test_a_black_hole(row: Row) -> None:
+def test_a_host_whose_answers_are_dropped_halts_the_run_until_it_is_resumed(row: Row) -> None:
     """One host's answers to the responder vanish, while its etcd reaches the others | in the outage."""
     hole = "ip route {} blackhole 10.0.1.2/32"
     row.later(lambda: row.sh("m3", hole.format("del"), check=False))
@@ -93,7 +93,7 @@ def test_a_black_hole(row: Row) -> None:
     row.restored()
 
 
-def test_sshd_hangs(row: Row) -> None:
+def test_a_hanging_sshd_halts_the_run_until_it_is_resumed(row: Row) -> None:
     """Every sshd process of one host is stopped: connections stand, and nobody answers | in the outage."""
     row.later(lambda: row.sh("m2", SSHD.format("CONT"), check=False))
     hang = SSHD.format("STOP")
@@ -105,7 +105,7 @@ def test_sshd_hangs(row: Row) -> None:
 
 
 @pytest.mark.sample
-def test_a_session_is_killed_on_the_host(row: Row) -> None:
+def test_a_run_survives_an_ssh_session_that_is_killed_on_the_host(row: Row) -> None:
     """The SSH session is killed on the host | while it waits for etcd's end."""
 
     def last(line: Line) -> bool:
@@ -116,7 +116,7 @@ def test_a_session_is_killed_on_the_host(row: Row) -> None:
     row.restored()
 
 
-def test_the_host_key_changed(row: Row) -> None:
+def test_a_changed_host_key_halts_a_resume_with_advice(row: Row) -> None:
     """A host has another key | between run and resume."""
     key = "/etc/ssh/ssh_host_ed25519_key"
     back = f"[ ! -e {key}.kept ] || mv {key}.kept {key}; systemctl restart ssh"
@@ -133,7 +133,7 @@ def test_the_host_key_changed(row: Row) -> None:
     row.restored()
 
 
-def test_sshd_takes_one_login_at_a_time(row: Row) -> None:
+def test_a_run_survives_an_sshd_that_takes_one_login_at_a_time(row: Row) -> None:
     """MaxStartups is 1 on all hosts, and all sessions are killed once | in the outage."""
     config = "/etc/ssh/sshd_config"
     names = [h.name for h in row.lab.nodes]
@@ -150,7 +150,7 @@ def test_sshd_takes_one_login_at_a_time(row: Row) -> None:
     row.restored()
 
 
-def test_sudo_asks_for_a_password_half_way(row: Row) -> None:
+def test_a_run_halts_with_advice_if_sudo_begins_to_ask_for_a_password(row: Row) -> None:
     """Sudo wants a password all at once, on one host, whose connection breaks | in the outage."""
     back = "[ ! -e /root/sudoers.lab ] || mv /root/sudoers.lab /etc/sudoers.d/lab"
     ssh = {"user": "ops", "identityFile": str(row.lab.identity), "knownHostsFile": str(row.lab.known_hosts)}
@@ -168,7 +168,7 @@ def test_sudo_asks_for_a_password_half_way(row: Row) -> None:
     row.restored()
 
 
-def test_a_check_prints_fifty_megabytes(row: Row) -> None:
+def test_fifty_megabytes_of_output_from_a_custom_check_are_cut(row: Row) -> None:
     """A check of the plan's own writes 50 MB without a line break to standard error, and says no | at the end."""
     flood = "[ -e /root/quiet ] || { head -c 50000000 /dev/zero | tr '\\0' e >&2; exit 3; }"
     own = {"name": "talks a lot", "on": "all", "run": flood, "within": "60s"}
@@ -186,7 +186,7 @@ def test_a_check_prints_fifty_megabytes(row: Row) -> None:
     row.restored()
 
 
-def test_an_upload_is_cut_half_way(row: Row) -> None:
+def test_an_upload_that_is_cut_half_way_is_repeated(row: Row) -> None:
     """The sessions of one host are killed when a part of a large snapshot has come | staging the snapshot."""
     row.lab.fill(objects=0, mb=48)
     row.later(lambda: slim(row))

@@ -25,7 +25,7 @@ OUTPUTS = {
 
 
 @pytest.mark.parametrize("output", OUTPUTS)
-def test_nobody_reads_the_output(row: Row, output: str) -> None:
+def test_a_run_completes_although_nobody_reads_its_output(row: Row, output: str) -> None:
     """Nobody reads the output: full pipes of 4 KiB, Ctrl-S on the terminal | from the first line to the last."""
     more, stdout, stderr = OUTPUTS[output]
     unread = Unread(row, stdout, stderr)
@@ -36,7 +36,7 @@ def test_nobody_reads_the_output(row: Row, output: str) -> None:
     row.restored()
 
 
-def test_nobody_reads_the_output_and_ctrl_c(row: Row) -> None:
+def test_ctrl_c_halts_a_run_although_nobody_reads_its_output(row: Row) -> None:
     """Nobody reads the output, then Ctrl-C and rolled back | in the outage."""
     unread = Unread(row, "pipe", "pipe")
     with unread.typed("run", row.plan, "--yes") as process:
@@ -81,7 +81,7 @@ except BrokenPipeError:
     "how",
     ["digits", "escapes", pytest.param("aliases", marks=pytest.mark.sample), "marks"],
 )
-def test_a_host_answers_what_no_program_would(row: Row, how: str) -> None:
+def test_hostile_answers_of_a_host_are_refused_with_bounded_memory_and_clean_output(row: Row, how: str) -> None:
     """A host answers with endless marks, 5,000 digits, escape codes, exploding YAML | before the run."""
     was = row.sh("m2", "grep '^root:' /etc/passwd").strip().rpartition(":")[2]
     row.later(partial(row.sh, "m2", f"sed -i '/^root:/s#:[^:]*$#:{was}#' /etc/passwd"))

@@ -29,7 +29,7 @@ def refusal(row: Row) -> str:
     return row.runbook("run", row.plan, "--yes", code=3).stderr
 
 
-def test_a_living_member_stands_in_another_form(row: Row) -> None:
+def test_an_unplanned_member_is_found_in_a_flag_with_unusual_syntax(row: Row) -> None:
     """Living members stand in the dead one's etcd.yaml as two words with one dash | a plan of the dead one."""
 
     def change(pod: Pod) -> None:
@@ -52,7 +52,7 @@ def test_a_living_member_stands_in_another_form(row: Row) -> None:
     row.untouched()
 
 
-def test_etcd_forces_a_new_cluster(row: Row) -> None:
+def test_a_manifest_with_force_new_cluster_is_refused(row: Row) -> None:
     """etcd.yaml still has --force-new-cluster, from an earlier recovery | on one host."""
     undo = frozen(row, "m1", lambda pod: pod.command.append("--force-new-cluster"))
     assert "--force-new-cluster " in refusal(row)
@@ -61,7 +61,7 @@ def test_etcd_forces_a_new_cluster(row: Row) -> None:
     row.untouched()
 
 
-def test_a_pod_has_another_name(row: Row) -> None:
+def test_an_etcd_pod_with_another_name_is_refused(row: Row) -> None:
     """Etcd's container, pod and labels are called otherwise than kubeadm's | on one host."""
 
     def change(pod: Pod) -> None:

@@ -21,7 +21,7 @@ def typed(row: Row) -> tuple[str | Path, ...]:
     return "run", row.plan, "--yes"
 
 
-def test_one_host_has_no_power_before(row: Row) -> None:
+def test_a_run_is_refused_if_a_host_is_off_from_the_start(row: Row) -> None:
     """One host has no power | before the run."""
     row.lab.crash("m2")
     done = row.runbook(*typed(row), code=3)
@@ -44,7 +44,7 @@ POINTS: dict[str, Callable[[Line], bool]] = {
 @pytest.mark.parametrize(
     "point", [pytest.param(p, marks=pytest.mark.sample) if p == "in the swap" else p for p in POINTS]
 )
-def test_one_host_loses_power(row: Row, point: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_run_resumes_after_one_host_loses_power(row: Row, point: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """The power of one host is cut | while preparing, in the swap, while etcd and the API servers start."""
     set_waits(monkeypatch, lost_host=20.0)
     done = row.during(typed(row), POINTS[point], lambda: row.lab.crash("m2"), code=4)
@@ -55,7 +55,7 @@ def test_one_host_loses_power(row: Row, point: str, monkeypatch: pytest.MonkeyPa
     row.restored()
 
 
-def test_one_host_loses_power_and_all_is_undone(row: Row) -> None:
+def test_a_run_is_rolled_back_after_one_host_loses_power(row: Row) -> None:
     """The power of one host is cut, then rolled back | in the swap."""
     row.during(typed(row), begins("SwapData", "m2"), lambda: row.lab.crash("m2"), code=4)
     row.boot("m2")
@@ -63,7 +63,7 @@ def test_one_host_loses_power_and_all_is_undone(row: Row) -> None:
     row.rolled_back()
 
 
-def test_one_host_loses_power_afterwards(row: Row) -> None:
+def test_the_restored_data_survives_a_power_cut_after_the_run(row: Row) -> None:
     """The power of one host is cut | after the run."""
     row.runbook(*typed(row))
     row.lab.crash("m2")
@@ -71,7 +71,7 @@ def test_one_host_loses_power_afterwards(row: Row) -> None:
     row.restored()
 
 
-def test_all_hosts_lose_power(row: Row) -> None:
+def test_a_run_resumes_after_all_hosts_lose_power(row: Row) -> None:
     """The power of all hosts is cut at once | in the swap."""
     names = [h.name for h in row.lab.nodes]
 
@@ -87,7 +87,7 @@ def test_all_hosts_lose_power(row: Row) -> None:
     row.restored()
 
 
-def test_all_hosts_and_the_engine_lose_power(row: Row) -> None:
+def test_a_run_resumes_after_all_hosts_and_the_engine_lose_power(row: Row) -> None:
     """The power of all hosts and of the responder is cut at once | when etcd has started."""
     row.kill_when(typed(row), reaches("StartEtcd", "DONE"))
     names = [h.name for h in row.lab.nodes]

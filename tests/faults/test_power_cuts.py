@@ -414,7 +414,7 @@ def _no_images_are_left(tmp_path):
 @pytest.mark.parametrize("kind", MKFS)
 class TestCuts:
     @pytest.mark.parametrize("story", STORIES)
-    def test_the_scripts_survive(self, story, kind, loss, tmp_path):
+    def test_the_scripts_survive_a_power_cut(self, story, kind, loss, tmp_path):
         with_own_mounts(lambda: story(Host(tmp_path, kind, loss)))
 
     def test_a_missing_sync_is_noticed(self, kind, loss, tmp_path):

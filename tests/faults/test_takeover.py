@@ -23,7 +23,7 @@ API_SERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
         "StartApiServers",
     ],
 )
-def test_the_laptop_is_lost(row: Row, step: str) -> None:
+def test_another_machine_adopts_and_resumes_the_run_of_a_lost_laptop(row: Row, step: str) -> None:
     """The responder's whole disk is lost | at the begin of a step, before, in, and at the end of the outage."""
     row.kill_at(("run", row.plan, "--yes"), begins(step))
     second = row.lose_laptop()
@@ -39,7 +39,7 @@ def test_the_laptop_is_lost(row: Row, step: str) -> None:
     row.outcome = second.outcome
 
 
-def test_the_laptop_is_lost_and_the_rest_is_undone(row: Row) -> None:
+def test_another_machine_adopts_and_rolls_back_the_run_of_a_lost_laptop(row: Row) -> None:
     """The responder's whole disk is lost, then rolled back elsewhere | in the swap."""
     row.kill_at(("run", row.plan, "--yes"), begins("SwapData"))
     second = row.lose_laptop()
@@ -49,7 +49,7 @@ def test_the_laptop_is_lost_and_the_rest_is_undone(row: Row) -> None:
     row.outcome = second.outcome
 
 
-def test_the_old_engine_wakes_up(row: Row) -> None:
+def test_the_old_engine_is_refused_after_an_adoption(row: Row) -> None:
     """The old engine wakes up after an adopt | in the outage."""
     row.kill_at(("run", row.plan, "--yes"), reaches("StopEtcd", "ACTING"))
     second = row.another_machine()
@@ -64,7 +64,7 @@ def test_the_old_engine_wakes_up(row: Row) -> None:
 
 
 @pytest.mark.parametrize("how", ["resume", "rollback"])
-def test_the_old_engine_wakes_up_when_all_is_over(row: Row, how: str) -> None:
+def test_the_old_engine_changes_nothing_after_another_machine_has_ended_the_run(row: Row, how: str) -> None:
     """The old engine wakes up after another machine has ended the run | nothing of it is left on the hosts."""
     row.kill_at(("run", row.plan, "--yes"), reaches("StopEtcd", "ACTING"))
     second = row.another_machine()

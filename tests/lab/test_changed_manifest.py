@@ -61,7 +61,7 @@ def typed(said: str, part: str) -> list[str]:
 
 
 @pytest.mark.parametrize("way", ["put back", "accept"])
-def test_resume(halted: Row, way: str) -> None:
+def test_a_resume_stops_at_a_changed_manifest_until_it_is_put_back_or_accepted(halted: Row, way: str) -> None:
     edit(halted)
     said = stops(halted, "resume")
     if way == "put back":
@@ -80,7 +80,7 @@ def test_resume(halted: Row, way: str) -> None:
 
 
 @pytest.mark.parametrize("way", ["put back", "accept"])
-def test_rollback(halted: Row, way: str) -> None:
+def test_a_rollback_stops_at_a_changed_manifest_until_it_is_put_back_or_accepted(halted: Row, way: str) -> None:
     edit(halted)
     said = stops(halted, "rollback", "--yes")
     if way == "put back":

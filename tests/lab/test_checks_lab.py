@@ -190,7 +190,7 @@ def test_one_fault_a_host_is_told_by_its_check_alone(lab: Lab, plan: Plan, names
         assert finding.do
 
 
-def test_a_host_of_another_run_is_told_alone_and_at_once(lab: Lab, plan: Plan) -> None:
+def test_the_lock_of_another_run_is_the_only_finding_and_is_reported_quickly(lab: Lab, plan: Plan) -> None:
     """Its outage explains all else, and a dead etcd would hold up whoever asks it."""
     lab.exec("m1", ["sh", "-ec", f"printf '%s\\n' {shlex.quote(LOCK)} > /var/lib/etcd-runbook.lock"], check=True)
     try:
@@ -208,7 +208,7 @@ def test_a_host_of_another_run_is_told_alone_and_at_once(lab: Lab, plan: Plan) -
     assert took < scale_seconds(4), "not as long as one question to a dead etcd"
 
 
-def test_each_fault_is_borne_once() -> None:
+def test_each_fault_occurs_in_exactly_one_round() -> None:
     assert sorted(name for names in ROUNDS for name in names) == sorted(FAULTS)
 
 
@@ -239,7 +239,7 @@ def on_m2(lab: Lab) -> Iterator[Callable[[str, bytes], None]]:
 
 
 @pytest.mark.parametrize(("days", "severity", "left"), [(-1, "blocks", []), (20, "warns", ["19"])])
-def test_certificates(
+def test_an_expiring_or_expired_certificate_is_reported_with_its_renewal_command(
     lab: Lab, plan: Plan, on_m2: Callable[[str, bytes], None], days: float, severity: str, left: list[str]
 ) -> None:
     certificate = pem(days, key_pem=lab.exec_bytes("m2", ["cat", f"{PKI}/apiserver-etcd-client.key"]).stdout)
@@ -273,7 +273,7 @@ def test_another_ca_on_one_host(lab: Lab, plan: Plan, on_m2: Callable[[str, byte
 # --- what the plan says, against what the hosts say ---
 
 
-def test_a_name_that_is_not_the_manifests(lab: Lab, plan: Plan) -> None:
+def test_a_node_name_that_differs_from_the_manifest_blocks(lab: Lab, plan: Plan) -> None:
     m1, m2, m3 = plan.nodes
     found = survey(lab, replace(plan, nodes=(m1, replace(m2, name="cp2"), m3)))
     assert unexpected_findings(found) == {("EtcdManifest", "cp2", "blocks")}
@@ -286,7 +286,7 @@ def test_a_living_member_that_is_not_in_the_plan(lab: Lab, plan: Plan) -> None:
     assert all("m3" in f.saw for f in found if f.severity is Severity.BLOCKS)
 
 
-def test_the_dead_member_alone_in_the_plan(lab: Lab, plan: Plan) -> None:
+def test_a_plan_with_only_the_dead_member_is_blocked_by_the_peers_in_its_manifest(lab: Lab, plan: Plan) -> None:
     """Its own etcd says nothing, nor does its API server: only its manifest tells of the two that live."""
     lab.exec("m3", ["pkill", "-STOP", "-x", "etcd"])
     try:
@@ -391,7 +391,7 @@ def only(found: Sequence[Finding], check: str) -> list[Finding]:
     return [f for f in found if f.check == check]
 
 
-def test_what_would_be_lost_and_nothing_of_it_right_after_the_snapshot(lab: Lab, plan: Plan, tmp_path: Path) -> None:
+def test_the_changes_since_the_snapshot_are_counted_as_the_loss(lab: Lab, plan: Plan, tmp_path: Path) -> None:
     pv = "/registry/persistentvolumes"
     try:
         etcdctl(lab, "put", f"{pv}/pv-old", "{}")
@@ -477,7 +477,7 @@ def every_pod_is_ready(lab: Lab, plan: Plan) -> None:
         time.sleep(0.5)
 
 
-def test_the_serving_cluster(lab: Lab, plan: Plan) -> None:
+def test_a_cluster_that_was_not_restored_fails_only_the_check_of_etcd(lab: Lab, plan: Plan) -> None:
     good = replace(plan, verify=Verify(secrets=("default/known",), rbac=("clusterrole/cluster-admin",)))
     every_pod_is_ready(lab, plan)
     found = survey(lab, good, "verify")
@@ -487,7 +487,7 @@ def test_the_serving_cluster(lab: Lab, plan: Plan) -> None:
     assert all(f"{status['header']['cluster_id']:x}" in f.saw for f in found if f.severity is Severity.BLOCKS)
 
 
-def test_what_is_wrong_with_the_serving_cluster(lab: Lab, plan: Plan) -> None:
+def test_verification_finds_a_missing_pod_secret_and_role(lab: Lab, plan: Plan) -> None:
     every_pod_is_ready(lab, plan)
     wrong = Verify(secrets=("default/none",), rbac=("role/kube-system/none",))
     try:

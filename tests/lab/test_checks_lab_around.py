@@ -79,7 +79,7 @@ def test_an_api_server_without_an_etcd_of_its_own(lab: Lab, plan: Plan) -> None:
         ("etcdutl snapshot restore /root/never.db --data-dir /root/never", "blocks", "restore"),
     ],
 )
-def test_somebody_else_at_work(lab: Lab, plan: Plan, program: str, severity: str, kind: str) -> None:
+def test_another_etcd_job_on_a_host_is_reported(lab: Lab, plan: Plan, program: str, severity: str, kind: str) -> None:
     """A backup of an address where nobody answers; a restore of a file that never comes: a pipe without a writer."""
     begin = f"mkfifo /root/never.db; {program} < /dev/null > /dev/null 2>&1 & echo $! > /root/job"
     lab.exec("m2", ["sh", "-c", begin], check=True)
@@ -139,7 +139,7 @@ def test_a_peer_port_that_is_refused_though_its_etcd_lives(lab: Lab, plan: Plan)
     assert mentions(saws(found, "PeerPorts"), "m3", f"10.0.1.12:2380 ({peers.REFUSED}")
 
 
-def test_a_dead_cluster_refuses_its_peer_ports_and_that_is_well(lab: Lab, plan: Plan) -> None:
+def test_the_closed_peer_ports_of_a_dead_cluster_do_not_block(lab: Lab, plan: Plan) -> None:
     def gone() -> bool:
         look = ["sh", "-c", "! crictl ps -o json | grep -q '\"etcd\"'"]
         return all(lab.exec(node.name, look).returncode == 0 for node in plan.nodes)
@@ -156,7 +156,7 @@ def test_a_dead_cluster_refuses_its_peer_ports_and_that_is_well(lab: Lab, plan: 
     assert saws(found, "PeerPorts").count("m2, m3") == 2, "m1 reaches both, and both refuse"
 
 
-def test_an_address_in_front_of_the_api(lab: Lab, plan: Plan) -> None:
+def test_a_virtual_address_in_front_of_the_api_gets_a_warning(lab: Lab, plan: Plan) -> None:
     assert unexpected_findings(asked(lab, plan, "ApiAddress")) == set()
     kubeconfig, node = "/root/admin.conf", plan.node("m2")
     make = f"sed 's|server: .*|server: https://vip.internal:6443|' {node.paths.kubeconfig} > {kubeconfig}"
@@ -170,7 +170,7 @@ def test_an_address_in_front_of_the_api(lab: Lab, plan: Plan) -> None:
     assert "https://vip.internal:6443" in saws(found, "ApiAddress")
 
 
-def test_the_token_of_the_cluster_that_lives(lab: Lab, plan: Plan) -> None:
+def test_the_token_of_the_live_cluster_blocks(lab: Lab, plan: Plan) -> None:
     assert unexpected_findings(asked(lab, replace(plan, cluster=Cluster(token="a-new-one")), "Token")) == set()
     found = asked(lab, replace(plan, cluster=Cluster(token="etcd-cluster")), "Token")
     assert unexpected_findings(found) == {("Token", node.name, "blocks") for node in plan.nodes}
@@ -215,7 +215,7 @@ def test_a_whole_snapshot_of_an_etcd_whose_keys_were_all_deleted(lab: Lab, plan:
     assert "emptied.db" in saws(found, "SnapshotContent")
 
 
-def test_a_host_that_is_unplugged_behind_the_restore(lab: Lab, plan: Plan) -> None:
+def test_a_host_that_is_unplugged_after_the_restore_fails_the_verification(lab: Lab, plan: Plan) -> None:
     assert unexpected_findings(asked(lab, plan, "StillReachable", group="verify")) == set()
     short = tuple(replace(node, ssh=replace(node.ssh, connect_timeout=2)) for node in plan.nodes)
     lab.unplug("m2")
@@ -242,7 +242,7 @@ def test_a_node_that_is_not_ready(lab: Lab, plan: Plan) -> None:
     assert "w9" in saws(found, "NodesReady")
 
 
-def test_a_check_of_the_plans_own(lab: Lab, plan: Plan, tmp_path: Path) -> None:
+def test_the_exit_code_of_a_custom_check_decides_its_result(lab: Lab, plan: Plan, tmp_path: Path) -> None:
     """Its text goes to a shell, here or there, and its exit code decides."""
     mine = (
         OwnCheck("well", "all", "test -d /var/lib/etcd", within=0),

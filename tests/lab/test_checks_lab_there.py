@@ -102,7 +102,7 @@ def copies_in(place: Path) -> list[Path]:
 
 
 @pytest.mark.parametrize("output", ["text", "json"])
-def test_who_waits_for_it_is_told_how_far_it_is(
+def test_the_progress_of_a_slow_fetch_is_shown_on_standard_error(
     lab: Lab, tmp_path: Path, there: Plan, snapshot: Path, output: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     set_waits(monkeypatch, first_notice=0.1, next_notice=0.1, redrawn_notice=0.1)

@@ -118,7 +118,7 @@ def diagnosed(lab: Lab, responder: LabResponder, name: str, *hosts: str) -> tupl
     return files, done.stdout + done.stderr
 
 
-def test_healthy(lab: Lab, responder: LabResponder) -> None:
+def test_the_archive_of_a_healthy_cluster_is_complete(lab: Lab, responder: LabResponder) -> None:
     files, said = diagnosed(lab, responder, "healthy")
     assert "Missing:       nothing\n" in said
     assert "Masked:        nothing\n" in said
@@ -153,7 +153,9 @@ def test_without_a_plan_its_facts_name_the_cause(lab: Lab, responder: LabRespond
     assert ("manifest-refused", "m1") in [(one["id"], one["host"]) for one in report["problems"]]
 
 
-def test_half_dead_and_full_of_secrets(lab: Lab, responder: LabResponder) -> None:
+def test_the_archive_of_a_half_dead_cluster_masks_secrets_and_names_the_silent_host(
+    lab: Lab, responder: LabResponder
+) -> None:
     plant(lab, responder)
     lab.crash("m3")
     lab.exec("m2", ["sh", "-c", f"mv {MANIFESTS}/etcd.yaml /root/"], check=True)

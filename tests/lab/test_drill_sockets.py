@@ -29,7 +29,7 @@ def test_the_level_data_stays_on_loopback(drills: Drills) -> None:
     assert seen.forbidden == set()
 
 
-def test_the_watch_sees_one_call_of_a_grandchild(drills: Drills) -> None:
+def test_the_socket_monitor_notices_a_connection_of_a_grandchild_process(drills: Drills) -> None:
     drills.put()
     calls = "bash -c ': < /dev/tcp/10.0.1.10/22; echo > /dev/udp/192.0.2.1/53'"
     assert drill(drills.plan(tools=tools(drills, etcdutl=calls))).forbidden >= {("10.0.1.10", 22), ("192.0.2.1", 53)}

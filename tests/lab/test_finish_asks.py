@@ -97,7 +97,7 @@ def test_a_cluster_that_does_not_serve_keeps_its_old_data(row: Row, what: str) -
     assert who in row.status()["means"]
 
 
-def test_an_api_server_that_is_not_ready(row: Row) -> None:
+def test_finish_is_refused_while_an_api_server_is_not_ready(row: Row) -> None:
     row.runbook("run", row.plan, "--yes")
     row.lab.wait_healthy(60)
     pids = row.sh("m1", "pgrep -f '[k]ube-apiserver'").split()
@@ -108,7 +108,7 @@ def test_an_api_server_that_is_not_ready(row: Row) -> None:
     row.runbook("finish", "--yes")
 
 
-def test_under_a_later_run_and_then_in_their_order(row: Row) -> None:
+def test_finish_of_an_earlier_run_needs_accept_after_a_later_run(row: Row) -> None:
     """The data of the first run is not in place any more: the second run's is."""
     row.runbook("run", row.plan, "--yes")
     first = row.lines()[0]["run"]

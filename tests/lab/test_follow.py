@@ -19,7 +19,9 @@ from tests.support.lab_stores import Shipper, store_settings
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
 
-def test_all_disks_are_lost(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+def test_the_followed_log_restores_the_cluster_after_all_disks_are_lost(
+    fresh_lab: Callable[..., Lab], tmp_path: Path
+) -> None:
     responder = BackupResponder(lab := fresh_lab(nodes=3), tmp_path)
     responder.store.mkdir()
     responder.write_backup(follow={"every": "1s"}, metrics=str(tmp_path))
@@ -96,7 +98,7 @@ def test_a_store_without_a_log_uses_the_hosts_log(fresh_lab: Callable[..., Lab],
     assert (responder.lines()[0]["recovered"]["base"], "log" in notes(responder)) == (older, True)
 
 
-def test_a_log_in_a_bucket(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+def test_a_followed_log_in_a_bucket_is_restored(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     responder = Shipper(fresh_lab(nodes=1), tmp_path)
     with store_settings("s3", responder) as store:
         once = ("snapshot", "follow", responder.write_backup(store=store), "--once")

@@ -113,7 +113,7 @@ def test_the_shell_reaches_only_the_lab(drills: Drills, monkeypatch: pytest.Monk
 
 @pytest.mark.long
 @pytest.mark.parametrize("killed", [False, True])
-def test_on_a_terminal(drills: Drills, killed: bool) -> None:
+def test_a_game_day_on_a_terminal_leaves_nothing_and_restores_the_terminal(drills: Drills, killed: bool) -> None:
     drills.put()
     ours, theirs = pty.openpty()
     settings, screen = termios.tcgetattr(theirs), bytearray()

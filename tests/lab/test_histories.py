@@ -34,7 +34,9 @@ def assert_only(responder: Responder, chosen: str) -> None:
 
 
 @pytest.mark.parametrize(("alone", "chosen", "units"), [("m3", "m2", "etcd"), ("m1", "m1", "")])
-def test_two_clusters_serve(alone, chosen, units, fresh_lab, tmp_path):
+def test_either_of_two_serving_clusters_can_be_chosen_without_losing_its_writes(
+    alone, chosen, units, fresh_lab, tmp_path
+):
     responder = furnished(Responder(enlarged(fresh_lab(units=units)), tmp_path))
     restore_alone(responder, alone)
     for host in (alone, "m2"):

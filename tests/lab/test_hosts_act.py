@@ -37,7 +37,7 @@ def test_actions_run_in_order_on_all_hosts_and_stop_at_the_first_failure(bench: 
     assert sorted(recorder.begun) == sorted((h, k) for h, k, _ in recorder.ends)
 
 
-def test_what_a_witness_forbids_does_not_start(bench: Bench) -> None:
+def test_a_command_does_not_start_if_its_start_cannot_be_recorded(bench: Bench) -> None:
     class Full(ListRecorder):
         def record_start(self, host: str, key: str, action: Action) -> None:
             if host == "m2":
@@ -180,7 +180,7 @@ def test_another_runs_lock_and_a_directory_that_is_gone(bench: Bench) -> None:
     assert ssh_hosts.act({"m1": [do("true")]}, bench.key(), ListRecorder())["m1"].ok
 
 
-def test_deadlines(bench: Bench) -> None:
+def test_a_command_is_ended_at_its_deadline_with_or_without_the_wrapper(bench: Bench) -> None:
     ssh_hosts = bench.connect(user="ops")
     assert ssh_hosts.act({"m1": [do("sleep 4711", 1)]}, bench.key(), ListRecorder())["m1"].code == 124
     assert (

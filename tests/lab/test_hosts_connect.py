@@ -212,7 +212,7 @@ def test_a_refused_login_names_the_key_and_is_not_tried_again(bench: Bench, tmp_
     assert str(tmp_path / "none") in answer.err
 
 
-def test_what_is_no_private_key_is_not_refused_by_anybody(bench: Bench, tmp_path: Path) -> None:
+def test_a_file_that_is_not_a_private_key_is_named_and_no_login_is_advised(bench: Bench, tmp_path: Path) -> None:
     (tmp_path / "text.db").write_text("no key\n")
     answer = only(bench.connect(identity_file=tmp_path / "text.db").ask({"m1": [ID]}))
     assert answer.unknown
@@ -247,7 +247,7 @@ def test_a_login_shell_that_talks_and_one_that_is_none(bench: Bench) -> None:
 
 
 @pytest.mark.parametrize("shell", ["tcsh", "csh", "fish", "zsh", "ksh"])
-def test_other_login_shells(bench: Bench, shell: str) -> None:
+def test_arguments_arrive_unchanged_through_other_login_shells(bench: Bench, shell: str) -> None:
     path = shutil.which(shell)
     if path is None:
         pytest.skip(f"{shell} is not on this machine")
@@ -363,7 +363,7 @@ def test_a_server_that_is_too_busy_is_tried_again(bench: Bench) -> None:
     assert "MaxStartups" in answer.err
 
 
-def test_the_wire_is_tuned(bench: Bench) -> None:
+def test_the_connection_uses_the_preferred_cipher_and_tcp_options(bench: Bench) -> None:
     bench.sshd(2222, "Ciphers aes256-ctr")
     with bench.lab.known_hosts.open("a") as file:
         file.write(f"[10.0.1.10]:2222 {bench.host_key()}\n")
@@ -484,7 +484,7 @@ def test_a_script_that_is_killed_is_no_silence(bench: Bench) -> None:
     assert only(ssh_hosts.ask({"m1": [ID]})).ok
 
 
-def test_a_program_in_a_shells_place_that_ends_with_0_says_no(bench: Bench) -> None:
+def test_a_login_shell_that_just_exits_with_0_is_reported_as_unusable(bench: Bench) -> None:
     bench.sh("cp /etc/passwd /root/t/passwd; sed -i 's|^\\(ops:.*:\\)[^:]*$|\\1/bin/true|' /etc/passwd")
     try:
         answer = only(bench.connect(user="ops").ask({"m1": [ID]}))
@@ -571,6 +571,6 @@ def test_closing_never_waits_and_no_thread_holds_the_process(bench: Bench) -> No
     bench.sh("kill $(pgrep -f '^sleep 4712$')", check=False)  # it would have outlasted the test
 
 
-def test_where_the_run_has_no_directory_settling_says_so(bench: Bench) -> None:
+def test_settling_reports_a_missing_run_directory(bench: Bench) -> None:
     bench.sh(f"rm -rf {RUN_DIR}")
     assert bench.connect().wait_idle_and_claim(["m1"], 5)["m1"].code == 95

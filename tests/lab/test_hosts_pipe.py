@@ -84,7 +84,7 @@ def upload(path: Path) -> Upload:
 # --- who is asked to send it ----------------------------------------------------------------------------------------
 
 
-def test_an_old_server_behind_a_banner_and_an_alias(
+def test_an_upload_works_with_an_old_server_a_banner_and_an_alias(
     bench: Bench, large: Path, by_interpreter: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     bench.sshd(2222, "Ciphers aes256-ctr", "Banner /etc/passwd")
@@ -103,7 +103,7 @@ def test_an_old_server_behind_a_banner_and_an_alias(
     assert (by_interpreter, children(), files_left(bench)) == ([], [], ["it's the file"])
 
 
-def test_without_an_ssh_on_the_path(
+def test_an_upload_falls_back_to_python_without_an_ssh_on_the_path(
     bench: Bench, large: Path, by_interpreter: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ssh_hosts = bench.connect()
@@ -125,7 +125,7 @@ def test_without_an_ssh_on_the_path(
         "not a program",
     ],
 )
-def test_an_ssh_that_cannot_start_it(
+def test_an_upload_falls_back_to_python_if_ssh_cannot_start_the_session(
     bench: Bench,
     large: Path,
     by_interpreter: list[str],
@@ -174,7 +174,7 @@ def test_another_host_key_and_an_unknown_one_are_refused_in_our_words(
     assert (by_interpreter, children(), files_left(bench)) == (["m1", "m1"], [], [])
 
 
-def test_a_host_key_that_changes_meanwhile_ends_it(
+def test_a_host_key_that_changes_during_an_upload_ends_the_upload(
     bench: Bench, large: Path, by_interpreter: list[str], tmp_path: Path, slow: None
 ) -> None:
     mine, other = (bench.host_key(name).split()[1] for name in ("m1", "m2"))
@@ -202,7 +202,7 @@ def test_a_host_key_that_changes_meanwhile_ends_it(
 
 
 @pytest.mark.parametrize("change", ["shorter", "touched", "replaced"])
-def test_a_source_that_changes_meanwhile(
+def test_a_source_that_changes_during_an_upload_fails_the_upload(
     bench: Bench, large: Path, by_interpreter: list[str], tmp_path: Path, slow: None, change: str
 ) -> None:
     source = tmp_path / "source"
@@ -227,7 +227,7 @@ def test_a_source_that_changes_meanwhile(
     assert (by_interpreter, children(), only_a_part(bench)) == ([], [], True)
 
 
-def test_a_link_that_dies_for_a_while(
+def test_an_upload_survives_a_link_that_is_down_for_a_while(
     bench: Bench, large: Path, by_interpreter: list[str], slow: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     set_waits(monkeypatch, stalled_upload=3)
@@ -258,7 +258,7 @@ def test_a_link_that_is_dropped_is_made_again(bench: Bench, large: Path, by_inte
     assert (by_interpreter, children(), files_left(bench)) == ([], [], ["it's the file"])
 
 
-def test_ctrl_c_ends_it_at_once_and_leaves_only_a_part(
+def test_ctrl_c_ends_an_upload_at_once_and_leaves_only_a_partial_file(
     bench: Bench, large: Path, by_interpreter: list[str], slow: None
 ) -> None:
     ssh_hosts, what = bench.connect("m1", "m2"), upload(large)
@@ -276,7 +276,7 @@ def test_ctrl_c_ends_it_at_once_and_leaves_only_a_part(
     assert (by_interpreter, only_a_part(bench), only_a_part(bench, "m2")) == ([], True, True)
 
 
-def test_an_interruption_before_it_was_opened(bench: Bench, large: Path) -> None:
+def test_an_upload_that_is_interrupted_before_it_begins_leaves_nothing(bench: Bench, large: Path) -> None:
     ssh_hosts, stop = bench.connect(), threading.Event()
     stop.set()
     link, what = ssh_hosts._links["m1"], upload(large)
@@ -289,7 +289,9 @@ def test_an_interruption_before_it_was_opened(bench: Bench, large: Path) -> None
     assert (children(), files_left(bench)) == ([], [])
 
 
-def test_a_full_disk(bench: Bench, large: Path, by_interpreter: list[str]) -> None:
+def test_an_upload_to_a_full_disk_fails_and_leaves_nothing(
+    bench: Bench, large: Path, by_interpreter: list[str]
+) -> None:
     bench.sh(f"mkdir {RUN_DIR}/small; mount -t tmpfs -o size=4m tmpfs {RUN_DIR}/small")
     try:
         result = upload_one(bench, Upload(f"{RUN_DIR}/small/f", large_sha(large), source=str(large)))

@@ -17,7 +17,7 @@ bench = hosts_kit.bench
 quiet_lab = hosts_kit.quiet_lab
 
 
-def test_an_address_that_leads_to_another_node(bench, tmp_path):
+def test_nothing_runs_on_an_address_that_leads_to_another_node(bench, tmp_path):
     run = RunInputs(run=RUN, user_at_machine="ops@desk")
     m1 = replace(bench.target("m1"), inputs=run)
     moved = replace(bench.target("m9", host=m1.node.host), inputs=run)

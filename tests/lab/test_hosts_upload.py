@@ -73,7 +73,9 @@ def test_empty_and_one_byte_files_are_uploaded(bench: Bench, content: bytes) -> 
 
 
 @pytest.mark.parametrize("user", ["root", "ops"])
-def test_a_large_one_goes_by_processes_and_is_not_sent_twice(bench: Bench, large: Path, way: str, user: str) -> None:
+def test_a_large_file_is_uploaded_by_sender_processes_and_is_not_sent_twice(
+    bench: Bench, large: Path, way: str, user: str
+) -> None:
     ssh_hosts = bench.connect("m1", "m2", user=user)
     upload = Upload(DEST, large_sha(large), source=str(large))
     results = ssh_hosts.act({h: [upload] for h in ("m1", "m2")}, bench.key(), ListRecorder())

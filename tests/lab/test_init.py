@@ -34,7 +34,7 @@ def arguments(responder: LabResponder, user: str = "root") -> list[str | Path]:
     return [*hosts, *login, "--snapshot", responder.snapshot, "-o", responder.plan]
 
 
-def test_what_it_writes_restores_the_lab(responder: LabResponder) -> None:
+def test_the_plan_that_init_writes_restores_the_lab(responder: LabResponder) -> None:
     revision = responder.take_snapshot()
     done = responder.runbook("init", *arguments(responder, user="ops"))
     assert done.stderr == "", "nothing is to be minded on a healthy lab"

@@ -34,7 +34,7 @@ def test_host_keys_are_strict(lab: Lab, tmp_path: Path) -> None:
         assert "Host key verification failed" in refused.stderr
 
 
-def test_no_key_no_login(lab: Lab) -> None:
+def test_a_login_without_a_key_is_refused(lab: Lab) -> None:
     refused = ssh(lab, "m1", "true", "-oPubkeyAuthentication=no")
     assert refused.returncode == 255
     assert "Permission denied (publickey)" in refused.stderr
@@ -127,7 +127,7 @@ def test_crictls_quick_answers_are_the_full_programs(lab: Lab, words: tuple[str,
         assert quick == full
 
 
-def test_crictls_sandboxes(lab: Lab) -> None:
+def test_crictl_lists_and_guards_sandboxes_as_the_real_one_does(lab: Lab) -> None:
     boxes = json.loads(lab.exec("m1", ["crictl", "pods", "-o", "json"], check=True).stdout)["items"]
     boxes = [b for b in boxes if b["state"] == "SANDBOX_READY"]  # of an earlier test's there may be one more
     names = ["etcd-m1", "kube-apiserver-m1", "kube-controller-manager-m1", "kube-scheduler-m1"]

@@ -161,7 +161,7 @@ def test_a_sandbox_that_is_stopped_by_hand_is_made_anew(lab: Lab) -> None:
     eventually("it runs there", lambda: containers(lab, "try", every=False)[0]["podSandboxId"] != box["id"])
 
 
-def test_restart_policy_never(lab: Lab) -> None:
+def test_a_container_with_restart_policy_never_runs_once(lab: Lab) -> None:
     put(lab, "try.yaml", pod("try", ["sh", "-c", "echo started; exit 3"], restartPolicy="Never"))
     eventually("it ran", lambda: [c["state"] for c in containers(lab, "try")] == ["CONTAINER_EXITED"])
     time.sleep(1)
@@ -179,7 +179,7 @@ def test_restart_policy_never(lab: Lab) -> None:
         ("", ":", False),
     ],
 )
-def test_host_paths_by_type(lab: Lab, kind: str, before: str, starts: bool) -> None:
+def test_a_host_path_is_mounted_according_to_its_type(lab: Lab, kind: str, before: str, starts: bool) -> None:
     sh(lab, f"rm -rf /srv/data; {before}")
     volume = {"name": "data", "hostPath": {"path": "/srv/data", "type": kind}}
     mount = {"name": "data", "mountPath": "/data"}

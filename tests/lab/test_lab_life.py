@@ -227,7 +227,7 @@ def test_the_operators_network_is_only_the_callers(lab: Lab) -> None:
     assert os.readlink("/proc/thread-self/ns/net") == here
 
 
-def test_workers_and_a_wal_directory(fresh_lab: Callable[..., Lab]) -> None:
+def test_a_lab_can_have_workers_and_a_separate_wal_directory(fresh_lab: Callable[..., Lab]) -> None:
     lab = fresh_lab(nodes=1, workers=1, wal_dir="/var/lib/etcd-wal/wal")
     assert lab.exec("m1", ["sh", "-c", "ls /var/lib/etcd-wal/wal/*.wal"], check=True).stdout
     assert lab.exec("m1", ["ls", "/var/lib/etcd/member"], check=True).stdout == "snap\n"
@@ -237,7 +237,7 @@ def test_workers_and_a_wal_directory(fresh_lab: Callable[..., Lab]) -> None:
     assert [n["metadata"]["name"] for n in nodes] == ["m1", "w1"]
 
 
-def test_the_command_line(lab: Lab, tmp_path: Path) -> None:
+def test_the_lab_commands_work_and_refuse_unknown_names(lab: Lab, tmp_path: Path) -> None:
     def run(*words: str) -> tuple[int, str]:
         result = CliRunner().invoke(cli, ["--name", lab.name, *words])
         return result.exit_code, result.output

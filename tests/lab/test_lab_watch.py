@@ -179,7 +179,7 @@ def test_assigned_pods_run_and_are_reported_and_go(lab: Lab) -> None:
         w.await_gone(lab, host.name, f"on-{host.name}")
 
 
-def test_a_worker_runs_them_too_and_finds_another_api_server(fresh_lab: Callable[..., Lab]) -> None:
+def test_a_worker_runs_its_pods_and_switches_to_another_api_server(fresh_lab: Callable[..., Lab]) -> None:
     lab = fresh_lab(nodes=3, workers=1)
     w.create_pod(lab, "w1", "first")
     w.await_running(lab, "w1", "first")
@@ -191,7 +191,7 @@ def test_a_worker_runs_them_too_and_finds_another_api_server(fresh_lab: Callable
     w.await_gone(lab, "w1", "first")
 
 
-def test_a_pod_of_the_same_name_is_another(lab: Lab) -> None:
+def test_a_recreated_pod_of_the_same_name_gets_a_new_container(lab: Lab) -> None:
     w.create_pod(lab, "m2", "same")
     first = w.await_running(lab, "m2", "same")
     w.delete_pod(lab, "same")

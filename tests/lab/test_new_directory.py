@@ -36,7 +36,9 @@ def test_restore_and_finish(fresh_lab: Callable[..., Lab], tmp_path: Path) -> No
 
 
 @pytest.mark.long
-def test_a_directory_and_mount_points_through_all_ways_back(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+def test_a_restore_into_a_new_directory_can_be_undone_in_every_way_also_on_mount_points(
+    fresh_lab: Callable[..., Lab], tmp_path: Path
+) -> None:
     responder = LabResponder(lab := fresh_lab(nodes=3, wal_dir=WAL), tmp_path)
     for host in ("m2", "m3"):
         shell(lab, "mount --bind /var/lib/etcd /var/lib/etcd", host)

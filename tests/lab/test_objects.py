@@ -46,7 +46,7 @@ def test_the_committed_table_is_the_generated_one() -> None:
 
 @needs_go
 @pytest.mark.parametrize("version", kubernetes_types.VERSIONS)
-def test_the_samples_of_kubernetes(version: str) -> None:
+def test_the_protobuf_samples_of_kubernetes_decode_to_their_json(version: str) -> None:
     """k8s.io/api has each kind with every field filled, as protobuf and as JSON."""
     count = 0
     for path in kubernetes_types.module("api", version).glob("testdata/HEAD/*.pb"):

@@ -217,7 +217,7 @@ def test_a_living_member_whose_clients_are_elsewhere(third: LabResponder) -> Non
     assert third.blocker("Peers", "https://10.0.1.10:2380")["do"] == ADD_MEMBER, "its peer port lists the members"
 
 
-def test_members_that_cannot_be_known(third: LabResponder) -> None:
+def test_a_run_is_refused_if_members_are_discovered_through_dns(third: LabResponder) -> None:
     edit(third.lab, "m3", "etcd.yaml", lambda p: p.command.append("--discovery-srv=example.com"))
     assert "--discovery-srv " in refused(third)
 
@@ -226,7 +226,7 @@ def test_members_that_cannot_be_known(third: LabResponder) -> None:
 
 
 @pytest.mark.parametrize("form", ["--force-new-cluster", "-force-new-cluster=true", "ETCD_FORCE_NEW_CLUSTER"])
-def test_a_new_cluster_by_force(responder: LabResponder, form: str) -> None:
+def test_force_new_cluster_is_refused_as_a_flag_and_as_a_variable(responder: LabResponder, form: str) -> None:
     def change(pod: Pod) -> None:
         if form.startswith("-"):
             pod.command.append(form)

@@ -20,7 +20,9 @@ def approved_run(responder: LabResponder, source: str | Path) -> tuple[str | Pat
     return "run", responder.plan, "--snapshot", source, "--approve", json.loads(dry_run.stdout)["digest"]
 
 
-def test_two_restores(fresh_lab: Callable[..., Lab], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_one_plan_file_serves_for_two_restores(
+    fresh_lab: Callable[..., Lab], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     lab = fresh_lab(nodes=1)
     responder = LabResponder(lab, tmp_path)
     monkeypatch.setenv("HOME", str(tmp_path))

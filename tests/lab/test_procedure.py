@@ -61,14 +61,14 @@ The reason is what a script prints, or the probe that gets no answer.
 """
 
 
-def test_every_step_that_asks_is_shown_saying_no() -> None:
+def test_every_step_with_a_precondition_has_a_case_in_which_it_is_not_ready() -> None:
     asks = {type(step) for step in FORWARD if type(step).ready is not Step.ready}
     assert asks == set(NOT_READY)
     assert all(index_of(before) + 1 == index_of(step) for step, (before, _) in NOT_READY.items())
 
 
 @pytest.mark.parametrize("kind", [type(s) for s in FORWARD], ids=lambda kind: kind.__name__)
-def test_forward(walk: Walk, kind: type[Step]) -> None:
+def test_each_step_is_done_only_after_its_commands_and_can_be_repeated(walk: Walk, kind: type[Step]) -> None:
     step = walk.to(kind)
     following = FORWARD[walk.at + 1] if walk.at + 1 < len(FORWARD) else None
     if following and type(following) in NOT_READY:
@@ -96,7 +96,7 @@ UNDOABLE = [type(s) for s in FORWARD if type(s).undo is not Step.undo]
 
 
 @pytest.mark.parametrize("kind", list(reversed(UNDOABLE)), ids=lambda kind: kind.__name__)
-def test_backward(walk: Walk, kind: type[Step]) -> None:
+def test_the_undo_of_each_step_restores_the_earlier_state_and_can_be_repeated(walk: Walk, kind: type[Step]) -> None:
     """``take_back`` compares the hosts with what they were: manifests, data, the old revision and every key."""
     if walk.spent and index_of(kind) > index_of(SwapData):
         walk.to(LockHosts)

@@ -157,7 +157,7 @@ def other_members(rig: Rig, saw: str) -> bool:
 # --- yes ---
 
 
-def test_yes_on_every_host_of_a_restored_cluster(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_passes_on_every_host_of_a_restored_cluster(hand: ByHand, rig: Rig) -> None:
     hand.build(GOOD, RUN)
     answers = rig.wait({host: probe.within(120) for host, probe in proof(rig).items()})
     assert {host: (answer.verdict, answer.reason_text) for host, answer in answers.items()} == dict.fromkeys(
@@ -168,7 +168,7 @@ def test_yes_on_every_host_of_a_restored_cluster(hand: ByHand, rig: Rig) -> None
     assert rig.objections(proof(rig, brief=True)) == {"m1": {}, "m2": {}, "m3": {}}
 
 
-def test_still_yes_after_later_writes(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_still_passes_after_later_writes(hand: ByHand, rig: Rig) -> None:
     hand.build(GOOD, RUN)
     hand.spoil()
     settled(hand)
@@ -180,7 +180,7 @@ def test_still_yes_after_later_writes(hand: ByHand, rig: Rig) -> None:
 # --- the members ---
 
 
-def test_a_member_more_than_planned(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_with_a_member_more_than_planned(hand: ByHand, rig: Rig) -> None:
     hand.build(GOOD, RUN)
     settled(hand)
     reconfigure(hand, "add", "m4", "--peer-urls=https://10.0.1.99:2380")
@@ -191,7 +191,7 @@ def test_a_member_more_than_planned(hand: ByHand, rig: Rig) -> None:
     assert rig.objections(proof(rig)) == {"m1": {}, "m2": {}, "m3": {}}
 
 
-def test_other_peer_urls_than_planned(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_with_other_peer_urls_than_planned(hand: ByHand, rig: Rig) -> None:
     hand.build(GOOD, RUN)
     settled(hand)
     id_ = id_of(hand, ", m3, ")
@@ -222,7 +222,7 @@ def test_a_learner_is_never_a_planned_member(hand: ByHand, rig: Rig) -> None:
 # --- the cluster's id ---
 
 
-def test_the_planned_members_in_another_cluster(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_if_the_planned_members_are_in_another_cluster(hand: ByHand, rig: Rig) -> None:
     """The one way to the planned member ids with another cluster id: restored with a fourth, which is then removed.
 
     Whoever names the cluster says so, hence three clauses; history and alarms do not.
@@ -240,7 +240,7 @@ def test_the_planned_members_in_another_cluster(hand: ByHand, rig: Rig) -> None:
     hand.all_healthy()
 
 
-def test_restored_with_another_token(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_after_a_restore_with_another_token(hand: ByHand, rig: Rig) -> None:
     """The data is right, and compacted; but these members are another run's, or the old cluster's."""
     hand.build(replace(GOOD, token="etcd-cluster"), RUN)
     settled(hand)
@@ -251,7 +251,7 @@ def test_restored_with_another_token(hand: ByHand, rig: Rig) -> None:
     assert all(rig.cluster_id in s for s in told(rig).values())
 
 
-def test_healthy_singletons(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_if_each_host_is_a_healthy_cluster_of_its_own(hand: ByHand, rig: Rig) -> None:
     """A restore without --initial-cluster of all: as many clusters as hosts, each healthy, each with all the data."""
     hand.build(replace(GOOD, alone=True), RUN)
     hand.all_healthy()
@@ -261,7 +261,7 @@ def test_healthy_singletons(hand: ByHand, rig: Rig) -> None:
     assert all(other_members(rig, s) for s in said[ANSWERS])
 
 
-def test_an_empty_cluster_after_a_wrong_host_path(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_for_an_empty_cluster_after_a_wrong_host_path(hand: ByHand, rig: Rig) -> None:
     """DirectoryOrCreate makes an empty directory of a typing error, and kubeadm's first node a new cluster in it."""
     hand.build(GOOD, RUN)
     hand.spoil()
@@ -280,7 +280,7 @@ def test_an_empty_cluster_after_a_wrong_host_path(hand: ByHand, rig: Rig) -> Non
 # --- every member answers ---
 
 
-def test_one_member_stopped(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_if_one_member_is_stopped(hand: ByHand, rig: Rig) -> None:
     """The hashes are asked of every member too, so two clauses say no, where all else is as planned."""
     hand.build(GOOD, RUN)
     hand.spoil()
@@ -302,7 +302,7 @@ CUT = "ip rule add ipproto tcp dport 2380 prohibit; ip rule add ipproto tcp spor
 JOIN = "ip rule del ipproto tcp dport 2380; ip rule del ipproto tcp sport 2380"
 
 
-def test_a_member_that_answers_and_has_no_leader(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_if_a_member_answers_but_has_no_leader(hand: ByHand, rig: Rig) -> None:
     """Its peers' port is cut off, its clients' is not: it still gives the right hash, and the rest are quorate."""
     hand.build(GOOD, RUN)
     hand.spoil()
@@ -335,7 +335,7 @@ def test_a_member_that_answers_and_has_no_leader(hand: ByHand, rig: Rig) -> None
 # --- the data ---
 
 
-def test_different_data_at_the_same_revision(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_with_different_data_at_the_same_revision(hand: ByHand, rig: Rig) -> None:
     """What the proof is for: same cluster, same revision, healthy 3/3, and other data on one member."""
     hand.build(replace(GOOD, odd=("two", BUMP - 1), checked=False), RUN)
     settled(hand)
@@ -349,7 +349,7 @@ def test_different_data_at_the_same_revision(hand: ByHand, rig: Rig) -> None:
     assert set(rig.objections(proof(rig, brief=True))["m1"]) == {HASHES}
 
 
-def test_another_snapshot_of_the_lineage_on_one_host(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_if_one_host_has_another_snapshot_of_the_same_cluster(hand: ByHand, rig: Rig) -> None:
     """As it happens: one host was given a newer snapshot, with the same bump. etcd's own check at the start is on."""
     hand.build(replace(GOOD, odd=("two", BUMP)), RUN)
     settled(hand)
@@ -360,7 +360,7 @@ def test_another_snapshot_of_the_lineage_on_one_host(hand: ByHand, rig: Rig) -> 
     hand.all_healthy()
 
 
-def test_a_revision_below_the_restored_one(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_at_a_revision_below_the_restored_one(hand: ByHand, rig: Rig) -> None:
     """A revision that is not reached is not hashed: so "below" looks on a real cluster; the rest on crafted output.
 
     Alone it needs a plan without bump: where history is compacted up to the planned revision, it has been reached.
@@ -379,7 +379,7 @@ def test_a_revision_below_the_restored_one(hand: ByHand, rig: Rig) -> None:
     assert all("required revision is a future revision" in s for s in said[HASHES])
 
 
-def test_history_that_is_not_compacted(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_if_the_history_is_not_compacted(hand: ByHand, rig: Rig) -> None:
     """Without both flags, under a plan that wants history compacted: nothing else is wrong."""
     hand.build(replace(GOOD, bump=0), RUN)
     settled(hand)
@@ -387,7 +387,7 @@ def test_history_that_is_not_compacted(hand: ByHand, rig: Rig) -> None:
     assert said[COMPACTED] == [objection(proof(rig)["m1"], COMPACTED, code=0)] * 3
 
 
-def test_history_compacted_one_revision_short(hand: ByHand, rig: Rig) -> None:
+def test_the_proof_fails_if_the_compaction_is_one_revision_short(hand: ByHand, rig: Rig) -> None:
     """A bump one too small, and one write since: the revision is right, the hashes are equal, the history is not."""
     hand.build(replace(GOOD, bump=BUMP - 1), RUN)
     hand.spoil()
@@ -401,7 +401,7 @@ def test_history_compacted_one_revision_short(hand: ByHand, rig: Rig) -> None:
 
 
 @pytest.mark.parametrize("raised", ["since", "in the snapshot"])
-def test_an_alarm(hand: ByHand, rig: Rig, raised: str) -> None:
+def test_the_proof_fails_while_an_alarm_is_active(hand: ByHand, rig: Rig, raised: str) -> None:
     """A member's status carries its alarms, so two clauses say no; the responder reads the one with the advice."""
     hand.build(GOOD if raised == "since" else replace(GOOD, snapshot="full"), RUN)
     hand.spoil()
@@ -519,7 +519,9 @@ def test_each_clause_of_the_proof_fails_on_a_crafted_answer(
 
 
 @pytest.mark.parametrize("clause", sorted(ALL))
-def test_no_answer_is_never_a_yes(recorded: dict[str, tuple[Question, Result]], clause: str) -> None:
+def test_a_missing_or_garbled_answer_never_passes_a_clause(
+    recorded: dict[str, tuple[Question, Result]], clause: str
+) -> None:
     question, result = recorded[clause]
     assert question.judge(Result(1, "", "Error: context deadline exceeded"))
     if clause != COMPACTED:  # there, success is the "no" itself
@@ -529,7 +531,7 @@ def test_no_answer_is_never_a_yes(recorded: dict[str, tuple[Question, Result]], 
         assert question.judge(Result(0, "", ""))
 
 
-def test_the_view_is_a_hosts_own(rig: Rig) -> None:
+def test_each_host_asks_only_its_own_member(rig: Rig) -> None:
     """Each host asks its own member alone: nothing goes through another host or a load balancer."""
     for target in rig.nodes:
         for question in probe_same_data_everywhere(target).questions:

@@ -44,7 +44,7 @@ def assert_moved(responder: Responder) -> None:
     assert responder.triage()["recommended"] == "nothing"
 
 
-def test_the_only_control_plane_and_its_worker(fresh_lab, tmp_path: Path) -> None:
+def test_the_only_control_plane_moves_to_a_new_address_and_its_worker_follows(fresh_lab, tmp_path: Path) -> None:
     responder = make_responder(fresh_lab(nodes=1, workers=1), tmp_path)
     move(responder.lab, m1="10.0.1.20")
     print(responder.runbook("run", offered(responder), "--yes").stdout)
@@ -94,7 +94,7 @@ def test_a_half_done_move_is_rolled_back_until_the_member_serves(fresh_lab, tmp_
     assert_moved(responder)
 
 
-def test_one_of_three(fresh_lab, tmp_path: Path) -> None:
+def test_one_of_three_members_moves_to_a_new_address_without_losing_a_write(fresh_lab, tmp_path: Path) -> None:
     responder = make_responder(fresh_lab(), tmp_path)
     identity = members(responder)["m1"]["ID"]
     with writing(responder, "m2") as writes:
@@ -107,7 +107,7 @@ def test_one_of_three(fresh_lab, tmp_path: Path) -> None:
     assert_moved(responder)
 
 
-def test_all_at_once_and_two_exchange_their_addresses(fresh_lab, tmp_path: Path) -> None:
+def test_all_members_move_at_once_and_two_exchange_their_addresses(fresh_lab, tmp_path: Path) -> None:
     responder = make_responder(fresh_lab(workers=1), tmp_path)
     with writing(responder, "m2") as writes:
         move(responder.lab, m1="10.0.1.20", m2="10.0.1.12", m3="10.0.1.11")

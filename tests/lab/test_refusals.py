@@ -178,7 +178,7 @@ def test_a_terminal_is_asked(responder: LabResponder, good: bytes) -> None:
     assert not responder.lines()
 
 
-def test_an_approval_of_something_else(responder: LabResponder, good: bytes) -> None:
+def test_the_approval_of_another_plan_is_refused(responder: LabResponder, good: bytes) -> None:
     responder.snapshot.write_bytes(good)
     digest = responder.runbook("preview", responder.plan).stdout.splitlines()[-1].removeprefix("digest: ")
     responder.write_plan(cluster={"bumpRevision": BUMP + 1})

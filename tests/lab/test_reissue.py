@@ -54,7 +54,9 @@ def test_copies_of_the_first_hosts_certificates(fresh_lab, tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("layout", [{}, {"units": "etcd"}], ids=["pods", "unit"])
-def test_another_ca(fresh_lab, tmp_path: Path, layout: dict[str, str]) -> None:
+def test_a_host_with_another_etcd_ca_gets_the_ca_of_the_cluster(
+    fresh_lab, tmp_path: Path, layout: dict[str, str]
+) -> None:
     responder = furnished(Responder(fresh_lab(**layout), tmp_path))
     on(responder, "m1", ANOTHER_CA)
     reboot(responder, "m1")

@@ -87,7 +87,9 @@ def test_killed_while_rolling_back(responder: LabResponder) -> None:
 @pytest.mark.parametrize(
     ("number", "point"), [(signal.SIGINT, "stopping etcd"), (signal.SIGTERM, "restoring aside")], ids=str
 )
-def test_interrupted(responder: LabResponder, number: signal.Signals, point: str) -> None:
+def test_an_interrupted_run_halts_and_can_be_resumed(
+    responder: LabResponder, number: signal.Signals, point: str
+) -> None:
     responder.write_plan()
     revision = responder.take_snapshot()
     process = responder.popen("run", responder.plan, "--yes")
@@ -133,7 +135,7 @@ def test_a_host_that_restarts_in_the_outage(responder: LabResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_as_a_user_with_sudo(responder: LabResponder) -> None:
+def test_a_restore_works_for_a_user_with_sudo(responder: LabResponder) -> None:
     ssh = {"user": "ops", "identityFile": str(responder.lab.identity), "knownHostsFile": str(responder.lab.known_hosts)}
     responder.write_plan(ssh=ssh)
     revision = responder.take_snapshot()
@@ -236,7 +238,7 @@ def test_a_worker_that_was_gone_is_work_by_hand(fresh_lab: Callable[..., Lab], t
     responder.runbook("finish", "--yes")
 
 
-def test_a_wal_directory_apart(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+def test_restore_and_rollback_work_with_a_separate_wal_directory(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     responder = LabResponder(fresh_lab(nodes=3, workers=1, wal_dir="/var/lib/etcd-wal/wal"), tmp_path)
     worker = next(h for h in responder.lab.hosts if h.worker)
     responder.write_plan(paths={"walDir": "/var/lib/etcd-wal/wal"}, workers=[worker.ip])

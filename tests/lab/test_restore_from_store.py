@@ -135,7 +135,7 @@ def test_a_store_on_a_node(responder: Keeper) -> None:
         responder.lab.exec("m2", ["rm", "-r", "/opt/backup/store"], check=True)
 
 
-def test_killed_before_it_is_staged_and_in_the_outage(responder: Keeper) -> None:
+def test_a_killed_run_resumes_with_the_same_snapshot_and_later_needs_no_store(responder: Keeper) -> None:
     """The same snapshot is taken again, although a newer one was verified meanwhile; then none is needed any more."""
     responder.write_plan()
     revision = responder.take_snapshot()
@@ -182,7 +182,7 @@ def test_taken_over_on_another_machine(responder: Keeper, tmp_path: Path, monkey
     responder.runbook("finish", run, "--yes")
 
 
-def test_a_large_one_goes_through_the_systems_ssh(
+def test_a_large_snapshot_is_sent_by_the_system_ssh_and_leaves_no_copy(
     fresh_lab: Callable[..., Lab], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The process that sends it reads a file that has no name; it is killed with it open, and nothing is left."""

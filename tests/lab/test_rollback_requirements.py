@@ -22,7 +22,7 @@ def warnings(responder: Responder) -> list[dict]:
     return [one for one in found if (one["check"], one["severity"]) == ("WayBack", "warns")]
 
 
-def test_noexec_and_damaged_old_data(fresh_lab, tmp_path: Path) -> None:
+def test_a_noexec_workspace_and_damaged_old_data_get_warnings_about_the_rollback(fresh_lab, tmp_path: Path) -> None:
     responder = Responder(fresh_lab(nodes=1), tmp_path)
     responder.take_snapshot()
     responder.write_plan()

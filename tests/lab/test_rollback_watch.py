@@ -166,7 +166,7 @@ def back(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
         lab.down()
 
 
-def test_the_data_are_the_old_ones(back: Back) -> None:
+def test_every_api_server_serves_the_old_data_after_the_rollback(back: Back) -> None:
     for server in ("m1", "m2", "m3"):
         found = w.names(back.lab, w.CONFIGMAPS, server=server)
         assert "of-old" in found

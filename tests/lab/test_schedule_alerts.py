@@ -189,7 +189,7 @@ def filled(annotations: dict[str, str], value: str) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: str(case.says))
-def test_when_an_alert_speaks(case: Case, promtool: Path, tmp_path: Path) -> None:
+def test_only_the_expected_alerts_fire_in_each_case(case: Case, promtool: Path, tmp_path: Path) -> None:
     """And every other one is silent then."""
     groups = rules(make_backup_plan(tmp_path, follow={}) if case.follows else make_backup_plan(tmp_path))["spec"][
         "groups"
@@ -214,12 +214,12 @@ def test_when_an_alert_speaks(case: Case, promtool: Path, tmp_path: Path) -> Non
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_each_alert_speaks_in_some_case(tmp_path: Path) -> None:
+def test_each_alert_fires_in_at_least_one_case(tmp_path: Path) -> None:
     every = {rule["alert"] for group in rules(make_backup_plan(tmp_path))["spec"]["groups"] for rule in group["rules"]}
     assert {name for case in CASES for speaking in case.speaks.values() for name in speaking} == every
 
 
-def test_when_the_alerts_of_a_drill_speak(drills: Drills, promtool: Path) -> None:
+def test_the_alerts_of_a_drill_fire_in_the_expected_cases(drills: Drills, promtool: Path) -> None:
     plan = drills.plan(targets={"rto": "60s", "rpo": "3h"}, schedule={"cron": "0 * * * *", "overdue": "2h"})
     rules = yaml.safe_load(drills.type("drill", "schedule", plan, "--only", "rules"))["spec"]
     timer, job = (

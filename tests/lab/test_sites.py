@@ -17,7 +17,7 @@ PAUSE, RESUME = (ClusterApiCluster("eu", "prod").pause_command(paused=paused) fo
 EXEMPTION = re.compile(r"`(Defaults:.*?)`")
 
 
-def test_an_audited_host_of_cluster_api(fresh_lab, tmp_path):
+def test_a_restore_and_a_repair_work_on_an_audited_host_of_cluster_api(fresh_lab, tmp_path):
     lab = fresh_lab(nodes=1, layers=[systems.layer("gnu")])  # sudo-rs records nothing
     responder = LabResponder(lab, tmp_path)
     lab.fill(objects=20)

@@ -114,7 +114,7 @@ def test_a_host_that_is_away_is_told_of_and_another_one_serves(responder: Backup
     responder.lab.plug(follower)
 
 
-def test_nobody_answers(responder: BackupResponder) -> None:
+def test_a_save_fails_and_names_each_host_if_none_answers(responder: BackupResponder) -> None:
     for host in responder.lab.nodes:
         responder.lab.unplug(host.name)
     done = responder.save(code=3)
@@ -288,7 +288,7 @@ def test_a_second_save_on_the_same_host_is_refused_while_the_first_runs(slow: Ba
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM, signal.SIGINT])
-def test_whoever_is_killed_leaves_nothing_on_the_host(slow: BackupResponder, how: signal.Signals) -> None:
+def test_a_killed_save_leaves_nothing_on_the_host(slow: BackupResponder, how: signal.Signals) -> None:
     with held(slow):
         process = slow.popen("snapshot", "save", slow.backup)
         eventually("it is taken", lambda: taking(slow))
@@ -299,7 +299,7 @@ def test_whoever_is_killed_leaves_nothing_on_the_host(slow: BackupResponder, how
     assert [n for n in slow.stored() if not n.endswith(".part")] == []
 
 
-def test_what_a_power_cut_leaves_goes_with_the_next_one(responder: BackupResponder) -> None:
+def test_the_next_save_removes_what_a_power_cut_left(responder: BackupResponder) -> None:
     for host in responder.lab.nodes:
         text = f"mkdir -p {WORKSPACE}/test-1.taking && echo secret > {WORKSPACE}/test-1.taking/snapshot.db"
         responder.lab.exec(host.name, ["sh", "-c", text], check=True)
@@ -350,7 +350,7 @@ def test_hosts_without_etcds_programs_use_the_images_or_uploads(
     responder.nothing_left()
 
 
-def test_what_is_to_be_brought_is_not_there_or_does_not_run_there(responder: BackupResponder, toolbox: Path) -> None:
+def test_a_save_fails_if_a_tool_to_upload_is_missing_or_does_not_run(responder: BackupResponder, toolbox: Path) -> None:
     (toolbox / "etcdutl").write_text("#!/bin/sh\necho not of this kind >&2\nexit 126\n")
     done = responder.save(code=3)
     assert "the uploaded etcdutl does not run on this host: not of this kind" in done.stderr
@@ -364,7 +364,7 @@ def test_what_is_to_be_brought_is_not_there_or_does_not_run_there(responder: Bac
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGINT])
-def test_whoever_is_killed_while_it_brings_them_leaves_nothing(
+def test_a_save_that_is_killed_while_it_uploads_tools_leaves_nothing(
     responder: BackupResponder, toolbox: Path, how: signal.Signals
 ) -> None:
     with (toolbox / "etcdctl").open("ab") as file:

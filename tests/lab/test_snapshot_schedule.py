@@ -92,7 +92,7 @@ def test_by_hand_from_etcd_to_the_store(pod: Pod, identity: Any, tmp_path: Path)
     assert b"era" in plain
 
 
-def test_old_ones_go_and_a_failed_push_lets_none_go(pod: Pod) -> None:
+def test_the_cronjob_prunes_old_snapshots_only_after_a_successful_push(pod: Pod) -> None:
     for _ in range(3):
         pod.begin()
         assert not [step for step in STEPS if pod.run(step).returncode]
@@ -124,7 +124,7 @@ def test_what_is_damaged_is_not_stored(pod: Pod) -> None:
     assert stored(pod) == []
 
 
-def test_the_rights_are_the_least_that_do(pod: Pod) -> None:
+def test_each_container_has_only_the_rights_that_it_needs(pod: Pod) -> None:
     """Without root the key cannot be read, without the hand-over the snapshot cannot; root has no other right."""
     user = pod.spec["securityContext"]["runAsUser"]
     refused = pod.run("save", runAsUser=user)

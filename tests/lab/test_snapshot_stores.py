@@ -25,7 +25,7 @@ def shipper(lab: Lab, tmp_path: Path) -> Shipper:
 
 
 @pytest.mark.parametrize("kind", ["file", "host", *BUCKETS])
-def test_saved_listed_and_restored(shipper: Shipper, kind: str) -> None:
+def test_a_snapshot_is_saved_listed_and_restored_in_each_kind_of_store(shipper: Shipper, kind: str) -> None:
     responder = shipper
     with store_settings(kind, responder) as store:
         responder.write_backup(store=store)

@@ -197,7 +197,7 @@ def uses_later_proxy_command(laptop: Laptop) -> bool:
 
 
 @pytest.mark.parametrize("name", [pytest.param(n, marks=() if n in SAMPLE else pytest.mark.long) for n in CASES])
-def test_it_logs_in_as_ssh_does(laptop: Laptop, name: str) -> None:
+def test_runbook_logs_in_as_ssh_does_with_each_configuration(laptop: Laptop, name: str) -> None:
     case = prepare(laptop, name)
     interactive = ("-T", "-o", "RemoteCommand=none", "-o", "ClearAllForwardings=yes", "-o", "ControlMaster=no")
     theirs = subprocess.run(

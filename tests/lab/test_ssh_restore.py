@@ -21,7 +21,9 @@ def user(fresh_lab: Callable[..., Lab], tmp_path: Path) -> Iterator[Newcomer]:
         yield found
 
 
-def test_aliases_a_user_a_bastion_a_host_authority_and_red_hat(user: Newcomer, tmp_path: Path) -> None:
+def test_a_restore_works_with_aliases_a_bastion_a_host_authority_and_red_hats_configuration(
+    user: Newcomer, tmp_path: Path
+) -> None:
     lab, runbook = user.lab, user.runbook
     responder = LabResponder(lab, tmp_path)
     revision = responder.take_snapshot()

@@ -343,7 +343,7 @@ def test_revoked_keys_are_not_ignored_without_ssh(laptop: Laptop) -> None:
     assert laptop.logged("Accepted publickey") == 0
 
 
-def test_openssh_needs_ssh(laptop: Laptop) -> None:
+def test_the_openssh_transport_fails_without_the_ssh_program(laptop: Laptop) -> None:
     laptop.without_ssh()
     assert cause(laptop.who(transport="openssh")) is HostFailureCause.SETTINGS
 

@@ -59,7 +59,7 @@ def test_one_command_with_one_host_and_no_backup(responder: Responder) -> None:
 
 
 @pytest.mark.long
-def test_a_typo_no_terminal_and_a_second_time(responder: Responder) -> None:
+def test_the_advice_corrects_a_typo_and_repeating_the_undelete_changes_nothing(responder: Responder) -> None:
     def first_advice(*words: str, code: int) -> list[str]:
         done = responder.runbook(*words, "--output=json", code=code)
         return shlex.split(json.loads(done.stdout.splitlines()[-1])["next"][0])[1:]

@@ -93,7 +93,9 @@ def test_a_namespace_is_as_it_was_and_its_undo_is_guarded(responder: Responder, 
     assert ledger.get(f"crd/{ledger.books}")
 
 
-def test_a_definition_and_single_objects(responder: Responder, ledger: Ledger) -> None:
+def test_a_deleted_definition_and_single_objects_are_undeleted_and_rolled_back(
+    responder: Responder, ledger: Ledger
+) -> None:
     """The host's keys are away, so only the API server can read the Secret, as with KMS."""
     before = ledger.state()
     ledger("delete", f"crd/{ledger.books}", "secret/password", "service/web", "deployment/web", "--ignore-not-found")

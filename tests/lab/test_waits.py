@@ -40,7 +40,9 @@ def decline_resume(responder: LabResponder) -> None:
         assert terminal.exit_code() == 2
 
 
-def test_a_prompt_a_halt_an_adoption_and_a_rollback(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+def test_writes_during_a_prompt_a_halt_an_adoption_or_a_rollback_are_counted_as_lost(
+    fresh_lab: Callable[..., Lab], tmp_path: Path
+) -> None:
     responder = LabResponder(fresh_lab(nodes=1), tmp_path)
     responder.lab.snapshot(responder.snapshot)
     plan = responder.write_plan()

@@ -33,7 +33,7 @@ def tree(place: Path) -> dict[str, tuple[int, int, bytes]]:
     return {str(p): (p.stat().st_mtime_ns, p.stat().st_size, p.read_bytes()) for p in files}
 
 
-def test_what_the_log_says_is_what_etcd_says(member: Member) -> None:
+def test_the_position_and_ids_in_the_log_agree_with_etcd(member: Member) -> None:
     member.start("--snapshot-count=30")
     member.write(100)
     said = member.status()
@@ -49,7 +49,7 @@ def test_what_the_log_says_is_what_etcd_says(member: Member) -> None:
     assert log.commit >= log.last_index - 1
 
 
-def test_many_files_and_purged_ones(member: Member) -> None:
+def test_a_log_with_many_files_and_purged_ones_is_replayed(member: Member) -> None:
     """Large values fill the 64 MB of a file soon; the oldest files are removed after snapshots."""
     member.start(
         "--snapshot-count=10", "--max-wals=2", "--quota-backend-bytes=4000000000", "--max-request-bytes=9000000"
@@ -176,7 +176,7 @@ def test_a_wal_directory_of_its_own(member: Member, tmp_path: Path) -> None:
     assert tree(Path(member.wal)) == before
 
 
-def test_data_that_asks_for_a_login(member: Member) -> None:
+def test_data_with_authentication_enabled_is_replayed(member: Member) -> None:
     member.start()
     member.write(25)
     member.ctl("user", "add", "root:secret")
@@ -195,7 +195,7 @@ def test_data_that_asks_for_a_login(member: Member) -> None:
 
 
 @pytest.mark.parametrize("after", [0, 0.1, 0.4, 0.8, 1.2])
-def test_killed_and_repeated(member: Member, after: float) -> None:
+def test_a_killed_replay_is_cleaned_up_when_it_is_repeated_or_undone(member: Member, after: float) -> None:
     """The shell is killed: what it left, an etcd too, goes when it is repeated or taken back."""
     member.start()
     member.write(25)
@@ -225,7 +225,7 @@ def test_killed_and_repeated(member: Member, after: float) -> None:
     assert [p.name for p in member.home.iterdir() if "old" in p.name or "work" in p.name] == []
 
 
-def test_ended_by_its_time_limit_it_cleans_up(member: Member) -> None:
+def test_a_replay_that_reaches_its_time_limit_cleans_up(member: Member) -> None:
     member.start()
     member.write(5)
     member.kill()

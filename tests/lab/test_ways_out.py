@@ -16,7 +16,9 @@ pytestmark = pytest.mark.lab
 
 
 @pytest.mark.parametrize(("nodes", "dead"), [(3, 1), (5, 2)])
-def test_the_printed_commands_lead_out(fresh_lab: Callable[..., Lab], tmp_path: Path, nodes: int, dead: int) -> None:
+def test_the_printed_commands_lead_from_dead_hosts_to_a_complete_restore(
+    fresh_lab: Callable[..., Lab], tmp_path: Path, nodes: int, dead: int
+) -> None:
     responder = LabResponder(enlarged(fresh_lab(nodes=nodes)), tmp_path)
     responder.write_plan()
     revision = responder.take_snapshot()

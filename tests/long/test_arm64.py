@@ -17,7 +17,7 @@ COMMANDS = (
 )
 
 
-def test_it_refuses_this_machine_and_prints_the_same_on_its_own(tmp_path):
+def test_the_arm64_program_refuses_this_machine_and_prints_the_same_under_emulation(tmp_path):
     dist.uv("build", "--quiet", "--no-build-isolation", "--python", sys.executable, "--out-dir", tmp_path)
     program = standalone.build(tmp_path, next(tmp_path.glob("*.whl")), tmp_path / "runbook", 0, standalone.ARM64)
     env = {"HOME": str(tmp_path), "PATH": os.defpath, "LC_ALL": "C.UTF-8"}

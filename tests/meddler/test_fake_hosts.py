@@ -32,7 +32,9 @@ def faults_of(case: Case, home: Path) -> list[str]:
 
 
 @pytest.mark.parametrize(("operation", "moment", "act", "verb"), SAMPLE, ids=str)
-def test_a_sample(operation: Operation, moment: Moment, act: Interference, verb: str, tmp_path: Path) -> None:
+def test_a_sample_of_manual_interventions_does_no_harm(
+    operation: Operation, moment: Moment, act: Interference, verb: str, tmp_path: Path
+) -> None:
     assert not faults_of(Case("pods", 3, operation, moment, act, verb, InvocationMode.JOB), tmp_path / "case")
 
 
@@ -45,6 +47,6 @@ def test_the_sweep_notices_a_run_that_believes_its_journal(tmp_path: Path, monke
 @pytest.mark.sweep
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("act", [*NEED_PARKED_MANIFESTS, *AT_ANY_STEP], ids=lambda act: act.name.lower())
-def test_an_act_at_each_step(act: Interference, tmp_path: Path) -> None:
+def test_a_manual_intervention_at_each_step_does_no_harm(act: Interference, tmp_path: Path) -> None:
     cases = [case for case in all_cases() if case.act is act]
     assert not [fault for number, case in enumerate(cases) for fault in faults_of(case, tmp_path / str(number))]

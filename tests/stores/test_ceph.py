@@ -65,7 +65,7 @@ def test_nothing_is_overwritten(ceph, size):
     assert b"".join(store.read(NAME)) == b"old"
 
 
-def test_its_refusals(ceph, monkeypatch):
+def test_a_missing_bucket_and_wrong_credentials_are_reported(ceph, monkeypatch):
     told(ObjectStorage(ceph.place("p", "no-such-bucket")).entries, "no-bucket")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "wrong")
     told(ObjectStorage(ceph.place("p")).entries, "wrong-credentials")

@@ -50,7 +50,7 @@ def test_what_is_written_is_read(site: Site, size: int) -> None:
 
 
 @pytest.mark.parametrize("size", [100, 20_000_000])
-def test_a_name_that_is_taken(site: Site, size: int) -> None:
+def test_an_existing_file_is_overwritten_only_on_request(site: Site, size: int) -> None:
     store = site.open()
     store.write(NAME, [b"old"])
     with pytest.raises(AlreadyThere, match=NAME):
@@ -87,7 +87,7 @@ def test_a_source_that_breaks_leaves_what_was_there(site: Site) -> None:
     assert b"".join(store.read(NAME)) == b"old"
 
 
-def test_what_is_not_there(site: Site) -> None:
+def test_reading_a_missing_file_fails_and_removing_it_does_not(site: Site) -> None:
     store = site.open()
     assert store.entries() == []
     with pytest.raises(NotThere, match=NAME):
@@ -164,7 +164,7 @@ def test_a_folder_of_other_tools_is_never_changed(site: Site) -> None:
             work()
 
 
-def test_a_hundred_sidecars(site: Site) -> None:
+def test_a_hundred_sidecars_are_all_listed(site: Site) -> None:
     store = site.open()
     for number in range(100):
         store.write(f"a-{number:03d}.db.json", [b"{}"])
@@ -172,7 +172,7 @@ def test_a_hundred_sidecars(site: Site) -> None:
 
 
 @pytest.mark.parametrize("size", [1000, 20_000_000])
-def test_two_writers_of_one_name(site: Site, size: int) -> None:
+def test_one_of_two_concurrent_writers_of_a_name_wins_with_a_whole_file(site: Site, size: int) -> None:
     """One of them has it, the other one is told; whoever it is, it is whole."""
     told: list[BaseException] = []
     both = threading.Barrier(2)
@@ -207,7 +207,7 @@ def test_a_prefix_with_and_without_a_slash(bucket: Site) -> None:
     assert bucket.open().url == bucket.open("/").url
 
 
-def test_no_prefix(bucket: Site) -> None:
+def test_a_bucket_works_without_a_prefix(bucket: Site) -> None:
     bucket.prefix = ""
     store = bucket.open()
     store.write(NAME, [b"x"])
@@ -218,7 +218,7 @@ def test_no_prefix(bucket: Site) -> None:
         store.remove(NAME)
 
 
-def test_a_prefix_is_no_beginning_of_a_name(bucket: Site) -> None:
+def test_a_prefix_does_not_match_a_longer_prefix(bucket: Site) -> None:
     bucket.open("-not").write(NAME, [b"x"])
     assert names(bucket.open()) == []
 

@@ -32,7 +32,7 @@ def pod(job: Json, index: int, home: Path, secret: dict[str, str]) -> tuple[int,
     return code, next((rule["action"] for rule in rules if code in rule["onExitCodes"]["values"]), None)
 
 
-def test_every_index_and_then_the_report(aws: Site, drills: Drills, nobody: str) -> None:
+def test_the_fleet_report_has_the_result_of_every_clusters_drill(aws: Site, drills: Drills, nobody: str) -> None:
     assert aws.server
     for name, data, hours in (("good", DATA, 1), ("bad", DATA[:-1] + b"?", 1), ("old", DATA, 3)):
         store = aws.open(f"/{name}")

@@ -117,7 +117,7 @@ def test_checksums_as_amazon_gets_them(aws: Site, monkeypatch: pytest.MonkeyPatc
         assert [entry.size for entry in store.entries()] == [size << 20]
 
 
-def test_the_bucket_is_elsewhere(aws: Site) -> None:
+def test_a_wrong_region_is_reported(aws: Site) -> None:
     assert aws.server
     for work in everything(ObjectStorage(replace(aws.place(), region="eu-central-1"))).values():
         assert "(AuthorizationHeaderMalformed: " in told(work, "wrong-region")

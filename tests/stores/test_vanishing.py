@@ -194,7 +194,7 @@ def test_a_link_that_is_lost_in_an_upload(aws: Site, soon: None) -> None:
 
 
 @pytest.mark.long
-def test_it_is_written_over_while_it_is_read(bucket: Site) -> None:
+def test_a_file_that_is_overwritten_while_it_is_read_is_never_mixed_with_the_new_one(bucket: Site) -> None:
     """The second half of another file is never given for its own."""
     store = bucket.open()
     store.write(NAME, pieces(60))
@@ -223,7 +223,7 @@ def test_a_store_that_has_less_than_was_sent(bucket: Site, monkeypatch: pytest.M
         assert bucket.open().entries() == []
 
 
-def test_somebody_else_was_there_in_between(bucket: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_file_of_a_concurrent_writer_is_kept_and_reported(bucket: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     """What is theirs stays."""
     import obstore
 

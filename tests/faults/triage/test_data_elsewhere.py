@@ -22,7 +22,7 @@ def follow(responder: Responder, way: str) -> dict:
     return found
 
 
-def test_a_disk_that_is_not_mounted(up: Up) -> None:
+def test_an_unmounted_data_disk_leads_to_mounting_it_and_a_restart(up: Up) -> None:
     responder = up(nodes=1)
     do(responder, "stop m1")
     on(responder, "mkdir -p /srv/.disk && mv /var/lib/etcd/member /srv/.disk/")
@@ -36,7 +36,7 @@ def test_a_disk_that_is_not_mounted(up: Up) -> None:
     responder.assert_whole()
 
 
-def test_a_data_directory_on_no_volume(up: Up) -> None:
+def test_a_data_directory_on_no_volume_leads_to_a_correction_and_a_restart(up: Up) -> None:
     responder = up(nodes=1)
     do(responder, "stop m1")
     on(responder, f"sed -i -E 's#(--data-dir=| path: )/var/lib/etcd$#&-restored#' {MANIFEST}")
@@ -48,7 +48,7 @@ def test_a_data_directory_on_no_volume(up: Up) -> None:
     responder.assert_whole()
 
 
-def test_data_that_was_deleted_under_a_running_etcd(up: Up) -> None:
+def test_data_that_was_deleted_under_a_running_etcd_is_recovered(up: Up) -> None:
     responder = up(nodes=1)
     on(responder, "rm -r /var/lib/etcd/member")
     assert follow(responder, "investigate")["members"][0]["data"] == "unknown"
@@ -56,7 +56,7 @@ def test_data_that_was_deleted_under_a_running_etcd(up: Up) -> None:
     responder.assert_whole()
 
 
-def test_the_snapshot_of_a_repair(up: Up) -> None:
+def test_the_snapshot_that_a_repair_saved_is_offered_as_a_source(up: Up) -> None:
     responder = up(nodes=1)
     do(responder, "space_alarm m1")
     repair = responder.triage("-o", "plans")["ways"]["clear-alarm"]
@@ -70,7 +70,7 @@ def test_the_snapshot_of_a_repair(up: Up) -> None:
 
 
 @pytest.mark.parametrize("wal_dir", ["", WAL_DIR])
-def test_the_old_data_of_a_restore(up: Up, wal_dir: str) -> None:
+def test_the_old_data_that_a_restore_kept_is_offered_as_a_source(up: Up, wal_dir: str) -> None:
     responder = up(nodes=1, wal_dir=wal_dir)
     responder.runbook("run", responder.write_plan(paths={"walDir": wal_dir}), "--yes")
     do(responder, "stop m1")

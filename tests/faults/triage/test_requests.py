@@ -13,7 +13,7 @@ def problems(found):
     return {one["id"]: one for one in found["problems"]}
 
 
-def test_the_faults_of_a_client(up: Up) -> None:
+def test_triage_finds_the_faults_that_affect_only_clients(up: Up) -> None:
     responder = up(nodes=1, workers=1)
     worker = f"--host=root@{responder.lab.host('w1').ip}"
     found = responder.triage(worker)

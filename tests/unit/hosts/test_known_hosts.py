@@ -48,7 +48,9 @@ def keys(tmp_path: Path, text: str, host: str = "m1", port: int = 22) -> list[st
         (f"# m1 ssh-ed25519 {ED}\n\nm1 ssh-ed25519\nm1 ssh-ed25519 no=base64!\n|1|x ssh-ed25519 {ED}", "m1", 22, []),
     ],
 )
-def test_lines(tmp_path: Path, line: str, host: str, port: int, expected: list[str]) -> None:
+def test_the_keys_of_a_host_are_found_in_each_form_of_line(
+    tmp_path: Path, line: str, host: str, port: int, expected: list[str]
+) -> None:
     assert keys(tmp_path, line + "\n", host, port) == expected
 
 

@@ -59,7 +59,7 @@ def test_an_invalid_cluster_version_is_read_as_unknown(tmp_path: Path, version: 
     assert facts(LocalHosts(), laid(tmp_path, data)) == (0, "")
 
 
-def test_what_cannot_be_read_is_told(tmp_path: Path) -> None:
+def test_a_missing_or_invalid_database_gives_a_read_error(tmp_path: Path) -> None:
     assert "member/snap/db" in read_database(LocalHosts(), str(tmp_path)).read_error
     for number, data in enumerate((b"", b"no database" * 1000, etcds()[:9000])):
         found = read_database(LocalHosts(), laid(tmp_path / str(number), data))

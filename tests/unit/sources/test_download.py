@@ -208,7 +208,7 @@ def test_a_full_disk_is_told_as_this_machines(shelf: FilledStore) -> None:
         bring_into(shelf, found(told), full)
 
 
-def test_no_room_is_told_before_anything_comes(monkeypatch: pytest.MonkeyPatch, shelf: FilledStore) -> None:
+def test_a_lack_of_space_is_reported_before_the_download(monkeypatch: pytest.MonkeyPatch, shelf: FilledStore) -> None:
     monkeypatch.setattr(scratch, "RESERVE", 1 << 60)
     with pytest.raises(OSError, match="TMPDIR"), scratch.file_with_path(1, private):
         pass

@@ -109,7 +109,7 @@ def test_an_endless_body_is_not_read(ca: Path) -> None:
         assert post(talker.url, BODY) == PostResult(None)
 
 
-def test_nobody_listens() -> None:
+def test_a_closed_port_is_reported_as_unreachable() -> None:
     with socket.create_server(("127.0.0.1", 0)) as closed:
         port = closed.getsockname()[1]
     assert post(f"https://127.0.0.1:{port}{SECRET}", BODY) == PostResult(Fault.UNREACHABLE)
