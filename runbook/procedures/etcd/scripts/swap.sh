@@ -20,8 +20,11 @@ restored_wal=$wal/$restored_name
 
 # etcd is stopped while this runs. The script can be repeated after an interruption at any point, because the markers
 # say which half is done. Each move is a rename within one file system, and `sync -d` makes it survive a power cut.
+# No move overwrites data: `mv -T` fails if its target is a directory with content, and `mv -t` moves WAL files only
+# into this run's own hidden directory, or into the WAL directory after the old files have left it.
 
-# First half: move the old data aside. `had-member` and `had-wal` record that there was old data to bring back.
+# First half: move the old data aside. The marker files `had-member` and `had-wal` tell swap_back.sh that there is old
+# data to bring back.
 if [ ! -e "$marks/old-aside" ]; then
   mkdir -p -m 700 -- "$old"
   if [ -e "$data/member" ]; then
@@ -50,6 +53,7 @@ fi
 
 # Second half: move the restored data, which restore.sh has prepared, into its place.
 if [ ! -e "$marks/swapped" ]; then
+  # The restored data is no longer in its hidden directory if an interrupted attempt has already moved it.
   if [ -e "$restored/member" ]; then
     mv -T -- "$restored/member" "$data/member"
   fi
@@ -58,6 +62,7 @@ if [ ! -e "$marks/swapped" ]; then
     find -H "$restored_wal" -mindepth 1 -maxdepth 1 -exec mv -t "$wal" -- {} +
     sync -d -- "$wal" "$restored_wal"
   fi
+  # Fail, without writing the marker, if no data has arrived in the data directory.
   test -d "$data/member/snap"
   # The marker holds the inode and birth time of the restored data, so that later checks can recognise that data.
   stat -c '%i %W' -- "$data/member" > "$marks/swapped.part"

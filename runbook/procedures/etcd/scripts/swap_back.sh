@@ -1,8 +1,7 @@
 # Undoes the swap: moves the restored data into a hidden directory, and moves the old data back into its place, without
 # deleting either.
 #
-# Arguments: data directory, WAL directory or "", tag, generation directory. ``find -H``: a WAL directory may be a
-# symbolic link, which find alone would not follow.
+# Arguments: data directory, WAL directory or "", tag, generation directory.
 : from name_hidden_directories.sh "${discarded_name-}" "${old_name-}" name_hidden_directories
 
 set -eu
@@ -19,9 +18,9 @@ discarded_wal=$wal/$discarded_name
 # etcd is stopped while this runs. The script undoes a complete or a partial swap, and can itself be repeated after an
 # interruption at any point. "New data" is the restored data. These markers tell what has happened so far:
 #   had-member, had-wal   swap.sh has found old data, or old files in the separate WAL directory
-#   old-aside             swap.sh has moved all old data aside, so whatever it put in place afterwards is new data
+#   old-aside             swap.sh has moved all old data aside, so data in place is new data until `new-away` exists
 #   swapped               swap.sh has moved all new data into its place
-#   new-away              this script has moved the new data away, so whatever is in place now is old data
+#   new-away              this script has moved the new data away, so any data in place is old data
 if [ -e "$marks/old-aside" ]; then
   # First, refuse if the old data is lost. It may be missing from its hidden directory only if an earlier attempt of
   # this script has already moved it back.
@@ -58,6 +57,7 @@ if [ -e "$marks/old-aside" ]; then
     sync -d -- "$data" "$discarded"
     if [ -n "$wal" ]; then
       mkdir -p -m 700 -- "$discarded_wal"
+      # Everything except the hidden directories and lost+found. -H follows a WAL directory that is a symbolic link.
       find -H "$wal" -mindepth 1 -maxdepth 1 ! -name '.*' ! -name lost+found -exec mv -t "$discarded_wal" -- {} +
       sync -d -- "$wal" "$discarded_wal"
       if ls "$wal"/*.wal > /dev/null 2>&1; then
@@ -70,7 +70,8 @@ if [ -e "$marks/old-aside" ]; then
   fi
 fi
 
-# Third, move the old data back. Without `old-aside`, this is the part that an interrupted swap had already moved.
+# Third, move the old data back. If swap.sh was interrupted before it wrote `old-aside`, only a part of the old data may
+# be in the hidden directories, and the rest is still in place. `rmdir` removes a directory only if it is empty.
 if [ -e "$old/member" ]; then
   mv -T -- "$old/member" "$data/member"
 fi
@@ -87,7 +88,8 @@ if [ -d "$old" ]; then
   sync -d -- "$data"
 fi
 
-# Last, remove the markers. `old-aside` goes first: if it outlasted `new-away`, a repetition would discard the old data.
+# Last, remove the markers. `old-aside` must be removed before `new-away`. If an interruption left only `old-aside`, the
+# next attempt would mistake the old data, which is back in place, for new data.
 rm -f -- "$marks/old-aside"
 sync -d -- "$marks"
 rm -f -- "$marks/swapped" "$marks/swapped.part"
