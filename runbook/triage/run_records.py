@@ -57,7 +57,7 @@ class SwapRecord:
 
     def why_left_behind(self, directory: str) -> str:
         """Return why a directory is not of the present history; "" if no restore has set it aside for good."""
-        if directory.endswith(".discarded/member"):
+        if directory.endswith(f"{HiddenDirectory.DISCARDED.value}/member"):
             return "a rollback has discarded it"
         name = _SET_ASIDE_BY_RESTORE.fullmatch(directory)
         if not name or name["tag"] == self.brought_back:

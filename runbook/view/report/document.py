@@ -205,7 +205,8 @@ def list_remaining_files(history: RunHistory, plan: Plan | None) -> list[str]:
     if not all(repair.changes_hosts for repair in history.repairs):
         return [f"{run_dir}: the plan, the journal, the results of commands, and the copies of the objects"]
     if history.repairs:
-        old = f".{run}.NUMBER.old in {data_dirs}: the data that a repair has set aside, if any"
+        old_name = HiddenDirectory.OLD.name_for(f"{run}.NUMBER")
+        old = f"{old_name} in {data_dirs}: the data that a repair has set aside, if any"
         return [f"{run_dir}: the plan, the journal, the results of commands, and any snapshot and old files", old]
     if history.generation.is_rollback:
         data = _remains_of_generations(history, data_dirs, run_dir)
