@@ -176,7 +176,7 @@ def test_a_step_is_one_class_in_its_phase(copy: Copy) -> None:
 
 
 @pytest.mark.long
-def test_the_step_on_the_page_and_its_test(copy: Copy) -> None:
+def test_the_documented_example_step_and_its_test_work(copy: Copy) -> None:
     step, test = examples()
     add_after_stage_snapshot(copy, step)
     preview = copy.type("preview", str(PLAN))

@@ -60,12 +60,12 @@ def metadata(wheel: zipfile.ZipFile) -> Message:
     return message_from_bytes(wheel.read(f"etcd_runbook-{__version__}.dist-info/METADATA"))
 
 
-def test_there_is_one_version() -> None:
+def test_the_package_and_pyproject_have_the_same_version() -> None:
     assert PROJECT["version"] == __version__
 
 
 @pytest.mark.slow
-def test_the_wheel_says_what_it_is(wheel: zipfile.ZipFile) -> None:
+def test_the_wheel_has_the_expected_metadata_and_entry_point(wheel: zipfile.ZipFile) -> None:
     said = metadata(wheel)
     assert (said["Name"], said["Version"], said["License-Expression"]) == ("etcd-runbook", __version__, "MIT")
     always = [line for line in said.get_all("Requires-Dist", []) if "extra ==" not in line]

@@ -175,7 +175,7 @@ def test_a_failed_program_hides_nothing(host, look, shell):
         ("must yes | head -c 0", 0),
     ],
 )
-def test_must_ends_the_script_from_anywhere(tmp_path, shell, line, code):
+def test_the_shell_function_must_ends_the_script_from_any_context(tmp_path, shell, line, code):
     (tmp_path / "look.sh").write_text(line)
     argv = ["sh", "-c", load(str(tmp_path / "look.py"), "look")]
     done = subprocess.run(argv, executable=shell, capture_output=True, text=True, check=False)

@@ -9,7 +9,7 @@ import sys
 from tests.support.source import PACKAGE, functions, modules
 
 
-def test_the_top_has_only_packages() -> None:
+def test_the_top_directory_of_runbook_has_no_loose_modules() -> None:
     assert {path.name for path in PACKAGE.iterdir() if path.is_file()} == {"__init__.py", "__main__.py", "py.typed"}
 
 

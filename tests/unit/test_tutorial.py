@@ -43,7 +43,7 @@ def test_long_output_is_cut_at_a_line_that_is_not_indented():
     assert page.excerpt(["head", "  one", "  two", *end]).splitlines() == ["…", *end]
 
 
-def test_a_block_may_ask_for_the_beginning():
+def test_a_block_may_show_only_the_first_lines_of_its_output():
     block = "<!-- first: 3 -->\n```console\n$ one\n{}```"
     assert page.recorded(block.format(""), [["a", "", "b", "", "c"]]) == block.format("a\n\nb\n…\n")
 
@@ -69,7 +69,7 @@ def test_numbers_plurals_wrapping_and_further_lines_do_not_outdate_a_page():
 
 
 @pytest.mark.slow
-def test_another_word_outdates_a_page():
+def test_a_changed_word_makes_a_page_outdated():
     assert wording.outdated(SHOWN, SHOWN.replace("sings", "flies")) == ["the blue bird sings"]
 
 

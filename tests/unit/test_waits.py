@@ -14,7 +14,7 @@ ASKED |= {"supervisors/kubeadm/reverting/find_copies.sh", "backup/follow/clock.s
 """The scripts that ask for the date because it is what they report, or compare with a certificate's."""
 
 
-def test_only_reports_read_the_clock() -> None:
+def test_no_waiting_script_reads_the_wall_clock() -> None:
     root = Path(runbook.__file__).parent
     texts = {str(file.relative_to(root)): file.read_text() for file in [*root.rglob("*.sh"), *root.rglob("*.py")]}
     found = {name: text for name, text in texts.items() if "date +%s" in text}

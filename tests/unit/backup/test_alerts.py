@@ -122,7 +122,7 @@ def test_each_alert_has_a_severity_and_ends_with_commands_to_type(tmp_path: Path
         assert all(re.match(r"  (runbook|kubectl|systemctl|journalctl) ", line) for line in told.splitlines()), name
 
 
-def test_alerts_alone_and_with_the_cronjob(tmp_path: Path) -> None:
+def test_the_alert_rules_are_rendered_alone_or_after_the_cronjob(tmp_path: Path) -> None:
     plan = make_backup_plan(tmp_path)
     assert render(plan, "rules").count("# Source: ") == 2  # each source is explained
     whole = list(yaml.safe_load_all(render(plan, "kubernetes")))

@@ -65,7 +65,7 @@ def test_each_file_that_a_flag_names_is_bundled_and_is_reported_if_missing(host,
 
 
 @pytest.mark.slow
-def test_another_pod_brings_its_files_but_no_logs(host):
+def test_the_files_of_another_static_pod_are_bundled_without_its_logs(host):
     mounts = {"/cfg": "/etc/kms", "/data": "/opt/kms", "/run/kms": "/run/kms"}
     args = ["-config", "/data/kms.ini", "--log-file=/cfg/out", "--listen=unix:///run/kms/a.sock", "--conf=/data/d"]
     text = pod("kms", mounts, args=args, env=[{"name": "CREDENTIALS", "value": "/data/login"}])

@@ -381,7 +381,7 @@ def test_the_leftovers_of_a_power_cut_are_removed_with_their_directory(tmp_path:
 
 
 @pytest.mark.parametrize("name", ["df", "awk", "flock"])
-def test_a_failed_program_is_neither_a_full_disk_nor_another_snapshot(tmp_path, monkeypatch, name):
+def test_a_failing_helper_program_is_reported_as_failed_and_not_as_full_or_busy(tmp_path, monkeypatch, name):
     monkeypatch.setitem(globals(), "TAKE", f"{name}() {{ return 126; }}{TAKE}")
     names, *_ = ended(Host(tmp_path).begin(need=str(1 << 20)))
     assert names[-1] == "failed"

@@ -69,7 +69,7 @@ def test_the_first_line_names_the_plan_and_the_version_of_runbook(any_backup: Ba
     assert "None" not in text
 
 
-def test_the_pod_is_where_etcd_is_and_asks_nothing_of_the_api(any_backup: Backup) -> None:
+def test_the_pod_runs_on_a_control_plane_and_has_no_service_account_token(any_backup: Backup) -> None:
     spec = cronjob(any_backup)[1]["spec"]
     pod = spec["jobTemplate"]["spec"]["template"]["spec"]
     assert pod["nodeSelector"] == {"node-role.kubernetes.io/control-plane": ""}
@@ -142,7 +142,7 @@ def test_the_push_names_its_member_so_that_frozen_data_fails_the_job(any_backup:
     assert {"name": "RUNBOOK_FAIL_IF_SUSPECT", "value": "1"} in push["env"]
 
 
-def test_a_ca_that_does_not_lie_where_push_looks_is_not_promised(tmp_path: Path) -> None:
+def test_push_gets_no_pki_option_if_the_etcd_ca_is_in_an_unusual_place(tmp_path: Path) -> None:
     """Or each run would warn of a fingerprint that no run can have."""
     made = cronjob(make_backup_plan(tmp_path, paths={"etcdCA": "/etc/etcd/pki/etcd-ca.pem"}))[1]
     push = containers(made)[-1]
@@ -202,7 +202,7 @@ def test_the_plan_in_the_config_map_has_the_same_settings_as_the_original(any_ba
     assert [node.name for node in read.hosts.nodes] == [node.name for node in any_backup.hosts.nodes]
 
 
-def test_nothing_of_this_machine_goes_into_the_cluster(tmp_path: Path) -> None:
+def test_the_plan_for_the_pod_has_no_ssh_settings_or_local_paths(tmp_path: Path) -> None:
     ssh = {"user": "ops", "identityFile": "/home/ops/.ssh/key", "jump": "bastion.internal"}
     inside = str(plan_for_pod(make_backup_plan(tmp_path, ssh=ssh, metrics="/var/lib/metrics")))
     assert not [word for word in ("ops", "bastion", "/var/lib/metrics") if word in inside]

@@ -63,7 +63,7 @@ class Scripted:
     ],
     ids=["a long restore", "started during a restore", "down after the restore", "down at the start", "once"],
 )
-def test_only_a_restore_is_waited_for(
+def test_the_follower_waits_out_only_the_failures_of_a_restore(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, rounds: list[Any], once: bool, end: type[Exception]
 ) -> None:
     clock = FakeClock(1)
@@ -72,7 +72,7 @@ def test_only_a_restore_is_waited_for(
         service.Service(WatchedPlanFile(make_backup_plan(tmp_path)), Scripted(rounds), lambda _: None).loop(once=once)
 
 
-def test_the_data_directory_is_the_manifests(tmp_path: Path) -> None:
+def test_the_follower_takes_the_data_directory_from_the_manifest(tmp_path: Path) -> None:
     for name, number in (("old", 0), ("new", 7)):
         (logs := tmp_path / name / "member/wal").mkdir(parents=True)
         (logs / f"{number:016x}-{0:016x}.wal").touch()
@@ -105,7 +105,7 @@ def test_no_base_is_taken_during_an_outage(tmp_path: Path, capsys: pytest.Captur
         assert follower.chain.base.name in capsys.readouterr().out
 
 
-def test_an_outage_is_said_once_and_so_is_its_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_outage_and_its_end_are_each_reported_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     clock = FakeClock(1)
     monkeypatch.setattr(service, "time", SimpleNamespace(monotonic=clock.monotonic, sleep=clock.sleep))
     rounds: list[Any] = [(None, False), *[(DOWN, False)] * 5, (None, False), (None, False)]

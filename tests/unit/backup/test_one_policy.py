@@ -122,7 +122,9 @@ def two_logs(site, **facts):
     ("spec", "recorded_hours", "staying", "warns"),
     [({}, 0, [True, True], True), ({}, 72, [False, True], False), ({"follow": {}}, 72, [False, False], True)],
 )
-def test_a_copy_of_the_plan_does_not_shorten_the_log_in_silence(site, capsys, spec, recorded_hours, staying, warns):
+def test_a_copy_of_the_plan_does_not_shorten_the_log_without_a_warning(
+    site, capsys, spec, recorded_hours, staying, warns
+):
     segments = two_logs(site, log_keep=recorded_hours * 3600)
     site.write_plan(**spec)
     site.prune()
@@ -169,7 +171,7 @@ def test_a_hold_is_stored_as_an_empty_file_if_the_store_is_full(site, monkeypatc
     assert site.prune()["removed"] == []
 
 
-def test_a_hold_that_the_store_refuses_binds_this_machine(site):
+def test_a_hold_that_the_store_refuses_still_stops_pruning_on_this_machine(site):
     site.store.most_files = len(site.store.files)
     with pytest.raises(StoreTrouble):
         site.save(DIFFER)

@@ -113,7 +113,7 @@ def with_damaged_end_of_an_old_log(history):
         with_damaged_end_of_an_old_log,
     ],
 )
-def test_the_answer_is_what_latest_restores(history, fill):
+def test_the_listed_restorable_time_is_what_latest_restores(history, fill):
     fill(history)
     plan = history.plan(**history.signed)
     listed = history.json(plan)
@@ -278,7 +278,7 @@ def test_a_pushed_copy_of_a_saved_snapshot_is_as_old_as_the_original(history, sa
     assert judge(history, "7h") == reference
 
 
-def test_a_log_without_any_write_may_be_of_any_age(history):
+def test_a_log_without_any_write_does_not_count_as_a_recent_backup(history):
     history.ship(history.save(2), [1, 0], writes=0)
     assert judge(history, "100d") == "backup-too-old"
     assert "FROZEN" in history.list(history.plan()).stdout
@@ -354,7 +354,7 @@ def test_a_name_in_local_time_is_not_from_the_future(history, written, reference
 
 
 @pytest.mark.parametrize("name", ["etcd.db.part", "etcd.db.gz.tmp"])
-def test_what_a_failed_save_has_left_does_not_count_unread(history, monkeypatch, name):
+def test_the_leftover_of_a_failed_save_does_not_count_as_a_backup_without_being_read(history, monkeypatch, name):
     monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
     (history.shelf.path / name).write_bytes(DATA[:9000])
     with pytest.raises(RunbookError):

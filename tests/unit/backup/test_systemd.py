@@ -123,7 +123,7 @@ def test_words_are_quoted_for_a_unit_file(text: str, quoted: str) -> None:
     assert quote_word(text) == quoted
 
 
-def test_a_timer_makes_up_for_what_it_missed(tmp_path: Path) -> None:
+def test_the_timer_is_persistent_and_has_a_random_delay(tmp_path: Path) -> None:
     text = units(make_backup_plan(tmp_path, schedule={"cron": "0 0 1 * sun"}))[TIMER]
     assert text.count("OnCalendar=") == 2
     assert "Persistent=true\n" in text

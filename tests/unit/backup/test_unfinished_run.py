@@ -81,12 +81,12 @@ def test_a_host_that_has_missed_the_end_of_a_run_is_passed_over(tmp_path, late_h
 
 
 @pytest.mark.parametrize("cluster", [{"locked": ["m2", "m3"]}, {"locked": ["m3"], "has_etcd": False}], ids=str)
-def test_it_is_not_passed_over_without_a_current_unlocked_majority(tmp_path, cluster):
+def test_a_locked_host_is_not_passed_over_without_a_current_unlocked_majority(tmp_path, cluster):
     with pytest.raises(HostLocked):
         choose(make_backup_plan(tmp_path), LockedMembers(journal_until(*STOPPING), **cluster), datetime.now(UTC))
 
 
-def test_the_lock_comes_first_if_no_member_answers(tmp_path):
+def test_the_lock_is_reported_if_no_member_answers(tmp_path):
     with pytest.raises(HostLocked):
         choose(make_backup_plan(tmp_path), LockedMembers(journal_until(*PREPARED), has_etcd=False), datetime.now(UTC))
 

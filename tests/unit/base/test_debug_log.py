@@ -67,7 +67,7 @@ def test_secrets_are_redacted(text: str, hidden: str) -> None:
         "sha256 " + "ab" * 32,
     ],
 )
-def test_what_is_no_secret_stays(text: str) -> None:
+def test_text_without_a_secret_is_not_redacted(text: str) -> None:
     assert redaction.redact(text) == text
 
 

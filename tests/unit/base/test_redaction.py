@@ -213,7 +213,7 @@ def test_json_stays_json() -> None:
     assert "aHVudGVyMjI" not in hidden
 
 
-def test_what_is_no_text_is_left_out() -> None:
+def test_binary_data_is_masked() -> None:
     """A piece of a snapshot, or any other file that is no text."""
     hidden, found = masked("before\nk8s\x00\n\x0c\x00\x01\x02\x03\x04\x05\x06\x07\x08hunter22\x00\ufffd\ufffd\nbehind")
     assert "hunter22" not in hidden
@@ -276,7 +276,7 @@ def test_redacting_any_text_repeatedly_gives_a_stable_result(text: str) -> None:
     "piece",
     ["a.", "://a:", "-----END PRIVATE KEY-----\n", '"data":{', "token=", "- value:\n", "x: |\n ", "eyJ.", "'", "\\"],
 )
-def test_a_long_text_takes_a_short_time(piece: str) -> None:
+def test_redacting_a_long_text_is_fast(piece: str) -> None:
     """Nothing here is quadratic: a host's log may hold anything."""
     text = piece * (400_000 // len(piece))
     began = time.process_time()
@@ -352,7 +352,7 @@ LONG_LEAKS = {
 
 
 @pytest.mark.parametrize("text", LONG_LEAKS.values(), ids=LONG_LEAKS.keys())
-def test_secrets_without_a_name_are_known(text: str) -> None:
+def test_secrets_without_a_name_are_recognised_and_masked(text: str) -> None:
     hidden, found = masked(f"before\n{text}\n/registry/pods/x\nafter")
     said = redact(f"before\n{text}\n/registry/pods/x\nafter")
     for piece in (
@@ -432,7 +432,7 @@ def texts_in(file: Path) -> Iterator[str]:
 
 
 @pytest.mark.slow
-def test_own_words_are_never_masked() -> None:
+def test_runbooks_own_messages_are_never_masked() -> None:
     """Advice that is masked is no advice. Of a text that fails here: word it otherwise, or add it to ``OWN``."""
     root = Path(redaction.__file__).parents[2]
     modules_by_text = {}

@@ -30,7 +30,7 @@ with process.interrupt_on_signals():
 
 
 @pytest.mark.parametrize("moment", ["in the session", "after the session"])
-def test_the_terminal_is_handed_back(moment: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_terminal_is_restored_after_a_second_interrupt(moment: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("NO_COLOR", raising=False)
     screen, terminal = os.openpty()
     try:

@@ -133,7 +133,7 @@ def test_the_backup_does_not_keep_a_write_that_a_serving_cluster_lacks() -> None
         {"missing": ["/registry/namespaces/payments"]},
     ],
 )
-def test_triages_word_does_not_make_a_cluster_healthy(amiss: dict[str, Any]) -> None:
+def test_the_verdict_of_triage_alone_does_not_make_a_cluster_healthy(amiss: dict[str, Any]) -> None:
     verdict = judge(outcome(after=replace(WELL, **amiss)))
     assert (verdict.end, verdict.passed) == (End.ELSEWHERE, False)
 

@@ -58,7 +58,7 @@ def test_a_hang_up_ends_a_question(tmp_path: Path, program: str, only_the_signal
         assert terminal.exit_code() == 44
 
 
-def test_an_answer_still_arrives(tmp_path: Path) -> None:
+def test_a_prompt_still_reads_its_answer_from_the_terminal(tmp_path: Path) -> None:
     with window(["-c", START + ASK], tmp_path) as terminal:
         terminal.watch_until(lambda: b"to continue" in terminal.shown)
         terminal.terminal.write(b"yes\n")

@@ -107,7 +107,7 @@ def test_a_run_exits_with_6_if_another_run_takes_the_lock_just_before_it(respond
     assert '{"run"' not in typed.err
 
 
-def test_a_holder_that_this_machine_knows_is_named_with_its_commands(responder: FakeResponder) -> None:
+def test_a_lock_of_a_known_run_leads_to_the_commands_for_that_run(responder: FakeResponder) -> None:
     first = responder.restore()
     lock(responder, text=held(first))
     responder.findings["preflight"].append(Finding("Locks", "m1", Severity.LOCKED_BY_OTHER_RUN, "held", "ask"))
@@ -117,7 +117,7 @@ def test_a_holder_that_this_machine_knows_is_named_with_its_commands(responder: 
     assert not any("eve@laptop" in command for command in typed.next)
 
 
-def test_a_holder_that_is_at_work_here_is_left_alone(responder: FakeResponder) -> None:
+def test_a_lock_of_a_run_that_is_active_here_leads_only_to_status(responder: FakeResponder) -> None:
     first = responder.restore()
     lock(responder, text=held(first))
     responder.findings["preflight"].append(Finding("Locks", "m1", Severity.LOCKED_BY_OTHER_RUN, "held", "ask"))
@@ -227,7 +227,7 @@ def test_the_verdict_comes_first(responder: FakeResponder) -> None:
     assert [line.partition("   # ")[0] for line in typed.next] == [f"runbook preview --check {responder.quoted}"]
 
 
-def test_a_check_that_finds_nothing_says_what_to_type(responder: FakeResponder) -> None:
+def test_a_checked_preview_without_findings_ends_with_the_run_command(responder: FakeResponder) -> None:
     lines = responder.type("preview", str(responder.plan_path), "--check").out.splitlines()
     assert CommandOutput(0, "\n".join(lines), "").next == [f"runbook run {responder.quoted}"]
 
@@ -299,7 +299,7 @@ def test_a_preview_without_a_check_has_connected_to_nothing(responder: FakeRespo
     golden(lines_with(responder.type("preview", str(responder.plan_path)).out, "PREVIEW: "))
 
 
-def test_a_check_for_programs_is_one_document(responder: FakeResponder) -> None:
+def test_a_checked_preview_in_json_is_one_document(responder: FakeResponder) -> None:
     responder.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
     typed = responder.type("preview", str(responder.plan_path), "--check", "--output", "json", code=3)
     document = json.loads(typed.out)
@@ -352,7 +352,7 @@ def test_a_runs_own_plan_is_never_to_be_edited(responder: FakeResponder) -> None
     assert "settings" in [line["event"] for line in run.read_lines()]
 
 
-def test_a_complete_run_gets_the_right_path_by_adopt(responder: FakeResponder) -> None:
+def test_a_complete_run_whose_key_file_is_gone_is_advised_to_adopt(responder: FakeResponder) -> None:
     run = responder.restore()
     (responder.home / "key").unlink()
     typed = responder.type("rollback", run.id, "--discard-writes", code=4)
@@ -554,7 +554,7 @@ def test_ctrl_c_before_a_run_says_that_nothing_was_changed(responder: FakeRespon
     golden(error_of(typed))
 
 
-def test_a_second_ctrl_c_during_the_message_is_no_bug(responder: FakeResponder) -> None:
+def test_a_second_ctrl_c_during_the_error_message_exits_with_130(responder: FakeResponder) -> None:
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
@@ -666,7 +666,7 @@ def test_one_command_has_one_result_line(responder: FakeResponder) -> None:
     assert [r["exit_code"] for r in responder.results(typed)] == [2]
 
 
-def test_programs_get_commands_without_notes(responder: FakeResponder) -> None:
+def test_the_commands_in_json_have_no_comments(responder: FakeResponder) -> None:
     responder.restore()
     assert all("#" not in c for c in json.loads(responder.type("status", "--output", "json").out)["next"])
 
@@ -682,7 +682,7 @@ def test_a_plan_with_errors_ends_with_what_to_type(responder: FakeResponder) -> 
 # A fault of the program's own.
 
 
-def test_a_plan_that_is_not_there_is_looked_for(responder: FakeResponder) -> None:
+def test_a_missing_plan_file_leads_to_a_listing_of_its_directory(responder: FakeResponder) -> None:
     for name in ("nope.yaml", "no/such/plan.yaml"):
         for words in (("run", str(responder.home / name), "--yes"), ("preview", str(responder.home / name))):
             typed = responder.type(*words, code=2)
@@ -695,7 +695,7 @@ def test_a_labs_snapshot_into_no_directory_is_a_users_mistake(responder: FakeRes
     golden(error_of(typed))
 
 
-def test_a_crash_in_a_run_says_where_it_stands(responder: FakeResponder) -> None:
+def test_a_crash_during_a_run_reports_the_state_and_advises_a_resume(responder: FakeResponder) -> None:
     def crash(*_: object) -> None:
         raise ZeroDivisionError("oh")
 
@@ -729,7 +729,7 @@ def test_a_crash_after_a_run_does_not_look_like_a_failed_run(responder: FakeResp
     assert str(responder.home / "state/crash-") in typed.out
 
 
-def test_the_handlers_of_signals_are_given_back(responder: FakeResponder) -> None:
+def test_the_signal_handlers_are_restored_after_a_run(responder: FakeResponder) -> None:
     before = signal.getsignal(signal.SIGTERM)
     responder.restore()
     assert signal.getsignal(signal.SIGTERM) is before
@@ -929,7 +929,7 @@ def test_the_lock_that_a_closed_run_left_is_told_with_its_removal(responder: Fak
 
 
 @pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-"])
-def test_the_exit_code_is_the_commands_own_also_where_nobody_listens(tmp_path: Path, closed: str) -> None:
+def test_the_exit_code_is_unchanged_if_the_output_streams_are_closed(tmp_path: Path, closed: str) -> None:
     env = {**os.environ, "RUNBOOK_STATE_DIR": str(tmp_path)}
     (tmp_path / "p.yaml").write_text("x")
     for words, code in (("runs", 0), ("status nothing", 2), (f"validate {tmp_path}/p.yaml", 2)):

@@ -55,7 +55,7 @@ def test_the_status_has_plain_commands_and_their_notes_apart(responder: FakeResp
     assert any(document["next_notes"])
 
 
-def test_the_status_as_an_exit_code(responder: FakeResponder) -> None:
+def test_status_can_report_the_state_of_the_run_as_its_exit_code(responder: FakeResponder) -> None:
     run = responder.restore()
     responder.type("status", run.id, "--exit-code", code=0)
     lines = run.journal_path.read_bytes().splitlines(keepends=True)
@@ -80,13 +80,13 @@ def test_the_report_is_of_the_newest_run_with_an_outage(responder: FakeResponder
 
 
 @pytest.mark.parametrize(("kind", "title"), [("restore", "EtcdRestore"), ("backup", "EtcdBackup")])
-def test_the_schema_for_editors(responder: FakeResponder, kind: str, title: str) -> None:
+def test_the_schema_command_prints_the_schema_of_each_kind(responder: FakeResponder, kind: str, title: str) -> None:
     schema = json.loads(responder.type("schema", kind).out)
     assert schema["properties"]["kind"]["const"] == title
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
-def test_the_completion_script(responder: FakeResponder, shell: str) -> None:
+def test_the_completion_command_prints_a_script_for_each_shell(responder: FakeResponder, shell: str) -> None:
     assert "_RUNBOOK_COMPLETE" in responder.type("completion", shell).out
 
 

@@ -81,7 +81,7 @@ def test_an_empty_result_lists_the_nearest_names(words: str, nearest: str) -> No
     golden(history(*words.split()).stdout)
 
 
-def test_a_time_without_a_zone_has_both_readings() -> None:
+def test_a_time_without_a_zone_is_refused_with_utc_and_local_suggestions() -> None:
     with time_zone(BERLIN):
         said = history("--since", "2026-04-09 16:05", code=2).output
     assert ("2026-04-09T16:05:00Z" in said, "2026-04-09T16:05:00+02:00" in said) == (True, True)

@@ -180,7 +180,7 @@ def test_a_tall_result_says_everything_once(you):
     assert said.index("You lost:") > said.index(MANY[-1].saw)
 
 
-def test_a_result_that_is_not_verified(you):
+def test_the_last_screen_of_an_unverified_run_has_the_error_and_the_loss(you):
     you.responder.findings["verify"] = [*MANY, Finding("NodesReady", "", Severity.BLOCKS, "m2 is not Ready")]
     terminal = Terminal(*you.size)
     terminal.write(you.responder.type("run", "plan.yaml", "--yes", code=7).err + "$")

@@ -41,7 +41,7 @@ def test_every_command_that_talks_to_hosts_has_both_options() -> None:
 
 
 @pytest.mark.slow
-def test_the_log_of_a_whole_run(responder: FakeResponder) -> None:
+def test_the_log_file_of_a_run_is_private_and_matches_the_verbose_output(responder: FakeResponder) -> None:
     file = responder.home / "log"
     old = os.umask(0)
     try:
@@ -116,7 +116,7 @@ class Terminal(io.StringIO):
         return True
 
 
-def test_the_log_is_never_drawn_over(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_live_view_is_not_used_while_the_log_goes_to_the_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.delenv("NO_COLOR", raising=False)
     assert isinstance(make_listener("text", Terminal(), io.StringIO(), redraws=False), PlainView)

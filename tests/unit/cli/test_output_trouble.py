@@ -99,7 +99,7 @@ def test_a_closed_output_pipe_does_not_change_the_exit_code(tmp_path: Path) -> N
         assert b"internal" not in done.stderr
 
 
-def test_a_full_disk_behind_the_output_is_no_bug(tmp_path: Path) -> None:
+def test_a_full_disk_behind_the_output_is_not_reported_as_a_bug(tmp_path: Path) -> None:
     with open("/dev/full", "w") as full:
         done = ran(tmp_path, "runs", "--output", "json", stdout=full)
         assert done.returncode == 2
@@ -153,7 +153,7 @@ def test_a_bug_during_a_run_leaves_a_report_too(responder: FakeResponder) -> Non
     assert "hunter22" not in report.read_text() + typed.err
 
 
-def test_help_on_a_full_disk(tmp_path: Path) -> None:
+def test_help_reports_that_its_output_cannot_be_written_to_a_full_disk(tmp_path: Path) -> None:
     with Path("/dev/full").open("w") as full:
         done = ran(tmp_path, "--help", stdout=full)
     assert done.returncode == 2

@@ -59,7 +59,7 @@ def of_units(text):
     return [parsed(shlex.split(line)[1:]) for line in re.findall(r"^ExecStart=(.*)", text, re.MULTILINE)]
 
 
-def test_the_backup_cronjob(tmp_path):
+def test_the_commands_in_the_backup_cronjob_have_the_expected_arguments(tmp_path):
     plan, file = "/etc/runbook/backup.yaml", "/work/snapshot.db"
     assert of_pod(cronjob(make_backup_plan(tmp_path))) == [
         ("verify", file),
@@ -68,18 +68,18 @@ def test_the_backup_cronjob(tmp_path):
     ]
 
 
-def test_the_drill_cronjob(drills):
+def test_the_command_in_the_drill_cronjob_has_the_expected_arguments(drills):
     rendered = drills.type("drill", "schedule", drills.plan(**POD))
     assert of_pod(yaml.safe_load_all(rendered)) == [("run", "/etc/runbook/plan/drill.yaml")]
 
 
 @pytest.mark.parametrize(("options", "verb"), [((), "drill"), (("--verify",), "verify")])
-def test_the_job_of_a_fleet(drills, options, verb):
+def test_the_command_in_the_fleet_job_has_the_expected_arguments(drills, options, verb):
     rendered = drills.type("fleet", "schedule", EXAMPLE, *options)
     assert of_pod(yaml.safe_load_all(rendered)) == [(verb, "/etc/runbook/plan/fleet.yaml", "7")]
 
 
-def test_the_services(drills):
+def test_the_commands_in_the_systemd_services_have_the_expected_arguments(drills):
     plan = make_backup_plan(drills.home, follow={"every": "5s"})
     rendered = "".join(units(plan, Path("/bin/runbook")).values())
     assert of_units(rendered) == [("save", str(plan.file)), ("follow", str(plan.file))]

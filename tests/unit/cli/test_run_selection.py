@@ -118,7 +118,7 @@ def test_finish_never_guesses_among_several_open_runs() -> None:
     assert "`runbook finish`:\n  a-1" in caught.value.message
 
 
-def test_a_report_is_asked_for_by_name() -> None:
+def test_report_needs_the_id_of_the_run_if_several_are_open() -> None:
     made("a-1", "complete", age=5)
     made("b-1", "halted")
     with pytest.raises(UsageError) as caught:
@@ -126,7 +126,7 @@ def test_a_report_is_asked_for_by_name() -> None:
     assert caught.value.next == ("runbook report b-1", "runbook report a-1")
 
 
-def test_a_damaged_journal_may_be_the_one_that_is_meant() -> None:
+def test_no_run_is_guessed_while_another_has_a_damaged_journal() -> None:
     damaged = made("a-1", "complete", age=5)
     damaged.journal_path.write_text("x\ny\n")
     made("b-1", "halted")
@@ -136,7 +136,7 @@ def test_a_damaged_journal_may_be_the_one_that_is_meant() -> None:
 
 
 @pytest.mark.parametrize("name", [None, "nosuch"])
-def test_to_diagnose_without_a_run_takes_a_plan(name: str | None) -> None:
+def test_diagnose_without_a_run_suggests_giving_a_plan(name: str | None) -> None:
     with pytest.raises(UsageError) as caught:
         run_selection.select_run(name, "diagnose")
     assert caught.value.next[0].startswith("runbook diagnose PLAN")
@@ -239,7 +239,7 @@ def test_an_engine_is_at_work_while_it_holds_the_run() -> None:
     assert runs.create("b-1", b"", {}).find_engine_process() is None, "no engine was ever begun"
 
 
-def test_a_look_at_the_lock_keeps_no_engine_from_starting(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_status_that_holds_the_lock_briefly_does_not_block_an_engine(monkeypatch: pytest.MonkeyPatch) -> None:
     """`status` shares the lock for a moment; whoever wants to work waits that moment out."""
     import fcntl
 

@@ -31,7 +31,7 @@ def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
     ],
 )
 @pytest.mark.slow
-def test_other_machines_read_the_page_only_over_tls_or_if_somebody_says_so(
+def test_serving_to_other_machines_needs_tls_or_explicit_consent(
     responder: FakeResponder, options: str, reference: str
 ) -> None:
     run = responder.restore()

@@ -169,7 +169,7 @@ def test_in_one_place_each_plan_has_its_own_newest(responder: BackupResponder) -
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM, signal.SIGHUP, signal.SIGINT])
-def test_no_part_of_a_plain_snapshot_stays_whatever_ends_a_fetch(
+def test_an_interrupted_fetch_leaves_no_part_of_the_plain_snapshot(
     responder: BackupResponder, how: signal.Signals
 ) -> None:
     """The store is a pipe's end, so that it stops half-way."""
@@ -279,7 +279,7 @@ def test_no_secret_that_was_mistyped_is_repeated(responder: BackupResponder, wor
     assert os.listdir(responder.store.path) == []
 
 
-def test_metrics_tell_of_a_store_that_cannot_even_be_opened(responder: BackupResponder) -> None:
+def test_metrics_report_a_failure_if_the_store_cannot_be_opened(responder: BackupResponder) -> None:
     metrics = responder.home / "store" / "metrics"
     metrics.mkdir()
     responder.write(metrics=str(metrics), store={"url": "s3://bucket/x"})

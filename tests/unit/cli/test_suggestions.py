@@ -28,7 +28,7 @@ from tests.fake.responder import PLAN
         ("resume Argo CD", "pause Argo CD"),
     ],
 )
-def test_an_opposite_is_no_typo(typed: str, known: str) -> None:
+def test_a_word_is_never_suggested_for_its_opposite(typed: str, known: str) -> None:
     assert not closest_word(typed, [known])
     assert not closest_word(known, [typed])
 
@@ -42,7 +42,7 @@ def test_an_opposite_is_no_typo(typed: str, known: str) -> None:
         ("knownHosts", "knownHostsFile"),
     ],
 )
-def test_a_typo_is_mended(typed: str, known: str) -> None:
+def test_the_closest_known_word_is_suggested_for_a_typo(typed: str, known: str) -> None:
     assert closest_word(typed, ["other", known]) == known
 
 

@@ -46,19 +46,19 @@ def test_a_disk_in_fstab_that_is_not_mounted_is_found(
     assert [mount.point for mount in found.unmounted] == missing
 
 
-def test_a_mount_unit_counts_unless_it_is_only_shipped(tmp_path: Path) -> None:
+def test_a_mount_unit_counts_in_etc_but_not_in_usr_lib(tmp_path: Path) -> None:
     assert not look(tmp_path, {"usr/lib/systemd/system/d-lib-etcd.mount": UNIT}).unmounted
     (mount,) = look(tmp_path, {"etc/systemd/system/d-lib-etcd.mount": UNIT}).unmounted
     assert mount.mount_command == ("systemctl", "start", "d-lib-etcd.mount")
 
 
-def test_a_link_into_an_unmounted_disk(tmp_path: Path) -> None:
+def test_a_data_directory_that_links_into_an_unmounted_disk_is_found(tmp_path: Path) -> None:
     (tmp_path / "etcd").symlink_to("/disk/etcd")
     (mount,) = look(tmp_path, {"etc/fstab": "UUID=1 /disk xfs noauto"}, tmp_path / "etcd").unmounted
     assert (mount.mount_command, mount.at_boot) == (("mount", "/disk"), False)
 
 
-def test_a_directory_inside_the_container() -> None:
+def test_a_data_directory_on_no_volume_is_detected() -> None:
     settings = {"data-dir": Setting("/restored", "--data-dir")}
     assert not parse_location(Result(0), MemberConfig(origin="etcd.yaml", settings=settings)).off_volume
     inside = MemberConfig(origin="etcd.yaml", settings=settings, on_host=lambda _: None)
@@ -66,7 +66,7 @@ def test_a_directory_inside_the_container() -> None:
 
 
 @pytest.mark.slow
-def test_the_database_of_the_running_member(tmp_path: Path) -> None:
+def test_the_database_that_the_running_member_has_open_is_located(tmp_path: Path) -> None:
     with real.cluster(1) as (m,):
         port = m.peer.rpartition(":")[2]
         assert look(tmp_path, {}, m.data, port) == DataLocation(has_database=True)

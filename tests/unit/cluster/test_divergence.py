@@ -58,7 +58,7 @@ def test_statuses_must_differ_twice_and_under_one_leader():
     assert divergence.confirm_divergence(said(50, 50, 49), lambda: said(50, 50, 49))
 
 
-def test_silence_neither_confirms_nor_refutes():
+def test_a_missing_answer_neither_confirms_nor_refutes_a_divergence():
     assert not divergence.confirm_divergence(said(50, 50, 49), dict)
     assert divergence.confirm_divergence(said(50, 50, 49), [said(50, 50, 49), {}].pop)
 

@@ -26,7 +26,7 @@ def test_known_faults(version: Version) -> None:
 
 
 @pytest.mark.parametrize("version", [(3, 5, 24), (3, 5, 26), (3, 6, 5), (3, 6, 16), (3, 7, 0), (3, 4, 34)])
-def test_no_known_fault(version: Version) -> None:
+def test_a_version_without_known_bugs_gets_an_empty_list(version: Version) -> None:
     assert known_bugs(version) == []
 
 

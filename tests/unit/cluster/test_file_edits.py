@@ -22,7 +22,7 @@ def n(tmp_path):
     return Target(plan(), RunInputs("run"), replace(node, paths=replace(node.paths, workspace=str(tmp_path))))
 
 
-def test_mode_link_and_first_version_stay(n, tmp_path):
+def test_an_edit_keeps_the_mode_the_link_and_a_copy_of_the_original(n, tmp_path):
     (file := tmp_path / "file").write_text("a\n")
     file.chmod(0o640)
     (link := tmp_path / "link").symlink_to(file)
@@ -89,7 +89,7 @@ def test_working_copies_are_synced_with_their_text(tmp_path):
 
 
 @pytest.mark.parametrize(("left", "code"), [(b"end\n", 0), (b"", 1), (bytes(4), 1)])
-def test_an_empty_list_of_edits_is_a_lost_one(tmp_path, left, code):
+def test_an_empty_list_of_edits_is_treated_as_lost(tmp_path, left, code):
     (tmp_path / "list").write_bytes(left)
     assert run(script(WRITE_FILES, f"{tmp_path}/list", f"{tmp_path}/kept", timeout=9)).code == code
 

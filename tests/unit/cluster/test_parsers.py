@@ -34,7 +34,7 @@ def sample(name: str) -> str:
 
 
 @pytest.mark.parametrize("etcd", ETCD)
-def test_endpoint_status(etcd: str) -> None:
+def test_the_endpoint_status_is_parsed(etcd: str) -> None:
     seen = parse.parse_endpoint_status(sample(f"etcd-{etcd}-restored-endpoint-status.json"))
     assert [s.endpoint for s in seen] == [f"http://127.0.0.1:2379{i}" for i in (2, 3, 1)]
     assert {s.cluster_id for s in seen} == {18055997876533442449}  # above 2^63: unsigned
@@ -46,7 +46,7 @@ def test_endpoint_status(etcd: str) -> None:
 
 
 @pytest.mark.parametrize("etcd", ETCD)
-def test_endpoint_status_without_a_quorum(etcd: str) -> None:
+def test_the_endpoint_status_without_a_quorum_has_no_leader_and_an_error(etcd: str) -> None:
     (seen,) = parse.parse_endpoint_status(sample(f"etcd-{etcd}-noquorum-endpoint-status.json"))
     assert seen.leader == 0
     assert seen.errors == ("etcdserver: no leader",)
@@ -62,21 +62,21 @@ def test_endpoint_status_tells_alarms_and_who_answers(etcd: str) -> None:
 
 
 @pytest.mark.parametrize(("etcd", "at"), [("3.5.16", None), ("3.6.5", 20)])
-def test_hashkv(etcd: str, at: int | None) -> None:
+def test_the_output_of_hashkv_is_parsed(etcd: str, at: int | None) -> None:
     seen = parse.parse_hashkv(sample(f"etcd-{etcd}-hashkv.json"))
     assert {(s.hash, s.revision, s.compact_revision, s.hash_revision) for s in seen} == {(657143564, 51, -1, at)}
     assert len({s.member_id for s in seen}) == 3
 
 
 @pytest.mark.parametrize("etcd", ETCD)
-def test_alarms(etcd: str) -> None:
+def test_the_alarm_list_is_parsed(etcd: str) -> None:
     assert parse.parse_alarms(sample(f"etcd-{etcd}-alarm-empty.json")) == ()
     assert parse.parse_alarms(sample(f"etcd-{etcd}-alarm-nospace.json")) == (
         parse.Alarm(13668033151171901709, "NOSPACE"),
     )
 
 
-def test_snapshot_status() -> None:
+def test_the_snapshot_status_of_each_series_is_parsed() -> None:
     old = parse.parse_snapshot_status(sample("etcd-3.5.16-snapshot-status.json"))
     new = parse.parse_snapshot_status(sample("etcd-3.6.5-snapshot-status.json"))
     assert (old.revision, old.total_key, old.version) == (51, 58, None)  # 3.5 counts all buckets' entries
@@ -104,11 +104,11 @@ def test_ids_depend_on_token_and_urls_and_not_on_their_order() -> None:
 
 @pytest.mark.parametrize("etcd", ETCD)
 @pytest.mark.parametrize("tool", ["etcdctl", "etcdutl"])
-def test_version(etcd: str, tool: str) -> None:
+def test_the_version_of_each_tool_is_parsed(etcd: str, tool: str) -> None:
     assert parse.parse_version(sample(f"etcd-{etcd}-{tool}-version.txt")) == tuple(map(int, etcd.split(".")))
 
 
-def test_a_member_that_never_started_and_a_learner() -> None:
+def test_a_learner_that_never_started_is_parsed_without_a_name() -> None:
     text = '{"header":{"cluster_id":1},"members":[{"ID":7,"peerURLs":["https://x:2380"],"isLearner":true}]}'
     (member,) = parse.parse_member_list(text).members
     assert (member.name, member.client_urls, member.is_learner) == ("", (), True)
@@ -117,7 +117,7 @@ def test_a_member_that_never_started_and_a_learner() -> None:
 # --- crictl and kubectl ---
 
 
-def test_containers() -> None:
+def test_the_containers_of_crictl_are_parsed() -> None:
     seen = crictl.parse_containers(sample("crictl-ps.json"))
     assert [(c.name, c.namespace, c.pod, c.state, c.running) for c in seen] == [
         ("etcd", "kube-system", "etcd-m1", "CONTAINER_RUNNING", True),
@@ -130,7 +130,7 @@ def test_containers() -> None:
 
 
 @pytest.mark.parametrize("text", ['{"containers": []}', '{"containers": null}'])
-def test_no_containers(text: str) -> None:
+def test_an_empty_list_of_containers_is_parsed(text: str) -> None:
     assert crictl.parse_containers(text) == ()
 
 
@@ -140,7 +140,7 @@ def test_what_is_no_list_of_containers_is_not_read_as_an_empty_one(text: str) ->
         crictl.parse_containers(text)
 
 
-def test_sandboxes() -> None:
+def test_the_sandboxes_of_crictl_are_parsed() -> None:
     """A label or a name with "etcd" in it makes no control-plane pod of another."""
     seen = crictl.parse_sandboxes(sample("crictl-pods.json"))
     assert [(s.pod, s.namespace, s.component, s.state, s.ready) for s in seen] == [
@@ -161,7 +161,7 @@ def test_what_is_no_list_of_sandboxes_is_not_read_as_an_empty_one(text: str) -> 
         crictl.parse_sandboxes(text)
 
 
-def test_nodes() -> None:
+def test_the_nodes_of_kubectl_are_parsed() -> None:
     seen = kubernetes.parse_nodes(sample("kube-1.32-nodes.json"))
     assert [(n.name, n.ready, n.why, n.control_plane) for n in seen] == [
         ("m1", True, "", True),
@@ -172,7 +172,7 @@ def test_nodes() -> None:
     assert seen[0].addresses == ("10.0.1.10", "m1")
 
 
-def test_pods() -> None:
+def test_the_pods_of_kubectl_are_parsed() -> None:
     seen = {p.name: p for p in kubernetes.parse_pods(sample("kube-1.32-pods.json"))}
     assert len(seen) == 14
     assert (seen["etcd-m1"].phase, seen["etcd-m1"].ready, seen["etcd-m1"].node) == ("Running", True, "m1")
@@ -181,7 +181,7 @@ def test_pods() -> None:
     assert seen["old-0"].deleting
 
 
-def test_readyz() -> None:
+def test_the_failed_checks_of_readyz_are_parsed() -> None:
     assert kubernetes.parse_readyz(sample("kubectl-1.32.4-readyz.err")) == (
         "etcd",
         "poststarthook/rbac/bootstrap-roles",
@@ -196,7 +196,7 @@ def test_readyz() -> None:
 # --- manifests ---
 
 
-def test_etcd_manifest() -> None:
+def test_the_etcd_manifest_of_kubeadm_is_parsed() -> None:
     pod = pod_manifest.parse_manifest(sample("kubeadm-1.30-etcd-m2.yaml"))
     assert (pod.name, pod.namespace, pod.container_name) == ("etcd", "kube-system", "etcd")
     assert pod.flag("name") == "m2"
@@ -212,7 +212,7 @@ def test_etcd_manifest() -> None:
     assert pod.version.startswith("3.5.")
 
 
-def test_apiserver_manifest() -> None:
+def test_the_api_server_manifest_of_kubeadm_is_parsed() -> None:
     pod = pod_manifest.parse_manifest(sample("kubeadm-1.30-kube-apiserver-m1.yaml"))
     assert pod.flag("secure-port") == "6443"
     assert pod.urls("etcd-servers") == ("https://127.0.0.1:2379",)
@@ -241,7 +241,7 @@ spec:
 """
 
 
-def test_manifest_in_other_spellings() -> None:
+def test_a_manifest_with_unusual_spellings_is_parsed() -> None:
     pod = pod_manifest.parse_manifest(POD)
     assert pod.namespace == "default"
     assert {name: it.value for name, it in pod.settings.items()} == {
@@ -281,7 +281,7 @@ def test_no_manifest(text: str) -> None:
 # --- certificates ---
 
 
-def test_certificate() -> None:
+def test_a_certificate_is_parsed_as_openssl_reads_it() -> None:
     """As another reader of it, openssl, sees it."""
     text = certificate("DNS:localhost, DNS:m1, IP Address:10.0.1.10, IP Address:::1")
     cert = certificates.parse_certificate(f"Certificate:\n  some words\n{text}{certificate()}")
@@ -301,7 +301,7 @@ PEM = certificate()
 @pytest.mark.parametrize(
     "bad", ["", "Could not read certificate", PEM.replace("MII", "MIZ"), PEM[:140], "\0", "é" + PEM[30:]]
 )
-def test_no_certificate(bad: str) -> None:
+def test_text_that_is_not_a_certificate_is_a_parse_error(bad: str) -> None:
     with pytest.raises(ParseError):
         certificates.parse_certificate(bad)
 
@@ -377,7 +377,7 @@ def test_json_of_an_unexpected_shape_crashes_no_parser(name: str, data: st.DataO
 
 
 @pytest.mark.parametrize("name", PARSERS)
-def test_deep_nesting_and_huge_numbers(name: str) -> None:
+def test_deep_nesting_and_huge_numbers_are_parse_errors(name: str) -> None:
     for text in ("[" * 100_000, '{"a":' * 100_000, "9" * 5000, '{"hash": ' + "9" * 5000 + "}", "1e999", "NaN"):
         with pytest.raises(ParseError):
             PARSERS[name][0](text)

@@ -172,7 +172,7 @@ def test_a_pod_from_the_api_gives_no_programs(host: Host) -> None:
     assert host.found() == {}
 
 
-def test_only_what_is_not_uploaded_is_gathered(host: Host) -> None:
+def test_only_tools_that_are_not_uploaded_are_taken_from_the_hosts(host: Host) -> None:
     target = host.target
     target = replace(
         target, plan=replace(PLAN, tools=Tools(upload=host.root)), inputs=replace(target.inputs, crictl_sha256="ab")

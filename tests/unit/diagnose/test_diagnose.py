@@ -392,7 +392,7 @@ def test_what_hosts_and_files_hold_is_masked_and_counted(responder: FakeResponde
     assert f"{3 * len(LISTED)} private key" in out
 
 
-def test_programs_get_a_document(responder: FakeResponder) -> None:
+def test_the_json_output_names_the_archive_and_the_missing_hosts(responder: FakeResponder) -> None:
     answering(responder, lambda name, n, c: nobody(name, n, c) if name == "m3" else well(name, n, c))
     typed = responder.type("diagnose", str(responder.plan_path), "-o", "a b.tar.zst", "--output", "json")
     document = json.loads(typed.out)
@@ -513,7 +513,7 @@ def test_an_unknown_run_among_known_ones_lists_them(responder: FakeResponder) ->
     assert typed.next == [f"runbook diagnose {run.id}"]
 
 
-def test_a_plan_needs_no_ending(responder: FakeResponder) -> None:
+def test_a_plan_file_needs_no_extension(responder: FakeResponder) -> None:
     shutil.copy(responder.plan_path, responder.home / "plan")
     assert diagnosed(responder, "plan")[1]["hosts"]["m1"]["answered"]
 

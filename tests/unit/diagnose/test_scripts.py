@@ -76,7 +76,7 @@ def test_megabytes_of_output_are_cut_quickly(shell: list[str]) -> None:
 
 
 @pytest.mark.slow
-def test_each_command_has_its_own_time(shell: list[str]) -> None:
+def test_each_command_has_its_own_timeout(shell: list[str]) -> None:
     text = "say sh -c 'echo begun; sleep 60'\nsay echo after\n"
     done = ran(shell, text, limit=1)
     assert "begun\n[exit code 124]" in done.stdout or "begun\n[exit code 143]" in done.stdout
@@ -158,7 +158,7 @@ def test_without_a_runtime_the_files_are_read(shell: list[str], tmp_path: Path) 
 
 
 @pytest.mark.parametrize("run", ["", "r-1"])
-def test_logs_that_a_run_kept_come_too(shell: list[str], tmp_path: Path, run: str) -> None:
+def test_the_container_logs_that_a_run_kept_are_collected(shell: list[str], tmp_path: Path, run: str) -> None:
     program(tmp_path, "crictl", f"echo {'a' * 64}")
     (tmp_path / "ws/r-1/logs").mkdir(parents=True)
     (tmp_path / "ws/r-1/logs/etcd.1-2.log").write_text("said before it was stopped\n")
@@ -192,7 +192,7 @@ def test_what_the_commands_of_a_run_printed(tmp_path: Path, run: str) -> None:
     golden(*notes)
 
 
-def test_nothing_that_is_asked_changes_anything() -> None:
+def test_no_question_changes_anything_on_the_host() -> None:
     """No redirection into a file, and no program that writes: read-only is more than a word."""
     node = Target(plan(3), RunInputs("r-1"), plan(3).nodes[0])
     for topic in questions.list_topics(node):

@@ -116,7 +116,7 @@ def test_the_plan_gets_the_client_certificate_of_a_user_if_etcd_has_authenticati
     assert draft.paths.etcd_cert == f"{CLIENT}.crt"
 
 
-def test_no_pair_is_found() -> None:
+def test_the_plan_warns_if_no_client_certificate_is_accepted() -> None:
     draft = draft_plan(cluster(**{name: {"pki": ONLY_SERVER, "accepts": "none"} for name in IPS}))
     assert draft.paths.etcd_cert.endswith("server.crt")
     assert any("etcdCert" in text for text in draft.warnings)
@@ -138,7 +138,7 @@ def test_the_plan_keeps_the_default_bump_if_it_is_enough(snapshot: int | None, b
 
 
 @pytest.mark.parametrize("snapshot", [4000, None])
-def test_a_larger_bump_where_the_cluster_was_restored_before(snapshot: int | None) -> None:
+def test_a_cluster_that_was_restored_before_gets_a_larger_bump(snapshot: int | None) -> None:
     machines = cluster(**{name: {"revision": 1_000_005_000} for name in IPS})
     draft = draft_plan(machines, SnapshotCandidate("x", revision=snapshot))
     assert (snapshot or 0) + draft.bump >= 2_000_005_000
@@ -148,7 +148,9 @@ def test_a_larger_bump_where_the_cluster_was_restored_before(snapshot: int | Non
 @pytest.mark.parametrize(
     ("made", "snapshot", "secrets"), [(30, 4000, ["default/known"]), (30, None, []), (4500, 4000, [])]
 )
-def test_only_a_secret_that_must_be_in_the_snapshot(made: int, snapshot: int | None, secrets: list[str]) -> None:
+def test_only_a_secret_that_is_certainly_in_the_snapshot_is_chosen_for_verification(
+    made: int, snapshot: int | None, secrets: list[str]
+) -> None:
     draft = draft_plan(cluster(m1={"secrets": {"default/known": made}}), SnapshotCandidate("x", revision=snapshot))
     assert draft.secrets == secrets
     assert draft.notes("secrets")
@@ -322,7 +324,7 @@ def test_the_api_servers_revision_counts_where_etcd_cannot_be_asked() -> None:
     assert draft.bump > 1_000_000_412 - 4000 + 500_000_000
 
 
-def test_tools_beside_path() -> None:
+def test_tools_outside_path_are_written_with_their_full_path() -> None:
     more = ["no tools", "tool etcdctl /opt/bin/etcdctl", "tool etcdutl /opt/bin/etcdutl"]
     _, plan = write_and_load(cluster(**{n: {"more": more} for n in IPS}))
     assert (plan.tools.etcdctl, plan.tools.etcdutl) == ("/opt/bin/etcdctl", "/opt/bin/etcdutl")
@@ -333,7 +335,7 @@ def test_tools_of_another_version() -> None:
     golden(*having("3.6.5", draft.warnings))
 
 
-def test_flags_of_the_api_server_that_matter() -> None:
+def test_important_flags_of_the_api_server_are_noted_in_a_comment() -> None:
     flag = "    - --encryption-provider-config=/etc/kubernetes/enc.yaml\n    - --secure-port=6443"
     files = with_edited_manifest("m1", "kube-apiserver.yaml", ("    - --secure-port=6443", flag))
     text, _ = write_and_load(cluster(m1={"files": files}))
@@ -539,13 +541,13 @@ def test_a_login_that_is_not_root() -> None:
     golden(caught.value.reference, caught.value.message)
 
 
-def test_weird_words_of_a_host_stay_comments() -> None:
+def test_odd_text_from_a_host_does_not_break_the_plan() -> None:
     machines = cluster(m1={"words": {"cluster": "a: b # c", "hostname": "x\ty"}}, m2={"words": {"cluster": "eu_1"}})
     _, plan = write_and_load(machines)
     assert plan.name == "kubernetes"  # m3's
 
 
-def test_a_name_that_no_run_can_have() -> None:
+def test_a_cluster_name_that_is_invalid_for_a_run_is_replaced_by_the_default() -> None:
     _, plan = write_and_load(cluster(**{n: {"words": {"cluster": "Prod_EU"}} for n in IPS}))
     assert plan.name == "restore"
 
@@ -593,7 +595,7 @@ def test_an_invalid_peer_url_in_the_member_list_is_a_plan_error() -> None:
 # No plan at all.
 
 
-def test_no_host_answered() -> None:
+def test_the_draft_is_refused_if_no_host_answers() -> None:
     with pytest.raises(Refused) as told:
         draft_plan(cluster(**{n: {"up": False} for n in IPS}))
     assert "10.0.1.10, 10.0.1.11, 10.0.1.12: no answer within 10 s" in told.value.message

@@ -62,7 +62,7 @@ def test_an_editor_finds_the_schema(responder: InitResponder) -> None:
     assert json.loads(schema)["properties"]["kind"]["const"] == "EtcdRestore"
 
 
-def test_a_backup_plan(responder: InitResponder) -> None:
+def test_init_writes_a_backup_plan_and_refuses_a_snapshot_for_it(responder: InitResponder) -> None:
     done = responder.init(*ALL, "--kind", "backup", "-o", "backup.yaml")
     backup, _ = planfile.load_backup(responder.home / "backup.yaml")
     assert [node.name for node in backup.hosts.nodes] == ["m1", "m2", "m3"]
@@ -188,7 +188,7 @@ def test_json_has_plan_and_warnings(responder: InitResponder) -> None:
     golden(*document["warnings"])
 
 
-def test_json_of_a_refusal(responder: InitResponder) -> None:
+def test_a_refusal_is_printed_as_json_with_its_exit_code(responder: InitResponder) -> None:
     done = responder.init("--host", "10.0.1.99", "--output", "json", code=3)
     assert json.loads(done.stdout)["exit_code"] == 3
 
@@ -296,7 +296,9 @@ def test_a_packed_snapshot_on_a_host(responder: InitResponder, name: str, first:
         ("/opt/", "directory", "host://m1/opt?latest=verified"),
     ],
 )
-def test_a_cron_scripts_backup_on_a_host(responder: InitResponder, path: str, kind: str, url: str) -> None:
+def test_a_compressed_backup_of_a_cron_script_on_a_host_is_accepted(
+    responder: InitResponder, path: str, kind: str, url: str
+) -> None:
     write(responder.home / "m1/opt", dict.fromkeys(["etcd.db", "etcd.db.gz"], gzip.compress(DB.read_bytes())))
     responder.machines[0].lies = {path: f"0 0 600 root root 4096 {kind}"}
     responder.machines[0].kind = "magic 00000000\nfirst 1f8b0800"
@@ -329,7 +331,7 @@ def test_a_host_that_cannot_say_whether_the_snapshot_is_there(responder: InitRes
     golden(done.stderr)
 
 
-def test_a_raw_database_is_written_and_told(responder: InitResponder) -> None:
+def test_a_raw_database_gets_a_warning_and_is_not_allowed_automatically(responder: InitResponder) -> None:
     raw = responder.home / "db"
     raw.write_bytes(DB.read_bytes()[:-32])
     raw.chmod(0o600)
@@ -372,7 +374,7 @@ def test_the_snapshot_tells_its_members(responder: InitResponder) -> None:
     assert all(w.name and w.peer_urls for w in members)
 
 
-def test_users_and_ports_of_single_hosts(responder: InitResponder) -> None:
+def test_each_host_may_have_its_own_user_and_port(responder: InitResponder) -> None:
     hosts = ["--host", "ops@10.0.1.10", "--host", "ops@10.0.1.11:2222", "--host", "10.0.1.12"]
     done = responder.init(*hosts, "--jump", "ann@bastion:22")
     nodes = planfile.read(done.stdout.encode(), Path("p"))[0].nodes

@@ -73,7 +73,7 @@ def hosts(folder: Path, files: dict[str, str], **others) -> tuple[str, ...]:
 
 
 @pytest.mark.parametrize(("files", "expected"), CASES)
-def test_groups_users_and_ports(tmp_path, files, expected):
+def test_groups_users_and_ports_are_read_from_an_inventory(tmp_path, files, expected):
     assert hosts(tmp_path, files) == expected
 
 
@@ -97,7 +97,7 @@ def test_a_machine_that_is_named_already_is_not_added(tmp_path, monkeypatch):
     assert (words, host_options(words[:2])) == (("a", "u@b", "c"), ["--local", "--host", "u@b"])
 
 
-def test_ansible_reads_it_where_it_is_installed(tmp_path, monkeypatch):
+def test_ansible_inventory_reads_the_file_if_it_is_installed(tmp_path, monkeypatch):
     own = {"a": {"ansible_host": {"__ansible_unsafe": "10.0.1.10"}}}
     listed = {"_meta": {"hostvars": own}, "etcd": {"children": ["cloud"]}, "cloud": {"hosts": ["a", "b"]}}
     (program := tmp_path / "program").write_text(f"#!/bin/sh\necho '{json.dumps(listed)}'")
@@ -135,7 +135,7 @@ def test_a_bad_inventory_is_refused_with_its_cause(tmp_path, text, cause):
     ("command", "jump"),
     [("ssh -W %h:%p -q u@gate", "u@gate"), ("ssh gate -p 2 -W [%h]:%p", "gate:2"), ("nc -x proxy %h %p", None)],
 )
-def test_a_proxy_command_that_only_jumps(tmp_path, command, jump):
+def test_a_proxy_command_that_only_jumps_becomes_a_jump_host(tmp_path, command, jump):
     text = f"[etcd]\na\n[all:vars]\nansible_ssh_common_args='-o ProxyCommand=\"{command}\"'\n"
     assert hosts(tmp_path, {"hosts": text})[0].login.jump == jump
 

@@ -90,7 +90,7 @@ def test_the_founder_has_lost_its_data_and_a_host_is_silent(tmp_path: Path) -> N
     golden(error)
 
 
-def test_one_server_of_rke2_in_another_directory(tmp_path: Path) -> None:
+def test_the_commands_for_a_single_rke2_server_use_its_own_data_directory(tmp_path: Path) -> None:
     files = {"etc/rancher/rke2/config.yaml": "data-dir: ROOT/srv/rke2", "srv/rke2/server/db/etcd/member/x": ""}
     reset = "rke2 server --cluster-reset --cluster-reset-restore-path=/srv/rke2/server/db/snapshots/SNAPSHOT"
     assert commands(refused(machine(tmp_path, "m1", files))) == [
@@ -126,7 +126,9 @@ def test_without_etcd_there_is_no_order(files: Mapping[str, str], tmp_path: Path
     ],
     ids=["none", "quoted", "json", "overridden", "ignored file", "environment", "option", "short option"],
 )
-def test_where_a_setting_may_be(files: Mapping[str, str], options: str, joins: bool, tmp_path: Path) -> None:
+def test_the_join_setting_is_found_in_each_place_where_it_may_be(
+    files: Mapping[str, str], options: str, joins: bool, tmp_path: Path
+) -> None:
     assert server(tmp_path, MEMBER | dict(files), options).joins is joins
 
 

@@ -43,18 +43,18 @@ def planned_host(responder, typed):
         ("192.0.2.7", VIP, "192.0.2.7"),
     ],
 )
-def test_the_address_of_kube_vip(responder, m1, typed, held, planned):
+def test_the_virtual_address_of_kube_vip_is_replaced_by_the_hosts_own(responder, m1, typed, held, planned):
     m1.files["kube-vip.yaml"] = POD.replace("ADDRESS", held)
     assert planned_host(responder, typed) == planned
 
 
-def test_an_own_address_that_takes_no_login_yet(responder, m1):
+def test_the_hosts_own_address_is_used_even_if_it_accepts_no_login_yet(responder, m1):
     m1.more = [f"keepalived {VIP}"]
     m1.words = {"address": "192.0.2.7"}
     assert planned_host(responder, VIP) == "192.0.2.7"
 
 
-def test_an_own_address_that_is_another_machine_from_here(responder, m1):
+def test_the_virtual_address_stays_if_the_own_address_leads_to_another_machine(responder, m1):
     m1.more = [f"keepalived {VIP}"]
     m1.words = {"address": "10.0.1.11"}
     assert planned_host(responder, VIP) == VIP

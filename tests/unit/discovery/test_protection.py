@@ -36,7 +36,7 @@ def plan():
     return planfile.load_backup(Path("backup.yaml"))[0]
 
 
-def test_a_store_is_enough_for_everything(responder):
+def test_a_store_alone_is_enough_to_set_up_backups_and_drills(responder):
     said, key = init(responder, "--store", "s3://backups/prod"), responder.home / "backup.key"
     backup, secret = plan(), key.read_text().split()[-1]
     assert backup.store == StoreLocation("s3://backups/prod", ENDPOINT, "eu")

@@ -180,7 +180,7 @@ def test_stat_reports_the_owner_mode_and_kind_of_each_path(tmp_path: Path) -> No
     assert (db.mode, db.kind) == ("600", "regular file")
 
 
-def test_lines_that_are_no_stat_are_left_out() -> None:
+def test_lines_that_are_not_stat_output_are_ignored() -> None:
     result = Result(0, "0 0 700 r r 5 directory\nrubbish\n-\n")
     assert data.parse_stats(("/a", "/b", "/c"), result) == {
         "/a": FileStat(0, 0, "700", "r:r", "directory"),
@@ -282,7 +282,7 @@ def test_a_database_names_its_members(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "text", ["", "{}", "[]", '{"id":1,"peerURLs":["https://x:2380"]}', '{"name":"m1","peerURLs":[]}', '{"name":3}']
 )
-def test_members_without_a_name_or_a_place(text: str) -> None:
+def test_a_member_without_a_name_or_a_url_is_ignored(text: str) -> None:
     assert member_database.parse_member(text) is None
 
 
@@ -298,7 +298,7 @@ FIELDS = {
 """What ``etcdctl get -w fields`` prints as values."""
 
 
-def test_names_of_secrets(tmp_path: Path) -> None:
+def test_the_names_of_secrets_are_read_from_the_output_of_etcdctl(tmp_path: Path) -> None:
     etcdctl = tmp_path / "etcdctl"
     printed = '"ClusterID" : 1\n"Revision" : 99\n'
     for at, (name, value) in enumerate(FIELDS.items(), 30):

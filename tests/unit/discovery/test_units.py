@@ -46,7 +46,7 @@ def services(*machines: Machine) -> dict[str, tuple[str, ...]]:
     return {node.name: node.services for node in write_and_load(machines)[1].nodes}
 
 
-def test_kubespray_with_a_cluster_for_events() -> None:
+def test_kubesprays_second_etcd_for_events_is_noted_and_left_out() -> None:
     events = {name: kubespray(f"{name}-events", ip, unit="etcd-events", ports=(2383, 2382)) for name, ip in IPS.items()}
     text, plan = write_and_load([host(name, events[name]) for name in IPS])
     assert plan.runs_as == RunsAs("systemd", "static-pod", "etcd.service")
@@ -71,7 +71,7 @@ def test_only_some_members_have_an_api_server() -> None:
     assert found["a1"] == API_AND_CONTROLLERS
 
 
-def test_etcd_on_hosts_of_its_own() -> None:
+def test_members_on_hosts_of_their_own_run_only_etcd() -> None:
     members = [host(name, pods=False, api=False) for name in IPS]
     assert services(*members, host("a1", api=False)) == {**dict.fromkeys(IPS, (ETCD,)), "a1": API_AND_CONTROLLERS}
 
@@ -101,13 +101,13 @@ def test_the_outage_of_another_run_is_named() -> None:
         draft_plan([host(name, pods=False, api=False, lock='{"run": "other"}') for name in IPS])
 
 
-def test_one_host_names_the_others() -> None:
+def test_the_members_that_one_host_knows_are_listed_as_missing() -> None:
     draft = draft_plan([host("m1")])
     assert draft.missing_addresses == [IPS["m2"], IPS["m3"]]
     assert not [warning for warning in draft.warnings if "--etcd-servers=" in warning]
 
 
-def test_a_control_plane_of_units() -> None:
+def test_a_control_plane_of_systemd_units_is_recognised() -> None:
     _, plan = write_and_load([host(name, with_flags("kube-apiserver", SERVERS), pods=False) for name in IPS])
     assert plan.runs_as == RunsAs("systemd", "systemd", "etcd.service")
 

@@ -121,7 +121,7 @@ def test_copied_directories_and_kept_snapshots_are_checked_for_other_writers_too
         as_root(f"chown {OTHER} {FILE}", True),
     ],
 )
-def test_in_a_named_place_only_a_strange_owner_warns(tmp_path, monkeypatch, change, warns):
+def test_a_backup_in_a_named_place_gets_a_warning_only_for_an_unexpected_owner(tmp_path, monkeypatch, change, warns):
     prepare(tmp_path, change)
     (tmp_path / FILE).write_bytes(GOOD)
     monkeypatch.setenv("SUDO_UID", str(LOGIN))

@@ -92,7 +92,7 @@ def test_old_data_under_a_new_date_and_a_newer_upload_are_warnings(drills: Drill
 
 
 @pytest.mark.parametrize(("alarm", "code", "verdict"), [("NOSPACE", 0, "warnedTests"), ("CORRUPT", 3, "failedTests")])
-def test_an_alarm_in_the_snapshot(drills: Drills, alarm: str, code: int, verdict: str) -> None:
+def test_an_alarm_in_the_snapshot_is_reported_by_the_drill(drills: Drills, alarm: str, code: int, verdict: str) -> None:
     with source() as etcd, contextlib.closing(Client(etcd.url, etcd.tls, 60)) as client:
         client.request("POST", "/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": 1, "alarm": alarm})
         drills.put(etcd.snapshot())

@@ -177,7 +177,7 @@ def lease(value: bytes) -> float:
     return max((at for _, at in renewals), default=0)
 
 
-def test_when_the_newest_lease_was_renewed() -> None:
+def test_the_renewal_time_of_a_lease_is_read_from_protobuf_and_json() -> None:
     spec = text(1, b"m1") + b"\x10\x28" + text(4, b"\x08" + varint(1_775_743_200) + b"\x10\x07")
     raw = text(1, text(1, b"m1") + text(3, b"ns")) + text(2, spec)
     unknown = b"k8s\0" + text(1, text(1, b"coordination.k8s.io/v1") + text(2, b"Lease")) + text(2, raw)

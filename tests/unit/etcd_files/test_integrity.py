@@ -83,7 +83,7 @@ def test_what_will_halt_the_run_in_the_outage_is_told_before(snapshot: Path) -> 
     golden(login, alarm)
 
 
-def test_a_raw_copy_with_room_at_its_end(snapshot: Path) -> None:
+def test_a_raw_copy_with_unused_space_at_its_end_is_accepted(snapshot: Path) -> None:
     snapshot.write_bytes(BODY + bytes(1 << 16))  # bbolt grows its file ahead of need
     assert inspect_file(snapshot, allow_missing_trailer=True).revision == 39
 
@@ -178,7 +178,9 @@ def test_a_path_that_is_not_a_finished_regular_file_is_refused_with_its_reason(t
     assert inspect_file(link).revision == 39
 
 
-def test_permission_denied(snapshot: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_file_without_read_permission_is_refused_as_unreadable(
+    snapshot: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def denied(*_: object, **__: object) -> int:
         raise PermissionError(13, "Permission denied")
 
@@ -195,7 +197,9 @@ def test_a_read_error_of_the_disk_is_reported(snapshot: Path, monkeypatch: pytes
 
 
 @pytest.mark.parametrize("how", ["written", "shorter", "replaced", "gone"])
-def test_a_file_that_changes_meanwhile(snapshot: Path, how: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_file_that_changes_while_it_is_read_is_refused(
+    snapshot: Path, how: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     preadv = os.preadv
 
     def changing(fd: int, buffers: list[memoryview], offset: int) -> int:

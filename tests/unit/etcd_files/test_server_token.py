@@ -133,7 +133,7 @@ def test_bootstrap_data_that_does_not_decrypt_under_the_right_key_is_damaged() -
 
 
 @pytest.mark.slow
-def test_a_snapshot_without_bootstrap_data() -> None:
+def test_a_snapshot_without_bootstrap_data_is_refused() -> None:
     for data in ((SAMPLES / "shop-before.db").read_bytes(), having([(3, key(PASSWORD), b"")])):
         assert checked(FULL, data, code=3)["reference"] == "bootstrap-data-missing"
 

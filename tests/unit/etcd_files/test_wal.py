@@ -91,7 +91,7 @@ def test_a_snapshot_from_the_leader_begins_the_log_anew() -> None:
     assert (log.snapshot_index, log.snapshot_term) == (1000, 5)
 
 
-def test_a_snapshot_from_the_leader_within_a_log_of_another_leader() -> None:
+def test_a_snapshot_from_a_new_leader_replaces_the_later_entries_of_the_old_one() -> None:
     files = grown(new_cluster_log(), 2, 20, term=2)
     files.snap(15, 5, [NODE])
     log = read(files.files)
@@ -114,7 +114,7 @@ def test_a_member_that_joined_late_has_only_a_snapshot() -> None:
     assert read(files.files).last_index == 502
 
 
-def test_purged_files_and_a_snapshot_before_the_first_entry() -> None:
+def test_a_log_with_purged_files_may_begin_with_a_snapshot_record() -> None:
     """The snapshot's record may come first where the entries after it are in a file that was purged."""
     files = Files().cut(10_006).snap(10_000, 3, [NODE])
     grown(files, 10_006, 10_010, term=3)
@@ -250,7 +250,7 @@ def test_data_behind_zeros_is_corruption() -> None:
     assert (log.tail, log.last_index) == (LogTail.CORRUPT, 40)
 
 
-def test_files_of_another_member() -> None:
+def test_a_file_of_another_member_is_corruption() -> None:
     files = grown(new_cluster_log(), 2, 30)
     files.node = 0xEE
     files.cut(31)
@@ -268,13 +268,13 @@ def test_files_of_another_member() -> None:
         records.encode_record(records.ENTRY, proto((2, 2), (3, 99)), 0)[0],
     ],
 )
-def test_garbage_at_the_end(garbage: bytes) -> None:
+def test_garbage_at_the_end_is_corruption(garbage: bytes) -> None:
     files, expected = whole()
     log = read({files.name: files.files[files.name] + garbage + ZEROS})
     assert (log.end, log.tail) == (expected.end, LogTail.CORRUPT)
 
 
-def test_a_gap_between_entries() -> None:
+def test_a_gap_between_entries_is_corruption() -> None:
     files = grown(new_cluster_log(), 2, 10).entry(12, 2)
     log = read(files.files)
     assert (log.tail, log.last_index) == (LogTail.CORRUPT, 10)
@@ -300,7 +300,7 @@ def test_a_copy_ends_with_a_commit_of_its_last_entry() -> None:
     assert (again.commit, again.last_index, again.term, again.vote, again.tail) == (40, 40, 2, NODE, LogTail.WHOLE)
 
 
-def test_cutting_earlier_than_the_end() -> None:
+def test_a_log_can_be_cut_at_any_entry_before_its_end() -> None:
     files = grown(new_cluster_log(), 2, 30, commit=20)
     first = files.name
     grown(files.cut(31), 31, 60, commit=25)
@@ -314,7 +314,7 @@ def test_cutting_earlier_than_the_end() -> None:
         assert (again.last_index, again.commit, again.tail) == (upto, upto, LogTail.WHOLE)
 
 
-def test_cutting_where_an_entry_was_written_twice() -> None:
+def test_a_cut_at_an_entry_that_was_written_twice_keeps_the_later_version() -> None:
     files = grown(new_cluster_log(), 2, 20, term=2, commit=10)
     grown(files, 15, 17, term=3, commit=10)
     for upto, term in ((14, 2), (15, 3), (16, 3), (17, 3)):
@@ -349,7 +349,7 @@ def a_log(last: int, term: int = 2, node: int = NODE, **changes: object) -> Log:
     )
 
 
-def test_the_highest_revision_that_a_log_allows() -> None:
+def test_the_highest_revision_that_a_log_allows_is_computed() -> None:
     log = a_log(100)
     assert highest_revision(log, 5000, 90) == 5010
     assert highest_revision(log, 5000, 120) == 5000

@@ -47,7 +47,7 @@ def test_a_zip_is_verified_as_the_snapshot_in_it(word: str, home: Path) -> None:
 
 
 @pytest.mark.parametrize(("mode", "warnings"), [(0o644, 1), (0o600, 0)])
-def test_a_zip_that_everybody_can_read(mode: int, warnings: int, home: Path) -> None:
+def test_a_zip_that_everybody_can_read_gets_a_warning(mode: int, warnings: int, home: Path) -> None:
     (home / "s.zip").write_bytes(ZIP.read_bytes())
     (home / "s.zip").chmod(mode)
     assert sum("chmod 600" in text for text in run_for_json("verify", "s.zip")["warnings"]) == warnings

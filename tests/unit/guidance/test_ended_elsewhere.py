@@ -74,7 +74,7 @@ def test_an_old_machine_changes_nothing_any_more(at: int, how: str, what: str) -
     golden(history.display_status.removeprefix(state))
 
 
-def test_where_only_the_directory_is_gone_nothing_is_guessed() -> None:
+def test_a_run_halts_and_changes_nothing_if_only_its_directory_is_gone() -> None:
     """As after a host was set up anew, or a directory removed by hand: the old data beside is somebody's way back."""
     simulation = Simulation(plan())
     simulation.session("forward", FaultInjector(600))

@@ -153,7 +153,7 @@ def test_finish_halts_if_a_host_is_silent() -> None:
 
 
 @pytest.mark.parametrize("at", [-1, 380, 430, 480, 530])
-def test_a_rolled_back_run_asks_the_same_of_the_old_data(at: int) -> None:
+def test_finish_of_a_rolled_back_run_checks_that_the_old_data_serves(at: int) -> None:
     simulation = rolled_back(at=at)
     assert replay(simulation.lines).has_begun("StopApiServers")
     assert simulation.after_finish() == []
@@ -198,7 +198,7 @@ def alone(simulation: Simulation, host: FakeHost, argv: list[str]) -> str:
 
 
 @pytest.mark.parametrize("at", [20, 60, 120])
-def test_a_run_that_stopped_nothing_asks_nothing(at: int) -> None:
+def test_a_run_that_stopped_nothing_is_closed_without_checking_the_cluster(at: int) -> None:
     simulation = Simulation(plan())
     simulation.session("forward", FaultInjector(at))
     assert not replay(simulation.lines).has_begun("StopApiServers")

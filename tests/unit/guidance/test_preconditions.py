@@ -75,7 +75,7 @@ def test_a_complete_run_is_resumed_only_if_a_node_was_absent() -> None:
     assert check_resume(past("complete"), RUN) == preconditions.NoWork.COMPLETE
 
 
-def test_another_version_does_not_go_on() -> None:
+def test_a_run_of_another_version_is_not_continued() -> None:
     other = RunHistory(PROCEDURE.effects, run_id=RUN, status="halted", header={"version": "0.0"})
     for judge in JUDGES:
         with pytest.raises(UsageError, match=r" 0\.0") as caught:
@@ -161,7 +161,9 @@ def test_this_checkout_knows_its_commit(tmp_path: Path) -> None:
         ([], {}),
     ],
 )
-def test_what_pip_noted_is_known(direct_url: object, origin: object, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_origin_of_the_installation_is_read_from_pips_metadata(
+    direct_url: object, origin: object, monkeypatch: pytest.MonkeyPatch
+) -> None:
     class Distribution:
         def read_text(self, _: str) -> str | None:
             return None if direct_url is None else json.dumps(direct_url)

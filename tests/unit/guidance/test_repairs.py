@@ -62,7 +62,7 @@ def test_no_state_speaks_of_a_restore() -> None:
         assert not [text for text in said if "restore" in text], state
 
 
-def test_it_does_not_go_on_without_a_node_that_it_needs() -> None:
+def test_a_repair_does_not_go_on_without_a_node_that_it_needs() -> None:
     history = history_at("replace: m2", "AddLearner-1")
     preconditions.require_nodes_not_needed(history, "r", ["m1"])
     for names in (["m2"], ["m1", "m3"]):  # without a witness, the steps that ask etcd would be skipped

@@ -27,7 +27,7 @@ def cut(data: bytes, sizes: list[int]) -> list[bytes]:
     bodies=st.lists(st.tuples(st.binary(max_size=300), st.integers(0, 255)), min_size=1, max_size=5),
     sizes=st.lists(st.integers(0, 40), max_size=60),
 )
-def test_bodies_come_back_whatever_the_packets(bodies: list[tuple[bytes, int]], sizes: list[int]) -> None:
+def test_bodies_are_reassembled_however_the_stream_is_split(bodies: list[tuple[bytes, int]], sizes: list[int]) -> None:
     stream = b"".join(body + f"\n{NONCE} {n} {code}\n".encode() for n, (body, code) in enumerate(bodies))
     frames = StreamSplitter(NONCE, max_bytes=1000)
     for part in cut(stream + b"rest", sizes):
@@ -95,7 +95,7 @@ def test_marks_without_end_take_no_memory() -> None:
     assert frames.damage
 
 
-def test_pieces_are_bounded_together_and_each_has_a_little() -> None:
+def test_the_total_size_of_pieces_is_bounded_and_each_keeps_a_minimum() -> None:
     frames = StreamSplitter(NONCE, max_bytes=4 * 1024 * 1024)
     block = b"x" * 4_000_000 + f"\n{NONCE} 0 0\n".encode()
 

@@ -132,7 +132,7 @@ def test_no_connection_is_opened_early_for_root(monkeypatch: pytest.MonkeyPatch)
 
 
 @pytest.mark.parametrize("failure", ["silent", "bastion refuses"])
-def test_a_failure_before_the_host_decides_nothing(failure: str) -> None:
+def test_a_failure_before_the_host_is_reached_chooses_no_user(failure: str) -> None:
     host = Host(failure, failure)
     with pytest.raises(Unreachable):
         host.chosen()

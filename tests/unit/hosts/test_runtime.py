@@ -90,7 +90,7 @@ def test_people_need_the_endpoint_only_where_crictl_would_ask_another(run):
         ("containerd", "/etc/containerd/config.toml", "root = '/data'\n  root_path = '/a'\n[plugins.a]\nroot = '/b'"),
     ],
 )
-def test_a_store_may_have_moved(run, name, file, text):
+def test_a_relocated_store_of_the_runtime_is_read_from_its_configuration(run, name, file, text):
     assert run(f'{STORE_OF}store_of {name}; echo "$value"', {file: text}) == "/data"
 
 

@@ -32,7 +32,7 @@ def keep(host: Host, claim: Claim, *copies: FileChunk) -> tuple[str, str]:
     return code, err.decode()
 
 
-def test_a_copy_grows_and_is_written_anew(host: Host) -> None:
+def test_a_copy_can_be_appended_to_and_rewritten(host: Host) -> None:
     assert (
         keep(host, Claim(1), FileChunk("journal.jsonl", 0, b"one\n"), FileChunk("plan.yaml", 0, b"it's $(a) plan\n"))[0]
         == "0"
@@ -46,7 +46,7 @@ def test_a_copy_grows_and_is_written_anew(host: Host) -> None:
     assert (host.dir / "journal.jsonl").read_bytes() == b"new\n"
 
 
-def test_a_long_journal_with_every_byte_that_a_word_may_hold(host: Host) -> None:
+def test_a_long_journal_with_every_byte_but_nul_is_copied_unchanged(host: Host) -> None:
     data = (bytes(range(1, 256)) + b"\n") * 4000
     assert keep(host, Claim(1), FileChunk("journal.jsonl", 0, data))[0] == "0"
     assert (host.dir / "journal.jsonl").read_bytes() == data
@@ -112,7 +112,7 @@ def test_a_directory_that_takes_no_copy_is_named(host: Host) -> None:
 
 
 @pytest.mark.parametrize("shell", [["/bin/sh", "-s"], ["bash", "--posix", "-s"]], ids=" ".join)
-def test_a_script_that_dies_takes_its_shell_along(host: Host, shell: list[str]) -> None:
+def test_a_script_that_dies_ends_its_shell_too(host: Host, shell: list[str]) -> None:
     """It waits for more scripts: without that, nobody would hear that this one gives no answer any more."""
     (host.dir / "epoch.lock").mkdir()
     guarded = remote_script.GuardedScripts(str(host.dir), "prod-1", Claim(1))

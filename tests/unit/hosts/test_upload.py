@@ -101,7 +101,7 @@ def test_a_file_arrives_whole(
     assert link.upload.sent == 5_000_000
 
 
-def test_a_file_that_ends_too_early(opened: Opener, file: Path) -> None:
+def test_a_file_that_is_shorter_than_announced_is_an_error(opened: Opener, file: Path) -> None:
     with opened("frame start 0; cat >/dev/null") as session, file.open("rb", 0) as source:
         session.next_frame(60)
         with pytest.raises(EOFError):

@@ -56,7 +56,7 @@ def test_sync_with_an_option_touches_only_its_files_and_reports_a_failure(tmp_pa
 @as_root
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("name", SCRIPT_TESTS)
-def test_the_scripts_pass_their_tests(tmp_path: Path, name: str) -> None:
+def test_the_scripts_pass_their_tests_with_uutils(tmp_path: Path, name: str) -> None:
     file = Path(__file__).parents[1] / f"{name}.py"
     tests = [sys.executable, "-m", "pytest", "-q", "--tb=short", "-m", "not lab and not long and not sweep", str(file)]
     done = subprocess.run([*uutils.command(tmp_path), *tests], capture_output=True, text=True, check=False)

@@ -25,7 +25,7 @@ from tests.support.store import SAMPLE
     [("disk", True, True), ("disk/etcd", True, True), ("disk/etcd/old", True, False), ("disk/mysql", False, False)],
 )
 @pytest.mark.parametrize("path", ["disk/etcd", "link"])
-def test_a_reader_is_told_of_disks_around_it_and_a_writer_of_those_above(
+def test_unmounted_disks_that_hide_or_would_cover_the_store_are_reported(
     tmp_path, monkeypatch, path, point, is_missed, covers
 ):
     (tmp_path / "disk/etcd").mkdir(parents=True)

@@ -37,9 +37,9 @@ def compared(later, cluster, logged=()):
         pytest.param([(KEY, b"w"), *((LEASE + b"%d" % n, b"v") for n in range(300))], {}, [KEY], [], id="many nodes"),
     ],
 )
-def test_the_last_writes_of_a_database(later, cluster, missing, overwritten) -> None:
+def test_missing_and_overwritten_writes_of_a_database_are_listed(later, cluster, missing, overwritten) -> None:
     assert compared(later, cluster) == (missing, overwritten)
 
 
-def test_a_write_that_is_only_in_the_log() -> None:
+def test_a_write_that_is_only_in_the_log_is_listed_as_missing() -> None:
     assert compared([], {KEY: 3}, logged=[KEY]) == ([KEY], [])

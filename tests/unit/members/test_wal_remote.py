@@ -79,7 +79,9 @@ def test_a_scan_can_cut_the_log_and_name_the_uncertain_writes(tmp_path: Path) ->
     assert "50" in refused
 
 
-def test_a_size_that_is_a_multiple_of_the_piece(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_log_whose_size_is_a_multiple_of_the_piece_size_is_read(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     files = big(10, 100)
     monkeypatch.setattr(byte_sources, "PIECE_BYTES", len(files.files[files.name]) // 2)
     log = a_log(scanned(LocalHosts(), laid(tmp_path, files.files, spare=0)))
@@ -87,7 +89,7 @@ def test_a_size_that_is_a_multiple_of_the_piece(tmp_path: Path, monkeypatch: pyt
 
 
 @pytest.mark.parametrize("hold", ["", "nothing", "dir"])
-def test_a_host_without_a_log(tmp_path: Path, hold: str) -> None:
+def test_a_host_without_a_log_gives_an_error_that_names_the_directory(tmp_path: Path, hold: str) -> None:
     if hold:
         (tmp_path / "wal").mkdir()
     if hold == "dir":
@@ -107,7 +109,7 @@ def test_a_silent_host_hides_nothing_of_the_others(tmp_path: Path) -> None:
     assert found["m2"] == "no route to host"
 
 
-def test_a_host_that_is_lost_on_the_way(tmp_path: Path) -> None:
+def test_a_connection_that_is_lost_during_the_scan_is_reported(tmp_path: Path) -> None:
     seen: list[str] = []
 
     def meddle(host: str, command: Command, result: Result) -> Result:
@@ -129,7 +131,7 @@ def test_a_host_that_is_lost_on_the_way(tmp_path: Path) -> None:
         Result(0, "s3crét"),
     ],
 )
-def test_hostile_pieces(tmp_path: Path, answer: Result) -> None:
+def test_an_invalid_piece_from_a_host_is_refused_and_not_quoted(tmp_path: Path, answer: Result) -> None:
     """What a host says instead of a piece is refused, and never quoted."""
 
     def meddle(host: str, command: Command, result: Result) -> Result:
@@ -140,7 +142,7 @@ def test_hostile_pieces(tmp_path: Path, answer: Result) -> None:
     assert "s3cret" not in found
 
 
-def test_hostile_listings(tmp_path: Path) -> None:
+def test_invalid_names_and_sizes_in_a_listing_are_ignored(tmp_path: Path) -> None:
     """Names that are none of etcd's are ignored, sizes do not matter, files without end are given up."""
     files = big(20)
     place = laid(tmp_path, files.files)
@@ -161,7 +163,7 @@ def test_a_log_without_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> N
     golden(found)
 
 
-def test_a_running_etcd_begins_a_file_and_removes_another(tmp_path: Path) -> None:
+def test_the_log_is_read_again_if_etcd_rotates_its_files_meanwhile(tmp_path: Path) -> None:
     """What was read of a file may then be too little, so all is read again."""
     files = big()
     names = sorted(files.files)

@@ -33,7 +33,7 @@ def test_a_full_disk_does_not_hide_another_reason():
     assert describe_host_fault(1, "", [ROOMY]) == ""
 
 
-def test_the_question_finds_the_file_system(tmp_path):
+def test_the_script_finds_the_file_system_of_a_directory(tmp_path):
     directories = [str(tmp_path / "missing"), str(tmp_path)]
     argv = ["sh", "-c", scripts.FILE_SYSTEMS, "runbook", *directories]
     (found,) = parse_file_systems(directories, subprocess.run(argv, capture_output=True, text=True, check=True).stdout)

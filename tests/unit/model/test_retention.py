@@ -45,7 +45,7 @@ def test_tiers_add_up_and_tell_why() -> None:
     assert sum(bool(w) for w in why.values()) == 3
 
 
-def test_a_week_is_of_its_own_year() -> None:
+def test_a_week_that_spans_the_new_year_counts_once() -> None:
     """1 January 2027 is in the last week of 2026."""
     now = datetime(2027, 1, 1, 12, tzinfo=UTC)
     taken = [DatedSnapshot("friday", now, True), DatedSnapshot("monday", datetime(2026, 12, 28, tzinfo=UTC), True)]
@@ -62,7 +62,7 @@ def test_a_snapshot_of_unknown_age_is_kept(at: datetime | None) -> None:
     assert kept([*hourly(3), DatedSnapshot("odd", at)], RetentionCounts(last=1)) == ["s0", "odd"]
 
 
-def test_another_time_zone_is_the_same_moment() -> None:
+def test_the_time_zone_of_a_snapshot_does_not_change_its_day() -> None:
     east = NOW.astimezone(timezone(timedelta(hours=13)))
     assert kept(
         [DatedSnapshot("a", east, True), DatedSnapshot("b", NOW - timedelta(minutes=1), True)], RetentionCounts(daily=2)

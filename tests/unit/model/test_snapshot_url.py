@@ -100,7 +100,7 @@ def test_a_plain_file_is_not_a_store_reference(text: str) -> None:
     assert not is_store_reference(text)
 
 
-def test_a_time_has_its_zone() -> None:
+def test_a_time_is_parsed_with_its_zone() -> None:
     assert parse_time("2026-04-09T14:00:00z") == datetime(2026, 4, 9, 14, tzinfo=UTC)
     assert parse_time("2026-04-09T14:00:00.5+02:00") == datetime(
         2026, 4, 9, 14, 0, 0, 500_000, tzinfo=timezone(timedelta(hours=2))

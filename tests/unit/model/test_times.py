@@ -120,7 +120,7 @@ def test_an_invalid_time_is_refused_with_the_reason(typed: str) -> None:
 
 
 @given(st.text("0123456789-+:. TZtzago@dm", max_size=26), st.sampled_from(["", "2026-12-25", "9999-12-31T23:59"]))
-def test_no_text_is_too_strange(tail: str, head: str) -> None:
+def test_any_text_is_refused_or_becomes_an_equivalent_absolute_time(tail: str, head: str) -> None:
     try:
         found = absolute_time(head + tail, NOW)
     except ValueError:

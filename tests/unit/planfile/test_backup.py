@@ -49,7 +49,7 @@ def told(path: Path) -> list[str]:
     return [f"{'warning: ' if p.warning else ''}{p.path}: {p.message}" for p in validate(path)]
 
 
-def test_defaults_are_the_dataclasses(tmp_path: Path) -> None:
+def test_the_defaults_of_a_backup_plan_are_those_of_the_dataclasses(tmp_path: Path) -> None:
     one, hints = load_backup(written(tmp_path))
     assert hints == ()
     assert one == Backup("prod", StoreLocation("s3://bucket/prod"), one.hosts, recipients=(KEY,))
@@ -78,7 +78,7 @@ def test_the_example_shows_every_key() -> None:
         assert set(data[key]) == set(parts["$defs"][key]["properties"]), key
 
 
-def test_the_schema_is_good_closed_and_its_formats_known() -> None:
+def test_the_schema_is_valid_rejects_unknown_keys_and_uses_known_formats() -> None:
     Draft202012Validator.check_schema(schema(BACKUP))
 
     def visit(part: Any) -> None:

@@ -330,7 +330,7 @@ def test_depth_by_aliases() -> None:
     golden(errors(tower)[0])
 
 
-def test_a_byte_order_mark_moves_nothing() -> None:
+def test_a_byte_order_mark_does_not_shift_the_column_of_an_error() -> None:
     text = "\ufeff" + GOOD.replace("apiVersion: runbook/v1", "apiVersion: v1")
     assert errors(text)[0].startswith("p.yaml:1:13: apiVersion")
 

@@ -119,7 +119,7 @@ def test_a_real_source_is_not_taken_for_a_placeholder(source: str) -> None:
     assert read(PLAN.replace("etcd.db", source).encode(), FILE)[1] == ()
 
 
-def test_two_common_slips_get_their_cause() -> None:
+def test_a_wrong_peer_port_and_an_unquoted_colon_get_specific_errors() -> None:
     assert "2380" in error(PLAN.replace("2380", "2379"))[1]
     assert "quotes" in error(PLAN + '  verify:\n    checks:\n      - run: curl -H "Host: a" x\n')[1]
 

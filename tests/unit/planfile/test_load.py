@@ -94,7 +94,7 @@ def test_the_examples_show_every_key() -> None:
     assert {key for key, _, _ in every_key()} <= seen
 
 
-def test_defaults_are_the_dataclasses() -> None:
+def test_the_defaults_of_a_plan_are_those_of_the_dataclasses() -> None:
     one = plan()
     home = Path("~/.ssh/known_hosts").expanduser()
     ssh = Ssh(known_hosts_file=home)
@@ -246,7 +246,7 @@ def test_a_local_snapshot_source_becomes_a_path(source: str, path: str) -> None:
         ("host://m1/opt/backup/a.db.zst", "host://m1/opt/backup"),
     ],
 )
-def test_snapshots_of_stores(source: str, url: str) -> None:
+def test_a_snapshot_in_a_store_has_no_path_before_it_is_fetched(source: str, url: str) -> None:
     """Of such a one no path is known before it is fetched, and no node holds a file that could be sent as it lies."""
     one = plan(with_spec(snapshot={"from": source, "identityFile": "keys.txt"})).snapshot
     assert (one.store, one.node, one.name, one.is_fetched) == (StoreLocation(url), None, "", False)
@@ -255,7 +255,7 @@ def test_snapshots_of_stores(source: str, url: str) -> None:
     assert one.identity_file == Path("/plans/keys.txt")
 
 
-def test_how_a_store_is_reached() -> None:
+def test_the_endpoint_and_region_of_a_store_are_loaded() -> None:
     store = {"endpoint": "http://10.0.0.9:9000", "region": "eu-1"}
     one = plan(with_spec(snapshot={"from": "s3://bucket/etcd.db", "store": store}))
     assert one.snapshot.store == StoreLocation("s3://bucket", "http://10.0.0.9:9000", "eu-1")
@@ -266,7 +266,7 @@ def test_a_plain_snapshot_file_has_no_store(source: str) -> None:
     assert plan(with_spec(snapshot={"from": source})).snapshot.store is None
 
 
-def test_what_was_fetched_is_no_part_of_the_plan() -> None:
+def test_fetching_the_snapshot_changes_neither_the_digest_nor_the_pinned_keys() -> None:
     """Digest and pins speak of what was written; else a preview could not be compared with its run."""
     one = plan(with_spec(snapshot={"from": "s3://bucket/prod?latest=verified"}))
     mine = replace(one.snapshot, path=Path("/proc/1/fd/3"), name="a.db.zst")

@@ -251,7 +251,7 @@ def as_file(plan: Plan) -> str:
 @given(plans())
 @settings(max_examples=examples(150), deadline=None)
 @pytest.mark.slow
-def test_a_good_plan_comes_back_as_it_was(plan: Plan) -> None:
+def test_a_valid_plan_survives_being_written_and_read(plan: Plan) -> None:
     text = as_file(plan)
     assert not [p for p in problems(text.encode()) if not p.warning]
     back, warnings = read(text.encode(), FILE)

@@ -85,7 +85,9 @@ def test_each_mistake_is_reported_once_and_without_the_url(entry: dict[str, Any]
 @pytest.mark.parametrize(
     "url", [URL, "HTTPS://x/y?z=1", "https://[::1]:8443/a", "http://localhost:80/a", "http://127.0.0.1/", f"\n{URL}\n"]
 )
-def test_good_urls(url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_valid_url_is_read_from_a_variable_or_a_file(
+    url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("HOOK", url)
     (tmp_path / "hook").write_text(url)
     assert read_webhook_url(SecretFrom("HOOK")) == read_webhook_url(SecretFrom(file=tmp_path / "hook")) == url.strip()
@@ -119,7 +121,7 @@ def test_bad_urls_are_refused_and_not_shown(url: str, fault: Fault, monkeypatch:
     assert not any(part in str(caught.value) for part in (SECRET, "hooks.example"))
 
 
-def test_a_file_that_cannot_be_read_and_a_pipe_that_nobody_writes(tmp_path: Path) -> None:
+def test_an_unreadable_file_or_a_pipe_is_reported_as_a_missing_secret(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
     for path in (tmp_path / "none", tmp_path, tmp_path / "pipe"):
         with pytest.raises(UnusableSecret) as caught:

@@ -29,7 +29,7 @@ def test_written_yaml_is_read_back_as_the_same_value(value: dict[str, Any]) -> N
 @settings(max_examples=examples(400), suppress_health_check=[HealthCheck.too_slow])
 @given(st.dictionaries(TEXT, VALUE, min_size=1))
 @pytest.mark.slow
-def test_what_was_read_is_written_the_same(value: dict[str, Any]) -> None:
+def test_a_parsed_document_is_written_back_unchanged(value: dict[str, Any]) -> None:
     """Unquoted scalars stay unquoted, so that the schema still decides their types."""
     once = format_document(value)
     assert format_document(to_editable(parse(once.encode())[0])) == once

@@ -43,7 +43,7 @@ def log(tmp_path):
         pytest.param(lambda log: log.entry(3, 1, put(OBJECT)).cut(4), True, id="before a new file"),
     ],
 )
-def test_only_a_write_after_the_position_counts(tmp_path, log, happen, is_written):
+def test_only_a_write_after_the_saved_log_position_counts(tmp_path, log, happen, is_written):
     position = ask(scripts.LOG_POSITION, tmp_path)
     save(happen(log), tmp_path)
     assert ask(scripts.LOG_WRITES, tmp_path, *position) == ["written"] * is_written

@@ -155,7 +155,7 @@ def test_odd_paths_are_quoted(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("finish", ["script", "card"])
-def test_a_wal_directory_behind_a_link(tmp_path: Path, finish: str) -> None:
+def test_swap_and_rollback_work_with_a_wal_directory_behind_a_link(tmp_path: Path, finish: str) -> None:
     n = target(tmp_path, wal=True)
     tree(tmp_path, n)
     (tmp_path / "wal").rename(tmp_path / "disk")

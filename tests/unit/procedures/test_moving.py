@@ -67,7 +67,7 @@ def test_only_whole_addresses_change() -> None:
     assert AddressChange({"fd::1": "fd::2"}).edit_text("[fd::1]:1 fd::1:1 1:fd::1") == "[fd::2]:1 fd::1:1 1:fd::1"
 
 
-def test_a_manifest_keeps_only_its_issuer() -> None:
+def test_every_address_in_a_manifest_changes_except_the_issuer() -> None:
     issuer = "https://kubernetes.default.svc.cluster.local"
     api = manifest(NODES[0], "kube-apiserver")
     assert addresses.edit_manifest(MOVE, api.replace(issuer, "https://10.0.1.10")) == MOVE.edit_text(api).replace(
@@ -87,7 +87,9 @@ def test_a_manifest_keeps_only_its_issuer() -> None:
         ("localhost:6443", "api:443", "", "localhost:6443"),
     ],
 )
-def test_the_server_of_a_kubeconfig(server: str, endpoint: str, own: str, wanted: str) -> None:
+def test_the_server_of_a_kubeconfig_gets_the_new_address_or_endpoint(
+    server: str, endpoint: str, own: str, wanted: str
+) -> None:
     text = replace(MOVE, endpoint=endpoint).edit_kubeconfig(
         f"clusters: [{{cluster: {{server: 'https://{server}'}}}}]", own
     )

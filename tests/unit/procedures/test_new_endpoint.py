@@ -32,7 +32,7 @@ def host(tmp_path, monkeypatch):
     return Target(whole, RUN_INPUTS, replace(whole.nodes[0], paths=Paths(workspace=str(tmp_path))))
 
 
-def test_the_config_maps_that_exist_get_it_although_kubectl_warns(host):
+def test_existing_config_maps_get_the_new_endpoint_although_kubectl_warns(host):
     Path("stored").write_text(json.dumps({"data": {"kubeconfig": CONFIG}}))
     assert act(steps.MoveEndpoint().commands(host)).ok
     assert json.loads(Path("stored").read_text())["data"]["kubeconfig"] == CONFIG.replace("old:1", "new:2")
@@ -40,7 +40,7 @@ def test_the_config_maps_that_exist_get_it_although_kubectl_warns(host):
 
 
 @pytest.mark.parametrize("before", [CONFIG, CONFIG.replace("old:1", "new:2")])
-def test_a_kubelet_gets_it_and_then_what_it_had(host, before):
+def test_a_kubelet_gets_the_new_endpoint_and_the_undo_restores_the_old_one(host, before):
     conf = Path("kubelet.conf")
     conf.write_text(before)
     assert act(steps.MoveWorkers().do(host)).ok

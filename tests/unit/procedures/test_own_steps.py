@@ -58,7 +58,7 @@ def test_a_node_with_the_name_of_a_keyword_keeps_its_meaning(step_id: str, name:
     assert procedure_for_plan(plan).step(step_id).select_targets(nodes, ()) == (nodes[1],)
 
 
-def test_any_passes_over_a_node_without_an_api_server() -> None:
+def test_a_step_on_any_node_skips_a_node_without_an_api_server() -> None:
     plan = load(EXAMPLE)
     plan = replace(plan, nodes=(replace(plan.nodes[0], services=("etcd",)), *plan.nodes[1:]))
     nodes = [Target(plan, RunInputs(), node) for node in plan.nodes]

@@ -96,7 +96,7 @@ def commands(step: Step, target: Target) -> Iterator[Command]:
 
 
 @pytest.mark.parametrize("step", STEPS, ids=ids)
-def test_a_step_says_what_it_does(step: Step) -> None:
+def test_every_step_has_a_docstring_and_a_readable_title(step: Step) -> None:
     assert type(step).__doc__
     title = step.title()
     assert title[0].isupper()
@@ -341,7 +341,7 @@ def test_a_rollback_waits_for_the_services_that_served_before() -> None:
 
 
 @pytest.mark.parametrize("name", sorted(HOMES))
-def test_a_script_stops_at_an_unset_word(name: str) -> None:
+def test_a_script_stops_at_an_unset_variable(name: str) -> None:
     """A forgotten argument must never become an empty path."""
     text: str = all_scripts()[name]
     if name == "DIGEST":

@@ -39,7 +39,7 @@ def test_a_run_directory_with_an_impossible_time_in_its_name_breaks_no_command(h
         assert CliRunner().invoke(cli, words).exit_code == 0
 
 
-def test_a_pipe_in_the_journals_place(home: Path) -> None:
+def test_a_pipe_in_place_of_the_journal_does_not_block_runs_or_status(home: Path) -> None:
     runs.create(GOOD, b"plan", {"plan_sha256": "", "nodes": ["m1"]})
     (home / "runs/pipe").mkdir()
     os.mkfifo(home / "runs/pipe/journal.jsonl")
@@ -84,7 +84,7 @@ def test_a_strange_directory_is_not_taken_for_a_run_that_is_meant(home: Path) ->
 
 @pytest.mark.parametrize("name", ["journal.jsonl", "lock", "plan.yaml", "plan.resumed.yaml", signing.KEY_FILE])
 @pytest.mark.parametrize("verb", ["status", "runs", "report", "resume"])
-def test_no_pipe_is_waited_for(home: Path, name: str, verb: str) -> None:
+def test_a_pipe_in_place_of_any_file_of_a_run_blocks_no_command(home: Path, name: str, verb: str) -> None:
     run = runs.create(GOOD, b"plan", {"plan_sha256": "", "nodes": ["m1"], "plan_base": "/"})
     (run.path / name).unlink(missing_ok=True)
     os.mkfifo(run.path / name)
@@ -92,7 +92,9 @@ def test_no_pipe_is_waited_for(home: Path, name: str, verb: str) -> None:
     assert done.exit_code != 1, done.output
 
 
-def test_another_users_run_ends_no_command(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unreadable_run_of_another_user_is_listed_with_the_reason(
+    home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Begun with sudo, with this user's home: its directory cannot be looked into."""
     runs.create(GOOD, b"plan", {"plan_sha256": "", "nodes": ["m1"]})
     other = runs.create("prod-20260409t150000z-0002", b"plan", {"plan_sha256": "", "nodes": ["m1"]})

@@ -254,7 +254,7 @@ def test_a_line_signed_with_another_key_is_damage(tmp_path: Path) -> None:
         Journal(path)
 
 
-def test_another_key_is_introduced_by_an_adoption_alone(tmp_path: Path) -> None:
+def test_only_an_adoption_may_introduce_another_signing_key(tmp_path: Path) -> None:
     path = tmp_path / "journal.jsonl"
     three(path)
     (tmp_path / "engine.key").unlink()
@@ -272,7 +272,7 @@ def test_another_key_is_introduced_by_an_adoption_alone(tmp_path: Path) -> None:
     assert (len(lines), fault) == (5, None)
 
 
-def test_the_key_is_the_owners_alone(tmp_path: Path) -> None:
+def test_only_the_owner_may_read_the_signing_key(tmp_path: Path) -> None:
     three(tmp_path / "journal.jsonl")
     assert stat.S_IMODE((tmp_path / "engine.key").stat().st_mode) == 0o600
 

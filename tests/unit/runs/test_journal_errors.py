@@ -34,27 +34,29 @@ def failure(act: Callable[[], object]) -> Halted:
     return caught.value
 
 
-def test_a_missing_journal(path: Path) -> None:
+def test_a_missing_journal_leads_to_the_advice_to_adopt(path: Path) -> None:
     path.unlink()
     assert advice(failure(lambda: journal.read(path))) == ("journal-damaged", [f"ls -l {path}", ADOPT])
 
 
 @pytest.mark.parametrize("opened", [journal.read, Journal])
-def test_a_damaged_line(path: Path, opened: Callable[[Path], object]) -> None:
+def test_a_damaged_line_is_located_and_leads_to_the_advice_to_adopt(
+    path: Path, opened: Callable[[Path], object]
+) -> None:
     path.write_bytes(path.read_bytes().replace(b'"two"', b'"owt"'))
     error = failure(lambda: opened(path))
     assert advice(error) == ("journal-damaged", [f"{ADOPT} --run r"])
     assert error.message.startswith(f"{path}:2:")
 
 
-def test_a_lost_key(path: Path) -> None:
+def test_a_lost_key_leads_to_the_advice_to_adopt(path: Path) -> None:
     path.with_name(KEY_FILE).unlink()
     with closing(Journal(path)) as book:
         assert book.public_key == ""
         assert advice(failure(lambda: book.append("four"))) == ("journal-key-missing", [f"{ADOPT} --run r"])
 
 
-def test_a_line_that_cannot_be_written(path: Path) -> None:
+def test_a_failed_write_leads_to_the_advice_to_check_the_disk_and_resume(path: Path) -> None:
     book = Journal(path)
     book.close()
     error = failure(lambda: book.append("four"))

@@ -79,7 +79,9 @@ def test_half_a_line_is_never_built_upon(tmp_path: Path, monkeypatch: pytest.Mon
     book.close()
 
 
-def test_an_interrupt_while_the_disk_is_full(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_interrupt_on_a_full_disk_leaves_the_journal_unchanged(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     path = tmp_path / "journal.jsonl"
     book = Journal(path)
     errors = iter((KeyboardInterrupt(), OSError(28, "No space left on device")))
@@ -127,7 +129,7 @@ def interrupted(path: Path, moment: int) -> tuple[Journal, bool]:
 
 @pytest.mark.skipif(sys.gettrace() is not None, reason="something traces already")
 @pytest.mark.slow
-def test_an_interrupt_at_any_instruction(tmp_path: Path) -> None:
+def test_an_interrupt_at_any_instruction_leaves_the_journal_consistent(tmp_path: Path) -> None:
     path = tmp_path / "journal.jsonl"
     kept = []
     interrupted(path, 1_000_000)[0].close()  # since Python 3.12, code is traced by instruction from its second call on
@@ -193,7 +195,7 @@ finally:
 
 
 @pytest.mark.slow
-def test_a_real_signal_at_any_moment(tmp_path: Path) -> None:
+def test_a_real_signal_at_any_moment_leaves_only_whole_lines(tmp_path: Path) -> None:
     for turn in range(12):
         path = tmp_path / f"{turn}.jsonl"
         with subprocess.Popen([sys.executable, "-c", WRITER, str(path)], stdout=subprocess.PIPE) as process:

@@ -39,7 +39,7 @@ def test_a_rollback_of_a_serving_cluster_is_a_second_outage() -> None:
     assert replay(lines).outage_seconds() == 20 + 15
 
 
-def test_an_outage_that_only_the_hosts_know_of_began_after_the_last_line_before() -> None:
+def test_an_outage_that_only_the_hosts_recorded_is_dated_from_the_last_journal_line() -> None:
     recorded = {"event": "begun", "step": "StopApiServers", "host": "m1", "key": "k", "epoch": 2}
     by_adopt = {**step("StopApiServers", "UNKNOWN"), "trigger": "adopt", "epoch": 2}
     begins = (9.0, state("preparing", "outage")), (10.0, step("StopApiServers", "ACTING"))

@@ -37,7 +37,7 @@ def test_silent_hosts_are_noted_while_a_command_works(tmp_path: Path, monkeypatc
 
 
 @pytest.mark.parametrize("text", ["", "[]", '{"m3": 4}', '{"m3": "soon"}', "\x00"])
-def test_a_damaged_file_says_nothing(tmp_path: Path, text: str) -> None:
+def test_a_damaged_file_is_read_as_no_silent_hosts(tmp_path: Path, text: str) -> None:
     (tmp_path / silent_hosts.FILE).write_text(text)
     assert silent_hosts.read(tmp_path) == {}
 

@@ -145,7 +145,7 @@ def test_messages_name_it_as_the_store_does(shelf: FilledStore) -> None:
 
 
 @pytest.mark.parametrize("damage", ["flipped", "cut", "longer", "another", "gone"])
-def test_what_was_changed_in_the_store_does_not_pass(shelf: FilledStore, damage: str) -> None:
+def test_a_snapshot_that_was_changed_in_the_store_is_refused(shelf: FilledStore, damage: str) -> None:
     told = shelf.put(recipients=(PUBLIC,))
     path = shelf.path / told.name
     data = path.read_bytes()
@@ -178,7 +178,7 @@ def test_another_key(shelf: FilledStore) -> None:
         bring_into(shelf, found(told), file, wrong)
 
 
-def test_a_store_that_breaks_off(shelf: FilledStore) -> None:
+def test_a_download_that_breaks_off_reports_the_error_of_the_store(shelf: FilledStore) -> None:
     told = shelf.put(recipients=(PUBLIC,))
 
     class Broken(LocalStore):

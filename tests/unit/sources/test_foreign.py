@@ -65,7 +65,7 @@ def supplied(source, **more):
 
 
 @pytest.mark.parametrize("ending", PACKERS)
-def test_a_plan_takes_every_packing(ending, home):
+def test_a_plan_accepts_a_snapshot_in_every_archive_format(ending, home):
     write(home, {f"etcd.{ending}": PACKERS[ending](GOOD)})
     snapshot, revision = supplied(f"etcd.{ending}", sha256=SHA256)
     assert (revision, snapshot.by_date) == (1000, "")
@@ -83,7 +83,7 @@ def test_a_file_that_is_cut_anywhere_is_refused_or_whole(ending, home):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("word", ["b/etcd.db.zst", "b", "{url}/b/", "{url}/b?latest", "{url}/b/etcd.db.zst"])
-def test_the_commands_that_read_a_snapshot(word, home):
+def test_verify_extract_and_fetch_read_a_compressed_backup(word, home):
     sample = SAMPLES / "shop-before.db"
     write(home, {"b/etcd.db.zst": zstandard.compress(sample.read_bytes())})
     word = word.format(url=home.as_uri())
@@ -164,7 +164,7 @@ def test_a_time_keeps_the_snapshot_of_runbook_beside_a_file_that_cannot_show_its
 
 
 @pytest.mark.parametrize("source", ["ks", "ks/etcd-2026-04-09_02:00:01", "{url}/ks/etcd-2026-04-09_02:00:01/", "os"])
-def test_the_folders_of_kubespray_and_openshift(source, home):
+def test_backups_in_the_folder_layouts_of_kubespray_and_openshift_are_found(source, home):
     files = {
         "ks/etcd-2026-04-09_02:00:01/snapshot.db": GOOD,
         "ks/etcd-2026-04-09_02:00:01/member/snap/db": at_revision(77)[:-32],
@@ -176,7 +176,7 @@ def test_the_folders_of_kubespray_and_openshift(source, home):
     assert (revision, snapshot.warnings) == (1000, ())
 
 
-def test_a_data_directory_stays_one_with_a_snapshot_in_it(home):
+def test_a_data_directory_with_a_snapshot_in_it_is_not_taken_for_a_store(home):
     write(home, {"etcd/member/snap/db": GOOD[:-32], "etcd/snapshot.db": at_revision(900)})
     assert route_through_store(url := f"{home.as_uri()}/etcd/", home) == url
 

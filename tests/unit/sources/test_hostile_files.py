@@ -213,7 +213,7 @@ def test_a_plan_with_numbers_of_5000_digits_is_refused(tmp_path: Path) -> None:
 # Findings and probes.
 
 
-def test_a_finding_is_a_screenful_whatever_a_host_says() -> None:
+def test_a_finding_is_cut_to_a_screenful_however_long_the_answer() -> None:
     made = run_within_limits(
         lambda: Finding("Reachable", "m1", Severity.BLOCKS, "it says " + "x y" * 1_400_000, "do " * 10**6)
     )
@@ -314,7 +314,7 @@ def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> N
     run_within_limits(lambda: judges_itself(concerned, 1, reply), seconds=5)
 
 
-def test_a_server_in_a_kubeconfig_may_be_anything() -> None:
+def test_no_server_url_in_a_kubeconfig_crashes_the_check() -> None:
     check = next(c for c in all_checks("preflight") if c.id() == "ApiAddress")
     for url in URLS:
         found = list(

@@ -237,7 +237,9 @@ def test_a_full_disk_of_this_machine_is_told_as_its_own(
         on_node.fetch(there)
 
 
-def test_a_link_that_dies_half_way(host: Host, there: HostSnapshot, tmp_path: Path) -> None:
+def test_a_link_that_dies_half_way_is_a_timeout_and_leaves_no_copy(
+    host: Host, there: HostSnapshot, tmp_path: Path
+) -> None:
     host.dies = True
     with pytest.raises(TimeoutError, match=r"on m2 \(127.0.0.1:22\): \d+ of \d+ bytes arrived"):
         on_node.fetch(there)

@@ -121,7 +121,7 @@ def test_a_store_of_several_clusters(shelf: FilledStore) -> None:
         latest(shelf, "another")
 
 
-def test_one_cluster_may_be_called_otherwise_than_the_plan(shelf: FilledStore) -> None:
+def test_the_only_cluster_in_a_store_may_have_another_name_than_the_plan(shelf: FilledStore) -> None:
     only = shelf.put(SMALL)
     assert latest(shelf, "restore-drill").name == only.name
 
@@ -145,7 +145,7 @@ def test_a_plain_file_needs_no_ending(shelf: FilledStore, name: str) -> None:
     assert find(shelf.store, SnapshotReference(shelf.url, name), NOW).size == 100
 
 
-def test_a_folder_that_is_taken_for_a_snapshot(shelf: FilledStore) -> None:
+def test_a_folder_named_as_a_snapshot_gets_the_advice_to_add_latest(shelf: FilledStore) -> None:
     """Somebody left out which of its snapshots is meant."""
     with pytest.raises(NoneFits) as caught:
         find(shelf.store, SnapshotReference(shelf.url, "prod-eu1"), NOW)
@@ -194,7 +194,7 @@ def test_a_store_that_withholds_a_sidecar_does_not_make_an_older_one_the_newest(
         find(flaky, SnapshotReference(shelf.url, latest="verified"), NOW)
 
 
-def test_a_store_that_is_not_there(tmp_path: Path) -> None:
+def test_a_missing_store_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(StoreTrouble, match="No such file"):
         find(LocalStore(tmp_path / "none"), SnapshotReference("file:///none", latest="verified"), NOW)
 

@@ -91,7 +91,7 @@ def test_an_unreadable_newest_sidecar_is_an_error_and_not_a_fallback(mock, schem
 
 
 @pytest.mark.parametrize("until", ["85", "2026-04-09T12:30:00Z"])
-def test_a_point_in_time_whose_base_is_unreadable(mock, until):
+def test_a_point_in_time_with_an_unreadable_base_is_an_error(mock, until):
     _, old, new = stored(mock, 3, 2, 1)
     spoil(mock, ARCHIVED, old)
     with pytest.raises(StoreTrouble, match=old):
@@ -116,7 +116,7 @@ def test_a_store_that_stops_answering_is_not_asked_for_every_sidecar(mock, monke
     assert sum(request.name.endswith(SUFFIX) for request in mock.requests) in (4, 5)
 
 
-def test_an_archived_log_of_an_old_base(mock):
+def test_an_archived_log_of_an_old_base_does_not_block_the_newest_snapshot(mock):
     old, new = stored(mock, 2, 1)
     mock.files[segment_name(old, 0)] = b"log"
     spoil(mock, ARCHIVED, segment_name(old, 0))

@@ -157,7 +157,7 @@ def test_verify_reads_the_store_itself(bastion):
 
 
 @pytest.mark.parametrize("survivor", ["m1", "m3"])
-def test_a_moment_outlasts_a_logout_and_waits_for_any_one_host(bastion, survivor):
+def test_a_kept_copy_survives_a_logout_if_any_one_host_can_give_its_key(bastion, survivor):
     bastion.keep_a_moment()
     assert "warning" not in bastion.said
     bastion.up = set()
@@ -180,7 +180,7 @@ def test_hosts_with_other_secrets_cannot_open_the_kept_copy(bastion):
 
 
 @pytest.mark.parametrize("hosts", ["down", "without a secret", "this machine"])
-def test_a_warning_if_no_host_gives_a_key(bastion, hosts, monkeypatch):
+def test_a_warning_is_shown_if_no_host_gives_a_key(bastion, hosts, monkeypatch):
     if hosts == "down":
         bastion.up = set()
     elif hosts == "this machine":

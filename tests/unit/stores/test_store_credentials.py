@@ -106,13 +106,13 @@ def failure(store):
 
 
 @pytest.mark.slow
-def test_a_profile_s_keys_region_endpoint_and_ca(secure, profile, installed, tmp_path):
+def test_keys_region_endpoint_and_ca_are_read_from_a_profile(secure, profile, installed, tmp_path):
     profile(f"{KEYS}region = eu-central-1\nendpoint_url = {secure.endpoint}\nca_bundle = {tmp_path}/ca.pem\n")
     list_at_the_profile_s_endpoint(secure)
     assert signer(secure) == ("base", "eu-central-1")
 
 
-def test_the_endpoint_of_a_profile_s_services(mock, profile, installed):
+def test_the_endpoint_is_read_from_the_services_section_of_a_profile(mock, profile, installed):
     profile(f"{KEYS}services = own\n[services own]\ns3 =\n  endpoint_url = {mock.endpoint}\n")
     list_at_the_profile_s_endpoint(mock)
     assert signer(mock) == ("base", "us-east-1")
@@ -127,7 +127,7 @@ def test_the_endpoint_of_a_profile_s_services(mock, profile, installed):
         ("[services other]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n", StoreTrouble),
     ],
 )
-def test_services_beside_keys_in_the_environment(mock, installed, tmp_path, text, endpoint):
+def test_the_services_section_applies_also_with_keys_in_the_environment(mock, installed, tmp_path, text, endpoint):
     """Nothing is sent."""
     (tmp_path / "aws-config").write_text(f"[default]\nendpoint_url = http://127.0.0.1:1\nservices = own\n{text}")
     if endpoint is StoreTrouble:
@@ -143,7 +143,7 @@ def test_keys_in_the_environment_win_and_leave_the_profile_s_region(mock, instal
     assert signer(mock) == ("dummy", "eu-central-1")
 
 
-def test_the_default_keys_of_the_credentials_file(mock, profile, installed, monkeypatch, tmp_path):
+def test_the_default_keys_of_the_credentials_file_are_used(mock, profile, installed, monkeypatch, tmp_path):
     profile("region = eu-west-1\n")
     monkeypatch.delenv("AWS_PROFILE")
     (tmp_path / "aws-credentials").write_text(f"[default]\n{KEYS}")
@@ -168,7 +168,7 @@ def test_a_role_that_is_refused_never_falls_back_to_the_base_keys(mock, profile)
     assert {request.path for request in mock.requests} == {"/"}
 
 
-def test_a_credential_process(mock, profile, tmp_path):
+def test_a_credential_process_supplies_the_keys(mock, profile, tmp_path):
     (tmp_path / "keys").write_text(json.dumps({"Version": 1, "AccessKeyId": "printed", "SecretAccessKey": "s"}))
     profile(f"credential_process = cat {tmp_path}/keys\n")
     mock.open().entries()
@@ -177,7 +177,7 @@ def test_a_credential_process(mock, profile, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("logged_in", [True, False])
-def test_single_sign_on(mock, profile, tmp_path, logged_in):
+def test_single_sign_on_works_and_a_missing_login_names_the_login_command(mock, profile, tmp_path, logged_in):
     """In a process of its own, for botocore fixes the place of the login's cache when it is imported."""
     profile(SSO)
     if logged_in:
@@ -245,7 +245,7 @@ def test_gcloud_turns_other_credential_files_into_a_token(secure, program, monke
 
 
 @pytest.mark.parametrize("secret", ["AccountKey=ZHVtbXk=", "SharedAccessSignature=sv=1&sig=signed"])
-def test_an_azure_connection_string(mock, monkeypatch, secret):
+def test_an_azure_connection_string_supplies_the_account_and_endpoint(mock, monkeypatch, secret):
     monkeypatch.delenv("AZURE_STORAGE_ACCOUNT_NAME")
     monkeypatch.delenv("AZURE_STORAGE_ACCOUNT_KEY")
     endpoint = mock.place("az").endpoint
@@ -256,7 +256,7 @@ def test_an_azure_connection_string(mock, monkeypatch, secret):
     assert request.query.get("sig") == "signed" or request.headers["Authorization"].startswith(f"SharedKey {ACCOUNT}:")
 
 
-def test_a_connection_string_s_cloud_and_its_rank():
+def test_a_connection_string_sets_the_cloud_but_yields_to_account_variables():
     env = {"AZURE_STORAGE_CONNECTION_STRING": "AccountName=a;AccountKey=ZHVtbXk=;EndpointSuffix=example.test"}
     assert azure.access(StoreLocation("az://c"), env).options["endpoint"] == "https://a.blob.example.test"
     env |= {"AZURE_STORAGE_ACCOUNT_NAME": "b", "AZURE_STORAGE_KEY": "Yg=="}

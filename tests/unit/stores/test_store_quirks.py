@@ -44,7 +44,7 @@ def completes(request):
 
 
 @pytest.mark.parametrize("form", ["{}", 'W/"{}"', "&quot;{}&quot;", "", '"{}-2"', "unrelated"])
-def test_an_upload_whose_tag_has_another_form_than_the_object_s(mock, form):
+def test_an_upload_is_read_back_only_if_its_etag_cannot_be_compared(mock, form):
     def rule(request):
         if completes(request):
             mock.usual(request)
@@ -163,7 +163,7 @@ def test_a_repeated_write_does_not_claim_another_writer_s_object(mock):
 
 
 @pytest.mark.parametrize("fault", [RESET, error(500, "InternalError")], ids=["reset", "500"])
-def test_the_answer_to_the_last_request_of_an_upload_is_lost(mock, fault):
+def test_an_upload_succeeds_although_the_answer_to_its_last_request_is_lost(mock, fault):
     mock.refuse(completes, fault, times=1, done=True)
     data = written(mock, 3 * PART)
     assert mock.files == {"a.db": data}

@@ -259,7 +259,7 @@ def test_a_damaged_snapshot_is_not_pruned(store: LocalStore) -> None:
     assert {old.name, new.name} <= set(names(store))
 
 
-def test_an_interrupted_pruning_is_ended_by_the_next(store: LocalStore) -> None:
+def test_an_interrupted_pruning_is_completed_by_the_next_one(store: LocalStore) -> None:
     old, new = shipped(store, NOW - timedelta(days=9)), shipped(store)
     (store.path / old.name).unlink()
     assert pruned(store, RetentionCounts(last=1)) == []

@@ -156,7 +156,7 @@ def test_a_directory_is_handed_over_and_back_but_never_through_a_link(tmp_path):
         ("AmbientCapabilities=CAP_DAC_OVERRIDE", {"is_limited": False}),
     ],
 )
-def test_the_account_of_a_unit(line, differs):
+def test_the_account_is_read_from_the_settings_of_a_unit(line, differs):
     unit = FakeUnit({"/etc/systemd/system/etcd.service": f"{DEBIAN}{line}\n"}, {"User": "etcd"})
     assert account_of(unit.parsed()) == replace(Account(user="etcd", is_limited=True), **differs)
 
@@ -170,7 +170,7 @@ def test_the_account_of_a_unit(line, differs):
         ("", "capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}", ("0:0", (), False)),
     ],
 )
-def test_the_account_of_a_pod(of_pod, of_container, expected):
+def test_the_account_is_read_from_the_security_context_of_a_pod(of_pod, of_container, expected):
     spec = f"{{securityContext: {{{of_pod}}}, containers: [{{name: etcd, securityContext: {{{of_container}}}}}]}}"
     account = pod_config.member_config(
         parse_manifest(f"{{kind: Pod, metadata: {{name: etcd}}, spec: {spec}}}"), "/"

@@ -71,7 +71,7 @@ def test_every_spelling_of_a_document_is_read(spelling: str) -> None:
     assert reads(pod_manifest.parse_manifest(SPELLINGS[spelling](joined()))) == usual()
 
 
-def test_null_is_no_value_and_quoted_it_is_a_word() -> None:
+def test_an_unquoted_null_is_no_value_and_a_quoted_null_is_text() -> None:
     pod = with_env(joined(), {"name": "ETCD_FORCE_NEW_CLUSTER", "value": None, "valueFrom": None})
     assert not [
         *etcd_pod.describe_destructive_settings(found := pod_manifest.parse_manifest(yaml.safe_dump(pod))),
@@ -302,7 +302,7 @@ def test_hooks_that_run_commands_are_named(hooks: dict[str, Any], destroys: bool
     assert ("preStop" in "".join(etcd_pod.describe_risky_settings(pod))) == weakens
 
 
-def test_an_empty_config_file_is_none() -> None:
+def test_an_empty_config_file_flag_counts_as_unset() -> None:
     assert not names(flag(joined(), "--config-file="))
     assert "ETCD_CONFIG_FILE" in names(
         with_env(flag(joined(), "--config-file="), {"name": "ETCD_CONFIG_FILE", "value": "/e"})
@@ -329,7 +329,7 @@ def words(*texts: str) -> list[Word]:
     return [Word(text) for text in texts]
 
 
-def test_the_api_servers_flags() -> None:
+def test_the_flags_of_the_api_server_are_parsed_as_kubernetes_parses_them() -> None:
     it = parse_kubernetes_settings(
         words("--etcd-servers", "https://a:1", "--etcd_servers=https://b:2", "-v", "2", "--allow-privileged"), "x"
     )

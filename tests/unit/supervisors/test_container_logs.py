@@ -112,7 +112,7 @@ def test_nothing_secret_is_told_of_the_log_or_of_the_environment() -> None:
 
 
 @given(st.text(), st.lists(st.text()))
-def test_whatever_a_host_says_is_short_and_of_one_line(about: str, log: list[str]) -> None:
+def test_the_description_of_an_exit_is_always_one_short_printable_line(about: str, log: list[str]) -> None:
     said = describe_last_exit("etcd", f"{about}\n----\n" + "\n".join([*log, "x" * 9999]))
     assert said.isprintable()
     assert len(said) < (MAX_LINES + 2) * (MAX_LINE_LENGTH + 20) + 200

@@ -16,7 +16,7 @@ from runbook.supervisors.static_pods.pod_manifest import parse_manifest
         (["--listen-client-urls=http://[::]:2379", "--advertise-client-urls=http://cp:2379"], "http://cp:2379"),
     ],
 )
-def test_a_pod_is_asked_where_it_answers(flags, client_url):
+def test_the_client_url_of_a_pod_follows_its_flags_or_etcds_default(flags, client_url):
     container = {"name": "etcd", "command": ["etcd", "--data-dir=/data", *flags]}
     pod = parse_manifest(str({"kind": "Pod", "metadata": {"name": "etcd"}, "spec": {"containers": [container]}}))
     config = member_config(pod, "/etc/kubernetes/manifests")

@@ -72,7 +72,7 @@ def test_a_refusal_has_the_error_without_the_usage(host, etcd, name):
 
 
 @pytest.mark.parametrize("kind", ["script", "link", "compiled", "missing"])
-def test_a_wrapper_is_not_called_and_the_table_names_the_flag(host, kind):
+def test_a_wrapper_script_is_not_run_and_the_known_flags_decide_instead(host, kind):
     if kind == "script":
         host.program("etcd", ": > called")
     elif kind == "compiled":

@@ -48,12 +48,12 @@ def test_the_table_has_the_flags_of_each_series(version):
         ("--snapshot-cuont=5", "3.6.5", True),
     ],
 )
-def test_a_doubt_names_the_flag(flag, version, is_doubted):
+def test_a_doubtful_flag_is_named_in_the_warning(flag, version, is_doubted):
     assert [flag.partition("=")[0] in doubt for doubt in doubts(flag, version)] == [True] * is_doubted
 
 
 @pytest.mark.parametrize(("value", "faults"), [("8Gi", 1), ("8589934592", 0)])
-def test_variables_and_files_count_too(value, faults):
+def test_values_in_variables_and_configuration_files_are_validated_too(value, faults):
     assert len(parse_etcd_settings([], {"ETCD_QUOTA_BACKEND_BYTES": Word(value)}).faults) == faults
     assert (
         len(parse_etcd_settings([Word("--config-file=/e.yml")], {}, f"quota-backend-bytes: {value}").faults) == faults

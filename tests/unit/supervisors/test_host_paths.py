@@ -12,7 +12,7 @@ from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support.acting import act, run
 
 
-def test_only_the_volume_changes(tmp_path):
+def test_moving_the_data_changes_only_the_volume_in_the_manifest(tmp_path):
     data = f"{tmp_path}/etcd"
     whole = plan(1, moves=data)
     target = Target(whole, RUN_INPUTS, replace(whole.nodes[0], paths=Paths(data_dir=data, workspace=str(tmp_path))))

@@ -67,7 +67,7 @@ def test_if_the_target_differs_the_saved_content_returns_and_is_reported(host, n
     assert host.run(REPLACED_LINKS_SCRIPT, "etcd.yaml") == f"etcd.yaml/{host.target}\n"
 
 
-def test_an_accepted_link_returns(host):
+def test_an_accepted_manifest_that_is_a_link_is_put_back_as_a_link(host):
     (other := host.managed.with_name("other.yaml")).write_text("other")
     host.manifest.unlink()
     host.manifest.symlink_to(other)

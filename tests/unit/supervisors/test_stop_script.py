@@ -199,7 +199,7 @@ def test_an_empty_list_means_that_no_pod_is_left(runtime: Runtime, empty: str) -
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def test_a_shutdown_delay_may_stand_there_twice(runtime: Runtime) -> None:
+def test_a_shutdown_delay_that_is_given_twice_is_waited_for(runtime: Runtime) -> None:
     runtime.flags("--shutdown-delay-duration=08s", "--shutdown-delay-duration=02s")
     runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
     runtime.obeys()

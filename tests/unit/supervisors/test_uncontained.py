@@ -21,7 +21,9 @@ pytestmark = pytest.mark.usefixtures("kubectl")
         ("kube-controller-manager", "log", 1025, "", False),
     ],
 )
-def test_only_our_own_process_counts(tmp_path, name, opens, port, listed, contradicts):
+def test_only_a_process_of_this_member_counts_as_running_outside_a_container(
+    tmp_path, name, opens, port, listed, contradicts
+):
     """``listed`` is the ID of a running container, and also that of its first process."""
     (tmp_path / "member/snap").mkdir(parents=True)
     (tmp_path / "member/snap/db").touch()

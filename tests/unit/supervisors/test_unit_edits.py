@@ -26,7 +26,7 @@ def edited(text: str, members: str, other_file: str = "/dev/null") -> str:
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_only_the_values_change(form: str) -> None:
+def test_an_edit_changes_only_the_values_of_the_join_settings(form: str) -> None:
     old = ("a=https://10.0.0.1:2380", "new")
     text = OTHERS + FORMS[form].format(*old, "true")
     joins = edited(text, MEMBERS)
@@ -35,7 +35,7 @@ def test_only_the_values_change(form: str) -> None:
 
 
 @pytest.mark.parametrize("value", ["", '="true"'])
-def test_the_flag_is_turned_off(value: str) -> None:
+def test_force_new_cluster_is_turned_off_in_every_spelling(value: str) -> None:
     assert (
         edited(f"ExecStart=etcd --force-new-cluster{value} \\\n", "") == "ExecStart=etcd --force-new-cluster=false \\\n"
     )

@@ -66,7 +66,7 @@ def test_files_that_were_edited_since_the_start_are_noticed() -> None:
     )
 
 
-def test_etcd_is_the_units_own_process() -> None:
+def test_an_etcd_that_a_unit_runs_in_docker_is_recognised() -> None:
     assert not host_config.describe_other_program(MEMBER.parsed(), "etcd")
     docker = replace(MEMBER, script="#!/bin/bash\n/usr/bin/docker run \\\n --restart=on-failure:5 etcd\n")
     assert "in a container of docker" in host_config.describe_other_program(docker.parsed(), "etcd")
@@ -85,7 +85,7 @@ def behind_shell(text: str):
         ("-c 'export D=/srv; env ETCD_DATA_DIR=$D/etcd etcd'", "/srv/etcd"),
     ],
 )
-def test_etcd_behind_a_shell(text: str, data: str) -> None:
+def test_the_settings_of_an_etcd_behind_a_shell_are_read(text: str, data: str) -> None:
     member = host_config.member_config(behind_shell(text))
     assert (member.runs_program_directly, member.data_dir, member.unclear) == (True, data, ())
 
@@ -119,7 +119,7 @@ def test_a_shell_that_may_do_more_is_refused(text: str) -> None:
 @pytest.mark.parametrize(
     "text", ["-c 'etcd --wal-dir=$(pwd)/wal'", "-c 'ETCD_NAME=$HOSTNAME etcd'", "-c etcd\nKillMode=process"]
 )
-def test_what_only_the_shell_knows_is_unclear(text: str) -> None:
+def test_a_value_that_only_the_shell_can_compute_is_reported_as_unclear(text: str) -> None:
     assert host_config.member_config(behind_shell(text)).unclear
 
 

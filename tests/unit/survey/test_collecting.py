@@ -84,7 +84,7 @@ def test_a_collector_that_fails_is_listed_as_not_checked(error):
     assert [(gap.id, gap.host) for gap in facts.not_checked] == [("second", "m1"), ("second", "m2")]
 
 
-def test_a_lost_answer_is_no_fact():
+def test_a_lost_answer_is_listed_as_not_checked():
     facts = collected(Echoing(silent=["m1"]), FIRST)
     assert [host.first for host in facts.hosts] == [None, "m2 a"]
     assert [(gap.id, gap.host) for gap in facts.not_checked] == [("first", "m1")]

@@ -90,7 +90,9 @@ def test_a_flood_of_errors_does_not_hide_the_one_about_a_static_pod(program, tmp
         ("", "", None, "empty"),
     ],
 )
-def test_the_settings_of_the_kubelets_next_start(program, tmp_path, config, flags, refuses_swap, error):
+def test_the_settings_for_the_kubelets_next_start_are_read_without_starting_it(
+    program, tmp_path, config, flags, refuses_swap, error
+):
     (tmp_path / "config").write_text(config)
     (tmp_path / "env").write_text(f'# --fail-swap-on=false\nARGS="--config {tmp_path}/config {flags}"\n')
     program("kubelet", "touch started")

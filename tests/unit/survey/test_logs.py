@@ -58,7 +58,7 @@ def entry(level, msg, error=""):
         (ended(137, 'E0409 14:03:00.0 1 log.go:32] "failed" err="no such file or directory"'), None),
     ],
 )
-def test_the_cause_of_an_exit(last, cause):
+def test_the_cause_of_an_exit_is_found_in_the_last_log_lines(last, cause):
     found = exits.find_exit_cause(last)
     assert (found and found.cause.id) == cause
 
@@ -93,7 +93,7 @@ def test_a_quote_is_short_masked_and_keeps_the_cause():
         ("validate service connection: unknown service runtime.v1.RuntimeService", "runtime-without-cri"),
     ],
 )
-def test_the_last_words_of_a_kubelet_that_is_already_active_again(error, cause):
+def test_the_cause_of_a_crash_is_found_although_the_kubelet_is_active_again(error, cause):
     said = f"LoadState=loaded\nActiveState=active\nExecMainStatus=0\nProcess=\n----\n{FAILED(error)}\nUsage:\n"
     daemon = parse_daemon("kubelet.service", Result(0, said))
     assert not daemon.is_active

@@ -44,7 +44,7 @@ def test_every_kubeconfig_with_a_server_that_fails_is_tried():
     assert {one.path for one in collected(ROUTES, answers, m1=same).direct if one.error} == set(answers)
 
 
-def test_the_second_answer_counts():
+def test_a_question_that_timed_out_is_repeated_and_its_second_answer_counts():
     assert collected(API, {"ready": [LATE, Result(0, "ok")]}).ready
     assert collected(MEMBER, {"status": [LATE, Result(0, status_json(PLAN, ["m1"]))]}).has_leader
     assert not collected(ROUTES, {"/etc/kubernetes/admin.conf": [LATE, Result(0)]}).with_role("admin").error

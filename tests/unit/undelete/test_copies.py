@@ -112,7 +112,7 @@ def test_one_object_saves_its_whole_deletion_and_brings_only_itself(lost):
     assert key(SETTINGS) in lost.live
 
 
-def test_a_dependent_saves_its_owner(world):
+def test_saving_a_dependent_saves_its_owner_too(world):
     world.put(SHOP, BOOK, owned := make_object("Secret", "db", owner=BOOK))
     world.delete(BOOK, owned)
     world.save("secret/shop/db")
@@ -329,7 +329,7 @@ def test_after_a_rollback_no_copy_waits_for_the_objects_of_another(several, comp
     assert (len(several.finish().splitlines()), KeptCopy.list_all()) == (1, [])
 
 
-def test_only_the_copy_that_has_a_lost_object_stays_for_it(several):
+def test_finish_keeps_only_the_copy_that_has_an_object_which_is_not_back(several):
     several.put(secret("new"))
     several.undelete(*SEVERAL)
     several.finish()

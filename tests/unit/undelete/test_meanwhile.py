@@ -75,7 +75,7 @@ def test_a_new_claim_returns_with_its_volume_but_nothing_of_the_next_namespace(w
     assert set(item_names(world.plan.deleted_objects)) == {"team", "shop", "data", "disk"}
 
 
-def test_a_status_a_mark_and_a_strangers_write_are_not_named(held):
+def test_status_changes_deletion_marks_and_unrelated_writes_are_not_reported(held):
     held.put(
         {**DB, "status": {"replicas": 1}},
         terminating(OLD),

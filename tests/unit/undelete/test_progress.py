@@ -6,7 +6,7 @@ from runbook.hosts.traffic import UploadProgress
 from runbook.view.progress import activity
 
 
-def test_objects_are_shown_although_so_few_bytes_would_not_be(monkeypatch):
+def test_the_progress_of_objects_is_shown_even_for_a_small_upload(monkeypatch):
     monkeypatch.setattr(
         activity, "active_uploads", lambda: {"m1": UploadProgress(5000, 120, is_on_host=True, counts_objects=True)}
     )

@@ -37,7 +37,7 @@ def owned_by(owner):
     return {"ownerReferences": [reference | {name: owner["metadata"][name] for name in ("name", "uid")}]}
 
 
-def test_the_rest_is_named_and_outlasts_the_compaction_and_finish(uninstalled):
+def test_other_objects_of_the_deletion_are_named_and_kept_past_compaction_and_finish(uninstalled):
     names = uninstalled.undelete("cm/shop/settings")["also-deleted"].data["names"]
     assert names == ["secrets/shop/db", "secrets/shop/sh.helm.release.v1.web.v2"]
     assert key(PASSWORD) not in uninstalled.live

@@ -54,7 +54,7 @@ def test_owners_and_content_are_followed_until_nothing_is_added():
 
 
 @pytest.mark.parametrize("why", ["orphaned", "second owner"])
-def test_what_has_outlived_its_owner_is_another_deletion(world, why):
+def test_an_object_that_outlived_its_owner_belongs_to_another_deletion(world, why):
     shop, other = make_object("Namespace", "shop", owner=TENANT), make_object("Tenant", "other")
     if why == "second owner":
         shop["metadata"]["ownerReferences"] += make_object("Pod", "", owner=other)["metadata"]["ownerReferences"]

@@ -42,7 +42,7 @@ def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
     return found
 
 
-def test_the_result_has_the_loss_and_the_work_by_hand(responder: FakeResponder) -> None:
+def test_the_result_has_the_loss_and_the_manual_tasks(responder: FakeResponder) -> None:
     said = responder.type("run", str(responder.plan_path), "--yes").out
     assert re.search(r" 310 \D+ 110 ", " ".join(said.split()))
     assert "rollout restart daemonset kube-proxy" in said

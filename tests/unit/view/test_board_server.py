@@ -147,7 +147,7 @@ def test_a_head_request_gets_the_headers_alone(site: Site) -> None:
         *("/board.js", "/journal.jsonl", "/events/", "/favicon.ico", "http://localhost/", "*", "/\\..\\x", "/\x00"),
     ],
 )
-def test_there_are_no_files(site: Site, path: str) -> None:
+def test_the_server_serves_no_files(site: Site, path: str) -> None:
     request = f"GET {path} HTTP/1.1\r\nHost: localhost\r\nCookie: {site.cookie}\r\n\r\n".encode()
     answer = raw(site, request)
     assert answer.startswith(b"HTTP/1.0 404 ")
@@ -251,7 +251,7 @@ def test_the_stream_ends_with_the_run(site: Site) -> None:
     assert not page.css("noscript"), "a page without a script is not reloaded any more"
 
 
-def test_a_journal_that_cannot_be_read_any_more(site: Site) -> None:
+def test_the_page_keeps_its_last_state_while_the_journal_is_unreadable(site: Site) -> None:
     with site.stream() as events:
         state = next(events)["state"]
         site.run.journal_path.write_text("damaged\ndamaged\n")
@@ -262,7 +262,7 @@ def test_a_journal_that_cannot_be_read_any_more(site: Site) -> None:
 
 
 @pytest.mark.slow
-def test_at_most_32_streams(site: Site) -> None:
+def test_the_server_refuses_more_than_32_streams(site: Site) -> None:
     with contextlib.ExitStack() as readers:
         for _ in range(32):
             next(readers.enter_context(site.stream()))

@@ -123,7 +123,7 @@ def test_screens_call_a_step_by_its_name() -> None:
     assert "outage" not in screens(FAILED)["status"].splitlines()[0], "the API serves"
 
 
-def test_every_screen_has_both_times() -> None:
+def test_every_screen_shows_the_downtime_of_both_the_api_and_the_controllers() -> None:
     texts = screens(COMPLETE)
     texts |= {"result": describe_outage(replay(COMPLETE)), "webhook": posts(COMPLETE, EVENTS)[-1]["message"]}
     for name, text in texts.items():

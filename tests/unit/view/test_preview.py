@@ -294,7 +294,7 @@ def resolve(argv: Sequence[str], named: dict[str, str]) -> list[str]:
 
 
 @pytest.mark.parametrize("plan", PLANS, ids=lambda p: f"{len(p.nodes)} nodes, {len(p.workers)} workers")
-def test_the_document_has_every_word(plan: Plan) -> None:
+def test_the_json_document_has_every_command_of_every_step(plan: Plan) -> None:
     document: dict[str, Any] = json.loads(json.dumps(preview.document(plan, RUN_INPUTS, PROCEDURE)))
     assert {"plan", "steps", "scripts", "never_restored", "digest"} <= set(document)
     named = document["scripts"]

@@ -307,7 +307,7 @@ def test_a_wait_to_begin_says_what_is_lacking() -> None:
         view.stop(None, replay([]))
 
 
-def test_the_views_hear_what_hosts_answer() -> None:
+def test_the_answers_of_hosts_are_passed_on_to_the_views() -> None:
     heard: list[tuple[str, str]] = []
     simulation = Simulation(plan(1))
     hosts = FakeHosts(
@@ -509,7 +509,7 @@ def test_any_journal_can_be_followed(kind: str) -> None:
 # JSON.
 
 
-def test_json_is_one_line_an_event_and_a_result() -> None:
+def test_json_output_has_one_line_for_each_event_and_then_a_result() -> None:
     simulation = halted_life()
     out = io.StringIO()
     view = make_listener("json", io.StringIO(), out)
@@ -533,7 +533,7 @@ def test_json_is_one_line_an_event_and_a_result() -> None:
     assert (result["error"], result["true"], result["means"], result["next"]) == ("it halted", "a", "b", ["c", "d"])
 
 
-def test_json_of_a_run_that_ended_well() -> None:
+def test_the_json_result_of_a_complete_run_has_exit_code_0() -> None:
     simulation = Simulation(plan(1))
     simulation.session("forward")
     out = io.StringIO()

@@ -84,7 +84,7 @@ def test_a_full_queue_drops_and_counts_its_oldest_entries() -> None:
     assert missed == [(1, 90)], "told once, in the place of what is missing"
 
 
-def test_bytes_are_bounded_too(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_queue_is_also_bounded_by_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(relay, "MAX_BYTES", 1000)
     gate = Gate()
     queue: DropQueue[str] = DropQueue("t", gate.take, lambda _: None)
@@ -299,7 +299,7 @@ def test_the_plain_view_reports_dropped_lines(
     assert "say 499" in text
 
 
-def test_a_debug_log_is_a_file_or_none(tmp_path: Path) -> None:
+def test_a_named_pipe_is_refused_as_the_debug_log(tmp_path: Path) -> None:
     """A named pipe in its place would block the run at its first line, or even when it is opened."""
     os.mkfifo(tmp_path / "debug.log")
     with pytest.raises(OSError, match=r"debug\.log"):

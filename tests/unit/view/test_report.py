@@ -153,7 +153,7 @@ def test_any_journal_can_be_reported_on(kind: str) -> None:
         assert len(open_) == sum(state in ("ACTING", "UNDOING") for state in history.steps.values())
 
 
-def test_a_journal_without_a_line() -> None:
+def test_an_empty_journal_is_reported_as_planned() -> None:
     assert "planned" in report.markdown([], replay([]))
 
 
@@ -276,7 +276,7 @@ def test_a_host_that_came_back_is_listed_in_the_member_comparison() -> None:
     assert (proof["hosts"], proof["at"]) == (["m1", "m2", "m3"], seen[0]["at"])
 
 
-def test_the_proofs_clauses_are_those_of_the_step() -> None:
+def test_the_report_describes_each_clause_that_the_proof_checks() -> None:
     from runbook.model.step import RunInputs, Target
     from runbook.procedures.etcd.member_probes import probe_same_data_everywhere
 
@@ -348,7 +348,7 @@ def test_text_in_a_markdown_code_span_is_unchanged(value: str) -> None:
         assert fence[0] not in inner.strip().replace(" ", "x") or len(fence[0]) > len(max(re.findall("`+", value)))
 
 
-def test_an_empty_table_is_nothing() -> None:
+def test_a_table_without_rows_is_left_out() -> None:
     assert table(("a",), []) == []
     assert table(("a", "b"), [("x|y", 1)]) == ["| a | b |", "|---|---|", r"| x\|y | 1 |", ""]
 

@@ -74,7 +74,7 @@ def shown(lines: list[Line], made: dict[str, Any] | None = None) -> str:
     return status.format_status(made or document(lines), replay(lines))
 
 
-def test_a_run_that_is_complete() -> None:
+def test_the_status_of_a_complete_run_advises_finish() -> None:
     simulation = begun()
     simulation.session("forward")
     for number, one in enumerate(simulation.lines):  # the fake's clock stands still
@@ -118,7 +118,7 @@ def test_a_halted_run_says_from_where_and_on_which_host() -> None:
     steady_golden(lines_with(text, "outage  "), made["means"].replace(silent, "<HOST>"))
 
 
-def test_a_rolled_back_run() -> None:
+def test_the_status_of_a_rolled_back_run_describes_the_old_data() -> None:
     simulation = begun()
     simulation.session("forward")
     simulation.session("backward")
@@ -151,7 +151,7 @@ def test_what_is_true_follows_step_by_step() -> None:
     assert document(lines)["hosts"]["m1"] == host_facts.REMOVED
 
 
-def test_every_step_has_its_words() -> None:
+def test_every_step_describes_the_state_of_a_host_after_it() -> None:
     assert all(step.state_when_done for step in kubeadm.ALL_STEPS)
     for step, earlier in (("RestartKubelets", "StartControllers"), ("VerifyCluster", "RestartKubelets")):
         assert host_facts.state_after_undo(step, PROCEDURE, FIRST_GENERATION) == host_facts.state_after_step(
@@ -165,14 +165,14 @@ def test_every_step_has_its_words() -> None:
     assert [s.id() for s in kubeadm.STEPS if s.on is Scope.WORKERS] == ["RestartWorkerKubelets"]
 
 
-def test_a_journal_without_a_line() -> None:
+def test_the_status_of_an_empty_journal_is_planned() -> None:
     made = document([])
     assert made["state"] == "planned"
     assert made["hosts"] == {}
     assert shown([], made)
 
 
-def test_hostile_words_stay_words() -> None:
+def test_control_characters_in_a_journal_do_not_reach_the_terminal() -> None:
     nasty = "\x1b[2Jx\ny\u202e"
     lines = [
         line("run", **{**HEADER, "ticket": nasty}),
@@ -185,7 +185,7 @@ def test_hostile_words_stay_words() -> None:
     assert len(table.splitlines()) == 2
 
 
-def test_the_table_of_runs() -> None:
+def test_the_table_of_runs_shows_complete_damaged_and_closed_runs() -> None:
     simulation = begun()
     simulation.session("forward")
     complete = run_list.build_row(replay(simulation.lines), is_running=False)
@@ -204,7 +204,7 @@ def test_the_table_of_runs() -> None:
 # Last seen, and by whom it is worked on.
 
 
-def test_what_was_last_seen_has_its_time() -> None:
+def test_the_status_says_when_each_host_last_answered() -> None:
     """A journal tells of the past: of each host it says when it last answered."""
     lines = [
         line("run", **HEADER),

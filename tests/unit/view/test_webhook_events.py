@@ -46,13 +46,13 @@ def test_each_outage_has_its_events() -> None:
 
 
 @pytest.mark.slow
-def test_an_engine_that_is_killed_anywhere_repeats_and_loses_none() -> None:
+def test_a_kill_at_any_journal_line_neither_repeats_nor_loses_an_event() -> None:
     lines = there_and_back()
     for cut in range(len(lines) + 1):
         assert names(lines[:cut]) + names(lines[cut:], lines[:cut]) == ALL, lines[cut - 1 : cut + 1]
 
 
-def test_a_rollback_in_the_middle_of_the_outage() -> None:
+def test_a_rollback_during_the_outage_sends_outage_and_rolled_back() -> None:
     no_checks()
     simulation = Simulation(plan())
     simulation.until("SwapData")

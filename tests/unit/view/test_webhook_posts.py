@@ -115,7 +115,7 @@ def test_a_closed_port_is_reported_as_unreachable() -> None:
     assert post(f"https://127.0.0.1:{port}{SECRET}", BODY) == PostResult(Fault.UNREACHABLE)
 
 
-def test_a_server_that_speaks_no_tls() -> None:
+def test_a_server_without_tls_is_reported_as_unreachable() -> None:
     with serving() as plain:
         assert post(plain.url.replace("http:", "https:"), BODY) == PostResult(Fault.UNREACHABLE)
         assert plain.paths == []

@@ -107,7 +107,7 @@ def encrypted(provider: str, value: bytes) -> bytes:
 
 
 @pytest.mark.parametrize("provider", ["aescbc", "aesgcm", "secretbox"])
-def test_encrypted_values(provider: str) -> None:
+def test_an_encrypted_value_is_extracted_and_compared_only_with_the_right_key(provider: str) -> None:
     file, plain = saved((DB, encrypted(provider, secret()))), saved((DB, secret()), name="b.db")
     wrong, right = config(provider, bytes(32)), config(provider, KEY)
     for keys in ((), (wrong,)):
@@ -250,7 +250,7 @@ def test_an_encryption_configuration_as_it_is_saved(form: str, encoding: str, co
     golden(found["error"] if code else found["masked"])
 
 
-def test_times_in_the_url_of_a_store(tmp_path: Path) -> None:
+def test_a_time_in_the_url_of_a_store_selects_the_snapshot(tmp_path: Path) -> None:
     shelf, now = FilledStore(tmp_path / "store"), datetime.now(UTC)
     for hours in (1, 50):
         shelf.put(saved((DB, made(hours=hours))).read_bytes(), hours=hours, now=now)
@@ -325,7 +325,7 @@ def test_a_damaged_value_is_refused_or_decoded() -> None:
     assert 500 < refused < 2500
 
 
-def test_an_encrypted_snapshot_in_a_store(tmp_path: Path) -> None:
+def test_an_encrypted_snapshot_in_a_store_needs_the_identity_file(tmp_path: Path) -> None:
     shelf, identity = FilledStore(tmp_path / "store"), pyrage.x25519.Identity.generate()
     shelf.put(saved((DB, secret())).read_bytes(), recipients=(str(identity.to_public()),))
     Path("identity").write_text(str(identity))
@@ -336,7 +336,7 @@ def test_an_encrypted_snapshot_in_a_store(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("series", ["3.5", "3.6", "3.7"])
-def test_the_snapshots_of_a_real_etcd(series: str) -> None:
+def test_objects_are_extracted_from_the_snapshots_of_a_real_etcd(series: str) -> None:
     try:
         programs.find_etcd(None, series)
     except Unavailable as error:
@@ -426,7 +426,7 @@ def test_each_bound_claim_has_the_command_that_frees_its_volume() -> None:
 
 
 @pytest.mark.slow
-def test_objects_from_a_log(tmp_path: Path) -> None:
+def test_an_object_that_only_the_log_has_can_be_extracted(tmp_path: Path) -> None:
     """No snapshot has the ConfigMap: it was created and deleted after the last one."""
     name, key = "configmaps/shop/a", "/registry/configmaps/shop/a"
     with cluster(1) as (member,):

@@ -109,7 +109,7 @@ def test_another_members_database_replaces_a_damaged_one(members: list[Member]) 
     assert read_built_keys(members) == ALL
 
 
-def test_a_database_that_was_killed_during_a_commit(members: list[Member]) -> None:
+def test_a_database_with_an_interrupted_commit_is_recovered(members: list[Member]) -> None:
     with (members[1].data / "member/snap/db").open("r+b") as file:
         pages = file.read(8192)
         file.seek(max((64, 4096 + 64), key=lambda at: pages[at : at + 8][::-1]))

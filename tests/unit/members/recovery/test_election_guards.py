@@ -25,7 +25,7 @@ def is_disputed(*candidates):
     return bool(elect(candidates).dispute)
 
 
-def test_no_host_is_asked_if_there_are_no_rivals():
+def test_no_evidence_is_gathered_if_there_are_no_rival_histories():
     assert gather_evidence([SimpleNamespace(candidate=lambda: member_without_log(1))]) is None
 
 

@@ -37,7 +37,9 @@ IN_USE = ClusterMarks("a", workloads=True)
         (IN_USE, ClusterMarks("b", set_up=True, revision=9000), "empty"),
     ],
 )
-def test_a_whole_log_without_the_setup(database: ClusterMarks, snapshot: ClusterMarks, result: str) -> None:
+def test_a_complete_log_without_the_cluster_setup_is_judged_by_its_database(
+    database: ClusterMarks, snapshot: ClusterMarks, result: str
+) -> None:
     field = make_ballot([replace(wiped(), cluster_identity=database, shows_setup=database.set_up)], snapshot)
     assert ("empty" if field.emptied else "suspected" if field.suspected else "real") == result
 

@@ -58,7 +58,7 @@ def ends(files: dict[str, bytes]):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [3000, 300_000])
-def test_each_end_of_a_log_is_an_end_of_the_whole(size):
+def test_reading_only_the_end_of_a_log_agrees_with_reading_all_of_it(size):
     files = wal.new_cluster_log()
     written = {index: wal.put(f"/{index}", "v" * size) for index in range(2, 2 + 2_400_000 // size)}
     for index, data in written.items():
@@ -78,7 +78,7 @@ def test_each_end_of_a_log_is_an_end_of_the_whole(size):
 @pytest.mark.parametrize("zeros", [512, 4096, 70_000, 250_000])
 @pytest.mark.parametrize("between_records", [False, True])
 @pytest.mark.parametrize("is_hole", [False, True])
-def test_the_end_and_the_whole_tell_a_hole_from_a_torn_write(tmp_path, zeros, between_records, is_hole):
+def test_partial_and_full_readings_both_tell_a_hole_from_a_torn_write(tmp_path, zeros, between_records, is_hole):
     files, at = wal.new_cluster_log(), 0
     for index in range(2, 20):
         if index == 5:

@@ -113,7 +113,7 @@ def test_a_member_that_could_not_be_read_is_asked_too() -> None:
         assert set(later(members, account)) == {member.name for member in others}
 
 
-def test_a_member_that_was_behind_and_is_forced_to_go_on_alone() -> None:
+def test_a_write_to_a_lagging_member_that_was_forced_into_a_new_cluster_is_found() -> None:
     with cluster(3) as members:
         members[0].put(KUBEADM)
         (behind := members[2]).wait()

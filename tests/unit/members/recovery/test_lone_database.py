@@ -83,7 +83,7 @@ def test_damage_is_refused(tmp_path: Path, name: str) -> None:
     assert refused.value.reference == "member-data-unreadable"
 
 
-def test_the_log_has_the_time_to_live(tmp_path: Path) -> None:
+def test_a_lease_gets_its_time_to_live_from_the_log(tmp_path: Path) -> None:
     warnings(disk(tmp_path, lease=encode_message(LEASE, 88)))
     assert Content((tmp_path / "built.db").read_bytes()).leases == {LEASE: 600}
 

@@ -63,7 +63,7 @@ def test_the_result_is_a_database_like_any_other(series: str) -> None:
             assert third.state() == state
 
 
-def test_comparisons_with_unknown_numbers(series: str) -> None:
+def test_a_transaction_with_unknown_comparison_codes_is_replayed_as_etcd_does(series: str) -> None:
     """Etcd does not validate them."""
     with cluster(1, series) as (member,):
         base = member.snapshot()

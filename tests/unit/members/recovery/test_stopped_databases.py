@@ -60,7 +60,7 @@ def revisions(hosts, nodes):
 
 
 @pytest.mark.parametrize("has_awk", [True, False])
-def test_the_shortcut_and_the_long_way_agree(tmp_path, has_awk):
+def test_the_revision_is_the_same_with_and_without_awk_on_the_host(tmp_path, has_awk):
     hosts = LocalHosts(has_awk)
     nodes = [member(tmp_path, "m1", at_revision(7)), member(tmp_path, "m2", at_revision(3_000_000_005))]
     assert revisions(hosts, nodes) == {"m1": 7, "m2": 3_000_000_005}
@@ -77,7 +77,7 @@ def test_one_unreadable_database_hides_no_other(tmp_path, database, silent):
     assert revisions(LocalHosts(silent=silent), nodes) == {"m3": 7}
 
 
-def test_the_long_way_reads_again_if_etcd_has_written_meanwhile(tmp_path):
+def test_without_awk_the_database_is_read_again_if_etcd_has_written_meanwhile(tmp_path):
     """An etcd that refuses our certificate looks dead, and goes on writing."""
     node = member(tmp_path, "m1", at_revision(7))
 

@@ -88,7 +88,7 @@ def test_forks_without_a_member_or_a_restore_are_rivals():
 
 
 @pytest.mark.parametrize("wrong_by", [-3600, 60, 3600, 10**8])
-def test_no_single_lease_dates_a_copy(wrong_by):
+def test_one_lease_with_a_wrong_clock_does_not_date_a_copy(wrong_by):
     then = time.time() - 86400
     assert lease_clock.agreed_time([then + wrong_by, then, then - 2, then - 10**6]) == then
 

@@ -43,7 +43,7 @@ CASES = {
 
 
 @pytest.mark.parametrize(("third", "chosen", "lacked"), CASES.values(), ids=CASES)
-def test_content_decides_in_any_order(third, chosen, lacked):
+def test_the_ranking_follows_the_content_whatever_the_order_of_the_copies(third, chosen, lacked):
     for copies in itertools.permutations([MONDAY, TUESDAY, third]):
         ranking = rank(copies)
         assert (ranking.chosen.source, [one.source for one in ranking.lacked]) == (chosen, lacked)
