@@ -19,7 +19,17 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.model.states import FINISHED, StepState, parse_journalled_answer
 from runbook.model.step import Effect, Phase, Scope
 from runbook.procedures.registry import procedure_of_run
-from runbook.runs.entries import CheckResult, Entry, HostCommand, Revival, Serving, StateChange, StepChange, entry_of
+from runbook.runs.entries import (
+    CheckResult,
+    Entry,
+    HostCommand,
+    Revival,
+    Serving,
+    StakesCompared,
+    StateChange,
+    StepChange,
+    entry_of,
+)
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
 
@@ -177,6 +187,10 @@ class _FactCollector:
         elif isinstance(entry, Revival):
             for host, sign in entry.saw.items():
                 facts[host] = HostFact(sign, answered_at=entry.at)
+        elif isinstance(entry, StakesCompared):
+            for host in facts.keys() & entry.api_ready_on:
+                facts[host].is_silent = False
+                facts[host].answered_at = entry.at
         elif isinstance(entry, Serving):
             _apply_serving(entry, facts)
         elif isinstance(entry, HostCommand) and ".sweep." in entry.key and entry.host:

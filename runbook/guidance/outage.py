@@ -11,7 +11,7 @@ from runbook.model import check_ids
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, ProbeVerdict, StepState
 from runbook.model.step import Effect
-from runbook.runs.entries import Revival
+from runbook.runs.entries import HostCommand, Revival, StakesCompared
 from runbook.runs.run_history import RunHistory
 
 _API_EFFECTS = (Effect.BEGINS_OUTAGE, Effect.ENDS_OUTAGE)
@@ -162,9 +162,24 @@ def format_outage_so_far(history: RunHistory) -> str:
 
 
 def _partly_ready_hosts(history: RunHistory) -> list[str]:
-    """Hosts on which the API server was ready when the step that starts it failed, if it was not on others."""
+    """Return the hosts on which the API server was last seen ready, while its stop or its start is unfinished."""
+    if ready_hosts := _ready_despite_unfinished_stop(history):
+        return ready_hosts
     if history.steps.get(history.step_with_effect(Effect.ENDS_OUTAGE)) not in (StepState.FAILED, StepState.UNKNOWN):
         return []
     observations = history.last_change(history.step_with_effect(Effect.ENDS_OUTAGE)).saw
     ready_hosts = [host for host, verdict in observations.items() if verdict == ProbeVerdict.YES]
     return ready_hosts if len(ready_hosts) < len(observations) else []
+
+
+def _ready_despite_unfinished_stop(history: RunHistory) -> list[str]:
+    """Return the hosts whose API server `resume` has found ready, unless the run has gone on since."""
+    looks = history.entries(StakesCompared)
+    if not looks:
+        return []
+    stop_id = history.step_with_effect(Effect.BEGINS_OUTAGE)
+    stops = [command for command in history.entries(HostCommand) if command.step == stop_id]
+    was_stop_sent_again = any(command.seq > looks[-1].seq for command in stops)
+    if was_stop_sent_again or history.steps.get(stop_id) in FINISHED:
+        return []
+    return looks[-1].api_ready_on

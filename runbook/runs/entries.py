@@ -151,6 +151,13 @@ class Serving(Entry):
     accepted: bool = False
 
 
+@dataclass
+class StakesCompared(Entry):
+    """What is at stake was compared with what the user has accepted."""
+
+    api_ready_on: list[str] = field(default_factory=list)
+
+
 ENTRY_CLASSES: Mapping[str, type[Entry]] = {
     Event.ENGINE: EngineStart,
     Event.ADOPTED: EngineStart,
@@ -163,6 +170,7 @@ ENTRY_CLASSES: Mapping[str, type[Entry]] = {
     Event.ABSENT: Absence,
     Event.SERVING: Serving,
     Event.REVIVED: Revival,
+    Event.STAKES: StakesCompared,
 }
 _KEY_OF_FIELD = {"from_": "from", "user_at_machine": "holder", "returning_node": "joining"}
 EntryType = TypeVar("EntryType", bound=Entry)

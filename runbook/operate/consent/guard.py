@@ -35,7 +35,7 @@ class Guard:
         self._checks = checks
         self._consent = consent
         self._has_acted = False
-        self._serves_despite_stop = False
+        self._ready_despite_stop: list[str] = []
         self._latest = Assessment(Stakes())
 
     def before_locking(self, step: Step) -> None:
@@ -50,8 +50,10 @@ class Guard:
         if is_first_step and self._has_unaccepted_revival():
             return self._require_consent(self._look_closely())
         if has_begun_changing(self._active_run.history):
-            self._serves_despite_stop = is_first_step and revival.serves_despite_unfinished_stop(self._active_run)
-            return self._require_consent(self._look_closely()) if self._serves_despite_stop else ()
+            self._ready_despite_stop = []
+            if is_first_step:
+                self._ready_despite_stop = revival.find_ready_despite_unfinished_stop(self._active_run)
+            return self._require_consent(self._look_closely()) if self._ready_despite_stop else ()
         if is_first_step:
             known = self._find_current_assessment()
             findings = self._require_consent(known or self._look_closely(after_wait=True))
@@ -87,7 +89,7 @@ class Guard:
 
     def _look_closely(self, *, after_wait: bool = False) -> Assessment:
         last_look = self._last_look()
-        if self._active_run.history.was_revived or self._serves_despite_stop:
+        if self._active_run.history.was_revived or self._ready_despite_stop:
             assessment = last_look.after_revival()
         else:
             assessment = last_look.after_wait() if after_wait else last_look.after_change()
@@ -108,7 +110,7 @@ class Guard:
         consent = self._consent
         stakes = replace(assessment.stakes, revivals=run_stakes.count_revivals(run.history))
         assessment = self._latest = replace(assessment, stakes=stakes)
-        is_consent_due = is_before_outage(run.history) or stakes.revivals or self._serves_despite_stop
+        is_consent_due = is_before_outage(run.history) or stakes.revivals or self._ready_despite_stop
         if run.plan.repair or blocking_groups(assessment.findings) or not is_consent_due:
             return assessment.findings
         if consent.accepted is None and not self._is_unprompted_start():
@@ -163,6 +165,8 @@ class Guard:
             "accepted": (self._consent.accepted or Stakes()).to_stored(),
             "worse": [{"id": change.id, "text": change.text} for change in decision.worsenings],
         }
+        if self._ready_despite_stop:
+            fields["api_ready_on"] = self._ready_despite_stop
         if self._active_run.generation.is_rollback:
             fields["generation"] = self._active_run.generation.number
         self._active_run.journal.append(Event.STAKES, fields)
@@ -171,7 +175,7 @@ class Guard:
         run = self._active_run
         why = _describe(decision)
         run.halt(MORE_AT_STAKE, why)
-        halted = "halted" if run.history.was_revived or self._serves_despite_stop else "halted before the outage"
+        halted = "halted" if run.history.was_revived or self._ready_despite_stop else "halted before the outage"
         return Halted(f"{halted}, because {why}", reference="more-at-stake", **run.describe_situation())
 
 

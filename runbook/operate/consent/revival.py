@@ -75,19 +75,19 @@ def find_revival(run: RunHandle) -> dict[str, object] | None:
     }
 
 
-def serves_despite_unfinished_stop(run: RunHandle) -> bool:
-    """Return True if a restore has begun to stop the API servers, has not proven that stop, and one of them is ready.
+def find_ready_despite_unfinished_stop(run: RunHandle) -> list[str]:
+    """Return the hosts whose API server is ready, if a restore has begun to stop them and has not proven that stop.
 
     That is no revival, because nobody need have started anything. But clients have not lost the API, so the run is
     as good as before its outage.
     """
     history = run.history
     if history.generation.is_rollback or history.was_revived or history.is_on_fresh_hosts:
-        return False
+        return []
     if not _is_within_outage(history) or _find_proof_of_stop(history):
-        return False
+        return []
     api_hosts = [target for target in run.executor.nodes if target.runs_service(API_SERVER)]
-    return bool(_find_confirming(run, api_hosts, run.procedure.outage_questions.probe_api_ready))
+    return _find_confirming(run, api_hosts, run.procedure.outage_questions.probe_api_ready)
 
 
 def require_swap_completable(run: RunHandle) -> None:

@@ -130,6 +130,7 @@ def test_a_dead_cluster_that_recovers_during_an_unfinished_stop_needs_consent(cl
     (result,) = responder.results(responder.type("resume", "--output=json", code=4))
     assert result["reference"] == "more-at-stake"
     assert "kube-apiserver" in responder.world.hosts["m3"].containers
+    assert "last seen ready on m3 only" in str(result)
     responder.type(*result["next"][1].split()[1:])
     assert (kinds_of_data(responder.world), responder.world.violations) == ({"the plan's snapshot"}, [])
 
