@@ -130,7 +130,10 @@ def _may_decrypt(identity: Any, recipients: Sequence[str]) -> bool:
 
 @contextlib.contextmanager
 def using_by_default(file: Path | None) -> Iterator[None]:
-    """Meanwhile, :data:`IDENTITY_VARIABLE` names a plan's key file, unless it names another. That wins in a run too."""
+    """Set :data:`IDENTITY_VARIABLE` to a plan's key file within the block, unless the variable is already set.
+
+    A variable that is already set takes precedence over the plan, as it does in a run.
+    """
     if not file or os.environ.get(IDENTITY_VARIABLE):
         yield
         return

@@ -30,7 +30,7 @@ class RealClock:
 
 
 def uptime() -> float:
-    """Seconds since boot: unaffected by clock changes, and still counting while a laptop sleeps."""
+    """Return the seconds since boot, which ignore clock changes and keep counting while a laptop sleeps."""
     return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
 
 
@@ -45,10 +45,10 @@ class SteadyTime:
         self._uptime = uptime()
 
     def now(self) -> datetime:
-        """The current time in UTC."""
+        """Return the current time in UTC."""
         return self._began + timedelta(seconds=uptime() - self._uptime)
 
 
 def seconds_between(start: datetime, end: datetime) -> float:
-    """Seconds from ``start`` to ``end``; 0 if the clock was set back in between."""
+    """Return the seconds from ``start`` to ``end``; 0 if the clock was set back in between."""
     return max(0.0, (end - start).total_seconds())

@@ -128,7 +128,7 @@ def open_log(path: Path) -> Log:
 
 @contextlib.contextmanager
 def also_logging_to(write_line: Callable[[str], object]) -> Iterator[None]:
-    """Within the block, call ``write_line`` with each line, too. It must not block or raise."""
+    """Pass each line of the log to ``write_line`` too, within the block. ``write_line`` must not block or raise."""
     _destinations.others.append(write_line)
     _open()
     try:

@@ -27,7 +27,7 @@ class NextStep(str):
     note: str
 
     def __new__(cls, command: str, note: str = "") -> NextStep:
-        """``note`` replaces any note that ``command`` already has."""
+        """Create the step from a command and a note. ``note`` replaces any note that ``command`` already has."""
         command = command.command if isinstance(command, NextStep) else command
         step = super().__new__(cls, f"{command}{NOTE_SEPARATOR}{note}" if note else command)
         step.command = command

@@ -26,7 +26,7 @@ def flush_to_disk(fd: int) -> None:
 
 
 def sync(path: Path) -> None:
-    """Fsync a file or a directory: after a power failure, a file is found only if its name is on disk too."""
+    """Flush a file or a directory to disk. After a power failure, a file is found only if its name is on disk too."""
     fd = os.open(path, os.O_RDONLY)
     try:
         flush_to_disk(fd)

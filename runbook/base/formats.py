@@ -30,7 +30,7 @@ class Format:
         return f"{self.family}/v{self.number}"
 
     def describe_if_later(self, format_name: object) -> str:
-        """If ``format_name`` is a later version of this format, return words that continue "NAME is …"; else ""."""
+        """Return words that continue "NAME is …" if ``format_name`` is a later version of this format; else ""."""
         pattern = rf"{self.family}/v([0-9]{{1,9}})(?:(?:alpha|beta)[0-9]{{1,9}})?"
         match = re.fullmatch(pattern, format_name) if isinstance(format_name, str) else None
         if not match or int(match[1]) <= self.number:
@@ -66,6 +66,10 @@ def parse_release(version: object) -> tuple[int, ...]:
 
 
 def describe_later_writer(version: object) -> str:
-    """Like :meth:`Format.describe_if_later`, for a file of a known format with unknown values."""
+    """Return words that continue "NAME is …" if ``version`` is a later release than this one; else "".
+
+    This is for a file that has a known format but unknown values. For an unknown format, see
+    :meth:`Format.describe_if_later`.
+    """
     is_newer = parse_release(version) > parse_release(__version__)
     return f"from a later release of runbook ({version}; this is {__version__})" if is_newer else ""

@@ -38,7 +38,10 @@ def detect_format(head: bytes) -> str:
 
 
 def _is_tar_header(head: bytes) -> bool:
-    """Go by the checksum: the header of `tar --label`, and that of the oldest format, lack the magic word."""
+    """Return True if the bytes begin with a tar header, judged by its checksum.
+
+    The magic word cannot decide, because the header of `tar --label` and that of the oldest format lack it.
+    """
     if not head[_CHECKSUM].strip(b" ")[:1].isdigit():  # tarfile takes an empty field for 0, which a signed sum can be
         return False
     try:

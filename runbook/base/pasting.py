@@ -68,7 +68,7 @@ def _between_dashes(aside: re.Match[str]) -> str:
 
 
 def _quote_command(command: str) -> str:
-    """Whoever copies the command out of the comment must get one that works."""
+    """Quote a command for use in a comment, so that it still works if somebody copies it out of the comment."""
     return _quote(command) or f"sh -c {shlex.quote(command)}"
 
 

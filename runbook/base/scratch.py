@@ -83,7 +83,10 @@ def file_with_path(size: int, get_private_dir: Callable[[], Path]) -> Iterator[t
 
 
 def _remove_named() -> None:
-    """A command may end within the block of :func:`file_with_path`, and its copies must be gone before it is."""
+    """Remove the temporary files of :func:`file_with_path` that still exist.
+
+    A command may exit within that function's block, and must not leave its copies behind.
+    """
     for path in list(_NAMED_FILES):
         path.unlink(missing_ok=True)
 

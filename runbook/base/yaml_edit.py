@@ -47,7 +47,7 @@ def edit_yaml(text: str, change: Callable[[Any], object]) -> str:
 
 
 def _copy(value: Any) -> Any:
-    """Unlike ``deepcopy``, this gives each use of an alias a copy of its own."""
+    """Return a deep copy of parsed YAML. Unlike ``deepcopy``, this gives each use of an alias a copy of its own."""
     if isinstance(value, dict):
         return {key: _copy(inner) for key, inner in value.items()}
     return [_copy(inner) for inner in value] if isinstance(value, list) else value
@@ -145,7 +145,10 @@ def _block_splices(text: str, node: Node, entries: list[_Entry]) -> Iterator[_Sp
 
 
 def _end(node: Any) -> int:
-    """The parser lets a block end only at the next token, behind any comments."""
+    """Return the index in the text at which the node's last value ends.
+
+    A block's own end mark is of no use, because the parser puts it at the next token, behind any comments.
+    """
     while not (isinstance(node, ScalarNode) or node.flow_style):
         node = node.value[-1][1] if isinstance(node, MappingNode) else node.value[-1]
     return int(node.end_mark.index)

@@ -67,7 +67,7 @@ def parse_certificate(text: str) -> Certificate:
 
 
 def is_issued_by(text: str, ca_pem: str) -> bool:
-    """Whether the first certificate of ``text`` was signed by one in ``ca_pem``, or by a later one in ``text``.
+    """Return True if the first certificate of ``text`` was signed by one in ``ca_pem``, or by a later one in ``text``.
 
     Raises ParseError if one of them is invalid.
     """

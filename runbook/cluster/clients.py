@@ -124,7 +124,10 @@ def early_nodes_question(target: Target, path: str, timeout: float) -> Command:
 
 
 def _unless_hopeless(target: Target, question: Command, subject: str) -> Command:
-    """Only etcd's own answer proves a quorum, because an API server has a cache."""
+    """Wrap a question that needs a quorum, so that it fails quickly if this host's member has no leader or no data.
+
+    Only etcd's own answer proves a quorum, because an API server has a cache.
+    """
     ports = dict.fromkeys(
         str(port(node)) for node in (target.node, *target.plan.members) for port in (client_port, peer_port)
     )
@@ -192,7 +195,7 @@ def hashing_timeout(target: Target) -> float:
 
 
 def _calls_for_all_members(target: Target) -> int:
-    """One for the member list, and one for each client URL."""
+    """Return how many calls etcdctl makes to ask all members: one for the member list, and one for each client URL."""
     return 1 + sum(len(node.client_urls) for node in target.plan.members)
 
 

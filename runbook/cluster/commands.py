@@ -13,7 +13,7 @@ AnyAction = TypeVar("AnyAction", Command, Action)
 
 
 def script(text: str, *words: str, timeout: float, changes: bool = True, optional: bool = False) -> Command:
-    """A command that runs a constant shell script with positional arguments."""
+    """Return a command that runs a constant shell script with positional arguments."""
     return Command(("sh", "-c", text, "runbook", *words), timeout, changes=changes, optional=optional)
 
 
@@ -42,7 +42,7 @@ def script_probe(
     judge: Callable[[Result], str] = judge_exit_code,
     slow: bool = False,
 ) -> Probe:
-    """A probe that runs a constant, read-only shell script."""
+    """Return a probe that runs a constant, read-only shell script."""
     return probe(description, script(text, *words, timeout=timeout, changes=False), judge, slow=slow)
 
 
@@ -52,26 +52,32 @@ def judge_no_output(result: Result) -> str:
 
 
 def path_in_run_dir(target: Target, name: str) -> str:
-    """The path of a file in the run's directory on the host, which all generations share."""
+    """Return the path of a file in the run's directory on the host, which all generations share."""
     return f"{target.run_dir}/{name}"
 
 
 def path_in_generation_dir(target: Target, name: str) -> str:
-    """The path of a file in this generation's directory on the host."""
+    """Return the path of a file in this generation's directory on the host."""
     return f"{target.generation_dir}/{name}"
 
 
 def data_words(target: Target) -> tuple[str, str, str]:
-    """Staging directory, WAL directory or "", and the tag of this generation's hidden directories."""
+    """Return the script arguments that locate this generation's data.
+
+    They are the staging directory, the WAL directory or "", and the tag of the hidden directories.
+    """
     return data_directories.staging_data_dir(target), target.node.paths.wal_dir, target.data_tag
 
 
 def restore_words(target: Target) -> tuple[str, ...]:
-    """Generation directory, data directory, WAL directory or "", tag of the hidden directories."""
+    """Return the arguments of the scripts that restore: the generation's directory, then :func:`data_words`."""
     return target.generation_dir, *data_words(target)
 
 
 def swap_words(target: Target, data_dir: str = "") -> tuple[str, ...]:
-    """Data or else staging directory, WAL directory or "", tag of the hidden names, generation directory."""
+    """Return the arguments of the scripts that swap: :func:`data_words`, then the generation's directory.
+
+    If ``data_dir`` is given, it replaces the staging directory.
+    """
     staging, *others = data_words(target)
     return data_dir or staging, *others, target.generation_dir

@@ -56,7 +56,10 @@ def edit_file(
 def edit_and_check(
     target: Target, path: str, description: str, change: Callable[[str], str], *, keep: str = ""
 ) -> list[Action]:
-    """Like :func:`edit_file`, and then read the file again. For a step that starts a service before its own probe."""
+    """Return the actions that edit a file as :func:`edit_file` does, and then check that the edit is in the file.
+
+    This is for a step that starts a service before its own probe is asked.
+    """
 
     def check(text: str) -> str:
         if text and change(text) != text:

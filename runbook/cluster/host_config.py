@@ -56,7 +56,7 @@ class SettingPlace:
 
 
 def is_true(text: str) -> bool:
-    """Whether a boolean flag's value switches it on. A value that Go does not accept counts as on."""
+    """Return True if a boolean flag's value switches it on. A value that Go does not accept counts as on."""
     return text not in FALSE_VALUES
 
 
@@ -159,7 +159,10 @@ class MemberConfig(ServiceConfig):
     """Whether its unit's process is known to have this very program and this command line."""
 
     def locate_setting(self, name: str) -> SettingPlace:
-        """With a configuration file, no other place counts."""
+        """Return where a setting is written or can be added.
+
+        If etcd has a configuration file, no other place counts.
+        """
         if self.config_file:
             return SettingPlace(name, name, (self.config_file,))
         return super().locate_setting(name)
@@ -211,7 +214,7 @@ class MemberConfig(ServiceConfig):
 
     @property
     def quota_setting(self) -> int | None:
-        """``--quota-backend-bytes``, parsed as Go does; None if it is not a plain number."""
+        """The value of ``--quota-backend-bytes``, parsed as Go does; None if it is not a plain number."""
         text = self.flag("quota-backend-bytes", "0")
         try:
             return int(text, 0) if len(text) <= 20 else None

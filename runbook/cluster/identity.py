@@ -93,7 +93,11 @@ def is_automatic(key: bytes) -> bool:
 
 
 def setup_of(plan: Plan) -> Setup:
-    """Kubeadm makes no units. Without its ConfigMap, only workloads tell a cluster from one that has started empty."""
+    """Return the object that shows that this plan's cluster was set up, and has not started empty.
+
+    That is kubeadm's ConfigMap. A control plane of systemd units was not made by kubeadm, so only its workloads show
+    it.
+    """
     return BY_WORKLOADS if plan.runs_as.control_plane == SYSTEMD else BY_KUBEADM
 
 
@@ -200,10 +204,11 @@ def find_mismatch(new: ClusterProfile, known: ClusterProfile) -> str:
 
 
 def find_running_mismatch(running: Identity, known: ClusterProfile | None) -> str:
-    """Like :func:`find_mismatch`, for a running etcd whose objects were not counted. ``known`` may be None.
+    """Return why a running etcd, whose objects were not counted, is not the ``known`` cluster; else "".
 
-    Without kubeadm's ConfigMap it counts as empty, unless the known data is of a cluster that was set up, and is either
-    the same cluster or has no such ConfigMap either.
+    This is the counterpart of :func:`find_mismatch`, and ``known`` may be None. An etcd without kubeadm's ConfigMap
+    counts as empty, unless the known data is of a cluster that was set up, and is either the same cluster or has no
+    such ConfigMap either.
     """
     if known is None or known.identity is None or known.stage is not SetupStage.SET_UP:
         return "" if running.kubeadm_config else EMPTY
@@ -213,7 +218,11 @@ def find_running_mismatch(running: Identity, known: ClusterProfile | None) -> st
 
 
 def _is_another_cluster(new: ClusterProfile, known: ClusterProfile) -> bool:
-    """Without two UIDs to compare, a cluster is another if it is younger than the known data, or shares no CA."""
+    """Return True if ``new`` is another cluster than ``known``.
+
+    Their UIDs decide. Without two UIDs to compare, it is another cluster if it is younger than the known data, or
+    shares no CA with it.
+    """
     identity = new.identity or Identity()
     if identity.uid and known.identity and known.identity.uid:
         return identity.uid != known.identity.uid

@@ -40,7 +40,10 @@ def judge_without_raising(judge: Judge, target: Target, result: Result) -> str |
 
 
 def _describe_denied(target: Target) -> str:
-    """The text is the same on all hosts, because one command changes the whole cluster."""
+    """Return the message that etcd's authentication refuses the plan's certificate, with the remedy.
+
+    The text is the same on all hosts, because one command changes the whole cluster.
+    """
     first = Target(target.plan, target.inputs, target.present_members[0])
     return (
         "etcd has authentication enabled, and does not take the plan's certificate for a user with the role root. "
@@ -84,7 +87,7 @@ def judge_members(target: Target, result: Result) -> str:
 
 
 def have_all_answered(result: Result, nodes: Collection[int]) -> bool:
-    """Whether every one of these members is in ``endpoint status``, even if some endpoints did not answer."""
+    """Return True if every one of these members is in ``endpoint status``, even if some endpoints did not answer."""
     try:
         return {status.member_id for status in etcd.parse_endpoint_status(result.out)} >= set(nodes)
     except untrusted.ParseError:

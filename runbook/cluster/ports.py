@@ -17,32 +17,38 @@ CONNECT_TIMEOUT = 3
 
 
 def client_port(target: Target) -> int:
-    """The port on which this host's member listens for clients."""
+    """Return the port on which this host's member listens for clients."""
     return clients.client_port(target.node)
 
 
 def peer_port(target: Target) -> int:
-    """The port on which this host's member listens for peers."""
+    """Return the port on which this host's member listens for peers."""
     return clients.peer_port(target.node)
 
 
 def etcd_ports(target: Target) -> tuple[int, int]:
-    """Both ports."""
+    """Return the client port and the peer port of this host's member."""
     return client_port(target), peer_port(target)
 
 
 def api_closed(target: Target) -> Probe:
-    """Nothing listens where the API server does. A load balancer may have the same port on another address."""
+    """Return a probe that passes if nothing listens on the API server's address and port.
+
+    A load balancer may have the same port on another address.
+    """
     return closed_probe(target, target.node.api_server.secure_port, is_relevant=target.node.api_server.collides_with)
 
 
 def api_listens(target: Target) -> Probe:
-    """Something listens where the API server does."""
+    """Return a probe that passes if something listens on the API server's address and port."""
     return listening_probe(target, target.node.api_server.secure_port, is_relevant=target.node.api_server.collides_with)
 
 
 def closed_probe(target: Target, *ports: int, is_relevant: Callable[[str], bool] = bool) -> Probe:
-    """Nothing listens on these ports of the host. ``is_relevant`` selects the addresses that count."""
+    """Return a probe that passes if nothing listens on these ports of the host.
+
+    ``is_relevant`` selects the addresses that count.
+    """
 
     def judge(result: Result) -> str:
         listeners = _parse_listening(result, is_relevant)
@@ -60,7 +66,10 @@ def closed_probe(target: Target, *ports: int, is_relevant: Callable[[str], bool]
 
 
 def listening_probe(target: Target, port: int, is_relevant: Callable[[str], bool] = bool) -> Probe:
-    """Something listens on the port. This is quick, while a question to the server itself may take long to fail."""
+    """Return a probe that passes if something listens on the port.
+
+    This probe is quick, while a question to the server itself may take long to fail.
+    """
 
     def judge(result: Result) -> str:
         listeners = _parse_listening(result, is_relevant)

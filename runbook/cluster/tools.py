@@ -148,7 +148,10 @@ def parse_located(result: Result) -> dict[str, FoundTool]:
 
 
 def _manifests_directory(target: Target) -> str:
-    """The directory whose etcd.yaml names the image. A new machine has that file only in the run's directory."""
+    """Return the directory whose etcd.yaml names etcd's image; "" if etcd runs as a unit.
+
+    A new machine has that file only in the run's directory.
+    """
     if target.plan.fresh_hosts:
         return f"{target.run_dir}/manifests"
     return "" if target.plan.runs_as.etcd_unit else target.node.paths.manifests

@@ -112,7 +112,11 @@ class Changes:
         }
 
     def _find_access_objects(self, keys: Sequence[bytes]) -> list[bytes]:
-        """Those in a namespace that comes back as a whole are last: they were hardly revoked one by one."""
+        """Return the keys of the objects that grant access, sorted by kind.
+
+        Objects in a namespace that comes back as a whole are last, because it is unlikely that they were revoked one by
+        one.
+        """
         restored_namespaces = {
             key.rpartition(b"/")[2] for key in self.deleted if key.startswith(b"/registry/namespaces/")
         }

@@ -122,7 +122,10 @@ def _only_entry(archive: zipfile.ZipFile, name: str) -> zipfile.ZipInfo:
 
 @contextlib.contextmanager
 def _refusing_damage(name: str) -> Iterator[None]:
-    """Zipfile's own messages are left out, because they quote the zip."""
+    """Turn the errors of unpacking a damaged zip into runbook's own error.
+
+    The messages of the module zipfile are left out, because they quote the zip's content.
+    """
     try:
         yield
     except _BROKEN:

@@ -129,5 +129,5 @@ class Address:
 
     @classmethod
     def from_json(cls, text: str) -> Address:
-        """The reverse of :meth:`to_json`."""
+        """Parse an address that :meth:`to_json` has written."""
         return cls(**json.loads(text))

@@ -60,7 +60,7 @@ def require_local_node_is_here(plan: Plan) -> None:
 
 
 def enter_lab_of(known_hosts_file: Path) -> None:
-    """If this known-hosts file belongs to a lab, enter the lab's network. Raises UsageError if the lab is not up.
+    """Enter a lab's network if this known-hosts file belongs to that lab. Raises UsageError if the lab is not up.
 
     Strict host key checking makes this safe: only that lab's hosts have the keys in the file.
     """

@@ -115,7 +115,10 @@ def _try_unless_paused(link: Link, login: Login, choice: _Choice) -> FailedLogin
 
 
 def _does_way_depend_on_user(address: Address, configured_user: str) -> bool:
-    """``Match user`` and the token ``%r`` can give each user another proxy or jump host."""
+    """Return True if the configured user and root would reach the host by different routes.
+
+    ``Match user`` and the token ``%r`` can give each user another proxy or jump host.
+    """
     ways = []
     with contextlib.suppress(Unreachable):
         for user in (configured_user, "root"):
@@ -125,7 +128,10 @@ def _does_way_depend_on_user(address: Address, configured_user: str) -> bool:
 
 
 def _last_resort(address: Address, configured_user: str, failures: dict[str, FailedLogin]) -> Login:
-    """Nobody becomes root. Return the configured user if the host takes it: its first command says what is missing."""
+    """Return the login to use when no user can become root, or raise the error that prevents any login.
+
+    The configured user is returned if the host accepts that user, because the first command then says what is missing.
+    """
     of_user = failures[configured_user]
     for failure in (of_user, failures["root"]):
         if failure.error.retry is not Retry.NEVER:

@@ -113,7 +113,10 @@ def describe_changed_key(hop: Hop, offered_key: str) -> HostFailure:
 
 
 def _describe_certified(hop: Hop) -> HostFailure:
-    """Paramiko does not check host certificates. ``ssh`` does, so a key that is fetched with it is the host's."""
+    """Return the failure for a host that is trusted only through a certificate authority, with a fix.
+
+    Paramiko does not check host certificates. ``ssh`` does, so a key that is fetched with ``ssh`` is the host's.
+    """
     known = hop.known_keys
     print_keys = manual_login_command(hop, "cat /etc/ssh/ssh_host_*_key.pub", known_hosts_option(known.file))
     reason = hop.settings.why_no_ssh or "the transport is fabric"

@@ -47,7 +47,11 @@ def remember(address: Address, configured_user: str, login: Login) -> None:
 
 
 def _note_path(address: Address, configured_user: str) -> Path:
-    """With another ``User``, key or rule for sudo, the note does not apply."""
+    """Return the file that remembers the login for this host.
+
+    The file's name depends on the ``User``, the key and the rule for sudo, because the note does not apply once one of
+    them changes.
+    """
     conditions = [address.host, address.port, address.jump, configured_user, address.identity_file, address.sudo]
     name = hashlib.sha256(json.dumps(conditions).encode()).hexdigest()[:32]
     return state_path() / "logins" / f"{name}.json"

@@ -53,7 +53,10 @@ def try_login(link: Link, login: Login) -> FailedLogin | None:
 
 
 def _concerns_user(error: Unreachable) -> bool:
-    """Besides refusing a user, sshd may just close the connection, as it does for an account that PAM denies."""
+    """Return True if the login may have failed because of the user, so that another user may succeed.
+
+    Instead of refusing a user, sshd may just close the connection, as it does for an account that PAM denies.
+    """
     if error.is_of_jump_host or error.retry is Retry.AT_ONCE:
         return False
     return error.trouble.cause in (HostFailureCause.LOGIN_REFUSED, HostFailureCause.SSH_UNAVAILABLE)

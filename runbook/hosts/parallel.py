@@ -91,7 +91,7 @@ class SshHosts:
         self._small_file_cache: dict[_SourceFile, bytes | None] = {}
 
     def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
-        """See :meth:`runbook.model.transport.Hosts.ask`."""
+        """Run read-only commands on the hosts in parallel; see :meth:`runbook.model.transport.Hosts.ask`."""
         answers = self._on_each_host(
             [name for name in asks if asks[name]],
             lambda link, _: remote_command.ask(link, asks[link.address.name]),
@@ -100,7 +100,7 @@ class SshHosts:
         return answers | {name: () for name in asks if not asks[name]}
 
     def act(self, actions: Mapping[str, Sequence[Action]], key: str, recorder: CommandRecorder) -> dict[str, Result]:
-        """See :meth:`runbook.model.transport.Hosts.act`.
+        """Perform each host's actions, on all hosts in parallel; see :meth:`runbook.model.transport.Hosts.act`.
 
         An exception from the recorder is raised once all hosts have ended.
         """
@@ -157,7 +157,10 @@ class SshHosts:
         return results | {name: Result(0) for name in actions if not actions[name]}
 
     def wait_idle_and_claim(self, hosts: Sequence[str], wait: float) -> dict[str, Result]:
-        """See :meth:`runbook.model.transport.Hosts.wait_idle_and_claim`."""
+        """Wait until no earlier command runs on the hosts, and claim them.
+
+        See :meth:`runbook.model.transport.Hosts.wait_idle_and_claim`.
+        """
 
         def work(link: Link, call: ParallelCall) -> Result:
             scripts = self._guarded_scripts(link)
@@ -169,7 +172,10 @@ class SshHosts:
         return self._on_each_host(hosts, work, lambda _, reason: Result(None, err=reason))
 
     def write_copies(self, copies: Mapping[str, Sequence[FileChunk]]) -> dict[str, Result]:
-        """See :meth:`runbook.model.transport.RunHosts.write_copies`."""
+        """Write pieces of files into each host's run directory.
+
+        See :meth:`runbook.model.transport.RunHosts.write_copies`.
+        """
 
         def work(link: Link, call: ParallelCall) -> Result:
             chunks = copies[link.address.name]
@@ -183,7 +189,7 @@ class SshHosts:
         return self._on_each_host(list(copies), work, lambda _, reason: Result(None, err=reason))
 
     def fetch(self, hosts: Sequence[str], name: str) -> dict[str, bytes | None]:
-        """See :meth:`runbook.model.transport.RunHosts.fetch`."""
+        """Read a file from the run's directory on each host; see :meth:`runbook.model.transport.RunHosts.fetch`."""
         return small_files.fetch_file(self, {host: self._targets[host].run_dir for host in hosts}, name)
 
     def measure_upload_rate(self, hosts: Sequence[str], max_bytes: int = throughput.MAX_BYTES) -> float | None:

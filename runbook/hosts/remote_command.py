@@ -254,7 +254,10 @@ class DetachedCommand:
         tail_bytes: int = remote_script.TAIL_BYTES,
         on_output: Callable[[str], object] | None = None,
     ) -> None:
-        """``has_known_length``: the script knows where its data ends, so the open shell can run it."""
+        """Prepare the command, and start its deadline.
+
+        ``has_known_length`` says that the script knows where its data ends, so that the open shell can run it.
+        """
         self._has_known_length = has_known_length
         self._unknown_outcome_note = unknown_outcome_note
         self._tail_bytes = tail_bytes

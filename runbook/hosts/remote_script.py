@@ -102,7 +102,11 @@ def _shell_prefix(uses_sudo: bool) -> str:
 
 
 def _subshell_script(nonce: str, arguments: Sequence[str], *texts: str, lines: bytes = b"") -> bytes:
-    """``texts`` are our own, and lose their comments. ``lines`` contain quoted arguments, and stay unchanged."""
+    """Return a script that runs in a subshell without input, and ends the outer shell if it fails.
+
+    ``texts`` are runbook's own scripts, and lose their comments. ``lines`` contain quoted arguments, and stay
+    unchanged.
+    """
     return b"{ (\n" + _body(nonce, arguments, texts, lines) + b") </dev/null || exit\n}\n"
 
 

@@ -67,7 +67,11 @@ class Hop:
         return read_known_keys(self.known_hosts_files, alias or self.settings.host, 22 if alias else self.settings.port)
 
     def _configured_files(self, keyword: str, defaults: Sequence[str]) -> list[Path]:
-        """``ssh -G`` prints the paths in one line without quotes, so only a blank before ``/`` or ``~`` divides two."""
+        """Return the files that an SSH keyword names, or the defaults if it is not set.
+
+        ``ssh -G`` prints the paths in one line without quotes, so only a blank before ``/``, ``~`` or ``%`` divides two
+        paths.
+        """
         if keyword not in self.settings.changed_keywords:
             return [self.settings.expand_path(name) for name in defaults]
         names = [name for line in self.settings.configured_values(keyword) for name in re.split(r" +(?=[/~%])", line)]
@@ -118,7 +122,10 @@ def _hops_from_config(address: Address, later_hosts: Sequence[str]) -> list[Hop]
 
 
 def _hops_through_jumps(address: Address, jumps: str, settings: Settings, later_hosts: Sequence[str]) -> list[Hop]:
-    """As with ``ssh -J``, only the first jump host can have a proxy or a jump host of its own."""
+    """Return the hops to a host through its jump hosts, in the order of connecting.
+
+    As with ``ssh -J``, only the first jump host can have a proxy or a jump host of its own.
+    """
     first_jump, *other_jumps = (address.jump_host(destination) for destination in _split_jump_hosts(jumps))
     middle_hops = [Hop(jump, look_up_settings(jump, PLACEHOLDER_PROXY), is_behind_jump=True) for jump in other_jumps]
     return [

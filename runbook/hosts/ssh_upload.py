@@ -82,7 +82,7 @@ class DirectSession(Session):
             raise SshNotStarted(f"{self._argv[0]}: {error.strerror}") from error
 
     def next_frame(self, timeout: float) -> Frame:
-        """See :meth:`Session.next_frame`. The first wait includes the login."""
+        """Wait for the next frame, as :meth:`Session.next_frame` does. The first wait includes the login."""
         try:
             frame = super().next_frame(timeout if self._has_answered else timeout + self._link.address.connect_timeout)
         except (ExitedEarly, HostLost) as error:

@@ -128,7 +128,11 @@ class LocalFile:
             raise SourceError(f"{self._display_name} changed while it was being sent")
 
     def explain_mismatch(self, sha256: str) -> str:
-        """Called only if the host found a different checksum: hashing every time would cost each sender a pass."""
+        """Hash the local file, and return why the host found a different checksum.
+
+        The file is hashed only after a mismatch, because hashing it every time would make each sender read it once
+        more.
+        """
         try:
             with self._path.open("rb") as file:
                 actual_sha256 = hashlib.file_digest(file, "sha256").hexdigest()
@@ -226,7 +230,7 @@ class Delivery:
 
     @classmethod
     def from_json(cls, text: str) -> Delivery:
-        """The reverse of :meth:`to_json`."""
+        """Parse a delivery that :meth:`to_json` has written."""
         fields = json.loads(text)
         fields["target"] = Address(**fields["target"])
         fields["source_host"] = Address(**fields["source_host"]) if fields["source_host"] else None

@@ -100,7 +100,10 @@ def _etcd_entry(version: str, kind: str, registry: str, namespace: str, name: st
 
 
 def fill(lab: LabHandle, *, objects: int, mb: int) -> dict[str, int]:
-    """See `Lab.fill`; returns the amounts written, and the database's size and revision afterwards."""
+    """Write sample objects into the lab's etcd, and then ballast until the database has about ``mb`` MiB.
+
+    Return the amounts written, and the database's size and revision afterwards.
+    """
     lab.holder()
 
     def work() -> dict[str, int]:
@@ -158,7 +161,10 @@ def db_size(lab: LabHandle, host: Host) -> int:
 
 
 def snapshot(lab: LabHandle, path: Path, host: str | None) -> Path:
-    """See `Lab.snapshot`."""
+    """Save a snapshot of the lab's etcd to ``path``, from ``host`` or else the first running member's host.
+
+    Return the absolute path.
+    """
     path = path.absolute()
     if not path.parent.is_dir():  # checked first, because an error from etcdctl would be reported as the lab's failure
         raise LabUsageError(f"{path}: the directory {path.parent} does not exist: create it, or choose another file")

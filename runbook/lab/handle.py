@@ -47,7 +47,7 @@ class LabHandle:
 
     @property
     def dir(self) -> Path:
-        """Everything that the lab keeps on this machine."""
+        """The directory with everything that the lab keeps on this machine."""
         return self.layout.dir
 
     @property
@@ -62,7 +62,7 @@ class LabHandle:
 
     @property
     def ssh_config(self) -> Path:
-        """For `ssh -F`."""
+        """The configuration file with which `ssh -F` reaches the lab's hosts."""
         return self.layout.ssh_config
 
     @property
@@ -190,7 +190,7 @@ class LabHandle:
     def exec_bytes(
         self, host: str, argv: Sequence[str], input: bytes | None = None, timeout: float | None = 60.0
     ) -> subprocess.CompletedProcess[bytes]:
-        """Like `exec`, with bytes."""
+        """Run a command on a host as `exec` does, with bytes as its input and output."""
         stdin = subprocess.DEVNULL if input is None else subprocess.PIPE
         with self.popen(host, argv, stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
             try:
@@ -312,7 +312,7 @@ class LabHandle:
         return existed
 
     def remove(self) -> None:
-        """Like `down`, for a caller that already holds the lock."""
+        """Remove the lab as `down` does, for a caller that already holds the lock."""
         kill_by_pid_file(self.layout.holder)
         if self.dir.exists():
             shutil.rmtree(self.dir)

@@ -35,7 +35,7 @@ def api_client(lab: LabHandle, host: Host, timeout: float = 5.0) -> Client:
 
 
 def wait_healthy(lab: LabHandle, timeout: float) -> None:
-    """See `Lab.wait_healthy`."""
+    """Wait until the lab's cluster is ready. Raises LabError, with what is not ready, after ``timeout`` seconds."""
     deadline = time.monotonic() + timeout
 
     def wait() -> None:
@@ -79,7 +79,7 @@ def describe_not_ready(lab: LabHandle, clients: dict[Host, Client]) -> list[str]
 
 
 def status(lab: LabHandle) -> dict[str, Any]:
-    """See `Lab.status`."""
+    """Return whether the lab is up and, if it is, its parameters, its files and the status of each host."""
     if not lab.is_up:
         return {"name": lab.name, "up": False, "hosts": []}
     spec = lab.spec
@@ -121,7 +121,7 @@ def host_status(lab: LabHandle, host: Host) -> dict[str, Any]:
 
 
 def is_port_open(ip: str, port: int) -> bool:
-    """Whether the port accepts a connection within a second."""
+    """Return True if the port accepts a connection within a second."""
     try:
         socket.create_connection((ip, port), 1.0).close()
     except OSError:

@@ -93,17 +93,17 @@ class Layout:
 
     @property
     def dir(self) -> Path:
-        """Everything the lab has on this machine's file systems; mode 0700."""
+        """The directory with everything that the lab has on this machine's file systems; mode 0700."""
         return ROOT / self.name
 
     @property
     def lock(self) -> Path:
-        """Locked while a lab of this name is built or removed."""
+        """The file that is locked while a lab of this name is built or removed."""
         return ROOT / f".{self.name}.lock"
 
     @property
     def holder(self) -> Path:
-        """Pid and start time of the holder."""
+        """The file with the process ID and the start time of the holder."""
         return self.dir / HOLDER_FILE
 
     @property
@@ -123,7 +123,7 @@ class Layout:
 
     @property
     def ssh_config(self) -> Path:
-        """For `ssh -F`: identity, known hosts, strict checking."""
+        """The configuration file for `ssh -F`, which sets the identity, the known hosts and strict checking."""
         return self.dir / "ssh_config"
 
     @property
@@ -132,15 +132,15 @@ class Layout:
         return self.dir / "pki"
 
     def host_pid(self, host: str) -> Path:
-        """Pid and start time of a running host's first process."""
+        """Return the file with the process ID and the start time of a running host's first process."""
         return self.dir / "hosts" / f"{host}.pid"
 
     def unplugged(self, host: str) -> Path:
-        """Exists while the host's cable is unplugged."""
+        """Return the marker file that exists while the host's cable is unplugged."""
         return self.dir / "hosts" / f"{host}.unplugged"
 
     def disk(self, host: str) -> str:
-        """The host's disk, in the holder's mount namespace."""
+        """Return the path of the host's disk, in the holder's mount namespace."""
         return str(self.dir / "disks" / host)
 
     @property

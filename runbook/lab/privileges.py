@@ -34,7 +34,7 @@ def lacking(*wanted: Capability) -> list[str]:
 
 
 def in_user_namespace() -> bool:
-    """Whether this process's root is not the machine's."""
+    """Return True if this process is in a user namespace, so that its root is not the machine's root."""
     users = Path("/proc/self/uid_map")
     return users.exists() and users.read_text().split() != ALL_USERS
 

@@ -68,7 +68,7 @@ class Toolchain:
 
 
 def is_good_etcd(programs: dict[str, Path]) -> bool:
-    """Whether these programs run and support a restore: `--bump-revision` came in etcd 3.5.10."""
+    """Return True if these programs run and support a restore, which needs `--bump-revision` of etcd 3.5.10."""
     if set(programs) != set(ETCD):
         return False
     restores = "--bump-revision" in output_of([str(programs["etcdutl"]), "snapshot", "restore", "--help"])
@@ -79,7 +79,7 @@ def is_good_etcd(programs: dict[str, Path]) -> bool:
 
 
 def is_good_kubectl(program: Path | None) -> bool:
-    """Whether it runs."""
+    """Return True if the program runs and answers as kubectl does."""
     return program is not None and "Client Version" in output_of([str(program), "version", "--client"])
 
 
@@ -163,7 +163,11 @@ def _ensure_etcd(cache: Path) -> dict[str, Path]:
 
 
 def kubectl_on_path() -> Path | None:
-    """Bypass the dispatcher of Google's SDK, which asks the server for its version and then starts a second kubectl."""
+    """Return the kubectl on PATH, or the versioned kubectl beside it; None if there is none.
+
+    This bypasses the dispatcher of Google's SDK, which asks the server for its version and then starts a second
+    kubectl.
+    """
     kubectl = on_path("kubectl")
     versioned = kubectl.resolve().with_name(f"kubectl.{KUBERNETES}") if kubectl else None
     return versioned if versioned and versioned.exists() else kubectl

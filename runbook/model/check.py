@@ -75,7 +75,10 @@ class Check(ABC):
     _id: ClassVar[str]
 
     def __init_subclass__(cls, id: str = "") -> None:
-        """``id`` is released: it stays when the class is renamed. Only a base class of other checks has none."""
+        """Record the check's ID.
+
+        The ID is public, so it stays when the class is renamed. Only a base class of other checks has none.
+        """
         super().__init_subclass__()
         cls._id = id
 

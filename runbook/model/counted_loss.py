@@ -37,7 +37,7 @@ class OtherCluster:
     was_set_up: bool
 
     def __str__(self) -> str:
-        """What is lost with it, as the object of a sentence."""
+        """Describe what is lost with the other cluster, as the object of a sentence."""
         if self.was_set_up:
             return f"the other cluster on {listed(self.hosts)}, with {plural(self.objects.count, 'object')}"
         return f"{plural(self.writes, 'write')} to the empty cluster on {listed(self.hosts)}"

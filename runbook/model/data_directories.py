@@ -14,33 +14,33 @@ from runbook.model.step import Target
 
 
 def restored_data_dir(target: Target) -> str:
-    """The data directory of the restored cluster."""
+    """Return the data directory of the restored cluster."""
     data_dir = target.node.paths.data_dir
     return f"{data_dir}-{target.inputs.run}" if target.plan.uses_new_directory else data_dir
 
 
 def data_dir_before_swap(target: Target) -> str:
-    """The data directory that etcd uses until this generation's swap."""
+    """Return the data directory that etcd uses until this generation's swap."""
     if target.inputs.generation.data_to_restore == RESTORED_DATA:
         return target.node.paths.data_dir
     return restored_data_dir(target)
 
 
 def data_dir_after_swap(target: Target) -> str:
-    """The data directory that etcd uses after this generation's swap."""
+    """Return the data directory that etcd uses after this generation's swap."""
     if target.inputs.generation.data_to_restore == RESTORED_DATA:
         return restored_data_dir(target)
     return target.node.paths.data_dir
 
 
 def hidden_dirs_parent(target: Target) -> str:
-    """The parent of the run's hidden directories, such as ``.TAG.old``."""
+    """Return the parent of the run's hidden directories, such as ``.TAG.old``."""
     data_dir = target.node.paths.data_dir
     return posixpath.dirname(data_dir) if target.plan.uses_new_directory else data_dir
 
 
 def staging_data_dir(target: Target) -> str:
-    """The directory in which this generation's data is restored and swapped."""
+    """Return the directory in which this generation's data is restored and swapped."""
     if target.plan.uses_new_directory:
         return HiddenDirectory.STAGING.path_in(hidden_dirs_parent(target), target.data_tag)
     return target.node.paths.data_dir

@@ -55,7 +55,7 @@ def parse_duration(text: str, max_seconds: float = MAX_WAIT_SECONDS) -> float:
 
 
 def parse_age(text: str) -> float:
-    """Like :func:`parse_duration`, for the age of a snapshot or a drill: up to ten years."""
+    """Parse the age of a snapshot or a drill as :func:`parse_duration` does, but allow up to ten years."""
     return parse_duration(text, 3650 * MAX_WAIT_SECONDS)
 
 

@@ -101,7 +101,7 @@ class TriageAdvice(str):
     commands: tuple[str, ...]
 
     def __new__(cls, usual_advice: str, instead: str = "", commands: tuple[str, ...] = ()) -> TriageAdvice:
-        """As a string, it is ``usual_advice``."""
+        """Create the advice, whose value as a string is ``usual_advice``."""
         advice = super().__new__(cls, usual_advice)
         advice.instead = instead
         advice.commands = commands

@@ -109,7 +109,7 @@ class ApiServer:
 
     @property
     def socket(self) -> str:
-        """Address and port at which the host reaches it, as in a URL."""
+        """The address and port at which the host reaches the API server, as in a URL."""
         return with_port(self.bind_address or "127.0.0.1", self.secure_port)  # in Go, "::" includes IPv4
 
     def collides_with(self, address: str) -> bool:
@@ -550,7 +550,7 @@ class Plan:
 
     @property
     def fresh_hosts(self) -> FreshHosts | None:
-        """Only a :class:`RestorePlan` for new machines has this."""
+        """The plan's settings for new machines; None except in a :class:`RestorePlan` for new machines."""
         return None
 
     @property
@@ -574,7 +574,10 @@ class Plan:
 
     @property
     def required_fresh_hosts(self) -> FreshHosts:
-        """``fresh_hosts``, for code that only a restore on new machines reaches. Raises TypeError otherwise."""
+        """The plan's ``fresh_hosts``, for code that only a restore on new machines reaches.
+
+        Raises TypeError for any other plan.
+        """
         if not self.fresh_hosts:
             raise TypeError(f"the plan {self.name} is not for new machines")
         return self.fresh_hosts
@@ -591,7 +594,7 @@ class Plan:
 
     @property
     def text_sha256(self) -> str:
-        """SHA-256 of the plan file's bytes, in hex."""
+        """The SHA-256 of the plan file's bytes, in hex."""
         return hashlib.sha256(self.text).hexdigest()
 
     def node(self, name: str) -> Node:
@@ -654,7 +657,11 @@ class RestorePlan(Plan):
         return replace(self, snapshot=self.snapshot.as_written())
 
     def pinned(self) -> Plan:
-        """Access to a store and the key that decrypts its snapshots are connections; the value of ``from`` is not."""
+        """Return the plan with only what a resume may not change.
+
+        The access to a store and the key that decrypts its snapshots count as connections, and so may change. The value
+        of ``from`` may not.
+        """
         written = self.snapshot.literal or self.snapshot.as_written()
         pinned_snapshot = replace(written, store=None, identity_file=None, recovery=None, base=None)
         steps = tuple(step.pinned() for step in self.steps)
@@ -674,7 +681,10 @@ class RepairPlan(Plan):
     deleted_objects: bytes = field(default=b"", compare=False, repr=False)
 
     def pinned(self) -> Plan:
-        """What the next triage gets is only advice."""
+        """Return the plan with only what a resume may not change.
+
+        The arguments for the next triage may change, because they are only advice.
+        """
         return Plan.pinned(replace(self, triage_plan="", triage_snapshot=""))
 
 

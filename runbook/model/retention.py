@@ -100,7 +100,10 @@ def decide_retention(
 def _find_newest_logs(
     newest_first: Sequence[DatedSnapshot], sound_snapshots: Sequence[DatedSnapshot], now: datetime
 ) -> set[str]:
-    """After the loss of a cluster, its log stays the newest data for however long the outage lasts."""
+    """Return the names of the base snapshots whose logs are still written, or have the newest data.
+
+    After the loss of a cluster, its log stays the newest data for however long the outage lasts.
+    """
     last_snapshot_time = sound_snapshots[0].taken_at if sound_snapshots else None
     names = set()
     for base in newest_first:

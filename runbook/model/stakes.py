@@ -104,7 +104,10 @@ class Loss:
         return self.created > other.created or self.changed > other.changed or self.deleted > other.deleted
 
     def __str__(self) -> str:
-        """What is lost, as the object of a sentence; "" if no object was found, which does not prove that none is."""
+        """Describe what is lost, as the object of a sentence.
+
+        The result is "" if no lost object was found, which does not prove that none is lost.
+        """
         parts = []
         if self.created:
             parts.append(plural(self.created, "object that was created", "objects that were created"))

@@ -89,7 +89,7 @@ class HostAnswer:
         return next((reason for reason in self.reasons if reason.code == code), None)
 
     def __str__(self) -> str:
-        """The form in which the journal has an answer: ``verdict`` or ``verdict: text``."""
+        """Return the answer as the journal has it: ``verdict`` or ``verdict: text``."""
         return f"{self.verdict}: {self.reason_text}" if self.reason_text else str(self.verdict)
 
 
@@ -101,7 +101,7 @@ class JournalledAnswer(NamedTuple):
 
 
 def parse_journalled_answer(text: object) -> JournalledAnswer:
-    """Reverse ``str(answer)``."""
+    """Parse an answer from the form in which the journal has it, which is ``str(answer)``."""
     verdict, _, reason_text = str(text).partition(": ")
     return JournalledAnswer(verdict, reason_text)
 

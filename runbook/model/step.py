@@ -546,7 +546,10 @@ class Step(ABC):
         return ()
 
     def probe_failure_clue(self, target: Target) -> Probe:
-        """Asked once if ``done`` is not true in time. Its objection is added to the message and decides nothing."""
+        """Return a probe that may explain why ``done`` did not become true in time.
+
+        It is asked once. Its objection is added to the error message, and decides nothing.
+        """
         return EMPTY_PROBE
 
     def may_undo(self, target: Target) -> Probe:

@@ -47,13 +47,13 @@ class CommandRecorder(Protocol):
     """Notified before each changing action starts and after it ends. Called from several threads."""
 
     def record_start(self, host: str, key: str, action: Action) -> None:
-        """The action is about to start. Raising an exception here prevents that."""
+        """Record that the action is about to start. Raising an exception here keeps the action from starting."""
 
     def record_end(self, host: str, key: str, action: Action, result: Result) -> None:
-        """The action ended, or its outcome is unknown (``code`` None)."""
+        """Record that the action has ended, or that its outcome is unknown (``result.code`` is None)."""
 
     def record_lost_connection(self, host: str, key: str, why: str) -> None:
-        """The host stopped answering during an action. Reconnecting is attempted, and may succeed."""
+        """Record that the host stopped answering during an action. Reconnecting is attempted, and may succeed."""
 
 
 @dataclass(frozen=True)

@@ -117,7 +117,7 @@ class Store(ABC):
         """Repeat every failed request for as long as a transfer's: a backup's next chance is hours away."""
 
     def tree(self) -> list[StoreEntry]:
-        """Like :meth:`entries`, with the files in its folders. :meth:`read` takes their paths."""
+        """List the store's files as :meth:`entries` does, and those in its folders. :meth:`read` takes their paths."""
         return self.entries()
 
     def folders(self) -> list[str]:

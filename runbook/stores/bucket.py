@@ -29,7 +29,7 @@ class Bucket:
     """A place's bucket, below its prefix."""
 
     def __init__(self, location: StoreLocation) -> None:
-        """Raises StoreTrouble for invalid settings."""
+        """Read the provider's settings for this location. Raises StoreTrouble if they are invalid."""
         self._url = location.url
         self._scheme, self._name, self._prefix = split_url(location.url)
         self._access = PROVIDERS[self._scheme].access(location, os.environ)

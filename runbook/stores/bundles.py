@@ -149,7 +149,11 @@ def _build_archive(bundle: Bundle) -> bytes:
 
 
 def _parse_archive(name: str, data: bytes) -> Bundle:
-    """Nothing is unpacked to a disk, and only regular files count. Raises Unsealable."""
+    """Parse a bundle from the bytes of its archive.
+
+    Nothing is unpacked to a disk, and only regular files count. Raises Unsealable if the archive is not a bundle, and
+    StoreTrouble if it is from a later release.
+    """
     try:
         entries = {
             entry.name: File(entry.name.removeprefix(_FILES_FOLDER), content.read(), entry.mode)

@@ -161,10 +161,10 @@ def read(store: Store, now: datetime, cache: SidecarCache | None = None) -> Cata
 
 
 def read_newest(store: Store, now: datetime, until: datetime | None = None, *, at_least: int = 0) -> Catalogue:
-    """Like :func:`read`, with only the snapshots that can decide ``?latest``, or the choice for the time ``until``.
+    """Read a catalogue of only the snapshots that can decide ``?latest``, or the choice for the time ``until``.
 
-    The number of sidecars that are read does not grow with the store. The result is of no use for pruning.
-    It has ``at_least`` so many of each cluster's newest snapshots.
+    Unlike with :func:`read`, the number of sidecars that are read does not grow with the store. The result is of no use
+    for pruning. It has ``at_least`` so many of each cluster's newest snapshots.
     """
     reader = _Reader(store, now)
     _read_deciding(reader, until, at_least)
@@ -172,7 +172,10 @@ def read_newest(store: Store, now: datetime, until: datetime | None = None, *, a
 
 
 def read_overview(store: Store, now: datetime) -> Catalogue:
-    """Like :func:`read_newest`, with the base of every log, and the snapshots that date a frozen cluster's data."""
+    """Read the catalogue of :func:`read_newest`, and also the base of every log.
+
+    The snapshots that date a frozen cluster's data are read too.
+    """
     reader = _Reader(store, now)
     _read_deciding(reader, None, 0)
     for series in reader.series:
@@ -195,7 +198,7 @@ def _read_deciding(reader: _Reader, until: datetime | None, at_least: int) -> No
 
 
 def read_period(store: Store, now: datetime, cluster: str, since: datetime, until: datetime) -> Catalogue:
-    """Like :func:`read`, with only one cluster's snapshots of a period."""
+    """Read a catalogue of only one cluster's snapshots from ``since`` to ``until``."""
     reader = _Reader(store, now)
     in_period = [entry for entry in reader.snapshots if since <= _time_in_name(entry.name) <= until]
     reader.read([entry for entry in in_period if cluster_of(entry.name) == cluster])
@@ -370,7 +373,10 @@ def _with_misdated(items: Sequence[CatalogueItem]) -> list[CatalogueItem]:
 def _read_item(
     store: Store, cache: SidecarCache | None, entry: StoreEntry, file: StoreEntry | None, now: datetime
 ) -> CatalogueItem:
-    """``file`` is the sidecar as the store lists it, None if there is none."""
+    """Read a snapshot's sidecar, and return the catalogue's item with any reason against using the snapshot.
+
+    ``file`` is the sidecar as the store lists it, or None if there is none.
+    """
     without_sidecar = CatalogueItem(
         entry, None, "no metadata file (.json): the upload was interrupted, or the file was removed"
     )

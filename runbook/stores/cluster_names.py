@@ -125,7 +125,10 @@ def _is_renamed(old: Sequence[Sidecar], new: Sequence[Sidecar]) -> bool:
 
 
 def _share_an_etcd(series: Sequence[Sidecar], other: Sequence[Sidecar]) -> bool:
-    """Clusters on the same addresses have the same ID in etcd, so the UID must be the same too."""
+    """Return True if two series of snapshots were taken from the same etcd cluster.
+
+    Different clusters on the same addresses have the same ID in etcd, so the UID must be the same too.
+    """
     ids = {sidecar.cluster_id for sidecar in series} - {""}
     return is_same_cluster(series[0].identity, other[0].identity) and any(
         sidecar.cluster_id in ids for sidecar in other

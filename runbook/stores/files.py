@@ -46,7 +46,7 @@ class LocalStore(Store):
     machine = "this machine"
 
     def __init__(self, path: Path) -> None:
-        """``path`` is absolute."""
+        """Create the store for the directory ``path``, which must be absolute."""
         self.path = path
         self.url = f"file://{quote(str(path))}"
 
@@ -82,13 +82,19 @@ class LocalStore(Store):
         return sorted(entries, key=lambda entry: entry.name)
 
     def tree(self) -> list[StoreEntry]:
-        """See :class:`Store`. A dated folder that cannot be listed is an error: it may have the newest backup."""
+        """List the store's files, including those in its folders.
+
+        A dated folder that cannot be listed is an error, because it may have the newest backup.
+        """
         return [
             replace(entry, name=f"{prefix}{entry.name}") for prefix, files in self._walk().items() for entry in files
         ]
 
     def unfollowed_links(self) -> list[str]:
-        """See :class:`Store`. No link is followed, but one to a file or folder that is searched hides nothing."""
+        """Return the symbolic links that may hide files from :meth:`tree`.
+
+        No link is followed, but a link to a file or folder that is searched anyway hides nothing, and is left out.
+        """
         folders = self._walk(strictly=False)
         root = Path(os.path.realpath(self.path))
         files = [prefix + entry.name for prefix, entries in folders.items() for entry in entries]
@@ -101,7 +107,10 @@ class LocalStore(Store):
         return unfollowed
 
     def untrusted_owner(self, name: str) -> str:
-        """See :class:`Store`. This machine may be a member's host."""
+        """Return the user ID of the file's owner, or "" if that owner is trusted.
+
+        The owner of etcd's data directory is among the trusted users, because this machine may be a member's host.
+        """
         with self._translating_errors(f"read the owner of {name} in"):
             owner = (self.path / require_inside_store(name)).stat().st_uid
             trusted = {0, os.geteuid(), self.path.stat().st_uid}
@@ -132,7 +141,7 @@ class LocalStore(Store):
         return by_prefix
 
     def folders(self) -> list[str]:
-        """See :class:`Store`."""
+        """Return the names of the folders directly in the store. A link to a folder does not count."""
         with self._translating_errors("list"), os.scandir(self.path) as directory:
             return [entry.name for entry in directory if entry.is_dir(follow_symlinks=False)]
 

@@ -69,7 +69,7 @@ class HostStore(Store):
     parallel_requests = 1
 
     def __init__(self, plan: Plan, node: str, directory: str) -> None:
-        """``node`` is one of the plan's, ``directory`` an absolute path on it."""
+        """Create the store for ``directory``, which is an absolute path on the plan's node ``node``."""
         enter_lab(plan)
         plan_node = plan.node(node)
         self.url = f"host://{node}{directory}"
@@ -90,28 +90,32 @@ class HostStore(Store):
         return self._list(ENTRIES)
 
     def tree(self) -> list[StoreEntry]:
-        """See :class:`Store`. Links are followed."""
+        """List the store's files, including those in its folders. Symbolic links are followed."""
         entries = self._list(TREE, str(SEARCH_DEPTH))
         folders = [entry.name for entry in entries if entry.name.endswith("/")]
         self.unlisted = tuple(name.removesuffix("/") for name in folders if name.count("/") >= SEARCH_DEPTH)
         return [entry for entry in entries if not entry.name.endswith("/")]
 
     def folders(self) -> list[str]:
-        """See :class:`Store`. A link to a folder elsewhere counts as one."""
+        """Return the names of the folders directly in the store. A link to a folder elsewhere counts as a folder."""
         return self._run_or_raise("list", FOLDERS).out.splitlines()
 
     def unfollowed_links(self) -> list[str]:
-        """See :class:`Store`. These are the broken ones, such as those to a disk that is not mounted."""
+        """Return the broken symbolic links in the store, such as those to a disk that is not mounted."""
         return self._run_or_raise("list", BROKEN_LINKS, str(SEARCH_DEPTH)).out.splitlines()
 
     def untrusted_owner(self, name: str) -> str:
-        """See :class:`Store`."""
+        """Return the file's owner on the host, or "" if that owner is trusted."""
         return self._run_or_raise(
             f"read the owner of {name} in", STRANGE_OWNER, require_inside_store(name), self._data_dir
         ).out.strip()
 
     def command_line(self, verb: str, name: str = "", plan: str = "") -> str:
-        """See :class:`Store`. `snapshot list` would need a backup plan for this very directory."""
+        """Return the command with which a person does ``verb`` in this store.
+
+        The command for listing is `ls` through ssh, because `snapshot list` would need a backup plan for this very
+        directory.
+        """
         return self._list_command if verb == "list" else super().command_line(verb, name, plan)
 
     def close(self) -> None:
@@ -168,7 +172,10 @@ class HostStore(Store):
             return remote_command.ask(self._link, [command])[0]
 
     def copy_compressed(self, name: str, into: IO[bytes]) -> bool:
-        """See :class:`Store`. Raises OSError for this machine's disk."""
+        """Download a file from the host into ``into``, and return True.
+
+        Raises StoreTrouble if the host fails, and OSError if this machine's disk does.
+        """
         try:
             with self._mutex:
                 host_files.HostFiles(self._link).download(f"{self._dir}/{require_inside_store(name)}", into)

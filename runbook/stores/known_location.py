@@ -13,7 +13,10 @@ _known: list[StoreLocation] = []
 
 @contextlib.contextmanager
 def using(location: StoreLocation | None) -> Iterator[None]:
-    """Meanwhile, in all threads, every URL of this location's provider has its settings, as ``--snapshot`` has."""
+    """Apply this location's settings to every URL of its provider, within the block and in all threads.
+
+    A URL in ``--snapshot`` gets the settings in the same way.
+    """
     _known[:] = [location] if location else []
     try:
         yield

@@ -98,7 +98,7 @@ class ObjectStorage(Store):
     parallel_requests = 16
 
     def __init__(self, location: StoreLocation, tell: Tell = tell_nobody) -> None:
-        """Does not connect yet. Raises StoreTrouble for invalid settings or credentials.
+        """Create the store without connecting to it. Raises StoreTrouble for invalid settings or credentials.
 
         ``tell`` is called with a line of text if the store is silent for long.
         """
@@ -114,7 +114,7 @@ class ObjectStorage(Store):
         self._set_patience(WAITS.store_first_request)
 
     def extend_retries(self) -> None:
-        """See :class:`Store`."""
+        """Retry every failed request from now on for as long as a transfer is retried."""
         self._set_patience(WAITS.store_transfer)
 
     def _set_patience(self, seconds: float) -> None:
@@ -124,7 +124,7 @@ class ObjectStorage(Store):
 
     @contextlib.contextmanager
     def cached_listing(self) -> Iterator[None]:
-        """See :class:`Store`. Two days of a shipped log fill 35 pages."""
+        """Reuse one listing of the store within the block. Listing is slow: two days of a shipped log fill 35 pages."""
         is_nested = self._keeps_listing
         self._keeps_listing = True
         try:
@@ -158,7 +158,10 @@ class ObjectStorage(Store):
         return sorted(entries, key=lambda entry: entry.name)
 
     def tree(self) -> list[StoreEntry]:
-        """See :class:`Store`. One listing of everything is quicker than one for each folder."""
+        """List the store's files, including those in its folders.
+
+        The folders are listed together, which is quicker than one listing for each folder.
+        """
         top = self._list()
         objects = list(top["objects"])
         self.unlisted = ()
@@ -173,11 +176,14 @@ class ObjectStorage(Store):
         return [StoreEntry(meta["path"], meta["size"], meta["last_modified"]) for meta in files]
 
     def folders(self) -> list[str]:
-        """See :class:`Store`."""
+        """Return the names of the folders directly in the store."""
         return list(self._list()["common_prefixes"])
 
     def version(self, name: str) -> str:
-        """See :class:`Store`. Trouble is left for the download to report."""
+        """Return a text that changes when the object changes; "" if that is unknown.
+
+        An error of the store is left for the download to report.
+        """
         try:
             meta = self._call(
                 _READ, name, self._quick_client, lambda store: obstore.head(store, require_inside_store(name))
@@ -365,7 +371,10 @@ class ObjectStorage(Store):
     def _undoing_on_failure(
         self, name: str, sending: Future[PutResult], feed: Feed | None = None, *, overwrite: bool
     ) -> Iterator[None]:
-        """If the source fails or Ctrl-C is pressed, remove the parts, or the object if it was already complete."""
+        """Undo the upload if its source fails or Ctrl-C is pressed within the block.
+
+        The parts are removed. An object that was already complete is removed too, unless ``overwrite`` is set.
+        """
         try:
             yield
         except BaseException:
@@ -448,7 +457,10 @@ class ObjectStorage(Store):
 
 
 def _normalize_tag(tag: str) -> str:
-    """Ceph sends a tag with quotes or without, depending on the request. A proxy may mark it as weak."""
+    """Return an ETag in a form that can be compared.
+
+    Ceph sends a tag with quotes or without, depending on the request, and a proxy may mark it as weak.
+    """
     return tag.removeprefix("W/").strip('"').lower()
 
 

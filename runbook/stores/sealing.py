@@ -57,7 +57,7 @@ class HashedStream:
 
     @property
     def sha256(self) -> str:
-        """SHA-256 of the data passed on so far, in hex."""
+        """The SHA-256 of the data passed on so far, in hex."""
         return self._hash.hexdigest()
 
 
@@ -65,7 +65,10 @@ class SealedStream:
     """The pieces as they are stored. At the end, ``plain`` and ``stored`` have the hashes and sizes of both forms."""
 
     def __init__(self, source: Iterable[bytes], recipients: Sequence[str] = (), *, compress: bool = True) -> None:
-        """Raises NoKey for an invalid recipient. A source that calculates its own hash is not hashed again."""
+        """Set up the hashing, the compression and the encryption of ``source``.
+
+        A source that calculates its own hash is not hashed again. Raises NoKey for an invalid recipient.
+        """
         keys = [parse_recipient(text) for text in recipients]
         self.plain: HashedStream | VerifyingStream = (
             source if isinstance(source, VerifyingStream) else HashedStream(source)
@@ -91,7 +94,10 @@ class UnsealedStream:
     """
 
     def __init__(self, stored: Iterable[bytes], sidecar: Sidecar, identities: Sequence[Any] = ()) -> None:
-        """``identities`` come from ``age_keys.read_identities``. Raises Locked if they are needed but empty."""
+        """Set up the decryption, the decompression and the hashing of ``stored``.
+
+        ``identities`` come from ``age_keys.read_identities``. Raises Locked if they are needed but empty.
+        """
         if sidecar.stored.recipients and not identities:
             keys = ", ".join(sidecar.stored.recipients)
             raise Locked(f"{sidecar.name} is encrypted for {keys}, and no private key was given to decrypt it")

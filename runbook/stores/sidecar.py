@@ -180,7 +180,10 @@ class Sidecar:
 
     @property
     def sort_key(self) -> tuple[datetime, int, str]:
-        """Sorts older snapshots first. A time has whole seconds, so the revision decides within one."""
+        """The key that sorts older snapshots first.
+
+        A time has whole seconds, so the revision decides between snapshots of the same second.
+        """
         return self.taken_at, self.revision, self.name
 
     def is_of_another_cluster(self, other: Sidecar) -> bool:

@@ -27,7 +27,7 @@ class Silence:
     """The time since data last moved to or from one store. Any number of waiting threads cause only one message."""
 
     def __init__(self, url: str, tell: Tell = tell_nobody) -> None:
-        """``tell`` is called with the message, one line."""
+        """Prepare to watch the store at ``url``. ``tell`` is called with each message, which is one line."""
         self._url = url
         self._tell = tell
         self._mutex = threading.Lock()

@@ -37,7 +37,11 @@ def _paths_to_test(config: ServiceConfig) -> list[_OpenedPath]:
 
 
 def _opened_paths(config: ServiceConfig) -> Iterator[_OpenedPath]:
-    """Even root needs its working directory, and etcd does not create the directory of its messages."""
+    """Yield the paths that the service must be able to open, each with its purpose.
+
+    Even a service that runs as root needs its working directory, and the directory of its log files, which etcd does
+    not create.
+    """
     yield _OpenedPath(PathPurpose.HOME, config.working_dir)
     if not is_true(config.flag("enable-log-rotation", "false")):
         yield from _output_paths(config, "log-outputs")

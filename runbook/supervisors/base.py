@@ -48,11 +48,14 @@ class Supervisor(ABC):
 
     @abstractmethod
     def config_unchanged(self) -> Probe:
-        """No file in place differs from its copy."""
+        """Return a probe that passes if no configuration file in place differs from its saved copy."""
 
     @abstractmethod
     def config_present(self) -> Probe:
-        """All files are in place, and none differs from a copy that the run still has."""
+        """Return a probe that passes if all configuration files are in place, and none differs from its saved copy.
+
+        A file is compared only if the run still has its copy.
+        """
 
     @abstractmethod
     def read_config_and_copies(self) -> Command:
@@ -70,7 +73,7 @@ class Supervisor(ABC):
 
     @abstractmethod
     def observe(self, config: HostConfig, failing: Collection[str] = ()) -> Observing[Observation]:
-        """See how each service is configured, whether it runs, and how it has last ended. This needs no run.
+        """Find out how each service is configured, whether it runs, and how it last ended. This needs no run.
 
         The logs of the ``failing`` services are read even if they run. Raises ParseError.
         """
@@ -95,7 +98,7 @@ class Supervisor(ABC):
 
     @abstractmethod
     def stopped(self, *services: str) -> Probe:
-        """None of them runs, and nothing will start one."""
+        """Return a probe that passes if none of the services runs, and nothing will start one of them."""
 
     @abstractmethod
     def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
@@ -110,19 +113,25 @@ class Supervisor(ABC):
 
     @abstractmethod
     def enabled(self, *services: str) -> Probe:
-        """The services are meant to run, with the configuration that the run has saved."""
+        """Return a probe that passes if the services are meant to run, with the configuration that the run saved."""
 
     @abstractmethod
     def running(self, *services: str) -> Probe:
-        """A process of each service runs."""
+        """Return a probe that passes if a process of each service runs."""
 
     @abstractmethod
     def etcd_serves_peers(self) -> Probe:
-        """The member has started far enough to answer its peers, so the next one can start without a delay."""
+        """Return a probe that passes once the member answers its peers.
+
+        The next member can then start without a delay.
+        """
 
     @abstractmethod
     def log_tail(self, name: str) -> Probe:
-        """Object with the end of the service's log, if the service has ended. It decides nothing."""
+        """Return a probe that reports the end of the service's log, if the service has ended.
+
+        Its answer only explains a failure, and decides nothing.
+        """
 
     @abstractmethod
     def keep_etcd_server(self, destination: str, series: str) -> Command:
@@ -163,7 +172,7 @@ class EditingSupervisor(Supervisor):
 
     @abstractmethod
     def are_back(self, *services: str) -> Probe:
-        """The services that were enabled before :meth:`save_and_stop` are enabled again."""
+        """Return a probe that passes if the services that :meth:`save_and_stop` found enabled are enabled again."""
 
     def return_moved(self) -> Sequence[Command]:
         """Put back the other services' configuration, if a person has moved it away together with etcd's."""
@@ -175,7 +184,10 @@ class EditingSupervisor(Supervisor):
 
     @abstractmethod
     def etcd_mended(self, members: str = "") -> Probe:
-        """The member is enabled, and will not force a new cluster. Without data, it joins these members, if any."""
+        """Return a probe that passes if the member is enabled, and will not force a new cluster.
+
+        If ``members`` are given, a member without data must be set to join them.
+        """
 
     @abstractmethod
     def wake(self, *services: str) -> Command:
@@ -210,7 +222,7 @@ class DataMovingSupervisor(EditingSupervisor):
 
     @abstractmethod
     def follow_data(self, directory: str = "") -> list[Action]:
-        """For ``strategy: new-directory``: make the stopped etcd use the directory that now has the data.
+        """Make the stopped etcd use the directory that now has the data, for ``strategy: new-directory``.
 
         An undo names no directory. The host then decides, because it may have missed a generation.
         """
@@ -221,4 +233,4 @@ class DataMovingSupervisor(EditingSupervisor):
 
     @abstractmethod
     def has_data_in(self, directory: str) -> Probe:
-        """At its next start, etcd reads its data from this directory."""
+        """Return a probe that passes if etcd will read its data from this directory at its next start."""

@@ -99,7 +99,10 @@ def find_value_error(
 
 
 def _find_value_flaw(name: str, value: str, *, in_file: bool) -> str:
-    """In a file, YAML has more forms of a number."""
+    """Return what is wrong with the value of an etcd flag, or "" if nothing is known to be wrong.
+
+    A value in a configuration file is judged less strictly, because YAML has more ways to write a number.
+    """
     if name in ETCD_BOOLEANS and value not in TRUE | FALSE_VALUES:
         return "neither true nor false"
     if "$" in value:

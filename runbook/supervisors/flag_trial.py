@@ -21,7 +21,10 @@ PREVIEW_QUESTION = read_only_script(FLAGS_OF_PROGRAM_SCRIPT, "$ETCD", "$FLAGS")
 
 
 def _can_be_tried(flag: Setting) -> bool:
-    """A value that only the supervisor can fill in would be refused as it is written."""
+    """Return True if the flag can be passed to etcd for a trial.
+
+    A value that only the supervisor can fill in cannot be tried, because etcd would refuse it as it is written.
+    """
     return not flag.unresolved and "\0" not in flag.spelling + flag.value
 
 
@@ -36,7 +39,10 @@ def flags_question(program: str, member: MemberConfig) -> Command:
 
 
 def _files_to_correct(member: MemberConfig, error: str) -> tuple[str, ...]:
-    """A unit may have the flag in a drop-in, or in a file of variables. Go's errors spell it with one dash."""
+    """Return the files that set the flag which etcd's error message names.
+
+    A unit may have the flag in a drop-in, or in a file of variables. Go's error messages spell a flag with one dash.
+    """
     names = re.findall(r" -([\w.-]+)(?::|$)", error)
     for flag in member.command_line:
         if flag.spelling.lstrip("-") in names:

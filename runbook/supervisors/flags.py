@@ -163,7 +163,11 @@ def _read_etcd_flags(reader: _FlagReader) -> list[Setting]:
 
 
 def _find_config_file(reader: _FlagReader, variables: Mapping[str, Word]) -> Setting | None:
-    """Only here does a flag override its variable. An empty value counts as not set."""
+    """Return the setting that names etcd's configuration file, or None if there is none.
+
+    This is the only setting whose flag overrides its environment variable. An empty value counts as not set, and an
+    empty flag is removed from the reader's settings.
+    """
     flag = reader.settings.get("config-file")
     variable = variables.get("ETCD_CONFIG_FILE", Word(""))
     if flag and flag.value:

@@ -66,7 +66,10 @@ class MixedSupervisor(Supervisor):
         return replace(in_turn(self.etcd.read_config(), pods), sequel=_Sequel(pods))
 
     def parse_config(self, result: Result) -> HostConfig:
-        """The member is the unit's, even if the host also has a pod of etcd."""
+        """Parse the configuration of the pods and of etcd's unit.
+
+        The member is taken from the unit, even if the host also has a pod of etcd.
+        """
         pods = self.clients.parse_config(without_unit_lines(result))
         units = self.etcd.parse_config(result)
         return replace(pods, member=units.member, fenced=pods.fenced or units.fenced)
@@ -78,7 +81,7 @@ class MixedSupervisor(Supervisor):
         return replace(pods, services=(*units.services, *pods.services))
 
     def follow_up_questions(self) -> Sequence[Command]:
-        """All questions about the pods come later."""
+        """Return all questions about the pods, because none of them is among the first questions."""
         first_questions = next(self.clients.observe(HostConfig()))
         return [*first_questions.values(), *self.clients.follow_up_questions()]
 
@@ -127,12 +130,15 @@ class MixedSupervisor(Supervisor):
         return _combine_probes([supervisor.stopped(*names) for supervisor, names in self._by_supervisor(services)])
 
     def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
-        """The services belong to one supervisor, and ``unless`` to the other."""
+        """Return the command that starts the services, and fails if the service ``unless`` was allowed to start.
+
+        The services must all belong to one supervisor, and ``unless`` to the other.
+        """
         start = self._supervisor_of(*services).start(*services, lift=lift)
         return in_turn(self._supervisor_of(unless).start(unless=unless), start) if unless else start
 
     def undo_stop(self, *services: str) -> Command:
-        """The services belong to one supervisor."""
+        """Return the command that undoes :meth:`stop`. The services must all belong to one supervisor."""
         return self._supervisor_of(*services).undo_stop(*services)
 
     def enabled(self, *services: str) -> Probe:

@@ -35,9 +35,10 @@ def redact(text: str) -> str:
 
 
 def masked(text: str) -> tuple[str, Counter[str]]:
-    """Like :func:`redact`, for outsiders: also replace binary lines. Return the text and the number of matches by kind.
+    """Mask secrets as :func:`redact` does, and also replace binary lines, for a text that outsiders will read.
 
-    Colours and DOS line ends are removed first: they could separate a name from its secret.
+    Return the text and the number of matches by kind. Colours and DOS line ends are removed first, because they could
+    separate a name from its secret.
     """
     counts: Counter[str] = Counter()
     plain = _COLOURS.sub("", text.replace("\r\n", "\n")) if "\r" in text or "\x1b" in text else text

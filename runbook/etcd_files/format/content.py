@@ -178,7 +178,7 @@ def read(path: Path, wanted: Collection[str] = ()) -> Content:
 
 
 def read_open(fd: int, wanted: Collection[str] = ()) -> Content:
-    """Like :func:`read`, for a file that is already open."""
+    """Read the content of a database that is already open, as :func:`read` does for a path."""
     before = file_attributes(os.fstat(fd))
     content = _content(Database(fd, before[2] - before[2] % 512), frozenset(key.encode() for key in wanted), before)
     if file_attributes(os.fstat(fd))[:CONTENT_ATTRIBUTES] != before[:CONTENT_ATTRIBUTES]:
@@ -254,7 +254,10 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
 
 
 def _read_alarms(database: Database) -> tuple[str, ...]:
-    """Each key is an ``AlarmMember``, whose last byte is the kind."""
+    """Return the kinds of the alarms in the database, sorted.
+
+    Each key in the bucket is an ``AlarmMember``, whose last byte is the kind.
+    """
     kinds = {ALARMS.get(int.from_bytes(key[-1:]), "unknown") for key, *_ in database.newest_first(b"alarm")}
     return tuple(sorted(kinds))
 

@@ -40,7 +40,7 @@ class SnapshotDamaged(Refused):
     """
 
     def __init__(self, path: Path | str, reason: str, saw: str, do: str) -> None:
-        """``path`` is a local path, or the URL of a snapshot in a store."""
+        """Create the error for the snapshot at ``path``, which is a local path or the URL of a snapshot in a store."""
         self.reason, self.saw, self.do = reason, saw, do
         super().__init__(f"{path}: {saw}. {do}", reference="snapshot-invalid")
 
@@ -83,7 +83,7 @@ def inspect_file(
 def inspect_open(
     path: Path | str, fd: int, *, allow_missing_trailer: bool = False, sha256: str | None = None
 ) -> SnapshotFacts:
-    """Like ``inspect_file``, for an open copy without a name on this machine; ``path`` is that of the original.
+    """Inspect an open copy that has no name on this machine, as ``inspect_file`` does. ``path`` is the original's.
 
     Raises:
         SnapshotDamaged: as in ``inspect_file``.
@@ -108,10 +108,10 @@ _MUTEX = threading.Lock()
 def inspect_once(
     path: Path, *, allow_missing_trailer: bool = False, sha256: str | None = None, shown: str = ""
 ) -> SnapshotFacts:
-    """Like ``inspect_file``, but remember the result until the file changes.
+    """Inspect a snapshot as ``inspect_file`` does, and remember the result until the file changes.
 
-    Only within this process: a plan is bound and then checked within seconds, and a large file is read only once. Calls
-    from other threads meanwhile wait for the same result.
+    The result is remembered only within this process. A plan is bound and then checked within seconds, and a large file
+    should be read only once. Calls from other threads meanwhile wait for the same result.
     """
     inspect = partial(inspect_file, path, allow_missing_trailer=allow_missing_trailer, sha256=sha256, shown=shown)
     try:

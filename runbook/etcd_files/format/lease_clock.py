@@ -27,9 +27,10 @@ def agreed_time(renewals: Sequence[float]) -> float:
 
 
 def agreed_time_since_restore(renewals: Sequence[tuple[int, float]], restored_at: int) -> float:
-    """Like :func:`agreed_time`, for pairs of revision and time. Leases that a restore has brought along come last.
+    """Return the :func:`agreed_time` of the Leases that were renewed since a restore; of all Leases if none was.
 
-    They agree with each other, and until the controllers have a leader again, they may be the majority.
+    ``renewals`` are pairs of revision and time. The Leases that a restore has brought along agree with each other, and
+    until the controllers have a leader again, they may be the majority.
     """
     renewed = [renewed_at for revision, renewed_at in renewals if revision > restored_at]
     return agreed_time(renewed) or agreed_time([renewed_at for _, renewed_at in renewals])

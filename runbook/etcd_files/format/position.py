@@ -43,7 +43,7 @@ class Position:
 
 
 def position_of(database: Database) -> Position:
-    """Raises NotBolt."""
+    """Read the database's applied index, term, revisions, members and version. Raises NotBolt if it is corrupt."""
     version = _SERIES.match(database.value(b"cluster", b"clusterVersion") or b"")
     members, removed = list(database.newest_first(b"members")), list(database.newest_first(b"members_removed"))
     try:

@@ -26,7 +26,7 @@ class SimilarNames:
         self._scores: dict[bytes, float] = {}
 
     def add(self, key: bytes) -> None:
-        """Consider a key."""
+        """Score a key by its likeness to the wanted name, and keep the key if it is among the best so far."""
         if key in self._scores:
             return
         kind, namespace, name = parts_of(key)
@@ -65,7 +65,10 @@ def _kind_likeness(word: str, kind: str) -> float:
 
 @functools.lru_cache(maxsize=4096)
 def _likeness(typed: str, actual: str) -> float:
-    """From 0 for unrelated words to 1 for equal ones. The quick bounds spare most comparisons."""
+    """Return how alike two words are, from 0 for unrelated words to 1 for equal ones.
+
+    The quick upper bounds are tried first, because they spare most full comparisons.
+    """
     if not (typed and actual):
         return 0.0
     matcher = SequenceMatcher(None, actual.lower(), typed.lower())

@@ -264,7 +264,11 @@ class _Pass:
     def _take_special(
         self, kind_path: bytes, key: bytes, revision: bytes, rest: bytes, location: tuple[int, int]
     ) -> None:
-        """``rest`` is the beginning of the entry after its key, and ``location`` has offset and size of all of that."""
+        """Record the details of an object whose kind needs more than a count, such as a Job, a Lease or a namespace.
+
+        ``rest`` is the beginning of the entry after its key. ``location`` is the offset and the size of everything
+        after the key.
+        """
         if kind_path in kept_values.KIND_PATHS:
             if len(self.tally.value_locations) < _MAX_NAMES:
                 self.tally.value_locations[key] = location

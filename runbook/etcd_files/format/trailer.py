@@ -63,7 +63,7 @@ class VerifyingStream:
 
     @property
     def sha256(self) -> str:
-        """SHA-256 of all data passed on, in hex."""
+        """The SHA-256 of all data passed on, in hex."""
         return self._hash.hexdigest()
 
 

@@ -88,7 +88,7 @@ class RevisionGaps:
         return main
 
     def end(self) -> None:
-        """There is no older entry."""
+        """Check for a gap before the oldest entry. Call this once there is no older entry to take."""
         if self._main > self._floor:
             self._step(0, 0)
 
@@ -131,7 +131,10 @@ def _varint_or_rest(data: bytes, offset: int) -> tuple[int, int]:
 
 
 def _verify_compaction(database: Database, finished: int) -> None:
-    """A compaction is scheduled before it finishes, and only to a revision that etcd has."""
+    """Raise NotBolt if the revisions of the scheduled and of the finished compaction are impossible.
+
+    A compaction is scheduled before it finishes, and only to a revision that etcd has.
+    """
     scheduled = int.from_bytes(database.value(b"meta", b"scheduledCompactRev", 8) or b"", "big")
     if 0 < scheduled < finished or scheduled > max(1, finished, database.last_revision()):
         raise NotBolt(f"has an impossible compaction: scheduled to revision {scheduled}, finished to {finished}")

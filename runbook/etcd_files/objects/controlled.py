@@ -38,7 +38,7 @@ def is_finished(key: bytes, body: Json) -> bool:
 
 
 def has_ended(kind: str, body: Json) -> bool:
-    """Like :func:`is_finished`, by the kind's name in etcd."""
+    """Return True for a Job or a Pod that has ended. ``kind`` is the kind's name in etcd's keys, such as ``pods``."""
     if kind == "pods":
         return field_at(body, ("status", "phase")) in ("Succeeded", "Failed")
     conditions = field_at(body, ("status", "conditions")) if kind == "jobs" else None
@@ -89,7 +89,7 @@ def _is_untouched(account: Json) -> bool:
 
 
 def _has_selector(service: bytes, index: Index) -> bool:
-    """Without a selector, a Service has the Endpoints that a person wrote."""
+    """Return True if the Service exists and has a selector. Otherwise, a person has written its Endpoints."""
     with contextlib.suppress(Refused):
         return service in index.live and bool(field_at(index.object(service).body, ("spec", "selector")))
     return False

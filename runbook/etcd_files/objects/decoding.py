@@ -66,7 +66,10 @@ def has_unknown_kind(value: bytes) -> bool:
 
 
 def _decode_protobuf(value: bytes) -> Decoded:
-    """The envelope is a ``runtime.Unknown``."""
+    """Decode a Kubernetes object from protobuf, whose envelope is a ``runtime.Unknown``.
+
+    Raises Refused if the object's kind is unknown.
+    """
     envelope = dict(fields(value[len(PROTOBUF) :]))
     header = dict(fields(envelope[1]))
     version, kind = header[1].decode(), header[2].decode()

@@ -106,7 +106,10 @@ def load_keys(config: Path) -> list[EncryptionKey]:
 
 
 def parse_keys(config: Path | bytes) -> list[EncryptionKey]:
-    """The same for a file or its content. Raises ValueError."""
+    """Return the keys in an EncryptionConfiguration, given as a file or as its content.
+
+    Raises ValueError if the configuration is invalid.
+    """
     return [key for provider in parse_providers(config) for key in _keys_of(provider)]
 
 

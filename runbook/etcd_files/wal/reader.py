@@ -103,7 +103,7 @@ class WalReader:
         self.skip_to(after)
 
     def skip_to(self, after: RecordBoundary) -> None:
-        """Go on at a later record of the current file."""
+        """Continue reading at a later record of the current file."""
         self._file_offset, self._crc, self._records_read = after.offset, after.crc, _LEADING_RECORDS
         self._end = (after.file, after.offset, after.crc)
 

@@ -58,7 +58,7 @@ class ApiServer:
         return etcd
 
     def etcd_answers(self) -> bool:
-        """Whether etcd answers the real API server's probe: a linearizable read of a key called health.
+        """Return True if etcd answers the real API server's probe: a linearizable read of a key called health.
 
         If not, all threads turn to the next member in --etcd-servers.
         """

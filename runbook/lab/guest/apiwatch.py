@@ -49,7 +49,7 @@ class Selector:
         return cls(wanted)
 
     def matches(self, item: Json) -> bool:
-        """Whether the selector matches the object."""
+        """Return True if the selector matches the object."""
         for field, value in self.wanted.items():
             section, _, name = field.partition(".")
             if str((item.get(section) or {}).get(name, "")) != value:

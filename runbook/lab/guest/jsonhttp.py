@@ -235,7 +235,7 @@ class Request:
         self.options = {name: values[-1] for name, values in parse_qs(self.query, keep_blank_values=True).items()}
 
     def flag(self, name: str) -> bool:
-        """Whether the query sets this option to true."""
+        """Return True if the query sets this option to true."""
         return self.options.get(name) in ("1", "true")
 
 

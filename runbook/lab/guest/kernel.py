@@ -101,7 +101,7 @@ def pivot_root(new_root: str) -> None:
 
 
 def set_hostname(name: str) -> None:
-    """sethostname(2), in this uts namespace."""
+    """Set the host name in this UTS namespace, with sethostname(2)."""
     _require_success(_libc.sethostname(name.encode(), len(name.encode())), f"set the host name {name}")
 
 

@@ -37,11 +37,11 @@ class Api:
         self.clients = [Client(server, context, timeout) for server in servers]
 
     def request(self, method: str, path: str, body: Any = None) -> tuple[int, Json]:
-        """Like `Client.request`."""
+        """Send a request as `Client.request` does, trying the API servers in turn."""
         return self._ask_in_turn(lambda client: client.request(method, path, body))
 
     def stream(self, path: str) -> Stream:
-        """Like `Client.stream`, for a watch."""
+        """Open a watch as `Client.stream` does, trying the API servers in turn."""
         return self._ask_in_turn(lambda client: client.stream("GET", path))
 
     def _ask_in_turn(self, ask: Callable[[Client], T]) -> T:

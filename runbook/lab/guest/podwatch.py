@@ -130,7 +130,7 @@ class AssignedPods(threading.Thread):
 
 
 def should_run(pod: Json) -> bool:
-    """Whether the kubelet has to run it: not a mirror of a static pod, and not ended."""
+    """Return True if the kubelet has to run the pod: it is not the mirror of a static pod, and has not ended."""
     if MIRROR in (pod["metadata"].get("annotations") or {}):
         return False
     return (pod.get("status") or {}).get("phase") not in ENDED

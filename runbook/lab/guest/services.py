@@ -50,7 +50,10 @@ def _parse_assignments(text: str) -> list[tuple[str, str]]:
 
 
 def _expand_arguments(line: str, env: dict[str, str]) -> list[str]:
-    """``$NAME`` as a whole word becomes several words, and ``${NAME}`` a part of one."""
+    """Split a unit's command line into arguments, and expand its variables.
+
+    ``$NAME`` as a whole word may become several arguments, and ``${NAME}`` becomes a part of one.
+    """
     arguments = []
     for word in shlex.split(line):
         if re.fullmatch(r"\$\w+", word):

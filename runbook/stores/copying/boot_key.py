@@ -16,7 +16,11 @@ LENGTH = 32
 
 
 def _shared_memory() -> Any:
-    """The public class on top of this module removes the memory when the process ends."""
+    """Return Python's private module for POSIX shared memory.
+
+    Raises OSError if this Python lacks it. The public class on top of that module is of no use here, because it removes
+    the memory when the process ends.
+    """
     try:
         return importlib.import_module("_posixshmem")
     except ImportError as error:

@@ -49,7 +49,7 @@ _WARNINGS: deque[str] = deque()
 
 
 def warn(text: str) -> None:
-    """Have this printed during the wait, while the responder can still act on it."""
+    """Queue a warning to be printed during the wait, while the responder can still act on it."""
     _WARNINGS.append(f"warning: {text}")
 
 

@@ -330,7 +330,10 @@ class Blocks:
     """What is kept of one host. Without a host, nothing is. ``keeps_new_blocks``: whether new blocks are kept."""
 
     def __init__(self, host: str = "", incoming_bytes: int = 0, *, among: Sequence[Path] = ()) -> None:
-        """``incoming_bytes`` is the size of the file that is about to be fetched. ``among`` are directories to read."""
+        """Open the blocks that are kept for ``host`` or, without a host, those in the directories ``among``.
+
+        ``incoming_bytes`` is the size of the file that is about to be fetched.
+        """
         self.keeps_new_blocks = False
         self._directory = Path()
         self._cipher: AESGCM | None = None

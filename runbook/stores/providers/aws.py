@@ -27,7 +27,7 @@ _IN_ENVIRONMENT = (
 
 
 def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
-    """Raises StoreTrouble for invalid settings."""
+    """Return the options and the login for an S3 store. Raises StoreTrouble for invalid settings."""
     in_environment = any(env.get(name) for name in _IN_ENVIRONMENT)
     profile = aws_profile.read(location.url, env, needed=not in_environment)
     endpoint = location.endpoint or next((env[name] for name in _ENDPOINTS if env.get(name)), "") or profile.endpoint()

@@ -118,7 +118,10 @@ def read(url: str, env: Mapping[str, str], *, needed: bool) -> Profile:
 
 
 def _read_with_botocore(url: str, name: str, config: Path, credentials: Path) -> Profile | None:
-    """Raises ValueError with the name of an invalid file."""
+    """Read an AWS profile with botocore; return None if there is no such profile.
+
+    Raises ValueError with the name of an invalid file.
+    """
     from botocore.config import Config
     from botocore.exceptions import ConfigParseError
     from botocore.session import Session
@@ -134,7 +137,10 @@ def _read_with_botocore(url: str, name: str, config: Path, credentials: Path) ->
 
 
 def _read_without_botocore(url: str, name: str, config: Path, credentials: Path) -> Profile | None:
-    """Raises ValueError with the name of an invalid file."""
+    """Read an AWS profile directly from its two files; return None if there is no such profile.
+
+    Raises ValueError with the name of an invalid file.
+    """
     sections = []
     parsers = []
     names_in_config = [f"profile {name}"]

@@ -28,7 +28,7 @@ _AZURE_VM = "7783-7084-3265-9085-8269-3286-77"
 
 
 def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
-    """Raises StoreTrouble for invalid settings."""
+    """Return the options for a store in Azure Blob Storage. Raises StoreTrouble for invalid settings."""
     require_no_s3_encryption(location)
     account = env.get("AZURE_STORAGE_ACCOUNT_NAME") or env.get("AZURE_STORAGE_ACCOUNT")
     has_secret = any(env.get(name) for name in _SECRETS)

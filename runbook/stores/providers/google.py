@@ -28,7 +28,7 @@ _TOKEN_LIFETIME = timedelta(minutes=10)
 
 
 def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
-    """Raises StoreTrouble for invalid settings."""
+    """Return the options and the login for Google Cloud Storage. Raises StoreTrouble for invalid settings."""
     require_no_s3_encryption(location)
     endpoint = location.endpoint or env.get("GOOGLE_BASE_URL", "")
     options: dict[str, Any] = {"base_url": endpoint.rstrip("/")} if endpoint else {}

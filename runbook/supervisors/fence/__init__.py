@@ -48,7 +48,7 @@ def lift(target: Target, *, only_own: bool = False) -> Command:
 
 
 def lifted_probe(target: Target, *, only_own: bool = False) -> Probe:
-    """Nothing is left that :func:`lift` would start."""
+    """Return a probe that passes if no service is left that :func:`lift` would start."""
     return script_probe(
         "no fence is left",
         LEFT_SCRIPT,

@@ -56,7 +56,10 @@ def edits_by_file(target: Target) -> dict[str, Edit]:
 
 
 def _edit_personal_kubeconfig(change: AddressChange, text: str) -> str:
-    """A person's file may have other clusters, which must not get the endpoint."""
+    """Return a person's kubeconfig with the address change applied, but without the new endpoint.
+
+    The file may also describe other clusters, which must not get the endpoint.
+    """
     return replace(change, endpoint="").edit_text(text)
 
 

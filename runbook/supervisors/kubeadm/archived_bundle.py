@@ -184,7 +184,10 @@ def keep_needed_files(bundle: Bundle, also: Sequence[str] = ()) -> Bundle:
 
 
 def _find_encryption_keys(bundle: Bundle) -> list[EncryptionKey]:
-    """Without the API server's manifest, any of the files may be the EncryptionConfiguration."""
+    """Return the keys in the bundle's EncryptionConfiguration.
+
+    If the bundle lacks the API server's manifest, which names that file, every file of the bundle is searched.
+    """
     named = needs.encryption_file(bundle)
     keys = []
     for file in bundle.files:

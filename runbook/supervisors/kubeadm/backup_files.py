@@ -110,7 +110,10 @@ def _time_apart(entry: StoreEntry, selected: SelectedSnapshot) -> timedelta:
 
 
 def _read_folders(store: Store, selected: SelectedSnapshot, faults: list[str]) -> Iterator[tuple[str, list[File]]]:
-    """The folders in the snapshot's own directory come first."""
+    """Yield the name and the files of each folder in the store that looks like a copy of a host's files.
+
+    The folders in the snapshot's own directory come first. Errors of the store are appended to ``faults``.
+    """
     try:
         entries = {f"/{entry.name}": entry for entry in store.tree()}
     except StoreTrouble as error:
@@ -131,7 +134,11 @@ def _read_folders(store: Store, selected: SelectedSnapshot, faults: list[str]) -
 def _read_files(
     store: Store, entries: dict[str, StoreEntry], faults: list[str], first: re.Pattern[str]
 ) -> Iterator[File]:
-    """The folder may also have years of snapshots, so ``first`` and then the files that are unlike any backup lead."""
+    """Yield a limited number of the small files among ``entries``, and append read errors to ``faults``.
+
+    The folder may also have years of snapshots. So the files that match ``first`` are read first, and then those whose
+    names do not look like a backup's.
+    """
     small = [path for path, entry in entries.items() if entry.size <= capture.MAX_OPTIONAL_BYTES]
     small.sort(key=lambda path: (not first.search(path), names.may_be_backup(path), path.count("/")))
     for path in small[: capture.MAX_ENTRIES]:
@@ -155,7 +162,10 @@ def _find_top(paths: Sequence[str]) -> tuple[str, str] | None:
 
 
 def _with_host_paths(files: Sequence[File]) -> list[File]:
-    """An archive may begin at any directory, and have its own on top."""
+    """Return an archive's files under the paths that they had on the host; none if those cannot be determined.
+
+    An archive may begin at any directory of the host, and may have a top directory of its own.
+    """
     safe_files = (file for file in files if ".." not in file.path.split("/"))
     by_path = {posixpath.normpath(f"/{file.path.lstrip('/')}"): file for file in safe_files}
     top = _find_top(list(by_path))
@@ -171,7 +181,11 @@ def _move(files: Iterable[File], folder: str, place: str) -> list[File]:
 
 
 def _safe_mode(file: File) -> int:
-    """Only certificates stay readable for others: on the old host, a directory may have protected any other file."""
+    """Return a file mode that lets other users read the file only if it is a certificate.
+
+    Any other file may be secret even if its own mode is open, because a directory may have protected it on the old
+    host.
+    """
     if file.path.endswith(".crt") and b"PRIVATE" not in file.content:
         return 0o644
     return 0o700 if file.mode & 0o100 else 0o600

@@ -112,7 +112,10 @@ class _Line(NamedTuple):
     path: str
 
     def file(self) -> File:
-        """On the host, a directory may be all that protects a file."""
+        """Return the captured file, with a mode that is public only if every user could read the file on the host.
+
+        The directories' modes count too, because a directory may be all that protects a file.
+        """
         file_mode, *directory_modes = [int(mode, 8) for mode in re.findall("[0-7]+", self.detail)] or [0]
         is_public = file_mode & stat.S_IROTH and all(mode & stat.S_IXOTH for mode in directory_modes)
         if file_mode & stat.S_IXUSR:

@@ -107,7 +107,7 @@ def _old_manifests(bundle: Bundle) -> dict[str, Json]:
 
 
 def _has_pod(bundle: Bundle, name: str) -> bool:
-    """The name of a manifest's file need not be that of its pod."""
+    """Return True if the bundle has a manifest whose file or whose pod has this name. The two names may differ."""
     return name in bundle.pods or any(pod.name == name for pod in needs.parse_pods(bundle).values())
 
 
@@ -126,7 +126,11 @@ def _compare(bundle: Bundle, name: str, old: Json) -> HandEdits:
 
 
 def _checksum(bundle: Bundle, manifest: Json) -> str:
-    """A plan is not secret. So the checksum has a private key in it, or a short password could be guessed from it."""
+    """Return a checksum of the manifest, keyed with the bundle's service account key.
+
+    The checksum is written into a plan, which is not secret. Without the key, a short password in the manifest could be
+    guessed from it.
+    """
     key = bundle.content(f"{bundle.pki}/sa.key")
     return hmac.new(key, json.dumps(manifest, sort_keys=True).encode(), "sha256").hexdigest()
 

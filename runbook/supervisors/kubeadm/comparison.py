@@ -29,7 +29,10 @@ def complete_from(bundle: Bundle, other: Bundle) -> Bundle:
 
 
 def unite(bundle: Bundle, other: Bundle) -> Bundle:
-    """The same, and with the static pods, the named files and the kubelet's flags that only the other host has."""
+    """Return ``bundle`` with the static pods, the named files and the kubelet's flags that only ``other`` has.
+
+    Whatever the result still lacks is filled in by :func:`complete_from`.
+    """
     bundle = _with_files(
         bundle,
         other,

@@ -40,12 +40,12 @@ class ControlPlane:
 
     @property
     def host_endpoint(self) -> str:
-        """``HOST:PORT`` of that API server."""
+        """The ``HOST:PORT`` of the API server on the bundle's host."""
         return ApiServer(self.address, self.api_address.secure_port).socket
 
     @property
     def endpoint(self) -> str:
-        """``HOST:PORT`` at which the kubelets reach the API, as kubeadm derives it."""
+        """The ``HOST:PORT`` at which the kubelets reach the API, as kubeadm derives it."""
         named = self.named_endpoint
         named = f"[{named}]" if ":" in named and parse_ip_address(named) else named
         address = host_and_port(f"https://{named}", self.api_address.secure_port)

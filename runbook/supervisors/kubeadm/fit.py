@@ -109,7 +109,11 @@ def encryption_keys(plane: ControlPlane) -> list[EncryptionKey]:
 
 
 def _key_pair_faults(plane: ControlPlane, excused: Sequence[str]) -> Iterator[str]:
-    """Each private key must be that of its certificate, or of sa.pub."""
+    """Yield the faults of the CAs' key pairs and of the service account's key pair.
+
+    Each private key must be readable, and must belong to its certificate or to sa.pub. Each certificate must be valid
+    now.
+    """
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
 
@@ -145,7 +149,10 @@ def _published_cas(index: Index) -> dict[str, bytes]:
 
 
 def _is_trusted(pem: bytes, trusted: bytes) -> bool:
-    """A renewed CA keeps its key."""
+    """Return True if the first certificate in ``pem`` has the public key of a certificate in ``trusted``.
+
+    Only the keys are compared, because a renewed CA has a new certificate but keeps its key.
+    """
     from cryptography import x509
 
     try:
@@ -158,7 +165,10 @@ def _is_trusted(pem: bytes, trusted: bytes) -> bool:
 
 
 def _decryption_faults(secrets: Index, keys: list[EncryptionKey]) -> Iterator[str]:
-    """A key may have the right name and another value, so each decrypts one Secret."""
+    """Yield a fault for each key that does not decrypt the snapshot's Secrets.
+
+    A key may have the right name and a wrong value, so each key is tried on one Secret that names it.
+    """
     untried = {f"k8s:enc:{key.provider}:v1:{key.name}:".encode(): key for key in keys}
     for name in secrets.live:
         _, value = secrets.read_stored(name)

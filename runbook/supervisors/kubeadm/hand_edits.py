@@ -194,7 +194,11 @@ class HandEdits:
         return [flag for flag, words in flags.items() if words != self.kubeadms.flags.get(flag)]
 
     def _removed_flags(self) -> list[str]:
-        """A quota in kubeadm's configuration stays, unless a variable replaces it: the data may need the room."""
+        """Return the flags that kubeadm's manifest has and the old manifest lacks, except those of the host.
+
+        A quota in kubeadm's configuration does not count as removed unless a variable replaces it, because the data may
+        need the room.
+        """
         removed = []
         for flag in self.kubeadms.flags if self._has_plain_flags else ():
             setting = _setting_of(flag)
@@ -204,7 +208,10 @@ class HandEdits:
         return removed
 
     def _changed_variables(self) -> list[str]:
-        """Each of etcd's flags can also be a variable. etcd does not start if it gets both."""
+        """Return the names of the old manifest's variables that differ from kubeadm's and can be carried over.
+
+        Each of etcd's flags can also be a variable, and etcd does not start if it gets both.
+        """
 
         def is_portable(name: str) -> bool:
             if not (self.old.pod.name == ETCD and name.startswith("ETCD_")):
@@ -223,7 +230,10 @@ class HandEdits:
         return [path for path in listable if old.describe_mount(path) != self.kubeadms.describe_mount(path)]
 
     def _changed_probes(self) -> list[str]:
-        """With a flag such as --anonymous-auth=false, kubeadm's own probe would make the kubelet restart the pod."""
+        """Return the kinds of probe whose request differs from kubeadm's and also works on the new machine.
+
+        With a flag such as --anonymous-auth=false, kubeadm's own probe would make the kubelet restart the pod.
+        """
         changed = []
         for kind in _PROBES:
             old = _describe_request(self.old.probe(kind))
@@ -315,7 +325,11 @@ def move_to_host(text: str, old: tuple[str, str], new: tuple[str, str], *, with_
 
 
 def _group_flags(container: Json, parsed: Container, pattern: re.Pattern[str]) -> dict[str, list[str]]:
-    """A word that is no flag is the value of the flag before it. A ``$(VARIABLE)`` counts as what it stands for."""
+    """Return the words of a container's command line, grouped by the flag to which they belong.
+
+    A word that is not a flag is the value of the flag before it. A ``$(VARIABLE)`` is judged by its value, but returned
+    as it is written.
+    """
     words = map(str, (*(container.get("command") or ()), *(container.get("args") or ())))
     groups: dict[str, list[str]] = {}
     current: list[str] = []

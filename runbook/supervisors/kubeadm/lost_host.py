@@ -81,7 +81,10 @@ def _read_static_pods(pods: Index, host: str, node: Json) -> _StaticPods:
 
 
 def _restore_manifest(namespace: str, name: str, mirror: Json, node: Json) -> Json:
-    """Raises ParseError if the mirror pod cannot be trusted or used."""
+    """Rebuild a static pod's manifest from its mirror pod.
+
+    Raises ParseError if the mirror pod cannot be trusted or used.
+    """
     if namespace != KUBE_SYSTEM:
         raise ParseError(f"it is not in {KUBE_SYSTEM}")
     if not mirror_pods.is_owned_by(mirror, node):
@@ -97,7 +100,10 @@ def _restore_manifest(namespace: str, name: str, mirror: Json, node: Json) -> Js
 
 
 def _find_differences(first: _StaticPods, other: _StaticPods) -> Iterator[tuple[str, str]]:
-    """All new machines are copies of the first host. Yield what only the other host had."""
+    """Yield the name and a description of each static pod, or set of flags, that only the other host had.
+
+    These are lost, because all new machines are copies of the first host.
+    """
     for name, manifest in other.manifests.items():
         if name not in first.manifests:
             if name not in COMPONENTS:

@@ -72,7 +72,10 @@ def list_containers(manifest: Json) -> list[Json]:
 
 
 def _as_sent_by_the_kubelet(mirror: Json) -> Json:
-    """The API server records the fields of a request in managedFields before admission adds any."""
+    """Return the mirror pod with only the fields that the kubelet sent; unchanged if those are not recorded.
+
+    The API server records the fields of a request in managedFields before admission adds any.
+    """
     for entry in mirror["metadata"].get("managedFields") or ():
         if entry.get("manager") == "kubelet" and "f:spec" in (entry.get("fieldsV1") or {}):
             sent = _keep_fields(mirror, entry["fieldsV1"])

@@ -73,7 +73,10 @@ def find_in_file(path: str, content: bytes) -> tuple[NamedPath, ...]:
 
 
 def _find_in_document(path: str, document: dict[str, Any]) -> Iterator[NamedPath]:
-    """In a kubeconfig and in an AdmissionConfiguration, a path may be relative to the file."""
+    """Yield the paths that a parsed configuration file names.
+
+    In a kubeconfig and in an AdmissionConfiguration, a path may be relative to the file.
+    """
     is_kubeconfig = "clusters" in document or "users" in document
     for key, value in _leaf_values("", document):
         if is_kubeconfig:
@@ -98,7 +101,7 @@ def _leaf_values(key: str, value: Any) -> Iterator[tuple[str, str]]:
 
 
 def _find_in_value(name: str, value: str) -> Iterator[NamedPath]:
-    """A value may be a list of paths, or have one somewhere in it."""
+    """Yield the paths that a setting's value names. The value may be a list of paths, or a text with paths in it."""
     value = value.removeprefix("file://")
     if not value.startswith("/") or " -" in value or "\n" in value:
         for named in _find_in_text(value):

@@ -206,7 +206,10 @@ def describe_lacks(bundle: Bundle, excused: Collection[str] = ()) -> list[str]:
 
 
 def describe_lacks_on_disk(bundle: Bundle, excused: Collection[str] = ()) -> list[str]:
-    """The same, without what comes from the API server."""
+    """Return the manifests, files and keys that the bundle lacks, except ``excused`` paths.
+
+    Unlike :func:`describe_lacks`, this leaves out what comes from the API server.
+    """
     lacking = [f"{bundle.manifests}/{name}.yaml" for name in missing_manifests(bundle)]
     lacking += [str(need) for need in missing_files(bundle) if need.path not in excused]
     for file in bundle.pods.values():

@@ -125,7 +125,7 @@ def parse_runtime_socket(answer: str) -> str:
 
 
 def has_files(target: Target) -> Probe:
-    """The last manifest is saved."""
+    """Return a probe that passes if this run has written kubeadm's files. It looks for the last saved manifest."""
     _, saved = _manifest_directories(target)
     command = Command(("test", "-e", f"{saved}/{_manifest_names(target)[-1]}"), target.plan.timeouts.command)
     return probe(
@@ -176,7 +176,7 @@ def start_kubelet(target: Target) -> list[Action]:
 
 
 def kubelet_configured(target: Target) -> Probe:
-    """Kubeadm has written the kubelet's settings."""
+    """Return a probe that passes if kubeadm has written the kubelet's settings."""
     command = Command(("test", "-e", f"{work_directory(target)}/kubelet"), target.plan.timeouts.command)
     return probe(
         "the kubelet has its settings", command, lambda result: "" if result.ok else "the kubelet has no settings"
@@ -192,7 +192,7 @@ def empty_kubelet(target: Target) -> Command:
 
 
 def start_other_pods(target: Target) -> Command:
-    """Put their manifests in place."""
+    """Return the command that starts the static pods outside the control plane, by putting their manifests in place."""
     return script(
         pods.START,
         *_manifest_directories(target),
@@ -205,7 +205,7 @@ def start_other_pods(target: Target) -> Command:
 
 
 def other_pods_enabled(target: Target) -> Probe:
-    """Their manifests are in place."""
+    """Return a probe that passes if the manifests of the static pods outside the control plane are in place."""
     files = _manifest_names(target)[len(COMPONENTS) :]
     description = f"{', '.join(files)} in the kubelet's directory"
     return script_probe(
@@ -221,6 +221,6 @@ def remove_other_pods(target: Target) -> Command:
 
 
 def remove_hidden(target: Target) -> Command:
-    """For `finish`: remove the hidden copies of the manifests."""
+    """Return the command with which `finish` removes the hidden copies of the manifests."""
     words = (work_directory(target), target.node.paths.manifests)
     return replace(script(scripts.REMOVE_HIDDEN, *words, timeout=target.plan.timeouts.command), skips_wrapper=True)

@@ -138,7 +138,10 @@ def _add_encryption_volume(old_api: StaticPod, pki: str, cluster: dict[str, Any]
 
 
 def _with_printed_manifests(bundle: Bundle, answer: Result) -> Bundle:
-    """Raises ParseError."""
+    """Return the bundle with its missing manifests taken from the host's answer.
+
+    Raises ParseError if the command failed, or if one of those manifests is absent or invalid.
+    """
     if not answer.ok:
         lines = [line for line in answer.err.splitlines() if line.strip() and "stack trace" not in line]
         reason = printable(lines[-1]) if lines else f"exit code {answer.code}"

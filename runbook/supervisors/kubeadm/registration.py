@@ -25,7 +25,10 @@ def mark_node(target: Target) -> list[Action]:
 
 
 def finalize_kubelet(target: Target) -> list[Action]:
-    """The same, and then let the kubelet rotate its certificate. That needs the controllers."""
+    """Mark the host's Node as :func:`mark_node` does, and then let the kubelet rotate its certificate.
+
+    The rotation needs the controllers.
+    """
     rotates = _upload_setting(target, "/var/lib/kubelet/config.yaml", "rotateCertificates")
     return [_upload_socket(target), rotates, _node_command(target, blank_host.REGISTER_SCRIPT)]
 

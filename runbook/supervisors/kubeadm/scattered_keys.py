@@ -125,7 +125,10 @@ class _Search:
         return self._only_nearest(candidates)
 
     def _find_service_account_key(self) -> _Item | None:
-        """Without a telling name, it is the key that has a file with its public key, and no certificate."""
+        """Return the private key that signs service account tokens, or None if it cannot be identified.
+
+        If no file's name identifies it, it is the key that has a file with its public key, and no certificate.
+        """
         contents = self.contents
         named = [key for key in contents.private_keys if _SERVICE_ACCOUNT_NAME.search(posixpath.basename(key.path))]
         paired = [
@@ -142,7 +145,10 @@ class _Search:
         return [item for item in items if _closeness(item.path, anchor_path) == best]
 
     def _only_nearest(self, items: Sequence[_Item]) -> _Item | None:
-        """Nothing proves whose key this is. So it must lie nearest to this cluster's CA, and have no rival there."""
+        """Return the item that lies nearest to this cluster's CA; None if there is none, or if several keys do.
+
+        The location decides, because nothing else proves to which cluster such a key belongs.
+        """
         nearest = self._nearest([item for item in items if not self._may_be_of_other_cluster(item)])
         return nearest[0] if len({item.public_key for item in nearest}) == 1 else None
 
@@ -157,7 +163,10 @@ class _Search:
         )
 
     def _describe_others(self, taken_keys: set[bytes]) -> Iterator[str]:
-        """The certificates of single hosts are left out, because new machines get their own."""
+        """Yield a description of each CA, private key or unreadable file that was found but not taken.
+
+        The certificates of single hosts are left out, because new machines get their own.
+        """
         contents = self.contents
         for item in contents.authorities:
             if item.public_key in taken_keys:
@@ -210,7 +219,10 @@ def _public_keys_of_certificates(pem: bytes) -> set[bytes]:
 
 
 def _read_into(contents: _Contents, file: File) -> None:
-    """A file may have a certificate with its chain, and its key as well."""
+    """Add a file's certificate, private key and public key to ``contents``, or note the file as unreadable.
+
+    One file may have a certificate with its chain, and its key as well.
+    """
     blocks = list(_PEM_BLOCK.finditer(file.content))
 
     def pem_of(label: bytes) -> bytes:
@@ -247,7 +259,10 @@ def _read_certificate(path: str, pem: bytes, der: bytes) -> tuple[_Item, bool] |
 
 
 def _read_private_key(path: str, pem: bytes, der: bytes) -> _Item | None:
-    """The key is not used here, so the slow test of its numbers is left to the check of the bundle."""
+    """Parse a private key from PEM or else from DER; return None if it is unreadable.
+
+    The key is not used here, so the slow validation of its numbers is left to the check of the bundle.
+    """
     load = serialization.load_pem_private_key if pem else serialization.load_der_private_key
     try:
         key = load(pem or der, None, unsafe_skip_rsa_key_validation=True)

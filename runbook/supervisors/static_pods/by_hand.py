@@ -64,7 +64,10 @@ def follow_data(target: Target) -> str:
 
 
 def restore_manifests(target: Target, names: Sequence[str]) -> Sequence[str]:
-    """One line for a root shell per manifest, which puts the saved copy back atomically for the kubelet."""
+    """Return for each manifest a line for a root shell that puts the saved copy back.
+
+    The copy gets its name by a rename, so the kubelet never sees a partial file.
+    """
     manifests = shlex.quote(target.node.paths.manifests)
     saved = shlex.quote(f"{target.run_dir}/manifests")
     lines = []

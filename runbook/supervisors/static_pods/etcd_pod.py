@@ -78,7 +78,7 @@ def describe_destructive_settings(pod: StaticPod) -> Iterator[str]:
 
 
 def _can_write_data(pod: StaticPod, container: Container) -> bool:
-    """Whether another container can write to etcd's data."""
+    """Return True if this other container of the pod can write to etcd's data or WAL directory."""
     return any(pod.writes_to(container, directory) for directory in (pod.data_dir, pod.wal_dir) if directory)
 
 

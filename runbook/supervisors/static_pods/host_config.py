@@ -88,7 +88,10 @@ def _common_fields(pod: StaticPod, directory: str, program: str, file_name: str 
 
 
 def _account(pod: StaticPod) -> Account:
-    """An init container may correct the owner of any volume that it can write to."""
+    """Return the account as which the pod's main container runs.
+
+    An init container is assumed to correct the owner of every volume that it can write to.
+    """
     chowned_paths = []
     for _, source in pod.host_mounts():
         if any(pod.writes_to(container, source) for container in pod.init_containers):

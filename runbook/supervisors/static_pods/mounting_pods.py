@@ -20,9 +20,10 @@ LOOK = Script("repair.PODS", repair_scripts.LIST_RESTARTABLE + manifest_files.RE
 
 
 def restart(target: Target, changed: str, spared: Collection[str]) -> list[Action]:
-    """See ``EditingSupervisor.restart_mounting``.
+    """Return the actions that restart the static pods which mount a changed file, except the ``spared`` ones.
 
-    The host compares the paths, because only it can follow their links.
+    This implements ``EditingSupervisor.restart_mounting``. The host compares the paths, because only the host can
+    follow their links.
     """
     file = path_in_run_dir(target, "mounting-pods")
     timeouts = target.plan.timeouts
@@ -59,7 +60,7 @@ def list_mounts(spared: Collection[str], answer: str) -> str:
 
 
 def _belongs_to(container: crictl.RuntimeContainer, pod: StaticPod) -> bool:
-    """Whether the container is the pod's. The kubelet appends the node's name to the name in the manifest."""
+    """Return True if the container is the pod's. The kubelet appends the node's name to the name in the manifest."""
     is_declared = container.name in (declared.name for declared in pod.containers)
     return is_declared and container.namespace == pod.namespace and container.pod.startswith(f"{pod.name}-")
 

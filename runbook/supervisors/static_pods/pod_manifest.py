@@ -116,7 +116,10 @@ class Container:
         return parse_kubernetes_settings(words, self.program or self.name)
 
     def runs(self, program: str) -> bool:
-        """Whether it runs this program, by its name, command or image, or a shell that starts the program."""
+        """Return True if the container runs this program, directly or through a shell.
+
+        The program is recognised by the container's name, command or image.
+        """
         image = posixpath.basename(self.image).partition("@")[0].partition(":")[0]
         if program in (self.name, self.program, image):
             return True
@@ -180,7 +183,7 @@ class StaticPod:
         return tuple(url.strip() for url in self.flag(name).split(",") if url.strip())
 
     def runs(self, program: str) -> bool:
-        """Whether one of its containers runs this program."""
+        """Return True if one of the pod's containers runs this program."""
         return any(container.runs(program) for container in self.containers)
 
     def on_host(self, path: str) -> str | None:
@@ -196,11 +199,11 @@ class StaticPod:
         return posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], mount.sub_path, inside))
 
     def is_mounted(self, path: str) -> bool:
-        """Whether a path of the main container is in a volume of any kind."""
+        """Return True if a path of the main container is in a volume of any kind."""
         return self._mount(posixpath.normpath(posixpath.join(self.main.working_dir, path))) is not None
 
     def is_read_only(self, path: str) -> bool:
-        """Whether a path of the main container is in a volume that is mounted with ``readOnly``."""
+        """Return True if a path of the main container is in a volume that is mounted with ``readOnly``."""
         mount = self._mount(posixpath.normpath(posixpath.join(self.main.working_dir, path)))
         return bool(mount and mount.read_only)
 
@@ -220,7 +223,7 @@ class StaticPod:
         ]
 
     def writes_to(self, container: Container, directory: str) -> bool:
-        """Whether another container can write to a host directory, to a part of it, or to one that contains it."""
+        """Return True if the container can write to a host directory, to a part of it, or to one that contains it."""
         for mount in container.mounts:
             if mount.volume in self.volumes and not mount.read_only:
                 sub_path = "" if mount.unresolved else mount.sub_path

@@ -69,15 +69,18 @@ class StaticPods(DataMovingSupervisor):
         return observer.observe(self.target, config, failing)
 
     def follow_up_questions(self) -> Sequence[Command]:
-        """The questions about each pod."""
+        """Return the questions that :meth:`observe` may ask about each pod."""
         return observer.further_questions(self.target)
 
     def show_log(self, name: str) -> tuple[str, ...]:
-        """That of its newest container."""
+        """Return the command with which a person reads the log of the service's newest container."""
         return container_runtime.with_endpoint(self.target.node, container_logs.show_log_command(name))
 
     def config_files(self, *services: str) -> tuple[str, ...]:
-        """A saved copy has kubeadm's name. The host knows what the manifest is called; see ``find_manifest.sh``."""
+        """Return kubeadm's file names for the services' manifests, which are the names of the saved copies.
+
+        A manifest in place may have another name, which the host finds with ``find_manifest.sh``.
+        """
         return tuple(f"{name}.yaml" for name in self._on_this_host(services or COMPONENTS))
 
     @property
@@ -109,7 +112,10 @@ class StaticPods(DataMovingSupervisor):
         return self.stop_into(self._directories, services)
 
     def stop_into(self, directories: tuple[str, str], services: Sequence[str]) -> Sequence[Command]:
-        """As :meth:`stop`. ``directories`` are the kubelet's, and the one in the run's that has the copies."""
+        """Return the commands that stop the services as :meth:`stop` does, with the given directories.
+
+        ``directories`` are the kubelet's directory of manifests, and the run's directory that has their copies.
+        """
         services = self._on_this_host(services)
         if not services:
             return []
@@ -131,13 +137,16 @@ class StaticPods(DataMovingSupervisor):
         return script(scripts.START, *words, timeout=self._timeout)
 
     def enabled(self, *services: str) -> Probe:
-        """The manifests are in the kubelet's directory, and identical to the saved copies."""
+        """Return a probe that passes if the manifests are in the kubelet's directory, and equal their saved copies."""
         files = self.config_files(*services)
         description = f"{', '.join(files)} in the kubelet's directory, unchanged"
         return script_probe(description, scripts.IN_PLACE, *self._directories, *files, timeout=self._timeout)
 
     def config_unchanged(self) -> Probe:
-        """No manifest in place differs from its saved copy; missing ones are ignored."""
+        """Return a probe that passes if no manifest in place differs from its saved copy.
+
+        Missing manifests are ignored.
+        """
         description = "the manifests are unchanged since they were saved"
         return script_probe(
             description,
@@ -164,14 +173,20 @@ class StaticPods(DataMovingSupervisor):
         return [with_crictl(self.target, retry)]
 
     def config_present(self) -> Probe:
-        """All manifests are in the kubelet's directory, and none differs from a copy that this run still has."""
+        """Return a probe that passes if all manifests are in the kubelet's directory, and are unchanged.
+
+        A manifest is compared only if this run still has its copy.
+        """
         description = "all manifests are in the kubelet's directory"
         return script_probe(
             description, scripts.MANIFESTS_PRESENT, *self._directories, *self.config_files(), timeout=self._timeout
         )
 
     def stopped(self, *services: str) -> Probe:
-        """The manifests are parked, no container or process runs, and the kubelet no longer wants the pods."""
+        """Return a probe that passes if the services are stopped.
+
+        Their manifests must be parked, no container or process may run, and the kubelet must no longer want the pods.
+        """
 
         def judge(result: Result) -> str:
             if result.code == 1:
@@ -201,7 +216,10 @@ class StaticPods(DataMovingSupervisor):
         return no_container & no_process
 
     def running(self, *services: str) -> Probe:
-        """A container of each component runs. After a boot, this waits until the kubelet starts static pods."""
+        """Return a probe that passes if a container of each service runs.
+
+        After a boot, the probe gets extra time until the kubelet starts static pods.
+        """
 
         def judge(result: Result) -> str:
             if not result.ok:
@@ -257,7 +275,7 @@ class StaticPods(DataMovingSupervisor):
         )
 
     def etcd_serves_peers(self) -> Probe:
-        """The metrics port is open."""
+        """Return a probe that passes once etcd's metrics port is open, the sign that it answers its peers."""
         return ports.listening_probe(self.target, METRICS_PORT)
 
     def keep_etcd_server(self, destination: str, series: str) -> Command:
@@ -288,7 +306,7 @@ class StaticPods(DataMovingSupervisor):
         return by_hand.follow_data(self.target)
 
     def has_data_in(self, directory: str) -> Probe:
-        """The saved etcd.yaml has this hostPath."""
+        """Return a probe that passes if the saved etcd.yaml has this directory as a hostPath."""
         saved = path_in_run_dir(self.target, "manifests/etcd.yaml")
 
         def judge(result: Result) -> str:
@@ -350,7 +368,10 @@ class StaticPods(DataMovingSupervisor):
         return [guarded(action, repair_scripts.IF_SAVED, saved) for action in actions] if config else actions
 
     def etcd_mended(self, members: str = "") -> Probe:
-        """etcd.yaml is in place, and will not force a new cluster. Without data, it joins these members, if any."""
+        """Return a probe that passes if etcd.yaml is in place, and will not force a new cluster.
+
+        If ``members`` are given, a member without data must be set to join them.
+        """
         manifest = f"{self.target.node.paths.manifests}/etcd.yaml"
         config = repair_files.config_file(self.target.plan, self.target.name)
         words = (manifest, config, repair_files.wal_directory(self.target.node), members)
@@ -364,7 +385,10 @@ class StaticPods(DataMovingSupervisor):
         )
 
     def put_back(self, *services: str) -> list[Action]:
-        """force-new-cluster never comes back: at etcd's start, it would drop all other members."""
+        """Return the actions that put the parked manifests back, without force-new-cluster.
+
+        That flag would make etcd drop all other members at its start.
+        """
         words = (scripts.START, *self._directories, self.target.inputs.run, *services)
         return [
             *(self.edit_etcd() if "etcd" in services else []),
@@ -372,7 +396,7 @@ class StaticPods(DataMovingSupervisor):
         ]
 
     def are_back(self, *services: str) -> Probe:
-        """The manifests that this run has parked are in place again."""
+        """Return a probe that passes if the manifests that this run has parked are in place again."""
         description = "the parked manifests are back"
         return script_probe(description, repair_scripts.ARE_BACK, *self._directories, *services, timeout=self._timeout)
 
@@ -487,6 +511,6 @@ def _describe_leftovers(
 
 
 def _boot_seconds_left(result: Result) -> float:
-    """Seconds until static pods must have started on a host that has just booted; 0 on others."""
+    """Return the seconds until static pods must have started on a host that has just booted; 0 on other hosts."""
     uptime = parse_digits(result.out.rpartition(SEPARATOR)[2].strip())
     return 0.0 if uptime is None else max(0.0, BOOT_SECONDS - uptime)

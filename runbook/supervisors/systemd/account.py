@@ -12,7 +12,10 @@ _MANAGED = {"StateDirectory": "/var/lib", "LogsDirectory": "/var/log", "RuntimeD
 
 
 def account_of(unit: Unit) -> Account:
-    """With the prefix ``+`` or ``!``, a command runs as root whatever ``User=`` says."""
+    """Return the account as which the unit's program runs.
+
+    With the prefix ``+`` or ``!``, a command runs as root whatever ``User=`` says.
+    """
     user = unit.properties.get("User") or "0"
     group = unit.properties.get("Group") or unit.login_group
     if re.match(r"[-@:]*(\+|!(?!!))", "".join(unit.setting("ExecStart"))):

@@ -80,7 +80,11 @@ def _parse_assignments(words: Sequence[str], known: Mapping[str, Word]) -> dict[
 
 
 def _expand_word(text: str, known: Mapping[str, Word]) -> list[Word]:
-    """Outside quotes, a variable's value is split into words."""
+    """Return the words into which a shell expands one word.
+
+    Outside quotes, a variable's value is split into words. Raises ParseError if a word begins with an unknown value,
+    which may stand for any flag.
+    """
     words: list[list[Word]] = [[]]
     for piece, splits in _split_pieces(text, known):
         if piece.unresolved and not words[-1]:
@@ -109,7 +113,10 @@ def _split_pieces(text: str, known: Mapping[str, Word]) -> Iterator[tuple[Word, 
 
 
 def _resolve_part(part: str, known: Mapping[str, Word]) -> Word:
-    """A variable that the unit does not set is empty, unless systemd or the shell sets it."""
+    """Return the value of one part of a shell word, which is marked as unresolved if it cannot be known.
+
+    A variable that the unit does not set is empty, unless systemd or the shell sets it.
+    """
     if variable := _VARIABLE.fullmatch(part):
         name = variable[1] or variable[2]
         is_given = re.fullmatch(r"HOSTNAME|HOME|USER|LOGNAME|PWD|E?UID|RANDOM|\w+_DIRECTORY", name)

@@ -105,15 +105,22 @@ class Units(EditingSupervisor):
         return Observation(tuple(services))
 
     def follow_up_questions(self) -> Sequence[Command]:
-        """Only the settings show whether a unit has its own user, or flags that etcd has yet to accept."""
+        """Return the questions about access to files and about etcd's flags.
+
+        They come later, because only the settings show whether a unit has its own user, or flags that etcd has yet to
+        accept.
+        """
         return [access.PREVIEW_QUESTION, flag_trial.PREVIEW_QUESTION]
 
     def show_log(self, name: str) -> tuple[str, ...]:
-        """The unit's journal."""
+        """Return the command with which a person reads the unit's journal."""
         return state.show_log(self.target.plan.runs_as.unit_of(name))
 
     def config_files(self, *services: str) -> tuple[str, ...]:
-        """One copy, named after the unit, has the text of all its files."""
+        """Return the names of the services' units.
+
+        For each unit, one saved copy of that name has the text of all its files.
+        """
         return tuple(self._unit_names(services or COMPONENTS))
 
     def save_config(self) -> Command:
@@ -125,12 +132,12 @@ class Units(EditingSupervisor):
         return self._script(scripts.UNSAVE, self._saved_dir, *self._unit_names())
 
     def config_unchanged(self) -> Probe:
-        """No unit's files differ from their copy."""
+        """Return a probe that passes if no unit's files differ from their saved copy."""
         description = "the units' files are unchanged since they were saved"
         return self._script_probe(description, scripts.COMPARE, self._saved_dir, "unchanged", *self._unit_names())
 
     def config_present(self) -> Probe:
-        """No unit is held, and none differs from a copy that the run still has."""
+        """Return a probe that passes if no unit is held, and none differs from a copy that the run still has."""
         return self._script_probe("no unit is held", scripts.COMPARE, self._saved_dir, "present", *self._unit_names())
 
     def read_config_and_copies(self) -> Command:
@@ -154,7 +161,7 @@ class Units(EditingSupervisor):
         return commands
 
     def stopped(self, *services: str) -> Probe:
-        """The units are held, and down."""
+        """Return a probe that passes if the units are down, and a drop-in keeps them from starting."""
         units = self._unit_names(services)
         if not units:
             return EMPTY_PROBE
@@ -175,7 +182,7 @@ class Units(EditingSupervisor):
         )
 
     def enabled(self, *services: str) -> Probe:
-        """The units are not held, and their files are as saved."""
+        """Return a probe that passes if the units are not held, and their files equal the saved copies."""
         units = self._unit_names(services)
         if not units:
             return EMPTY_PROBE
@@ -184,14 +191,18 @@ class Units(EditingSupervisor):
         )
 
     def running(self, *services: str) -> Probe:
-        """Each unit has its process."""
+        """Return a probe that passes if each unit's process runs."""
         units = self._unit_names(services)
         if not units:
             return EMPTY_PROBE
         return self._script_probe(f"{', '.join(units)} run{'s' if len(units) == 1 else ''}", scripts.RUNNING, *units)
 
     def etcd_serves_peers(self) -> Probe:
-        """The peer port answers. With Kubespray's settings too, a member first compares its data with its peers'."""
+        """Return a probe that passes once etcd's peer port answers.
+
+        The wait is needed with Kubespray's settings too, because a starting member first compares its data with that of
+        its peers.
+        """
         address = "".join(self.target.node.peer_urls[:1]).partition("//")[2]
         return self._script_probe(
             "etcd answers its peers", scripts.SERVES_PEERS, str(peer_port(self.target.node)), address
@@ -254,7 +265,7 @@ class Units(EditingSupervisor):
     # For repairs. Except for a fence, they stop only etcd.
 
     def start_runtime(self) -> list[Command]:
-        """Systemd always runs."""
+        """Return no commands, because systemd always runs."""
         return []
 
     def save_and_stop(self, *services: str) -> list[Command]:
@@ -265,7 +276,10 @@ class Units(EditingSupervisor):
         ]
 
     def put_back(self, *services: str) -> list[Action]:
-        """force-new-cluster never comes back. A unit that was down before stays down."""
+        """Return the actions that let the units start again, without force-new-cluster.
+
+        A unit that was down before the run stays down.
+        """
         words = (self._saved_dir, self.target.generation_dir, "", "")
         return [
             *self.edit_etcd(),
@@ -273,7 +287,7 @@ class Units(EditingSupervisor):
         ]
 
     def are_back(self, *services: str) -> Probe:
-        """This run does not hold the unit any more."""
+        """Return a probe that passes if this run no longer holds the unit. Exactly one unit must be named."""
         (unit_name,) = self._unit_names(services)
         return self._script_probe(f"{unit_name} may start again", scripts.ARE_BACK, self._saved_dir, unit_name)
 
@@ -295,7 +309,10 @@ class Units(EditingSupervisor):
         ]
 
     def etcd_mended(self, members: str = "") -> Probe:
-        """No plan prepares a unit for a restore, so there are no ``members``."""
+        """Return a probe that passes if etcd's unit may start, and will not force a new cluster.
+
+        ``members`` is ignored, because no plan prepares a unit for a restore.
+        """
         description = "the unit may start, without force-new-cluster"
         return probe(
             description,
@@ -308,15 +325,15 @@ class Units(EditingSupervisor):
         return self._script(scripts.WAKE, *self._unit_names(services))
 
     def undo_wake(self) -> list[Command]:
-        """Systemd was not started."""
+        """Return no commands, because the run did not have to start systemd."""
         return []
 
     def retire(self) -> Command:
-        """The drop-in stays."""
+        """Return the command that keeps etcd's unit stopped beyond the run, by leaving its drop-in in place."""
         return self._script(scripts.RETIRE, self._saved_dir, self.target.plan.runs_as.etcd_unit)
 
     def forget_retired(self) -> list[Command]:
-        """The start has removed the drop-in."""
+        """Return no commands, because starting the unit has already removed the drop-in."""
         return []
 
     def fence(self) -> list[Action]:

@@ -196,7 +196,10 @@ class Unit:
             return UnitStart(faults=(*faults, str(error)))
 
     def _variables(self) -> dict[str, Word]:
-        """An environment file overrides ``Environment=``, whatever their order is."""
+        """Return the environment variables that the unit sets.
+
+        An environment file overrides ``Environment=``, whatever their order is.
+        """
         pairs = (word.partition("=") for value in self.setting("Environment") for word in syntax.split_words(value))
         variables = {
             name: self.resolve_specifiers(value)

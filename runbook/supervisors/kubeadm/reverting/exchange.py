@@ -56,7 +56,10 @@ def stage(target: Target) -> Sequence[Action]:
 
 
 def harmless_probe(target: Target) -> Probe:
-    """The staged manifests pass the rules about their texts. Either file may have changed since the checks."""
+    """Return a probe that passes if the staged manifests satisfy the rules about their texts.
+
+    The rules are applied again here, because a staged or a present manifest may have changed since the checks.
+    """
     staged = path_in_run_dir(target, FORMER)
     pairs = [(directory, name) for name in COMPONENTS for directory in (staged, target.node.paths.manifests)]
 
@@ -109,7 +112,7 @@ def _put_in_place(target: Target, *directories: str) -> Command:
 
 
 def unchanged_probe(target: Target) -> Probe:
-    """Nobody has changed the manifests since, as another upgrade would."""
+    """Return a probe that passes if the manifests are as this run left them. Another upgrade would change them."""
     description = "the manifests are as this run has left them"
     timeout = target.plan.timeouts.command
     return script_probe(

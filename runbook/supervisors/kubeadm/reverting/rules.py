@@ -161,7 +161,11 @@ def _hosts_in(urls: Sequence[str]) -> list[str]:
 
 
 def _describe_other_host(host: ManifestHost, change: ManifestChange, pod: StaticPod) -> str:
-    """An address to listen on must be the host's. An advertised one may be translated, if it is so today."""
+    """Return why the former manifest belongs to another host, or "" if nothing shows that.
+
+    An address to listen on must be one of the host's. An advertised address may be translated, and so not be the
+    host's, if the host already uses it today.
+    """
     target = host.target
     peer_urls = pod.urls("initial-advertise-peer-urls")
     other_hosts: set[str] = set()
@@ -242,7 +246,11 @@ def _check_api_server(host: ManifestHost, change: ManifestChange, pod: StaticPod
 
 
 def _check_access_flags(change: ManifestChange, pod: StaticPod) -> Iterator[RevertObjection]:
-    """A flag may be repeated, as an issuer is while it is replaced. An invalid manifest may have lost any of them."""
+    """Yield a warning for each flag about access whose values the former manifest would change.
+
+    A flag may be repeated, as an issuer is while it is being replaced. A flag that an invalid present manifest lacks is
+    not compared, because that manifest may have lost any flag.
+    """
     present = change.present
     present_flags = present.pod.settings if present.pod else re.findall(r"--([a-z-]+)=", present.text)
     flags = {*pod.settings, *present_flags}
@@ -263,7 +271,11 @@ def _flag_values(manifest: Manifest, flag: str) -> list[str]:
 
 
 def _check_quota(host: ManifestHost, change: ManifestChange, pod: StaticPod) -> Iterator[RevertObjection]:
-    """One member above its quota raises NOSPACE for all. A member that is behind grows to the size of its peers."""
+    """Yield an objection if the database exceeds the former manifest's quota, or comes close to it.
+
+    One member above its quota raises NOSPACE for all members. The peers' sizes count too, because a member that is
+    behind grows to their size.
+    """
     quota = host_config.member_config(pod, host.target.node.paths.manifests).quota
     if not quota:
         return
@@ -302,7 +314,10 @@ def _rival_data_dirs(host: ManifestHost, change: ManifestChange, data_dir: str) 
 
 
 def _check_peers(host: ManifestHost, change: ManifestChange, pod: StaticPod) -> Iterator[RevertObjection]:
-    """A member must not forget what it has acknowledged to its peers, nor serve a cluster of its own beside them."""
+    """Yield an objection if the former manifest would take one member of several back to other data.
+
+    A member must not forget what it has acknowledged to its peers, nor serve a cluster of its own beside them.
+    """
     if not pod.data_dir:
         return
     saw = describe_other_data(host, change)
@@ -352,7 +367,10 @@ def _format_series(version: Series) -> str:
 
 
 def _check_etcd_version(host: ManifestHost, change: ManifestChange, pod: StaticPod) -> Iterator[RevertObjection]:
-    """Etcd ends if its series is below the cluster's, which its data has (``MustDetectDowngrade``)."""
+    """Yield an objection if the former manifest's etcd may not start on the data, or would upgrade it.
+
+    Etcd exits if its series is below the cluster's series, which is stored in the data (``MustDetectDowngrade``).
+    """
     wanted = change.former.series
     present = change.present.series
     position = host.position(pod.data_dir) if pod.data_dir else None
