@@ -134,7 +134,11 @@ class Survey:
                     self._collections[host, fact.field] = _Collection(fact, visit)
 
     def _known_facts(self, target: Target) -> Facts:
-        """Facts that were collected with other paths or URLs than the plan's say little about this plan."""
+        """Return the facts of this host that the caller already knows.
+
+        Facts that were collected with other paths or URLs than the plan's say little about this plan, so they are left
+        out.
+        """
         host = self._known.host(target.name)
         if not host or target.name in self.silent or host.place.host != target.host.host:
             return Facts()
@@ -191,7 +195,7 @@ class Survey:
         sent_as: Callable[[Command], Command],
         overloaded_hosts: Iterable[str] = (),
     ) -> None:
-        """An overloaded host gets its questions one at a time."""
+        """Send the questions, and store the results. An overloaded host gets its questions one at a time."""
         questions_by_host: dict[str, list[_Question]] = {target.name: [] for target in self._targets}
         for question in questions:
             questions_by_host[question.host].append(question)
@@ -301,7 +305,10 @@ class Survey:
         ]
 
     def _topics_of(self, check: Check) -> dict[_Question, _Topic]:
-        """Own questions are counted from the end, because a host's follow-ups may leave out the first ones."""
+        """Return the topic of each question of this check.
+
+        The check's own questions are counted from the end, because a host's follow-ups may leave out the first ones.
+        """
         topics: dict[_Question, _Topic] = {}
         for collection in self._all_collections(check):
             for question, name in collection.names.items():
@@ -331,7 +338,7 @@ class Survey:
         if failed := [result for result in results if has_failed_on_host(result)]:
             return max(failed, key=lambda result: result.seconds).tail(1)
         seconds = max((result.seconds for result in results if has_timed_out(result)), default=0.0)
-        return f"etcd or the API server did not answer within {duration(seconds)}, a limit that no setting raises"
+        return f"etcd or the API server did not answer within {duration(seconds)}; this timeout is not configurable"
 
     def _client_results(self, results: Mapping[_Question, Result]) -> dict[str, list[Result]]:
         """Return the results of etcdctl and kubectl by host, but not of a host on which one has found no server."""

@@ -19,10 +19,11 @@ from runbook.model.plan import Node
 ServerHost = tuple[Node, K3sServer]
 _STORES = {"sqlite": "SQLite", "external": "an external database"}
 _WITHOUT_RESTORE = (
-    "If a quorum serves, you need no restore: delete the lost server's Node, and let it join again without its data.",
+    "If etcd still has a quorum, you need no restore: delete the lost server's Node, "
+    "and let the server join again without its data.",
     "If the quorum is lost but a disk is intact, keep a copy of its db, and follow the steps from 2 with that server "
     "as the first, but without --cluster-reset-restore-path: --cluster-reset alone keeps its data.",
-    "Only otherwise restore a snapshot:",
+    "Restore a snapshot only if neither of these applies:",
 )
 
 
@@ -67,7 +68,10 @@ class RestoreOrder:
 
 
 def _rank_for_reset(host: ServerHost) -> tuple[bool, bool, bool]:
-    """A reset is refused on a server that joins another, so the one that founded the cluster is the easiest."""
+    """Return a sort key that puts the best server for a reset first.
+
+    A reset is refused on a server that joins another, so the one that founded the cluster is the easiest.
+    """
     _, server = host
     return server.store != "etcd", server.joins, not server.newest
 
@@ -84,7 +88,7 @@ def build_restore_order(servers: Sequence[ServerHost], silent: Sequence[str] = (
         )
     others = [host for host in servers if host is not first]
     unanswered = f"; {listed(silent)} did not answer" if silent else ""
-    stop = f"Stop every server. One that is missing here needs the same steps as the other servers{unanswered}."
+    stop = f"Stop every server. A server that is not listed here needs the same steps as the other servers{unanswered}."
     tasks = [
         _choose_snapshot_task(first, others),
         _task_on_each(stop, servers, lambda peer: ("systemctl", "stop", peer.unit)),
@@ -126,7 +130,10 @@ def _reset_task(first: ServerHost) -> RestoreTask:
     node, server = first
     note = f"Restore on {node.name}. If its unit has options, add them."
     if server.joins:
-        note += " Remove its setting `server` (or --server, or …_URL) meanwhile: the reset refuses to run with it."
+        note += (
+            " Remove its setting `server` (or --server, or …_URL) for this step, "
+            "because the reset refuses to run with it."
+        )
     if server.newest.endswith(".zip"):
         note += " Unpack a zip first: some releases cannot restore one."
     note += " Continue only if it says that the membership has been reset."
@@ -145,7 +152,7 @@ def _set_aside_task(others: Sequence[ServerHost], db: str) -> RestoreTask:
 
 
 def _join_task(others: Sequence[ServerHost], first: str) -> RestoreTask:
-    note = f"Start the other servers, one at a time. Their setting `server` must lead to {first}."
+    note = f"Start the other servers, one at a time. Their setting `server` must point to {first}."
     if founders := [node.name for node, server in others if not server.joins]:
         note += f" It was not found on {listed(founders)}: add it first, or a new, empty cluster starts there."
     return _task_on_each(note, others, _start_words)

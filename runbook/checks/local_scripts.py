@@ -46,11 +46,11 @@ class LocalScripts(LookingCheck[list[str]], id="LocalScripts"):
     severity = Severity.WARNS
 
     def applies(self, plan: Plan) -> bool:
-        """Only if a local command runs a script."""
+        """Apply only if a local command runs a script."""
         return any(any(scripts_in(text)) for _, text, _ in _list_local_commands(plan))
 
     def look(self, plan: Plan, inputs: RunInputs) -> list[str]:
-        """The scripts that would not start, each with the reason. None is run."""
+        """Return the scripts that would not start, each with the reason. No script is run."""
         faults = []
         for key, text, directory in _list_local_commands(plan):
             for script in scripts_in(text):
@@ -62,9 +62,12 @@ class LocalScripts(LookingCheck[list[str]], id="LocalScripts"):
         return faults
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """This only warns, because an earlier command may create the script."""
+        """Warn of each script that would not start.
+
+        This never blocks, because an earlier command may create the script.
+        """
         faults = self.look_result(answers) or []
         for fault in faults:
             yield self.warns("", fault, f"put an executable script into {plan.directory}, or correct the plan")
         if not faults:
-            yield self.ok("", "the plan's local scripts are there")
+            yield self.ok("", "the plan's local scripts exist on this machine")

@@ -62,15 +62,15 @@ def _list_texts_at(plan: Plan, inputs: RunInputs, place: str) -> list[_StepText]
 
 
 class StepSyntax(Check, id="StepSyntax"):
-    """The shell can parse and start the plan's own steps."""
+    """The shell can parse and start the plan's custom steps."""
 
     advice = "Correct the command in the plan. It runs with `sh`, which may not be bash."
     if_ignored = "the step fails, and the run stops there until you correct or skip it"
-    why_unchanging = "it concerns the plan's text"
+    why_unchanging = "It checks only the text of the plan."
     skip_on_catch_up = True
 
     def applies(self, plan: Plan) -> bool:
-        """Only if a step has a command."""
+        """Apply only if a step has a command."""
         return any(step.run for step in plan.steps)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
@@ -78,11 +78,14 @@ class StepSyntax(Check, id="StepSyntax"):
         return [text.parse_command() for text in _list_texts_at(target.plan, target.inputs, target.name)]
 
     def local_commands(self, plan: Plan, inputs: RunInputs) -> Sequence[Command]:
-        """The same for this machine."""
+        """Let this machine's shell parse the texts that it will run."""
         return [text.parse_command() for text in _list_texts_at(plan, inputs, LOCAL)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The findings concern the plan and no host, so that a step for the workers blocks too."""
+        """Report the commands that the shell cannot parse or find.
+
+        The findings concern the plan and no host, so that a step for the workers blocks too.
+        """
         results_by_place = {host.name: answers.get(host.name, ()) for host in plan_hosts(plan)}
         results_by_place[LOCAL] = answers.get("", ())
         places_by_fault: dict[tuple[_StepText, str], list[str]] = {}

@@ -52,22 +52,22 @@ class Fact(Collector, Generic[Collected]):
         return answers.facts[self.field]
 
     def of(self, answers: Answers) -> dict[Node, Collected]:
-        """Return the same without the workers."""
+        """Return the fact by node, without the workers."""
         return {host: fact for host, fact in self.with_workers(answers).items() if isinstance(host, Node)}
 
 
 def on_nodes(visit: Visit) -> bool:
-    """For a fact that workers lack."""
+    """Return True on a node. Use this for a fact that workers lack."""
     return is_node(visit.target)
 
 
 def on_members(visit: Visit) -> bool:
-    """For a fact of etcd's hosts."""
+    """Return True on a host of etcd."""
     return is_member(visit.target)
 
 
 def on_api_hosts(visit: Visit) -> bool:
-    """For a fact of the API servers' hosts."""
+    """Return True on a host of an API server."""
     return is_api_host(visit.target)
 
 
@@ -83,7 +83,7 @@ class Surveyed(Check):
         return isinstance(host, Node)
 
     def collectors_on(self, target: Target) -> list[Fact[Any]]:
-        """Return those that look at this host."""
+        """Return the collectors that look at this host."""
         if not self.collectors or not self.concerns(target.plan, target.host):
             return []
         return [fact for fact in self.collectors if fact.is_needed(Visit(target))]
@@ -100,7 +100,7 @@ class Surveyed(Check):
         return ()
 
     def all_host_commands(self, target: Target) -> Sequence[Command]:
-        """The collectors' questions, and its own."""
+        """Return the collectors' questions, and the check's own."""
         commands: list[Command] = []
         for fact in self.collectors_on(target):
             first_questions = next(fact.collect(Visit(target)))

@@ -123,7 +123,7 @@ def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(resp
         "findings"
     ]
     (odd,) = (one["saw"] for one in found if (one["check"], one["severity"]) == ("BundleFits", "warns"))
-    assert odd == "the snapshot has no Node m33; these Nodes of lost control planes stay: m3"
+    assert odd == "the snapshot has no Node m33; the run does not delete these Nodes of lost control planes: m3"
     responder.runbook("run", responder.plan, "--yes", code=3)
     responder.blocker("BundleFits", POLICY)
     responder.blocker("NewMachines", "/var/lib/etcd/member")

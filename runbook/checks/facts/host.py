@@ -74,7 +74,7 @@ def _collect_config(visit: Visit) -> Collecting[Configuration]:
 
 
 def _collect_certificates(visit: Visit) -> Collecting[Certificates]:
-    """Unlike triage, read nobody's own kubeconfig, and try no renewal."""
+    """Collect the host's certificates. Unlike triage, read no user's personal kubeconfig, and try no renewal."""
     config = yield from _collect_config(visit)
     files = credentials.list_expected_files(visit.target.plan, visit.target.node, config)
     answers = yield {"files": certificates.question(files)}
@@ -134,7 +134,10 @@ def directories_to_write(target: Target) -> disks.Places:
 
 
 def _collect_disks(visit: Visit) -> Collecting[dict[str, FileSystem]]:
-    """A disk that the plan leaves alone may hang, so that one is not looked at."""
+    """Collect the state of the disks that the plan uses.
+
+    A disk that the plan leaves alone may hang, so it is not examined.
+    """
     target = visit.target
     uses = {path: use for use, path in directories_to_write(target)}
     if is_member(target) and not target.plan.repair:

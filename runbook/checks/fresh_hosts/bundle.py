@@ -29,7 +29,7 @@ from runbook.supervisors.kubeadm.control_plane import ControlPlane, address_of
 NO_BUNDLE = UnreadSnapshot(Obstacle.NOT_WHOLE, "the bundle was not fetched")
 WRITE_PLAN_AGAIN = "write the plan again with `runbook init --fresh-hosts`"
 BRING_OTHER_KEYS = (
-    f"put the snapshot and a copy of the right keys into a directory of their own, and {WRITE_PLAN_AGAIN}; "
+    f"put the snapshot and a copy of the right keys into a separate directory, and {WRITE_PLAN_AGAIN}; "
     "or use another snapshot; if the CAs are lost or have expired, restore into a new cluster, without --fresh-hosts"
 )
 
@@ -51,7 +51,7 @@ class BundleFits(LookingCheck[BundleComparison | UnreadSnapshot], id=check_ids.B
     slow = True
 
     def look(self, plan: Plan, inputs: RunInputs) -> BundleComparison | UnreadSnapshot:
-        """The comparison with the snapshot, and its Nodes."""
+        """Compare the bundle with the snapshot, and read the snapshot's Nodes."""
         source = plan.as_restore.snapshot
         content = snapshot_content.read_snapshot_content(plan, inputs)
         if isinstance(content, UnreadSnapshot):
@@ -63,7 +63,10 @@ class BundleFits(LookingCheck[BundleComparison | UnreadSnapshot], id=check_ids.B
         )
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Another check says why a snapshot could not be fetched."""
+        """Report where the bundle does not fit the snapshot or the plan.
+
+        A failed download is reported by another check.
+        """
         source = plan.as_restore.snapshot
         comparison = self.look_result(answers) or NO_BUNDLE
         if isinstance(comparison, UnreadSnapshot):
@@ -74,15 +77,15 @@ class BundleFits(LookingCheck[BundleComparison | UnreadSnapshot], id=check_ids.B
         name = source.bundle.name if source.bundle else ""
         yield self._judge_fit(plan, name, comparison.verdict, plane)
         if plane and (withheld := "; ".join(kubelet.settings_not_passed_on(plane.bundle, plane.address))):
-            do = f"give each new machine its own version of what it needs of these: {withheld}"
+            do = f"if the new machines need any of these, set them up on each machine yourself: {withheld}"
             yield self.warns("", f"the new machines do not get {withheld}", do, ADVICE_FOR_LATER)
         if plane and source.bundle and source.bundle.lost_host:
             yield from self._judge_mirror_pods(plan, source.bundle)
         if plane and (doubts := list(flag_table.describe_doubts(plane.member.command_line, plane.member.version))):
             saw = f"etcd may not start with the manifest in {name}: {printable('; '.join(doubts))}"
-            yield self.warns("", saw, "use another snapshot, unless you know that its etcd takes these flags")
+            yield self.warns("", saw, "use another snapshot, unless you know that its etcd accepts these flags")
         if comparison.nodes and (oddities := list(_find_odd_removals(plan, comparison.nodes))):
-            do = "correct spec.restore.freshHosts.removeNodes, unless you mean that"
+            do = "correct spec.restore.freshHosts.removeNodes, unless this is what you want"
             yield self.warns("", "; ".join(oddities), do)
 
     def _judge_mirror_pods(self, plan: Plan, bundle: Bundle) -> Iterator[Finding]:
@@ -119,9 +122,9 @@ def _find_odd_removals(plan: Plan, nodes: Mapping[str, bool]) -> Iterator[str]:
     if unknown := [name for name in removed if name not in nodes]:
         yield f"the snapshot has no Node {listed(unknown)}"
     if workers := [name for name in removed if name in nodes and not nodes[name]]:
-        yield f"these workers are deleted with their pods: {listed(workers)}"
+        yield f"the run deletes the Nodes of these workers, together with their pods: {listed(workers)}"
     if kept := [name for name, is_control_plane in nodes.items() if is_control_plane and name not in removed]:
-        yield f"these Nodes of lost control planes stay: {printable(listed(kept))}"
+        yield f"the run does not delete these Nodes of lost control planes: {printable(listed(kept))}"
 
 
 def _find_differences(plan: Plan, plane: ControlPlane) -> Iterator[str]:
@@ -144,4 +147,4 @@ def _find_differences(plan: Plan, plane: ControlPlane) -> Iterator[str]:
         elif (expected := plane.node_at(node, address_of(node))) != node:
             keys = {"peer_urls": "peerURLs", "client_urls": "clientURLs", "paths": "paths", "api_server": "apiServer"}
             differing_keys = (key for field, key in keys.items() if getattr(expected, field) != getattr(node, field))
-            yield f"the manifests give {node.name} other {listed(differing_keys)}"
+            yield f"the manifests and the plan have different {listed(differing_keys)} for {node.name}"

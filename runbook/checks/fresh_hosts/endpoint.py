@@ -38,13 +38,17 @@ class EndpointServed(Check, id="EndpointServed"):
     if_ignored = "kubelets and other clients do not reach the restored cluster"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The endpoint's addresses, and whether it takes a connection."""
+        """Resolve the endpoint's name, and try to connect to it."""
         host, port = _endpoint_address(target.plan)
         connect = replace(read_only_script(REACH_SCRIPT, str(CONNECT_TIMEOUT), host, str(port)), parallel=True)
         return [read_only_script(RESOLVE_SCRIPT, host), connect] if is_node(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A load balancer without a healthy backend may be silent, so silence elsewhere only warns."""
+        """Report whether anything will serve the endpoint.
+
+        A load balancer without a healthy backend may be silent, so a silent address outside the new machines only
+        warns.
+        """
         endpoint = plan.required_fresh_hosts.endpoint
         host, port = _endpoint_address(plan)
         addresses = {host}
@@ -70,11 +74,14 @@ class EndpointServed(Check, id="EndpointServed"):
             yield self.ok("", f"the new machines will serve {endpoint}")
         elif not is_served and (leads_to_new_machines or (is_refused and plan.required_fresh_hosts.changes_endpoint)):
             saw = f"nothing will serve port {port} of the endpoint {endpoint}: the API servers listen on {api_port}"
-            do = f"write port {api_port} into spec.restore.freshHosts.endpoint, or start a load balancer at {endpoint}"
+            do = f"use port {api_port} in spec.restore.freshHosts.endpoint, or start a load balancer at {endpoint}"
             yield self.blocks("", saw, do)
         else:
-            saw = f"nothing answers at the endpoint {endpoint} yet; the run halts if that is so once API servers run"
-            yield self.warns("", saw, f"make {endpoint} lead to port {api_port} of the new machines")
+            saw = (
+                f"nothing answers at the endpoint {endpoint} yet; the run halts if there is still no answer once the "
+                "API servers run"
+            )
+            yield self.warns("", saw, f"make {endpoint} forward to port {api_port} of the new machines")
 
 
 def _old_api_addresses(plan: Plan) -> list[str]:
@@ -91,18 +98,21 @@ class OldClusterGone(Check, id="OldClusterGone"):
     guards = "two copies of the cluster would act on the same workers and volumes"
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """All hosts ask the same addresses."""
+        """Return True if another host has answered, because all hosts ask the same addresses."""
         return unknown.is_answered_elsewhere
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The certificates at the old endpoint, and at each old API server's own address."""
+        """Ask for the certificates at the old endpoint, and at each old API server's own address."""
         return [
             replace(read_only_script(SERVED_CERTIFICATE_SCRIPT, address), parallel=True)
             for address in _old_api_addresses(target.plan)
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Only a certificate of the cluster's CA counts: another cluster may have got the address since."""
+        """Block if an old API server still answers.
+
+        Only a certificate from the cluster's CA counts, because another cluster may have got the address since.
+        """
         plane = bundled_control_plane(plan)
         if not plane:
             return
@@ -118,6 +128,6 @@ class OldClusterGone(Check, id="OldClusterGone"):
             yield self.blocks("", f"an API server of this cluster still answers at {listed(dict.fromkeys(alive))}", do)
         elif not could_ask:
             do = "make sure that the old control planes are off for good, or install openssl"
-            yield self.warns("", "no host could ask whether the old API servers still answer", do)
+            yield self.warns("", "no host was able to test whether the old API servers still answer", do)
         else:
             yield self.ok("", f"no API server of this cluster answers at {listed(_old_api_addresses(plan))}")

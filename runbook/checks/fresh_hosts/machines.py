@@ -37,10 +37,10 @@ class NewMachines(Check, id="NewMachines"):
 
     advice = "Use a new machine, or empty this one with `kubeadm reset`."
     if_ignored = "the pod that needs the path does not start, and the run halts"
-    guards = "the run could overwrite another cluster's files, and its rollback remove that cluster's pods"
+    guards = "the run could overwrite another cluster's files, and its rollback could remove that cluster's pods"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Files of a cluster, pods, open ports, and missing volumes."""
+        """Ask for the files of a cluster, pods, open ports, and missing volumes."""
         if not is_node(target):
             return ()
         expected = read_only_script(ABSENT_PATHS_SCRIPT, *_find_expected_paths(target.plan))
@@ -52,7 +52,10 @@ class NewMachines(Check, id="NewMachines"):
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A rollback removes all pods, so the host must have none of its own."""
+        """Block on a host that is in use, and report the paths that it lacks.
+
+        A rollback removes all pods, so the host must have none of its own.
+        """
         expected = _find_expected_paths(plan)
         for node, (files, pods, sockets, absent) in hosts_that_answered(answers, plan.nodes):
             findings = [
@@ -64,7 +67,10 @@ class NewMachines(Check, id="NewMachines"):
             yield from findings or [self.ok(node.name, "the host has no file and no pod of a cluster")]
 
     def _judge_missing(self, plan: Plan, node: Node, missing: Sequence[MountedPath]) -> Iterator[Finding]:
-        """Only a file of etcd or of the API server blocks. One finding names all paths of a pod that are of a kind."""
+        """Report the mounted paths that the host lacks.
+
+        Only a file of etcd or of the API server blocks. One finding names all of a pod's paths of the same kind.
+        """
         groups: dict[tuple[str, PathKind, bool], list[str]] = {}
         for mounted in missing:
             groups.setdefault((mounted.pod or "kubeadm", mounted.kind, mounted.is_vital), []).append(mounted.path)
@@ -93,7 +99,10 @@ def _find_signs_of_use(target: Target, files: Result, pods: Result, sockets: Res
     earlier_look = target.inputs.earlier_look
     has_own_files = bool(earlier_look and earlier_look.has_own_files)
     if (names := files.out.splitlines()) and not has_own_files:
-        do = "if the cluster's hosts still exist, type `runbook triage`; to empty this one, type `kubeadm reset` there"
+        do = (
+            "if the cluster's hosts still exist, type `runbook triage`; to empty this machine, "
+            "type `kubeadm reset` there"
+        )
         if data := next((name for name in names if name.endswith("/member")), None):
             do = (
                 f"{printable(data)} may have newer data than the snapshot, and `kubeadm reset` would delete it: "
@@ -106,11 +115,14 @@ def _find_signs_of_use(target: Target, files: Result, pods: Result, sockets: Res
     elif pods.ok and pods.out.strip():
         yield "the container runtime has pods", "remove them, or use another machine"
     elif not pods.ok and pods.code != 127:  # another check reports a missing crictl
-        yield f"the container runtime does not answer: {pods.tail(1)}", "start it, and enable it"
+        yield (
+            f"the container runtime does not answer: {pods.tail(1)}",
+            "start the container runtime, and enable it at boot",
+        )
     needed_ports = {*map(str, ports.etcd_ports(target)), str(target.node.api_server.secure_port)}
     rows = (line.split() for line in sockets.out.splitlines())
     if taken_ports := sorted(needed_ports & {row[3].rpartition(":")[2] for row in rows if row[3:]}):
-        yield f"another program listens on port {listed(taken_ports)}", "stop it"
+        yield f"another program listens on port {listed(taken_ports)}", "stop that program"
 
 
 @dataclass(frozen=True)
@@ -147,11 +159,11 @@ class MachinePrograms(Surveyed, id="MachinePrograms"):
     collectors = (MACHINE_ANSWERS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The programs of any restore."""
+        """Ask which of the programs that every restore needs are missing."""
         return etcd_tools.system_program_questions(target)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A missing image only warns, because the kubelet may be able to pull it."""
+        """Block on missing programs. A missing image only warns, because the kubelet may be able to pull it."""
         plane = bundled_control_plane(plan)
         for host, (missing_programs, missing_options) in hosts_that_answered(answers, plan_hosts(plan)):
             findings = []
@@ -172,14 +184,23 @@ class MachinePrograms(Surveyed, id="MachinePrograms"):
             yield self.blocks(node.name, f"{saw}, so its kubelet would start no pod", _PROVIDE_RESOLV_CONF)
         if answers.kubelet_enabled.out.strip() == "disabled":
             do = "type `systemctl enable kubelet` there"
-            yield self.warns(node.name, "the kubelet does not start at a boot", do, ADVICE_FOR_LATER, rank=Rank.MINOR)
+            yield self.warns(
+                node.name,
+                "the kubelet is not enabled, so it does not start after a reboot",
+                do,
+                ADVICE_FOR_LATER,
+                rank=Rank.MINOR,
+            )
         if lacking := _find_missing_images(plane.images, answers.images):
             do = "pull them with `crictl pull IMAGE`: the run takes etcdctl and etcdutl from etcd's image"
             yield self.warns(node.name, f"the host lacks the images {printable(listed(lacking))}", do)
 
 
 def _find_missing_images(wanted: Sequence[str], images: Result) -> list[str]:
-    """The runtime lists an image with its registry, and by its tag or by its digest."""
+    """Return the wanted images that the runtime does not list.
+
+    The runtime lists an image with its registry, and by its tag or by its digest.
+    """
     with contextlib.suppress(ParseError):
         entries = Untrusted(from_json(images.out, "images"), "images").children("images")
         names = [name for image in entries for key in ("repoTags", "repoDigests") for name in image.texts(key)]

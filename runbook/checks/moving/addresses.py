@@ -81,21 +81,22 @@ OLD_ADDRESS_USE = Fact(
 
 
 class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
-    """A moved host has its new address, and no twin at the old one."""
+    """A moved host has its new address, and no copy of it runs at the old one."""
 
     advice = (
-        "Correct the address in the plan or on the host. If the old address can come back, that is the better cure."
+        "Correct the address in the plan or on the host. If the host can get its old address back, "
+        "that is the better fix."
     )
     if_ignored = "the services cannot listen at the new address, and the run halts with them down"
     guards = "a copy of a host could take over the peers and workers of its original"
     collectors = (CONFIG, MACHINE, OLD_ADDRESS_USE)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if a node moves."""
+        """Apply only if a node moves."""
         return bool(plan.readdress)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """A worker tries the old API servers, which a copy itself may not reach."""
+        """Let each worker try the old API servers, which a copied host may be unable to reach itself."""
         if is_node(target):
             return ()
         hosts_and_ports = []
@@ -120,7 +121,11 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
             if stale := [url for url in config.api.urls("etcd-servers") if _leads_to(url, old_addresses)]:
                 saw = f"the API server has {listed(stale)} in --etcd-servers, which the repair leaves as it is"
                 yield self.warns(
-                    node.name, saw, "afterwards, write the new address there", ADVICE_FOR_LATER, rank=Rank.MINOR
+                    node.name,
+                    saw,
+                    "after the repair, put the new address into --etcd-servers",
+                    ADVICE_FOR_LATER,
+                    rank=Rank.MINOR,
                 )
 
     def _judge_move(self, target: Target, host_addresses: Sequence[str], answers: Answers) -> Iterator[Finding]:
@@ -139,8 +144,10 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
         workers = _find_workers_reaching(plan, answers, old_address)
         if workers and is_given_up:
             saw = f"{workers[0]} still reaches an API server at {old_address}, "
-            saw += "so this host may be a copy of one that runs"
-            yield self.blocks(node.name, saw, "turn that host off for good, or take its workers out of spec.workers")
+            saw += "so this host may be a copy of a host that is still running"
+            yield self.blocks(
+                node.name, saw, "turn the original host off for good, or take its workers out of spec.workers"
+            )
         else:
             manifests = addresses.manifest_paths(target, config.answer)
             use = OLD_ADDRESS_USE.of(answers)[node]
@@ -151,19 +158,25 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
     ) -> Iterator[Finding]:
         new_address = target.node.address
         if old_address == new_address:
-            do = "if other files still have the old address, name it as `oldAddress` in the entry"
-            yield self.warns(target.name, f"etcd's settings have {new_address} already", do)
+            do = (
+                "if other files still have the old address, set `oldAddress` to that address in the plan's entry for "
+                "this host"
+            )
+            yield self.warns(target.name, f"etcd's settings already have the address {new_address}", do)
             return
         if answering_endpoints(use.status) and is_given_up:
-            saw = f"an etcd of this cluster answers at {old_address}, so this host may be a copy of one that still runs"
+            saw = (
+                f"an etcd of this cluster answers at {old_address}, so this host may be a copy of a host that is "
+                "still running"
+            )
             if target.plan.workers or len(target.plan.members) > 1:
-                do = "turn that host off for good; a copy must not take its workers or peers"
+                do = "turn the original host off for good; a copy must not take over the original's workers or peers"
                 yield self.blocks(target.name, saw, do)
             else:
                 yield self.warns(target.name, saw, "keep the copy away from the original's workers and volumes")
         if unedited := [path for path in use.naming_files.out.splitlines() if path not in manifests]:
-            saw = f"the run does not edit these files, which have {old_address}: {listed(unedited)}"
-            do = f"write {new_address} into {listed(unedited)}, on each host that has them"
+            saw = f"the run does not edit these files, which contain {old_address}: {listed(unedited)}"
+            do = f"replace the old address with {new_address} in {listed(unedited)}, on each host that has these files"
             yield self.warns(target.name, saw, do, ADVICE_FOR_LATER)
         yield self.ok(target.name, f"{target.name} moves from {old_address} to {new_address}")
 
@@ -187,12 +200,12 @@ def _find_move_faults(
     new_address = target.node.address
     if not (config.member and config.api and old_address):
         saw = "the settings of etcd and the API server cannot be read, or have no IP address in the peer URL"
-        yield saw, "put kubeadm's manifests back; name the address to replace as `oldAddress`"
+        yield saw, "put kubeadm's manifests back; set `oldAddress` in the plan to the address that is to be replaced"
         return
     if (":" in old_address) != (":" in new_address):
         yield (
-            f"{old_address} and {new_address} are of different IP versions",
-            "choose an address of the version that the Services have",
+            f"{old_address} and {new_address} belong to different IP families",
+            "choose an address in the IP family that the cluster's Services use",
         )
     staying = (node for node in target.plan.nodes if not target.plan.find_move(node.name))
     if owner := next((node for node in staying if node.address == old_address), None):
@@ -205,7 +218,10 @@ def _find_move_faults(
         host for host in map(host_of, listen_urls) if parse_ip_address(host) and not is_self_address(host)
     }
     if lacking := sorted(listen_addresses - {old_address, new_address, *host_addresses}):
-        yield f"etcd also listens on {listed(lacking)}, which the host lacks", "correct that by hand: one address moves"
+        yield (
+            f"etcd also listens on {listed(lacking)}, which the host lacks",
+            "correct these listen addresses by hand: runbook changes only one address on a host",
+        )
     certificates = (
         config.member.file("cert-file"),
         config.member.file("peer-cert-file"),
@@ -216,7 +232,7 @@ def _find_move_faults(
 
 
 class Signing(Surveyed, id="Signing"):
-    """The hosts can sign for their new names, and their clocks are right."""
+    """The hosts can sign certificates for their new names, and their clocks are right."""
 
     advice = "Correct the clock, or have the owner of the CA add the names to the certificates."
     if_ignored = "the signing fails, or the other hosts reject the dates of the new certificates"
@@ -224,17 +240,17 @@ class Signing(Surveyed, id="Signing"):
     collectors = (MACHINE,)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan changes what certificates say."""
+        """Apply only if the plan changes the content of certificates."""
         return bool(plan.readdress) or any(repair.reissues_certificates for repair in plan.repair)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The hosts that sign."""
+        """Select the hosts that sign."""
         if not isinstance(host, Node):
             return False
         return concerns.is_reissued(plan, host) or bool(addresses.new_names(Target(plan, RunInputs(), host)))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """A trial in memory. Certificates that the plan issues anew cannot be tried."""
+        """Try the signing in memory. Certificates that the plan reissues cannot be tried."""
         if not self.concerns(target.plan, target.host):
             return ()
         if concerns.is_reissued(target.plan, target.node):
@@ -242,7 +258,10 @@ class Signing(Surveyed, id="Signing"):
         return [addresses.add_names(target)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A certificate that has the names already needs no CA."""
+        """Block on a wrong clock, or on a host that cannot sign.
+
+        A certificate that has the names already needs no CA.
+        """
         for node, machine in MACHINE.of(answers).items():
             (trial,) = answers[node.name]
             if not machine.may_sign:

@@ -51,7 +51,7 @@ class Reachability:
 
 
 def _try_routes(visit: Visit) -> Collecting[Reachability]:
-    """The request to the kubelet goes the way that `kubectl logs` takes."""
+    """Send a host's requests. The request to the kubelet takes the same route as `kubectl logs`."""
     target = visit.target
     answers = yield {
         "listing": node_listing.nodes_question(target, LISTING_SECONDS),
@@ -101,18 +101,21 @@ def _find_stale_workloads(plan: Plan, listing: str) -> Iterator[str]:
 
 
 class Moved(ClusterCheck, id="Moved"):
-    """The endpoint, the Service `kubernetes` and the Nodes lead to the new addresses."""
+    """The endpoint, the Service `kubernetes` and the Nodes point to the new addresses."""
 
     advice = "Give the load balancer or the DNS name the new addresses, and look for `--node-ip` in the kubelet's unit."
     guards = UNVERIFIED_RESULT
     collectors = (MACHINE, REACHABILITY, PINNED_WORKLOADS)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if addresses or the endpoint have changed."""
+        """Apply only if addresses or the endpoint have changed."""
         return bool(plan.readdress or plan.endpoint)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A cluster that no client reaches is not repaired, even if only a person can correct its load balancer."""
+        """Report whatever still points to an old address.
+
+        A cluster that no client reaches is not repaired, even if only a person can correct its load balancer.
+        """
         for node, requests in REACHABILITY.of(answers).items():
             machine = MACHINE.of(answers).get(node, MachineFacts())
             findings = list(self._judge_host(node, machine.own_addresses, requests))
@@ -121,14 +124,20 @@ class Moved(ClusterCheck, id="Moved"):
             yield from findings or [self.ok(node.name, "the endpoint answers, and the Node has the host's address")]
 
     def _judge_workloads(self, plan: Plan, listing: Result) -> Iterator[Finding]:
-        """A network plugin that replaces kube-proxy has the API server's own address."""
+        """Warn of workloads that have an old address.
+
+        A network plugin that replaces kube-proxy has the API server's own address.
+        """
         if not listing.ok:
             saw = f"cannot list the workloads: {listing.tail(1)}"
             yield self.warns("", saw, f"look for an old address in each workload's {_VARIABLE}", ADVICE_FOR_LATER)
         elif stale := list(_find_stale_workloads(plan, listing.out)):
-            saw = f"the {_VARIABLE} of these is no address of the plan's hosts: {some(stale)}"
+            saw = f"{_VARIABLE} in these workloads is not an address of the plan's hosts: {some(stale)}"
             yield self.warns(
-                "", saw, f"correct an old address in {some(stale)} with `kubectl set env`", ADVICE_FOR_LATER
+                "",
+                saw,
+                f"if that is an old address, correct it in {some(stale)} with `kubectl set env`",
+                ADVICE_FOR_LATER,
             )
 
     def _judge_host(self, node: Node, addresses: Sequence[str], requests: Reachability) -> Iterator[Finding]:
@@ -145,12 +154,15 @@ class Moved(ClusterCheck, id="Moved"):
             saw = f"the Node still has the address {node_address}, so `kubectl logs` fails"
             yield self.blocks(node.name, saw, "look for --node-ip in `systemctl cat kubelet`, and read its log")
         elif not requests.kubelet.ok and "(NotFound)" not in requests.kubelet.err:
-            saw = f"`kubectl logs` fails, because the API server cannot ask this kubelet: {requests.kubelet.tail(1)}"
-            do = "open the kubelet's port at the new address; approve its request if `kubectl get csr` shows one"
+            saw = f"`kubectl logs` fails, because the API server cannot reach this kubelet: {requests.kubelet.tail(1)}"
+            do = (
+                "open the kubelet's port at the new address; approve the kubelet's certificate request if `kubectl "
+                "get csr` shows one"
+            )
             yield replace(self.warns(node.name, saw, do, ADVICE_FOR_LATER), retry_seconds=GRACE_SECONDS)
         is_in_service = any(f'"{address}"' in requests.service.out for address in addresses)
         if requests.service.ok and addresses and not is_in_service:
-            saw = f"the Service `kubernetes` leads to none of {listed(addresses[:5])}"
+            saw = f"the Service `kubernetes` points to none of {listed(addresses[:5])}"
             warning = self.warns(node.name, saw, "check --advertise-address of the API server")
             yield replace(warning, retry_seconds=GRACE_SECONDS)
 
@@ -189,11 +201,11 @@ class WorkersFollow(ClusterCheck, id="WorkersFollow"):
     collectors = (WORKERS_AFTER_MOVE,)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if addresses or the endpoint have changed."""
+        """Apply only if addresses or the endpoint have changed."""
         return bool(plan.readdress or plan.endpoint) and plan.verify.nodes_ready
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The run answers only for the workers that it could log in to."""
+        """Report the workers that have not followed. Only those that the run could log in to block."""
         for workers in WORKERS_AFTER_MOVE.of(answers).values():
             redirected = [
                 name for name, host in match_workers(plan, workers.nodes).items() if host not in inputs.workers.unfit

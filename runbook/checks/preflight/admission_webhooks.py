@@ -32,7 +32,10 @@ class AdmissionWebhooks(ContentCheck, id=check_ids.ADMISSION_WEBHOOKS):
     severity = Severity.WARNS
 
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
-        """The snapshot's endpoints say which Services had a pod. Pods of the lost control planes do not count."""
+        """Warn of webhooks that can refuse writes and have no pod.
+
+        The snapshot's endpoints show which Services had a pod. Pods of the lost control planes do not count.
+        """
         with_pod = set(
             _list_services_with_pods(content, plan.required_fresh_hosts.remove_nodes if plan.fresh_hosts else ())
         )
@@ -40,7 +43,7 @@ class AdmissionWebhooks(ContentCheck, id=check_ids.ADMISSION_WEBHOOKS):
         def describe_trouble(hook: admission.Webhook) -> str:
             if hook.service and hook.service not in with_pod:
                 return f"has no pod behind its Service {hook.service}"
-            return "may be out of reach of the new machines" if plan.fresh_hosts and hook.guards_nodes else ""
+            return "may be unreachable from the new machines" if plan.fresh_hosts and hook.guards_nodes else ""
 
         troubled = [hook for hook in _list_fail_closed_webhooks(content) if describe_trouble(hook)]
         for (_, why), group in groupby(troubled, lambda hook: (hook.configuration, describe_trouble(hook))):
@@ -50,10 +53,15 @@ class AdmissionWebhooks(ContentCheck, id=check_ids.ADMISSION_WEBHOOKS):
                 for start in range(0, len(hooks), WEBHOOKS_PER_COMMAND)
             )
         if any(group.kind.endswith("webhookconfigurations") for group in content.encrypted) and plan.fresh_hosts:
-            saw = "the snapshot's admission webhooks are encrypted; one that does not answer may halt the run"
-            yield self.warns("", saw, "if the run halts, suspend the webhook that its message names")
+            saw = (
+                "the snapshot's admission webhooks are encrypted, so they were not checked; "
+                "a webhook that does not answer may halt the run"
+            )
+            yield self.warns("", saw, "if the run halts, suspend the webhook that the error message names")
         elif not troubled:
-            yield self.ok("", "no readable webhook in the snapshot lacks a pod")
+            yield self.ok(
+                "", "every webhook that runbook could read in the snapshot has a pod, or cannot refuse writes"
+            )
 
     def _warn_of_webhooks(self, plan: Plan, hooks: Sequence[admission.Webhook], why: str) -> Finding:
         node = plan.api_hosts[0]

@@ -42,12 +42,12 @@ STOP_API_SERVER = "move its kube-apiserver.yaml out of the manifests directory u
 
 
 class ApiServerManifest(Surveyed, id="ApiServerManifest"):
-    """Each API server has the planned port and the planned etcd."""
+    """Each API server uses the port and the etcd in the plan."""
 
     advice = "Correct the node's `apiServer` in the plan, or the API server's settings on the host."
     if_ignored = (
         "the run replaces the data of an etcd that this API server does not use, "
-        "or waits for it in vain with the cluster down"
+        "or waits with the cluster down for an API server that never answers"
     )
     collectors = (CONFIG,)
 
@@ -92,7 +92,7 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Block on another port than the plan's, and on an etcd that the plan does not restore."""
+        """Block if the API server uses a port or an etcd that is not the one in the plan."""
         for node, config in CONFIG.of(answers).items():
             if (
                 node.is_api_host and config.api and config.api.runs_program_directly
@@ -157,13 +157,16 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         server_count = len(set(api.urls("etcd-servers")))
         if len(balancers) == server_count:
             saw = f"{listed(unproven)} in --etcd-servers may be a load balancer, but runbook cannot see where it leads"
-            do = "make sure that it runs, and leads only to the members in the plan"
+            do = "make sure that the load balancer is running, and forwards only to the members in the plan"
             return self.warns(node.name, saw, do, rank=Rank.OUTSIDE_PLAN)
         are_closed = all(_is_open(url, results) is False for url in unproven)
         if _should_use_local_member(plan, node) or len(unproven) == server_count or not are_closed:
             return self.blocks(node.name, saw, do)
         # As in a restore on the survivors.
-        do = "remove it from --etcd-servers before the run: if it starts again, the API server uses two clusters"
+        do = (
+            "remove that URL from --etcd-servers before the run: if the member there starts again, "
+            "the API server would use two clusters"
+        )
         return self.warns(node.name, f"{saw}, and does not answer", do, rank=Rank.OUTSIDE_PLAN)
 
     def _warn_of_other_storage(self, node: Node, api: ApiServerConfig) -> Iterator[Finding]:
@@ -172,7 +175,10 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         prefix = api.etcd_prefix
         if prefix != "/registry":
             saw = f"--etcd-prefix is {prefix}, so other clusters may share this etcd"
-            do = f"make sure that nothing else uses this etcd: all its keys go back; to see the setting: {command}"
+            do = (
+                "make sure that nothing else uses this etcd, because all of its keys go back in time; "
+                f"to see the setting: {command}"
+            )
             yield self.warns(node.name, saw, do, rank=Rank.DATA)
         if overrides := api.flag("etcd-servers-overrides"):
             saw = f"--etcd-servers-overrides is {overrides}: runbook does not restore the objects in that other etcd"
@@ -257,7 +263,7 @@ def _find_listen_differences(node: Node, api: ApiServerConfig, correction: str) 
     planned = node.api_server
     flags = listed(f"--{name}={api.flag(name)}" for name in ("bind-address", "secure-port") if name in api.settings)
     if actual is None:
-        yield f"{flags} is no valid address and port", correction
+        yield f"{flags} is not a valid address and port", correction
     elif actual != planned and (planned.bind_address or actual != ApiServer("127.0.0.1", planned.secure_port)):
         saw = f"{api.file_name} has {flags or 'no address and no port'}, but the plan has {planned.socket}"
         keys = f'apiServer: {{bindAddress: "{actual.bind_address}", securePort: {actual.secure_port}}}'
@@ -310,23 +316,30 @@ class ApiServersListed(Surveyed, LookingCheck[Content | UnreadSnapshot | None], 
     collectors = (CONFIG, STATUS, UNIT_HOST_ADDRESSES)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Every member has the same leases, but each host has its own addresses."""
+        """Return True if another member has answered.
+
+        Every member has the same leases, but each host has its own addresses.
+        """
         return unknown.is_answered_elsewhere and unknown.fact in (STATUS.field, OWN_QUESTION)
 
     def applies(self, plan: Plan) -> bool:
-        """With stacked etcd, the checks of the members find such a host."""
+        """Apply unless etcd is stacked. With stacked etcd, the checks of the members find such a host."""
         return not plan.is_stacked
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The addresses in each member's data."""
+        """Ask each member for the API servers' addresses in its data."""
         return [api_leases.leases_question(target)] if is_member(target) else ()
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot | None:
-        """The snapshot's content, read once for all checks. A rollback does not need the file."""
+        """Return the snapshot's content, read once for all checks. A rollback does not need the file."""
         return None if inputs.generation.is_rollback else snapshot_content.read_snapshot_content(plan, inputs)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Leases end only under a leader. Without one, and in the snapshot, an address may be history."""
+        """Report the API servers that are not in the plan.
+
+        Leases expire only while etcd has a leader. So an address from a member without a leader, or from the snapshot,
+        may be out of date.
+        """
         apis = [config.api for node, config in CONFIG.of(answers).items() if node.is_api_host]
         planned = api_server_addresses(plan, apis).union(*UNIT_HOST_ADDRESSES.of(answers).values())
         content = snapshot_content.content_in(answers)
@@ -355,8 +368,13 @@ class ApiServersListed(Surveyed, LookingCheck[Content | UnreadSnapshot | None], 
         elif running:
             yield self.ok("", "all API servers that use this etcd are in the plan")
         else:
-            saw = "no etcd that serves names an API server, so runbook cannot tell whether the plan has all of them"
-            yield self.warns("", saw, "compare the plan's API hosts with the backends of your load balancer")
+            saw = (
+                "no working etcd member lists the API servers, so runbook cannot tell whether all of them are in the "
+                "plan"
+            )
+            yield self.warns(
+                "", saw, "compare the API server hosts in the plan with the backends of your load balancer"
+            )
 
 
 def _find_unplanned(addresses: Iterable[str], planned: Collection[str]) -> list[str]:

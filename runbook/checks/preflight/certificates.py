@@ -41,7 +41,10 @@ def is_in_plan(node: Node, path: str) -> bool:
 
 
 def _adjust_to_plan(plan: Plan, node: Node, file: Credential) -> Credential:
-    """A run needs the files of the services and the kubelet, and the plan's, but no other kubeconfig."""
+    """Return the file, marked with whether this plan needs it.
+
+    A run needs the files of the services, of the kubelet and of the plan, but no other kubeconfig.
+    """
     if plan.find_move(node.name):  # the run adds the address
         file = replace(file, hosts=tuple(host for host in file.hosts if host != node.address))
     is_for_service = file.needed and (file.kind is not CredentialKind.KUBECONFIG or file.service == KUBELET)
@@ -76,7 +79,7 @@ class CertificateCheck(Surveyed):
         return Severity.BLOCKS if isinstance(self, CertificatesValid) else None
 
     def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> Finding | None:
-        """Only one of the checks reports that."""
+        """Report files that could not be read. Only one of the certificate checks does so."""
         node = plan.node(host.name)
         severity = self.severity_if_unread(plan, node)
         if severity is None:
@@ -113,11 +116,14 @@ class CertificatesValid(CertificateCheck, id="Certificates"):
     if_ignored = "a service does not start or its clients reject it, and the run halts with the cluster down"
 
     def applies(self, plan: Plan) -> bool:
-        """Beside a unit, the check has another ID."""
+        """Apply if etcd is a static pod. If etcd is a unit, the check has another ID."""
         return not plan.runs_as.etcd_unit
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Judge by the host's own clock, because its programs use that too. Another check judges the issuers."""
+        """Report flawed certificates, except for wrong issuers, which another check reports.
+
+        The host's own clock decides, because the host's programs use it too.
+        """
         for node, certificates in certificates_for_plan(plan, answers).items():
             other_flaws = (flaw for flaw in find_flaws(certificates) if flaw.cause is not causes.WRONG_ISSUER)
             findings = drop_duplicates(
@@ -144,12 +150,12 @@ def _is_blocking(plan: Plan, inputs: RunInputs, node: Node, flaw: CertificateFla
 
 
 class NamedCertificates(CertificatesValid, id="NamedCertificates"):
-    """The certificates that the services name are valid."""
+    """The certificates that the services are configured with are valid."""
 
     advice = "Issue the certificate again with the tool that installed the cluster, or correct the plan."
 
     def applies(self, plan: Plan) -> bool:
-        """Only if etcd is a unit."""
+        """Apply only if etcd is a unit."""
         return not super().applies(plan)
 
 
@@ -160,10 +166,11 @@ class SameCertificates(CertificateCheck, id="SameCertificates"):
     if_ignored = "the hosts reject each other's certificates or tokens, and the run may halt with the cluster down"
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A restore does not fix differences, and many of them would break the restored cluster.
+        """Report CAs and service account keys that differ between the hosts.
 
-        With different etcd CAs, members cannot connect to each other. With a different CA or service account key on one
-        host, the API servers reject each other's certificates and tokens, on every second request.
+        A restore does not fix differences, and many of them would break the restored cluster. With different etcd CAs,
+        members cannot connect to each other. With a different CA or service account key on one host, the API servers
+        reject each other's certificates and tokens, on every second request.
         """
         hosts = {node.name: certificates for node, certificates in certificates_for_plan(plan, answers).items()}
         findings = []
@@ -193,7 +200,7 @@ class SnapshotsCluster(CertificateCheck, id="SnapshotsCluster"):
     severity = Severity.WARNS
 
     def applies(self, plan: Plan) -> bool:
-        """Only for snapshots with CA fingerprints in their sidecar."""
+        """Apply only if the snapshot's sidecar has CA fingerprints."""
         return bool(plan.as_restore.snapshot.fingerprints)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:

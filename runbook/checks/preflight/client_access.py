@@ -34,7 +34,7 @@ HANDSHAKE_SECONDS = 4.0
 TRY_CERTIFICATES_SCRIPT = shell("try_certificates", "clients.TRY")
 
 VERDICTS = ("accepted", "refused", "denied", "unusable", "silent")
-NO_ROOT = "authentication is enabled, and its common name is no user with the role root"
+NO_ROOT = "authentication is enabled, and the certificate's common name is not a user with the role root"
 SERVER_ONLY = "the certificate is only for servers: its extended key usage lacks clientAuth"
 _TLS_ALERT = re.compile(r"alert ([a-z ]+)|verify error:(?:num=\d+:)?([^:]+)|(mismatch|(?:nable to|ould not) [a-z ]+)")
 _REFUSED = re.compile(r"x509: [^\"\\]{1,120}|tls: [^\"\\]{1,120}")
@@ -148,17 +148,20 @@ class ClientCertificate(CertificateCheck, id="ClientCertificate"):
 
     advice = "Set `spec.paths.etcdCert` and `etcdKey` to a pair that etcd accepts."
     if_ignored = (
-        "runbook may overlook a serving cluster, its newer writes and a member outside the plan, "
-        "and the run halts in its outage"
+        "runbook may fail to notice a working cluster, its newer writes, or a member outside the plan, "
+        "and the run halts with the cluster down"
     )
     collectors = (CERTIFICATES, CONFIG, STATUS, HANDSHAKES)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The members with TLS."""
+        """Select the members that use TLS."""
         return isinstance(host, Node) and host.is_member and host.has_tls
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The response of a running etcd decides. If none answers, the content of the certificate decides."""
+        """Report whether etcd accepts the plan's certificate.
+
+        The response of a running etcd decides. If none answers, the content of the certificate decides.
+        """
         certificates = certificates_for_plan(plan, answers)
         configs = member_configs(answers)
         for node, state in STATUS.of(answers).items():
@@ -168,7 +171,10 @@ class ClientCertificate(CertificateCheck, id="ClientCertificate"):
             yield self._judge_host(node, state, HANDSHAKES.of(answers)[node], flaw)
 
     def _judge_host(self, node: Node, state: MemberState, attempts: Sequence[HandshakeResult], flaw: str) -> Finding:
-        """The first attempt has the plan's pair. ``flaw``: why etcd would refuse it, judged by its content."""
+        """Judge one host.
+
+        The first attempt used the plan's pair. ``flaw`` says why etcd would refuse that pair, judged by its content.
+        """
         path = node.paths.etcd_cert
         planned = attempts[0] if attempts else HandshakeResult("silent", path, "")
         if is_denied(attempts):
@@ -198,7 +204,9 @@ def advise_on_refused_certificate(node: Node, attempts: Sequence[HandshakeResult
     keys = dict(candidate_key_pairs(node.paths))
     accepted = next((attempt.certificate for attempt in attempts if attempt.verdict == "accepted"), "")
     if accepted:
-        return f"set spec.paths.etcdCert: {accepted} and etcdKey: {keys[accepted]}; etcd accepts these two"
+        return (
+            f"set spec.paths.etcdCert: {accepted} and etcdKey: {keys[accepted]}; etcd accepts this certificate and key"
+        )
     if is_denied(attempts):
         return root_pair_advice(node)
     command = ssh_command(node, "openssl", "x509", "-noout", "-text", "-in", node.paths.etcd_cert)
@@ -231,7 +239,7 @@ def root_pair_advice(node: Node) -> str:
     """Return the advice for a host that has no certificate of a user with the role root."""
     certificate, key = root_pair(node)
     setting = f"set spec.paths.etcdCert: {certificate} and etcdKey: {key}"
-    return f"{setting}, and issue that pair with the key of etcd's CA: {issue_root_pair(node)}"
+    return f"{setting}, and create these two files with the key of etcd's CA: {issue_root_pair(node)}"
 
 
 class StepCommands(Surveyed, id="StepCommands"):
@@ -239,13 +247,16 @@ class StepCommands(Surveyed, id="StepCommands"):
 
     advice = "Run the command on the host, and fix the error that it prints."
     if_ignored = (
-        "runbook may overlook a serving cluster, its newer writes and a member outside the plan, "
-        "and the run halts in its outage"
+        "runbook may fail to notice a working cluster, its newer writes, or a member outside the plan, "
+        "and the run halts with the cluster down"
     )
     collectors = (STATUS, MEMBER_LIST, CONTROL_PLANE_NODES, HANDSHAKES)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Errors of an unreachable server are ignored. Errors that do not depend on a server block."""
+        """Block on errors of etcdctl and kubectl that do not depend on a server.
+
+        Errors of an unreachable server are ignored.
+        """
         states = STATUS.of(answers)
         listings = CONTROL_PLANE_NODES.of(answers)
         for node in {**states, **listings}:

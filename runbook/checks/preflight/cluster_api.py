@@ -19,7 +19,7 @@ from runbook.model.finding import SETTLED_BY_RESTORE, Finding, Rank, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import RunInputs
 
-DANGER = "Cluster API may replace machines during the run, and a control plane takes its data with it"
+DANGER = "Cluster API may replace machines during the run, and the data on a replaced control-plane machine is lost"
 
 
 class ClusterApi(Surveyed, id="ClusterApi"):
@@ -32,17 +32,20 @@ class ClusterApi(Surveyed, id="ClusterApi"):
     collectors = (CONTROL_PLANE_NODES,)
 
     def applies(self, plan: Plan) -> bool:
-        """Of the repairs, those that stop a service or change the members."""
+        """Apply to restores, and to repairs that stop a service or change the members."""
         return not plan.repair or any(
             repair.fences_host or (repair.may_interrupt_api and repair.names_node) for repair in plan.repair
         )
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """New machines have no API server yet."""
+        """Select the nodes, unless they are new machines, which have no API server yet."""
         return isinstance(host, Node) and not plan.fresh_hosts
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Only the management cluster knows whether the Cluster is paused already."""
+        """Warn of each Cluster that the Nodes belong to.
+
+        Only the management cluster knows whether the Cluster is paused already.
+        """
         live_clusters = _list_clusters(
             node for listing in CONTROL_PLANE_NODES.of(answers).values() for node in listing.nodes
         )
@@ -57,7 +60,7 @@ class ClusterApi(Surveyed, id="ClusterApi"):
                 {**SETTLED_BY_RESTORE, "cluster_api": cluster._asdict()},
             )
         if not clusters:
-            yield self.ok("", "no readable Node names a Cluster")
+            yield self.ok("", "no Node that runbook could read belongs to Cluster API")
 
 
 class ClusterApiRestore(ClusterApi, LookingCheck[Content | UnreadSnapshot], id="ClusterApiRestore"):
@@ -67,14 +70,14 @@ class ClusterApiRestore(ClusterApi, LookingCheck[Content | UnreadSnapshot], id="
     fetches_snapshot = True
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot:
-        """The snapshot's content, read once for all checks."""
+        """Return the snapshot's content, read once for all checks."""
         return snapshot_content.read_snapshot_content(plan, inputs)
 
 
 def advise_pausing(cluster: ClusterApiCluster, *, restores: bool) -> str:
     """Return the advice. A cluster that manages itself has the pause in the data that a restore replaces."""
-    again = " (if that is this cluster, again as soon as the API is back)" if restores else ""
-    undo = "and resume it even if no run follows"
+    again = " (if this cluster manages itself, pause it again as soon as the API is back)" if restores else ""
+    undo = "and remember to resume it even if you do not run the plan"
     return f"first pause the Cluster on {MANAGEMENT_CLUSTER}{again}, {undo}: {cluster.pause_command(paused=True)}"
 
 

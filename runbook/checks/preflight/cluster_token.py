@@ -26,11 +26,14 @@ class Token(Surveyed, id="Token"):
     collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan sets a fixed token; one with the run ID is always new."""
+        """Apply only if the plan sets a fixed token. A token with the run ID is always new."""
         return "$RUN" not in plan.as_restore.cluster.token
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """etcd.yaml has the token of the cluster's first start. The cluster ID also reveals the token of a restore."""
+        """Block if the plan's token is already in use. etcd.yaml has the token of the cluster's first start.
+
+        The cluster ID also reveals the token of a restore.
+        """
         configs = member_configs(answers)
         for node, state in STATUS.of(answers).items():
             token = Target(plan, inputs, node).cluster_token

@@ -56,7 +56,7 @@ def _advise_on_failure(host: Node | Worker, trouble: HostFailure) -> str:
 SUDO_FAILURE = HostFailure("commands do not run as root", HostFailureCause.SUDO_REFUSED)
 SILENT_CAUSES = (HostFailureCause.UNREACHABLE, HostFailureCause.LOST)
 """The host may be dead, so a run may continue without it. If its name is unknown, DNS or the plan is wrong."""
-WITHOUT_WORKER = "; the run goes on without this worker, and you restart its kubelet by hand later"
+WITHOUT_WORKER = "; the run continues without this worker, and you must restart its kubelet by hand later"
 
 
 def _find_silent_members(plan: Plan, answers: Answers) -> list[str]:
@@ -75,7 +75,10 @@ def _report_lost_quorum(
     """Return the finding about a silent majority, with both ways out. ``absent``: nodes that the run leaves out."""
     missing = [*silent, *absent]
     verb = "do not answer, or are left out" if absent else "do not answer"
-    saw = f"{listed(missing)} {verb}: {len(missing)} of {plural(len(plan.members), 'node')}. The others have no quorum"
+    saw = (
+        f"{listed(missing)} {verb}: {len(missing)} of {plural(len(plan.members), 'node')}. "
+        "The remaining nodes cannot form a quorum"
+    )
     do = f"boot at least {len(missing) - tolerated} of them, then type the same command again"
     remaining = [node for node in plan.members if node.name not in missing]
     if remaining:
@@ -107,7 +110,7 @@ def _judge_logins(check: Check, plan: Plan, answers: Answers, absent: Sequence[s
 
 
 def _judge_login(check: Check, host: Node | Worker, user_id: Result, way_out: str, *, is_optional: bool) -> Finding:
-    """``way_out`` ends the advice."""
+    """Judge the login to one host. ``way_out`` is appended to the advice."""
     report = check.warns if is_optional else check.blocks
     if user_id.unknown:
         trouble = user_id.trouble or HostFailure(user_id.tail() or "no answer")
@@ -133,15 +136,15 @@ class Reachable(Check, id=check_ids.REACHABLE):
     guards_lock = True
     advice = "Fix the SSH login, the host key or sudo, as the message says. `--without NODE` leaves out a dead host."
     codes = tuple(map(str, HostFailureCause))
-    guards = "a host that nobody has looked at could go on serving the old data"
+    guards = "a host that runbook has not checked could go on serving the old data"
     round = 0
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The user ID. An answer shows that the host key and sudo work."""
+        """Ask for the user ID. An answer shows that the host key and sudo work."""
         return [read_only_command("id", "-u")]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The only check that reports hosts that do not answer."""
+        """Report the hosts that do not answer, or do not run commands as root. No other check reports silent hosts."""
         return _judge_logins(self, plan, answers, inputs.absent)
 
 
@@ -152,7 +155,7 @@ class StillReachable(Reachable, id="StillReachable"):
     guards = UNVERIFIED_RESULT
 
     def retry_seconds(self, plan: Plan) -> float:
-        """A host may be busy for a moment."""
+        """Return the command timeout, because a host may be busy for a moment."""
         return plan.timeouts.command
 
 
@@ -165,11 +168,14 @@ class Clocks(Surveyed, id="Clocks"):
     collectors = (MACHINE,)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """Workers too."""
+        """Select all hosts, including the workers."""
         return True
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Etcd's leases and the validity of certificates depend on the clocks. Etcd itself warns above one second."""
+        """Warn of a host whose clock differs.
+
+        Etcd's leases and the validity of certificates depend on the clocks. Etcd itself warns above one second.
+        """
         for host, machine in MACHINE.with_workers(answers).items():
             if machine.clock_difference:
                 command = ssh_command(host, "timedatectl")
@@ -190,15 +196,15 @@ class PeerNames(Check, id="PeerNames"):
     if_ignored = "the members do not find each other, and the run halts while it waits for etcd"
 
     def applies(self, plan: Plan) -> bool:
-        """Only if peer URLs contain names, and a member is started."""
+        """Apply only if the peer URLs contain names, and the plan starts a member."""
         return bool(_list_peer_names(plan)) and any(concerns.needs_etcd(plan, node) for node in plan.members)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The names that the host cannot resolve."""
+        """Ask for the names that the host cannot resolve."""
         return [read_only_script(UNKNOWN_NAMES_SCRIPT, *_list_peer_names(target.plan))] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A member that cannot resolve its peers would wait indefinitely."""
+        """Block if a member cannot resolve its peers, because it would wait indefinitely."""
         for node, (result,) in hosts_that_answered(answers, plan.members):
             if not result.ok:
                 saw = f"the host cannot look up names: {result.tail()}"

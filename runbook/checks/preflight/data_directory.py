@@ -54,10 +54,10 @@ class DataDirectory(Check, id="DataDirectory"):
     """The old data can be moved aside, and no earlier run left data."""
 
     advice = "Make the directory `member` a plain directory on the same file system."
-    guards = "the old data might not be set aside whole, and a rollback could not bring it back"
+    guards = "the run might move only a part of the old data aside, and a rollback could not bring it back"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Data and WAL directory: type, mount points, hidden files."""
+        """Ask for the type, the mount points and the hidden files of the data directory and the WAL directory."""
         if not (is_member(target) and concerns.moves_data(target.plan, target.node)):
             return ()
         return [
@@ -67,7 +67,10 @@ class DataDirectory(Check, id="DataDirectory"):
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The directory itself may be a mount point, because only its children are renamed."""
+        """Block if a rename cannot move the data aside.
+
+        The directory itself may be a mount point, because only its children are renamed.
+        """
         for node, (result,) in hosts_that_answered(answers, plan.members):
             directories = _parse_directories(result.out)
             if not result.ok or len(directories) != (2 if node.paths.wal_dir else 1):
@@ -125,7 +128,10 @@ class DataDirectory(Check, id="DataDirectory"):
         if earlier_runs:
             commands = "; ".join(f"runbook finish {run}" for run in earlier_runs)
             saw = f"{node.paths.data_dir} contains data of earlier runs: {listed(earlier_runs)}"
-            do = f"when you no longer need this data, remove it (after this restore, with --accept): {commands}"
+            do = (
+                "when you no longer need this data, remove it (add --accept if you do so after this restore): "
+                f"{commands}"
+            )
             yield self.warns(node.name, saw, do, EARLIER_RUN_DATA, rank=Rank.MINOR)
         elif not missing and has_member:
             yield self.ok(node.name, "; ".join(map(_describe_directory, directories)))
@@ -151,12 +157,15 @@ class Ownership(Surveyed, id="Ownership"):
     collectors = (CONFIG,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The data directory, which is the model for the new data."""
+        """Ask for the owner, mode and label of the data directory, which are the model for the new data."""
         user = "" if target.plan.as_restore.owner == "keep" else target.plan.as_restore.owner.partition(":")[0]
         return [read_only_script(OWNER_SCRIPT, target.node.paths.data_dir, user)] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """``ServicesStart`` tests the access to the directories, and the owner that ``keep`` would copy."""
+        """Report a wrong owner, mode or label.
+
+        ``ServicesStart`` tests the access to the directories, and the owner that ``keep`` would copy.
+        """
         configs = member_configs(answers)
         for node, (result,) in hosts_that_answered(answers, plan.members):
             rows = (line.partition(" ") for line in result.out.splitlines())

@@ -22,26 +22,31 @@ class DataDisk(Check, id="DataDisk"):
     """The disk for etcd's data is mounted."""
 
     rank = Rank.DATA
-    advice = "Stop etcd, mount the disk, and run `runbook triage`. If the disk is gone, remove its entry or its unit."
-    guards = "the newest data could be overlooked, and the next mount would hide what the run writes"
+    advice = (
+        "Stop etcd, mount the disk, and run `runbook triage`. If the disk is gone, "
+        "remove its line from `/etc/fstab`, or its mount unit."
+    )
+    guards = (
+        "runbook could overlook the newest data, and mounting the disk later would hide the data that the run writes"
+    )
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """``judge`` knows whether the plan needs a disk that it could not examine."""
+        """Return True if the plan starts no etcd on that host. ``judge`` reports a disk that could not be examined."""
         return not concerns.may_start_etcd(plan, plan.node(unknown.host))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """/etc/fstab, the mount units, and the database that the running etcd has open."""
+        """Ask for /etc/fstab, the mount units, and the database that the running etcd has open."""
         return [data_location.location_question(target.node)] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Only a host on which the plan puts data or starts etcd blocks."""
+        """Report disks that are not mounted. They block only on a host where the plan puts data or starts etcd."""
         answered = hosts_that_answered(answers, plan.members)
         locations = {node: data_location.parse_location(result) for node, (result,) in answered}
         unexamined = {node.name for node, location in locations.items() if location.unknown}
         can_leave_out = _can_do_without(plan, {*unexamined, *inputs.absent})
         for node, location in locations.items():
             findings = list(self._judge_location(node, location, concerns.may_start_etcd(plan, node), can_leave_out))
-            yield from findings or [self.ok(node.name, f"no disk for {node.paths.data_dir} is left unmounted")]
+            yield from findings or [self.ok(node.name, f"no unmounted disk was found for {node.paths.data_dir}")]
 
     def _judge_location(
         self, node: Node, location: DataLocation, is_needed: bool, can_leave_out: bool
@@ -51,17 +56,20 @@ class DataDisk(Check, id="DataDisk"):
             do = _advise_on_unexamined_disk(node, can_leave_out)
             yield report(node.name, f"cannot examine the disk of {node.paths.data_dir}: {location.unknown}", do)
         for mount in location.unmounted:
-            saw = f"{mount}: that disk may have etcd's data, and its next mount hides whatever is written there now"
+            saw = (
+                f"{mount}: that disk may contain etcd's data, and mounting it later hides whatever is written to the "
+                "directory now"
+            )
             do = (
-                f"if the disk is gone for good, {mount.removal_advice}; otherwise stop etcd there, mount "
-                f"it, and ask `runbook triage`: {ssh_command(node, *mount.mount_command)}"
+                f"if the disk is gone for good, {mount.removal_advice}; otherwise stop etcd there, mount the disk, "
+                f"and then run `runbook triage`; to mount it: {ssh_command(node, *mount.mount_command)}"
             )
             is_spare = location.has_database and not mount.at_boot
             yield (self.warns if is_spare else report)(node.name, saw, do)
         if location.running_on and is_needed:
             do = (
-                "unless that file is in another directory of the host, it is lost when etcd stops; "
-                "if you need it, `runbook triage` prints how to save it"
+                "that file is lost when etcd stops, unless it is in another directory on the host; "
+                "if you need its data, `runbook triage` shows how to save it"
             )
             yield self.warns(node.name, str(location.running_on), do)
 
@@ -82,7 +90,7 @@ def _advise_on_unexamined_disk(node: Node, can_leave_out: bool) -> str:
     ]
     if can_leave_out:
         remedies.append(f"or turn the host off, and add --without {node.name}")
-    remedies.append(f"the kernel names a failing disk: {ssh_command(node, 'dmesg')}")
+    remedies.append(f"the kernel log shows whether a disk is failing: {ssh_command(node, 'dmesg')}")
     return "; ".join(remedies)
 
 
@@ -90,11 +98,14 @@ class DisksWork(Surveyed, id="DisksWork"):
     """No disk that the run writes to is read-only or failing."""
 
     advice = "Read `dmesg` on the host, repair the disk, and mount it read-write."
-    if_ignored = "a write fails and the run stops there, or etcd gets its data on a disk that is failing"
+    if_ignored = "a write fails and the run stops at that step, or etcd's data ends up on a failing disk"
     collectors = (DISKS,)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The check of the services warns of an I/O error that only etcd's log has."""
+        """Block on a disk that is read-only or failing.
+
+        The check of the services warns of an I/O error that appears only in etcd's log.
+        """
         for node, disks in DISKS.of(answers).items():
             paths_by_defect: dict[str, list[str]] = {}
             for _, path in directories_to_write(Target(plan, inputs, node)):
@@ -104,9 +115,9 @@ class DisksWork(Surveyed, id="DisksWork"):
             yield self._report_faulty_disk(plan, node, saw) if saw else self.ok(node.name, "the disks are writable")
 
     def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> Finding:
-        """A disk that does not answer is failing."""
+        """Report a disk that does not answer as failing."""
         return self._report_faulty_disk(plan, plan.node(host.name), f"cannot look at {why}")
 
     def _report_faulty_disk(self, plan: Plan, node: Node, saw: str) -> Finding:
-        do = f"repair the disk, and mount it read-write; the kernel has the cause: {ssh_command(node, 'dmesg')}"
+        do = f"repair the disk, and mount it read-write; the kernel log shows the cause: {ssh_command(node, 'dmesg')}"
         return self.blocks(node.name, saw, do + concerns.suggest_leaving_out(plan, node))

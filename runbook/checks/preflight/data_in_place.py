@@ -19,13 +19,13 @@ from runbook.model.step import Command, RunInputs, Target
 class DataInPlace(Surveyed, id="DataInPlace"):
     """Which data each member has, and whether etcd serves it."""
 
-    advice = "Nothing is needed. Before the first change, runbook reads the data again if this has changed."
+    advice = "No action is needed. If this changes, runbook reads the data again before it modifies anything."
     severity = Severity.WARNS
     skip_on_catch_up = True
     collectors = (STATUS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The identity of the data's directory and files."""
+        """Ask for the identity of the data's directory and files."""
         if not is_member(target):
             return ()
         paths = target.node.paths

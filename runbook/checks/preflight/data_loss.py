@@ -52,25 +52,26 @@ TRIAGE_FIRST = "before you restore, run `runbook triage`: a disk may have newer 
 _DIVERGED = "writes that are only in the diverged data on {}"
 ADVICE_BY_TOPIC = {
     "namespaces-gone": (
-        "these namespaces are newer than the restored data, and will be gone",
+        "these namespaces are newer than the restored data, and will not exist after the restore",
         "save their objects first: kubectl get all,configmap,secret -n NAME -o yaml",
     ),
     "namespaces-back": ("these deleted namespaces will be back", "no action needed if that is why you restore"),
     "volumes-gone": (
-        "the restored cluster will not know these newer persistent volumes",
+        "these PersistentVolumes are newer than the restored data, so the restored cluster will not know them",
         "save the objects before the restore (kubectl get pv,pvc -A -o yaml); the data on the volumes is not changed",
     ),
     "volumes-back": (
-        "the restore brings back the objects of these deleted persistent volumes",
+        "the restore brings back the objects of these deleted PersistentVolumes",
         "the data on these volumes may be gone: check which pods use them, then delete the volumes again",
     ),
     "jobs": (
-        "these Jobs and CronJobs may run again, because the restored data does not know that they ran",
-        "if one must not run twice, block it outside the cluster first: it starts as soon as the controllers do",
+        "these Jobs and CronJobs may run again, because the restored data has no record that they ran",
+        "if one of them must not run twice, block it outside the cluster before the restore, "
+        "because it starts as soon as the controllers do",
     ),
     "access-back": (
         "these deleted accounts, bindings, roles and Secrets come back, and grant access again",
-        "after the restore, delete again those that were revoked",
+        "after the restore, delete the ones whose access was revoked on purpose",
     ),
     "access-changed": (
         "these accounts, bindings, roles and Secrets get their earlier content back",
@@ -174,13 +175,18 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
     def _judge_salvaged_data(
         self, notes: Sequence[Note], content: Content, serving: _RunningMember | None, now: float
     ) -> Iterator[Finding]:
-        """There are no counts: a zero would claim more than is known."""
+        """Report the loss for salvaged data. There are no counts, because a zero would claim more than is known."""
         source = _date_built_snapshot({}, content, now)
         data = {**source.data(), "why": SALVAGED, "salvaged": True}
-        yield self.warns("", f"{source.description}; {SALVAGED}", "if you have a backup, compare the two first", data)
+        yield self.warns(
+            "",
+            f"{source.description}; {SALVAGED}",
+            "if you have a backup, first compare it with the salvaged data",
+            data,
+        )
         yield from self._warn_of_unfinished_jobs(content)
         if serving:
-            saw = f"etcd on {serving.node.name} answers; what it has beyond the salvaged data is lost"
+            saw = f"etcd on {serving.node.name} answers; any data there that is not in the salvaged data will be lost"
             yield self.warns("", saw, SAVE_FIRST, {"beside": serving.node.name}, rank=Rank.NEWER_DATA)
         for note in notes:
             note_data = {"note": note["id"], **note["data"]}
@@ -230,7 +236,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
     def _warn_of_diverged_member(self, name: str, data: RunningKeys) -> Finding:
         objects = f" with {plural(len(data.keys), 'object')}" if data.is_complete else ""
         saw = f"{name} serves diverged data, now at revision {data.revision}{objects}; its writes are lost"
-        do = "if clients wrote there what you need, save it first"
+        do = "if clients wrote data there that you need, save it first"
         warning = self.warns("", saw, do, {"beside": name}, rank=Rank.NEWER_DATA)
         return replace(warning, stakes=_uncompared_stakes([data]))
 
@@ -243,7 +249,11 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         return self.warns("", note["saw"], note["do"], data, rank=rank_source_warning(data))
 
     def _warn_if_histories_are_united(self, plan: Plan, notes: Sequence[Note]) -> Iterator[Finding]:
-        """After the plan of one history, that of another would succeed too, and seem to have brought its data back."""
+        """Warn if all members already have the history that the plan restores.
+
+        After the plan of one history has run, the plan of another history would succeed too, and would seem to have
+        brought its data back.
+        """
         recovery = plan.as_restore.snapshot.recovery
         standings = _disk_standings(notes)
         if (
@@ -256,8 +266,8 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         if len(standings) > 1 and set(standings.values()) == {Standing.SAME}:
             saw = f"all members have the history of {recovery.member}, so this plan brings no diverged data back"
             do = (
-                "if the other side's plan has run, do not `finish` that run: "
-                f"the data that it has set aside can be restored with member://{recovery.member}?dir=DIRECTORY"
+                "if you have already run the plan for the other side of the split brain, do not `finish` that run: "
+                f"you can restore the data that it has set aside with member://{recovery.member}?dir=DIRECTORY"
             )
             yield self.warns("", saw, do, {"united": True})
 
@@ -290,8 +300,8 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         is_unknown_member = content.members and live.member not in {member.id for member in content.members}
         if not changes.continues(live.keys, restored, content.revision) or is_unknown_member:
             why = (
-                f"what the snapshot's own cluster wrote later: etcd on {node.name} has another history, because it "
-                "was restored, started empty, or belongs to another cluster"
+                f"later writes in the snapshot's own cluster (etcd on {node.name} has another history, "
+                "because it was restored, started empty, or belongs to another cluster)"
             )
         source = replace(source, compared_with=node.name)
         summary = changes.compare(restored, live.keys, unfinished.__contains__).summary()
@@ -299,11 +309,14 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         yield from self._report_counts(source, summary, why, outside, *elsewhere)
 
     def _report_counts(self, source: _RestoredData, summary: Mapping[str, Any], *uncounted: str) -> Iterator[Finding]:
-        """``uncounted``: what the counts lack; "" for nothing."""
+        """Report the counts of lost changes.
+
+        ``uncounted`` describes what the counts leave out, and is "" for nothing.
+        """
         why = ", and ".join(filter(None, uncounted))
         data = {**source.data(), **{key: summary[key] for key in (*VERBS, "kinds")}, "at_least": bool(why), "why": why}
         if counts := changes.describe_by_kind(summary):
-            counts += f"; the first names: {changes.first_names(summary)}"
+            counts += f"; for example: {changes.first_names(summary)}"
             lacking = f"Leases, events and {why}" if why else "Leases and events"
             saw = f"{source.description}; changes since then: {counts}; not counted: {lacking}"
             yield replace(self.warns("", saw, SAVE_FIRST, data), stakes=source.stakes)
@@ -320,10 +333,10 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         yield from self._warn_of_unfinished_jobs(content)
 
     def _warn_of_unfinished_jobs(self, content: Content) -> Iterator[Finding]:
-        """Without the later changes, every Job that had not ended may have ended since."""
+        """Warn of the Jobs that had not ended. Without the later changes, any of them may have ended since."""
         if content.unfinished_jobs:
             jobs = changes.count_and_name([key.encode() for key in content.unfinished_jobs])
-            saw = f"these Jobs have not ended in the restored data, and may run again: {changes.format_names(jobs)}"
+            saw = f"these Jobs are unfinished in the restored data, and may run again: {changes.format_names(jobs)}"
             yield self.warns("", saw, ADVICE_BY_TOPIC["jobs"][1], {"about": "jobs", **jobs})
 
 
@@ -348,7 +361,7 @@ def _advise_without_counts(plan: Plan) -> str:
 
 
 def _uncompared_stakes(members: Sequence[RunningKeys]) -> Stakes:
-    """Without a count of the loss, the journal still has the number of objects."""
+    """Return stakes with the number of objects, so that the journal has a figure even if the loss was not counted."""
     return Stakes(uncompared=max((len(member.keys) for member in members if member.is_complete), default=None))
 
 
@@ -410,7 +423,11 @@ def _file_date(content: Content) -> float:
 
 
 def _date_snapshot_file(plan: Plan, content: Content, now: float) -> _RestoredData:
-    """Only runbook's own snapshots have a date that can be trusted: a download gives them that of their sidecar."""
+    """Describe when a snapshot file was taken.
+
+    Only runbook's own snapshots have a file date that can be trusted, because a download gives them the date in their
+    sidecar.
+    """
     latest = _file_date(content) if is_name(plan.as_restore.snapshot.name) else now
     timestamp, is_file_date = find_snapshot_time(content, latest)
     evidence = "the file's date, which copying may have changed" if is_file_date else "its Leases"
@@ -429,7 +446,7 @@ def _date_built_snapshot(notes: Mapping[str, Mapping[str, Any]], content: Conten
         timestamp = content.renewed
         evidence = "according to its Leases"
     if not 0 < timestamp < now + 86_400:  # a node's clock may be far off
-        return _RestoredData("the restored data has no Lease that shows its time", 0)
+        return _RestoredData("the age of the restored data is unknown, because no Lease in it shows a usable time", 0)
     return _RestoredData(f"the restored data is from {_describe_age(timestamp, now, evidence)}", timestamp)
 
 

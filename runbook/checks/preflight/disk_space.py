@@ -56,7 +56,10 @@ def _measure_snapshot(visit: Visit) -> Collecting[int | None]:
 
 
 def _keeps_discarded_data(visit: Visit) -> bool:
-    """A rollback keeps a snapshot of the data that it discards, on the first member that takes part."""
+    """Return True if this host will keep the discarded data.
+
+    A rollback keeps a snapshot of the data that it discards, on the first member that takes part.
+    """
     target = visit.target
     if not (is_member(target) and target.inputs.generation.is_rollback):
         return False
@@ -90,15 +93,15 @@ class DiskSpace(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.DISK_SPACE):
     collectors: ClassVar[tuple[Fact[Any], ...]] = (DISKS, SNAPSHOT_BYTES, DISCARDED_BYTES)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The members."""
+        """Select the members."""
         return host in plan.members
 
     def look(self, plan: Plan, inputs: RunInputs) -> SnapshotSizes:
-        """The size of a snapshot on this machine."""
+        """Return the size of a snapshot on this machine."""
         return measure_local_snapshot(plan)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The needs of paths on the same file system are added up."""
+        """Block if a disk has too little room. The needs of paths on the same file system are added up."""
         return self.judge_room(plan, inputs, answers)
 
     def judge_room(self, plan: Plan, inputs: RunInputs, answers: Answers, to_defragment: int = 0) -> Iterator[Finding]:

@@ -72,16 +72,19 @@ def _parse_k3s_server(text: str) -> k3s_server.K3sServer | None:
 class Distribution(Surveyed, id="Distribution"):
     """No host belongs to a distribution that manages etcd."""
 
-    advice = "Follow the recovery manual of the host's distribution. A restore of a snapshot comes last."
-    if_ignored = "the distribution starts or reconfigures etcd behind the run's back, and can undo the restore"
+    advice = "Follow the recovery manual of the host's distribution. Restore a snapshot only as a last resort."
+    if_ignored = "the distribution starts or reconfigures etcd during the run, and can undo the restore"
     collectors = (CONFIG,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Signs of other distributions. This comes first, because most other checks would make no sense there."""
+        """Ask for signs of other distributions.
+
+        This comes first, because most other checks would make no sense there.
+        """
         return [signs_question(target.node.paths.manifests)] if is_node(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Other distributions are named, with their own restore command."""
+        """Block on a host of another distribution, and name that distribution's own restore command."""
         addresses = {address for node in plan.nodes for address in node_addresses(node)}
         signs_by_node = {node: signs for node, (signs,) in hosts_that_answered(answers, plan.nodes)}
         refusals = {}

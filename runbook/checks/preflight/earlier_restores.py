@@ -59,7 +59,7 @@ def list_earlier_restores(name: str, members: Sequence[Node]) -> list[EarlierRes
 
 
 def _read_restore(run: Run, plan: RestorePlan) -> EarlierRestore | None:
-    """Return None if the run shows nothing about the cluster's revision."""
+    """Return what a run shows about the cluster's revision, or None if it shows nothing."""
     history = replay_with_effects({}, run.read_lines())
     uids = [str(result.data[CLUSTER_UID]) for result in history.entries(CheckResult) if CLUSTER_UID in result.data]
     uid = uids[0] if uids else ""

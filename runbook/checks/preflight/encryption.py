@@ -126,7 +126,7 @@ ENCRYPTION = Fact(
 
 
 class Encryption(ContentCheck, id="Encryption"):
-    """Every API server has the snapshot's keys, and its KMS plugins."""
+    """Every API server has the encryption keys and KMS plugins that the snapshot needs."""
 
     rank = Rank.DATA
     advice = "Give the API server the encryption keys from the time of the snapshot, and start its KMS plugins."
@@ -134,7 +134,7 @@ class Encryption(ContentCheck, id="Encryption"):
     collectors = (CONFIG, CONTROL_PLANE_NODES, ENCRYPTION)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The API servers' hosts."""
+        """Select the hosts of the API servers."""
         return host in plan.api_hosts
 
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
@@ -150,7 +150,10 @@ class Encryption(ContentCheck, id="Encryption"):
                 used_keys = _describe_keys(content.encrypted) or "no encryption"
                 error = names.tail() or "no answer"
                 saw = f"cannot read the API server's encryption configuration: {error}; the snapshot uses {used_keys}"
-                do = "open the file that its --encryption-provider-config names, and look for the snapshot's keys"
+                do = (
+                    "open the file that the API server's --encryption-provider-config names, "
+                    "and look for the snapshot's keys"
+                )
                 yield self.warns(node.name, saw, do)
                 continue
             files = parse_key_names(names.out)
@@ -162,12 +165,16 @@ class Encryption(ContentCheck, id="Encryption"):
                 yield self._report_dead_plugin(node, failure, serves=serves)
 
     def _report_dead_plugin(self, node: Node, failure: str, *, serves: bool) -> Finding:
-        """A dead cluster has nothing to lose, and its plugin may only be waiting for the kubelet or for the API."""
+        """Report a KMS plugin that does not work, and block only if the cluster serves.
+
+        A dead cluster has nothing to lose, and its plugin may only be waiting for the kubelet or for the API.
+        """
         saw = f"{failure}; the API server does not become ready without its plugin"
         if serves:
             do = (
-                "get the plugin to work, then check again; if it runs from an object that was deleted, such as a "
-                "DaemonSet, apply that again, or ignore this check so that the restore brings it back"
+                "get the plugin to work, then check again; if the plugin ran from an object that was deleted, "
+                "such as a DaemonSet, apply that object again, or ignore this check so that the restore brings the "
+                "object back"
             )
             return self.blocks(node.name, saw, do)
         return self.warns(node.name, saw, "start the plugin first, unless it starts together with the control plane")

@@ -181,15 +181,15 @@ class ToolsInstalled(Surveyed, id="Tools"):
     """Every host has the programs that the steps need."""
 
     advice = "Install the package that the message names, or upload the program with `spec.tools.upload`."
-    if_ignored = "a step fails for lack of the program, possibly with the cluster down"
+    if_ignored = "a step fails because the program is missing, possibly while the cluster is down"
     collectors = (PROGRAMS, CONFIG, STATUS)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Which programs and options are missing for the host's part in the plan."""
+        """Ask which programs and options are missing for the host's part in the plan."""
         return system_program_questions(target)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Missing tools block, unless they are uploaded or etcd's image has them."""
+        """Block on missing tools, unless they are uploaded or etcd's image has them."""
         has_image = not plan.runs_as.etcd_unit
         for host, (missing_programs, missing_options) in hosts_that_answered(answers, plan_hosts(plan)):
             results = [missing_programs, missing_options]
@@ -252,7 +252,11 @@ def _restore_help_question(target: Target, known_path: str = "") -> Command:
 
 
 def _ask_for_help(visit: Visit) -> Collecting[ToolHelp]:
-    """Etcdctl gets all flags that the steps use. Etcdutl waits for its path: a second search starts many programs."""
+    """Ask etcdctl and etcdutl for their help texts.
+
+    Etcdctl gets all flags that the steps use. Etcdutl is asked only once its path is known, because a second search
+    would start many programs.
+    """
     target = visit.target
     answers: dict[str, Result] = {}
     if "etcdctl" in _hosts_tools(target):
@@ -295,18 +299,21 @@ class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
     collectors = (PROGRAMS, TOOL_HELP)
 
     def local_commands(self, plan: Plan, inputs: RunInputs) -> Sequence[Command]:
-        """The help texts of the tools that will be uploaded, if they run on this machine."""
+        """Ask for the help texts of the tools that will be uploaded, if they run on this machine."""
         return list(_upload_questions(plan, inputs).values())
 
     def look(self, plan: Plan, inputs: RunInputs) -> Sequence[str]:
-        """Tools to upload that are not executable files."""
+        """Return the tools to upload that are not executable files."""
         if not plan.tools.upload:
             return ()
         files = [plan.tools.upload / name for name in tools.uploaded_tools(plan, inputs)]
         return [str(file) for file in files if not (file.is_file() and os.access(file, os.X_OK))]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Without the flags for the revision bump, a restore to an old revision would leave every watch stale."""
+        """Block on tools that lack an option.
+
+        Without the flags for the revision bump, a restore to an old revision would leave every watch stale.
+        """
         if tools.uploaded_tools(plan, inputs):
             yield from self._judge_uploads(plan, inputs, answers)
         not_uploaded = tools.tools_from_hosts(plan, inputs)
@@ -324,7 +331,10 @@ class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
             yield self.blocks("", f"missing on this machine, or not executable: {listed(unusable)}", do)
         elif any(result.code in (126, 127) for result in results.values()):
             saw = f"etcd's tools in {plan.tools.upload} do not run on this machine, so their options were not checked"
-            do = "no action needed if they are for the hosts' system, and in the same version as the cluster's etcd"
+            do = (
+                "no action needed if they are built for the hosts' system, "
+                "and have the same version as the cluster's etcd"
+            )
             yield self.warns("", saw, do)
         elif results:
             yield self._judge_options(plan, "", tools.uploaded_tools(plan, inputs), ToolHelp(**results))
@@ -352,25 +362,30 @@ class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
             return self.blocks(host, f"`etcdctl endpoint hashkv` has no --rev: {hashkv.tail()}", do)
         if version and not version.ok:
             return self.blocks(host, f"etcdctl fails: {version.tail()}", f"try `etcdctl version` on the host; or {do}")
-        return self.ok(host, f"all options are there in {listed(name for name in tools.ETCD_TOOLS if name in names)}")
+        return self.ok(
+            host, f"all required options are available in {listed(name for name in tools.ETCD_TOOLS if name in names)}"
+        )
 
 
 class EtcdVersion(Surveyed, id="EtcdVersion"):
-    """Etcd and its tools have matching versions without known faults."""
+    """Etcd and its tools have matching versions without known bugs."""
 
     advice = "Set `spec.tools.upload` to a directory with tools of etcd's version."
     if_ignored = "etcd may refuse the restored data, and the run halts with the cluster down"
     collectors = (PROGRAMS, CONFIG, STATUS)
 
     def local_commands(self, plan: Plan, inputs: RunInputs) -> Sequence[Command]:
-        """The versions of the tools that will be uploaded."""
+        """Ask for the versions of the tools that will be uploaded."""
         uploads = tools.uploaded_tools(plan, inputs)
         return [
             read_only_command(f"{plan.tools.upload}/{name}", "version") for name in tools.ETCD_TOOLS if name in uploads
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The tools must have the major and minor version of the etcd that will run on the data."""
+        """Compare the versions of etcd and its tools.
+
+        The tools must have the major and minor version of the etcd that will run on the data.
+        """
         upload_versions = [_parse_tool_version(result.out) for result in answers[""]]
         not_uploaded = tools.tools_from_hosts(plan, inputs)
         reported: dict[str, Version] = {}
@@ -466,16 +481,16 @@ def upgrade_commands(node: Node, member: MemberConfig, machine: str) -> tuple[st
 class NewerVersions(Surveyed, id="NewerVersions"):
     """Kubernetes and etcd are no newer than the tested versions."""
 
-    advice = "Go on, and upgrade runbook when there is time."
+    advice = "Continue, and upgrade runbook when you have time."
     severity = Severity.WARNS
     collectors = (CONFIG, STATUS)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """New machines get the bundle's images."""
+        """Select all hosts, unless they are new machines, which get the bundle's images."""
         return not plan.fresh_hosts
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """One line for the whole cluster."""
+        """Yield one finding for the whole cluster, which names the untested versions."""
         kubernetes = []
         etcd = []
         if plan.fresh_hosts and (plane := bundled_control_plane(plan)):

@@ -28,19 +28,19 @@ class Locks(Check, id="Locks"):
     """No other run has locked a host."""
 
     guards_lock = True
-    advice = "Ask the holder of the other run to finish it, or take that run over with `runbook adopt`."
+    advice = "Ask the person who started the other run to finish it, or take that run over with `runbook adopt`."
     guards = "two runs could change the same host, and destroy each other's data"
     severity = Severity.LOCKED_BY_OTHER_RUN
     round = 1
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The lock at its fixed path, regardless of the other run's workspace."""
+        """Read the lock at its fixed path, regardless of the other run's workspace."""
         return (
             [read_only_script(READ_LOCK_SCRIPT, HOST_LOCK_PATH, target.host.paths.workspace)] if is_node(target) else ()
         )
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Two restores at the same time would undo each other."""
+        """Report a lock of another run, because two restores at the same time would undo each other."""
         adopt_commands: dict[str, str] = {}  # by run: adopt takes over all hosts of a run, from any of them
         for node, (lock_file,) in hosts_that_answered(answers, plan.nodes):
             lock = parse_lock_output(lock_file.out)
@@ -59,7 +59,7 @@ class Locks(Check, id="Locks"):
         if lock.later_format:
             by_run = f" by run {lock.run}" if lock.run else ""
             saw = f"locked{by_run}: the lock file {HOST_LOCK_PATH} is {lock.later_format}"
-            do = f"leave the lock there, and {formats.UPGRADE} to see whose run it is"
+            do = f"do not remove the lock; {formats.UPGRADE} to see whose run it is"
         elif not lock.run:
             saw = (
                 f"the lock file {HOST_LOCK_PATH} exists, but names no run: "
@@ -88,7 +88,7 @@ class OtherJobs(Check, id="OtherJobs"):
     guards = "another restore or an upgrade could replace the data during the run"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Running jobs of etcdctl, etcdutl and kubeadm."""
+        """List the running jobs of etcdctl, etcdutl and kubeadm."""
         if not is_node(target) or concerns.is_only_fenced(target.plan, target.node):
             return ()
         is_touched = concerns.stopped_services(target.plan, target.node) or concerns.handles_etcd(
@@ -97,7 +97,10 @@ class OtherJobs(Check, id="OtherJobs"):
         return [read_only_script(RUNNING_JOBS_SCRIPT)] if is_touched else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Two restores at once destroy each other's work. An interrupted backup leaves a file that looks new."""
+        """Block on a manual restore or an upgrade, and warn of other jobs.
+
+        Two restores at once destroy each other's work. An interrupted backup leaves a file that looks new.
+        """
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             if not result.ok:
                 yield report_unknown(self, plan, inputs, UnknownAnswer(node.name, result))
@@ -113,12 +116,17 @@ class OtherJobs(Check, id="OtherJobs"):
                     yield self.blocks(node.name, saw, do)
                 elif kind == "upgrade":
                     saw = f"`kubeadm upgrade` is running (PID {listed(pids)}), and may put old manifests and data back"
-                    yield self.blocks(node.name, saw, f"wait until it has ended, or end it; to see it: {command}")
+                    yield self.blocks(
+                        node.name, saw, f"wait until the upgrade has ended, or stop it; to see it: {command}"
+                    )
                 else:
                     job = "a backup" if kind == "save" else "a defragmentation"
                     interrupter = "the repair may" if plan.repair else "the outage will"
                     saw = f"{job} is running (PID {listed(pids)}); {interrupter} interrupt it"
-                    do = f"wait until the job has finished, or it may leave an incomplete file; to see it: {command}"
+                    do = (
+                        "wait until the job has finished, because an interrupted job may leave an incomplete file; "
+                        f"to see it: {command}"
+                    )
                     yield self.warns(node.name, saw, do)
             if not pids_by_kind:
                 yield self.ok(node.name, "no backup, restore or defragmentation is running")

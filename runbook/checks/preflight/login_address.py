@@ -19,13 +19,13 @@ from runbook.survey.facts.machine import MachineFacts
 class LoginAddress(Surveyed, id="LoginAddress"):
     """No host is reached through a virtual IP."""
 
-    advice = "Set the node's `host` in the plan to an address of its own."
+    advice = "Set the node's `host` in the plan to the host's own address."
     if_ignored = "the run loses its connection when that API server stops, and halts half-way"
     collectors = (CONFIG, MACHINE)
-    why_unchanging = "The plan names the address, and which address is virtual is a part of the cluster's design."
+    why_unchanging = "The plan names the address, and the cluster's design decides which addresses are virtual."
 
     def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
-        """The addresses of names, only on a host that may hold a virtual IP."""
+        """Resolve the names of a host that may hold a virtual IP."""
         if not is_node(target) or target.node not in CONFIG.of(answers):
             return ()
         machine = MACHINE.of(answers).get(target.node, MachineFacts())
@@ -33,17 +33,18 @@ class LoginAddress(Surveyed, id="LoginAddress"):
         return [question] if question else ()
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The same for the preview."""
+        """Return the same command with a placeholder, for the preview."""
         return [read_only_script(virtual_ips.RESOLVE_SCRIPT, "$NAMES")] if is_node(target) else ()
 
     def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> Finding | None:
-        """Other checks report a fact that is missing, and it proves no virtual IP."""
+        """Report nothing: other checks report a missing fact, and it is no evidence of a virtual IP."""
         return None
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A pod gives its address up when the API server stops. Whether a service does so is not known.
+        """Report a host that is reached through a virtual IP.
 
-        A rollback only warns, because it is the last way out.
+        A pod gives its address up when the API server stops. Whether a service does so is not known. A rollback only
+        warns, because it is the last way out.
         """
         stops_services = any(concerns.stopped_services(plan, node) for node in plan.nodes)
         for node, config in CONFIG.of(answers).items():
@@ -51,20 +52,28 @@ class LoginAddress(Surveyed, id="LoginAddress"):
             machine = MACHINE.of(answers).get(node, MachineFacts())
             login = virtual_ips.find_virtual_login(node, config, machine, resolved)
             if not login and virtual_ips.is_in_doubt(node, config, machine):
-                saw = f"{node.host} may be a virtual IP: the host has kube-vip, whose address could not be read"
+                saw = (
+                    f"{node.host} may be a virtual IP: the host has kube-vip, "
+                    "and runbook could not read kube-vip's address"
+                )
                 yield self.warns(
-                    node.name, saw, f"if it is, set spec.{plan.key_of(node)}.host to the host's own address"
+                    node.name,
+                    saw,
+                    f"if it is a virtual IP, set spec.{plan.key_of(node)}.host to the host's own address",
                 )
                 continue
             if not login:
-                yield self.ok(node.name, f"{node.host} is no address of kube-vip or keepalived")
+                yield self.ok(node.name, f"{node.host} is not a virtual IP of kube-vip or keepalived")
                 continue
             address = f"the host's own address, {login.own_address}" if login.own_address else "the host's own address"
             do = f"in the plan, set spec.{plan.key_of(node)}.host to {address}"
             if inputs.generation.is_rollback:
                 do = f"if the rollback halts for that reason, {do}, and give that file to runbook resume --plan"
             if login.is_pod and stops_services and not inputs.generation.is_rollback:
-                saw = f"{login}; the host loses it when the API server stops, so the run would cut its own connection"
+                saw = (
+                    f"{login}; the host loses this address when the API server stops, "
+                    "so the run would cut its own connection"
+                )
                 yield self.blocks(node.name, saw, do)
             else:
-                yield self.warns(node.name, f"{login}; if it leaves this host, the run halts", do)
+                yield self.warns(node.name, f"{login}; if this address moves to another host, the run halts", do)

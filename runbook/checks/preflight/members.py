@@ -50,7 +50,9 @@ STOP_MEMBER = (
     "then repeat this rollback; afterwards, join the host to the cluster again"
 )
 ADD_MEMBER = "add the member to spec.nodes; otherwise there would be two clusters after the restore"
-COMPARE_MEMBERS = "compare the plan's hosts with your own list of control planes and etcd hosts: none may be missing"
+COMPARE_MEMBERS = (
+    "compare the plan's hosts with your own list of control-plane and etcd hosts, and make sure that none is missing"
+)
 NEVER_START = "this member must never start with its old data: keep its host off, or move etcd's data directory away"
 
 
@@ -74,7 +76,10 @@ class Members(Surveyed, id=check_ids.MEMBERS):
     collectors = (STATUS, MEMBER_LIST)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Every member has the list of the whole cluster. A host that has the list must also say who is running."""
+        """Return True if another member has given the member list.
+
+        A host that has the list must also say who is running.
+        """
         has_list = {node.name for node, roster in MEMBER_LIST.of(answers).items() if roster.members}
         return unknown.is_answered_elsewhere or bool(has_list and unknown.host not in has_list)
 
@@ -90,11 +95,11 @@ class Members(Surveyed, id=check_ids.MEMBERS):
         return [all_statuses_question(target)] if unseen else ()
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The member list and the statuses, with more time."""
+        """Return the commands for the member list and the statuses, with more time."""
         return view_questions(target) if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A listed member outside the plan blocks if it answers; otherwise it is a warning."""
+        """Report the listed members that are not in the plan. One that answers blocks, and any other is a warning."""
         states = STATUS.of(answers)
         rosters = MEMBER_LIST.of(answers)
         known_statuses = list(member_statuses(answers).values())
@@ -201,7 +206,7 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
     collectors = (CONTROL_PLANE_NODES,)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Every API server lists the same nodes."""
+        """Return True if another API server has answered, because all of them list the same nodes."""
         return unknown.is_answered_elsewhere
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:

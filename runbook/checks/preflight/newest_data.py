@@ -45,7 +45,7 @@ class SnapshotChoice(Check, id="SnapshotChoice"):
     severity = Severity.WARNS
 
     def applies(self, plan: Plan) -> bool:
-        """Only for a snapshot from a store, or one that was built on such a snapshot and has something to report."""
+        """Apply to a snapshot from a store, or to one that was built on it and has something to report."""
         snapshot = plan.as_restore.snapshot
         return snapshot.store is not None or bool(snapshot.by_date or snapshot.warnings)
 
@@ -66,14 +66,14 @@ class SourceOld(ContentCheck, id="SourceOld"):
     rank = Rank.DATA
 
     def applies(self, plan: Plan) -> bool:
-        """Only for a selector. A file with its name, and the moment of ``until=``, are old on purpose."""
+        """Apply only to a selector. A file that the user names, and the moment in ``until=``, are old on purpose."""
         source = plan.as_restore.snapshot
         if source.recovery:
             return source.recovery.from_store and not source.recovery.until
         return source.store is not None and not parse_reference(source.source).name
 
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
-        """Only warn: old data may be all that is left."""
+        """Warn if the selected data is old. This never blocks, because old data may be all that is left."""
         timestamp = find_time_of_data(plan, content, now)
         if not timestamp:
             return
@@ -97,12 +97,12 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
     collectors = (STATUS,)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the end of the log is restored."""
+        """Apply only if the plan restores up to the end of the shipped log."""
         recovery = plan.as_restore.snapshot.recovery
         return bool(recovery and recovery.from_store and not recovery.until)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """When the member last wrote to its log."""
+        """Ask when the member last wrote to its log."""
         if not is_member(target):
             return ()
         return [
@@ -110,7 +110,10 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A chain of hashes cannot show that its last segments were removed. Only the members can."""
+        """Warn if a member wrote after the end of the shipped log.
+
+        The log's chain of hashes cannot show that its last segments were removed. Only the members can.
+        """
         report = plan.as_restore.snapshot.recovery_report or RecoveryReport()
         ends = [note["data"]["end"] for note in report.notes if note["id"] == "followed"]
         if not ends:
@@ -129,7 +132,10 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
             f"the shipped log ends at {utc(end)}, but etcd on {', '.join(lag_by_host)} wrote for another "
             f"{duration(max(lag_by_host.values()))}: log shipping had stopped, or the last segments were removed"
         )
-        do = "run `runbook triage`: unless these members have started again empty, member://freshest has newer data"
+        do = (
+            "run `runbook triage`: the source member://freshest has newer data, "
+            "unless these members have restarted with an empty database"
+        )
         if plan.as_restore.was_compared_with_disks:
             do = "find out why the log ends early; if another disk can be brought back, it may have the later writes"
         yield self.warns("", saw, do, {"end": ends[0], "hosts": list(lag_by_host)})
@@ -146,28 +152,40 @@ CLUSTER_AT_ANY_PREFIX = Fact(
 
 
 class BackupsCluster(ContentCheck, id="BackupsCluster"):
-    """The newest backup in the directory is of this cluster."""
+    """The newest backup in the directory is from this cluster."""
 
     rank = Rank.OTHER_CLUSTER
     advice = "Name one file in `spec.snapshot.from`. `runbook triage` finds the newest backup of this cluster."
-    guards = "the data of another cluster could replace this one's"
-    why_unchanging = "The run is bound to the snapshot's checksum, and another cluster on the hosts shows as new data."
+    guards = "the data of another cluster could replace this cluster's data"
+    why_unchanging = (
+        "The run is bound to the snapshot's checksum. If another cluster appears on the hosts, "
+        "runbook sees that as new data."
+    )
     collectors = (CLUSTER_AT_ANY_PREFIX,)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """All hosts have the same CA, and all members the same cluster."""
+        """Return True if another host has answered.
+
+        All hosts have the same CA, and all members have the same cluster.
+        """
         return unknown.is_answered_elsewhere
 
     def applies(self, plan: Plan) -> bool:
-        """A file that a person has named may be of another cluster on purpose, so other checks only warn of it."""
+        """Apply only if runbook chose the backup by its date.
+
+        A file that a person has named may be from another cluster on purpose, so other checks only warn of it.
+        """
         return bool(plan.as_restore.snapshot.by_date)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The cluster's CA."""
+        """Ask for the cluster's CA."""
         return [ca_question(target)] if is_node(target) else ()
 
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
-        """An etcd without kubeadm's ConfigMap may have started empty, so its UID does not count."""
+        """Compare the backup with the hosts' CA and cluster UID.
+
+        An etcd without kubeadm's ConfigMap may have started empty, so its UID does not count.
+        """
         cas = [ca.out for _, (ca,) in hosts_that_answered(answers, plan.nodes)]
         uids = set()
         for results in CLUSTER_AT_ANY_PREFIX.of(answers).values():
@@ -176,13 +194,16 @@ class BackupsCluster(ContentCheck, id="BackupsCluster"):
                 uids.add(running.uid)
         source = plan.as_restore.snapshot
         if why := find_objection(content, plan.members, cas, uids):
-            do = "name one file in spec.snapshot.from: a backup of this cluster, or this one if you do mean it"
+            do = (
+                "name one file in spec.snapshot.from: a backup of this cluster, "
+                "or this backup if you really want to restore it"
+            )
             yield self.blocks("", f"the newest good backup is {source.by_date}, but {why}", do)
         elif not is_certain(content, cas, uids):
-            saw = f"nothing proves that {source.by_date} is of this cluster: {UNPROVEN}"
+            saw = f"runbook cannot confirm that {source.by_date} is from this cluster: {UNPROVEN}"
             yield self.warns("", saw, "make sure that no other cluster writes its backups there")
         else:
-            yield self.ok("", f"nothing shows that {source.by_date} is of another cluster")
+            yield self.ok("", f"runbook found no sign that {source.by_date} is from another cluster")
 
 
 def ca_question(target: Target) -> Command:

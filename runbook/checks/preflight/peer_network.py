@@ -41,19 +41,19 @@ class PeerPorts(Surveyed, id="PeerPorts"):
     collectors = (STATUS,)
 
     def applies(self, plan: Plan) -> bool:
-        """Not for a single node, which has no peers, nor for a repair that starts no member."""
+        """Apply unless there is a single node, which has no peers, or the plan is a repair that starts no member."""
         return len(plan.members) > 1 and any(concerns.needs_etcd(plan, node) for node in plan.members)
 
     def retry_seconds(self, plan: Plan) -> float:
-        """An etcd that is restarting does not listen all the time."""
+        """Return the time for retries, because an etcd that is restarting does not listen all the time."""
         return RESTART_SECONDS
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """All peer ports at once, even the host's own. A refused connection is an answer too."""
+        """Try all peer ports at once, even the host's own. A refused connection is an answer too."""
         return [peers.question(target.plan.members)] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Only connections between hosts that both answer are judged; dead hosts are reported already.
+        """Report blocked connections between hosts that both answer. Dead hosts are reported by another check.
 
         A dead cluster usually refuses connections. But if an etcd is known to listen there, from its own host or from
         another one that can connect, a firewall refuses them, and the check blocks. It also blocks if there is no route
@@ -106,13 +106,16 @@ VIRTUAL_IP_HOLDERS = {
 class ApiAddress(Surveyed, id="ApiAddress"):
     """Clients reach the API servers without a load balancer."""
 
-    advice = "No action is needed: the verification asks that address."
+    advice = "No action is needed: runbook checks that address after the restore."
     skip_on_catch_up = True
     severity = Severity.WARNS
     collectors = (API_URLS, CONFIG)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A virtual IP or load balancer is down during the outage, and some need the API in order to recover."""
+        """Warn if clients use a virtual IP or load balancer.
+
+        It is down during the outage, and some need the API in order to recover.
+        """
         host_addresses = _list_host_addresses(plan)
         for config in CONFIG.of(answers).values():
             host_addresses -= {*config.virtual_ips}

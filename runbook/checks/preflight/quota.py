@@ -34,7 +34,10 @@ class Quota(DiskSpace, id="Quota"):
     fetches_snapshot = True
 
     def look(self, plan: Plan, inputs: RunInputs) -> SnapshotSizes:
-        """Also the size without the history, if the snapshot has the alarm NOSPACE."""
+        """Return the snapshot's size.
+
+        If the snapshot has the alarm NOSPACE, also return its size without old revisions.
+        """
         sizes = super().look(plan, inputs)
         content = snapshot_content.read_snapshot_content(plan, inputs)
         if isinstance(content, Content) and NOSPACE in content.alarms:
@@ -42,12 +45,13 @@ class Quota(DiskSpace, id="Quota"):
         return sizes
 
     def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> None:
-        """The checks of etcd's settings and of the disks block for a fact that is missing."""
+        """Report nothing: the checks of etcd's settings and of the disks block if a fact is missing."""
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Check this early: etcd raises its alarm only at the first write, when a rollback already loses data.
+        """Compare the snapshot's size with each member's quota.
 
-        If the snapshot has that alarm, the run drops its history. Then only the rest must fit.
+        Etcd raises its alarm only at the first write, when a rollback already loses data, so this is checked early. If
+        the snapshot has that alarm, the run drops its history. Then only the rest must fit.
         """
         sizes = self.look_result(answers)
         octets = snapshot_size(plan, sizes, answers)
@@ -70,7 +74,11 @@ class Quota(DiskSpace, id="Quota"):
             defragment = etcdctl_by_hand(Target(plan, inputs, plan.node(name)), "defrag")
             saw = f"{name} is left out, so its database may stay as large as the snapshot, and raise NOSPACE again"
             yield self.warns(
-                "", saw, f"once {name} has caught up, type there: {defragment}", ADVICE_FOR_LATER, rank=Rank.MINOR
+                "",
+                saw,
+                f"once {name} has caught up, type this on that host: {defragment}",
+                ADVICE_FOR_LATER,
+                rank=Rank.MINOR,
             )
 
     def _judge_quota(
@@ -86,20 +94,20 @@ class Quota(DiskSpace, id="Quota"):
         if configured < 0:
             return self.ok(node.name, "etcd's quota is disabled")
         quota = configured or DEFAULT_QUOTA
-        subject = "without its history, the snapshot is about" if is_defragmented else "the snapshot is"
-        saw = f"{subject} {size(octets)}, etcd's quota (--quota-backend-bytes) is {size(quota)}"
+        subject = "without its old revisions, the snapshot is about" if is_defragmented else "the snapshot is"
+        saw = f"{subject} {size(octets)}, and etcd's quota (--quota-backend-bytes) is {size(quota)}"
         do = f"raise {location} (8 GiB at most): {edit}"
         if plan.fresh_hosts:  # the machines have no manifest yet
             do = f"set spec.restore.freshHosts.quotaBackendBytes in the plan, for example to {_suggest_quota(octets)}"
         if octets <= quota * 9 // 10:
             return self.ok(node.name, saw)
         if is_defragmented and octets >= quota * _ESTIMATE_FITS:
-            return self.blocks(node.name, f"{saw}: its alarm NOSPACE would come back", do)
+            return self.blocks(node.name, f"{saw}: etcd would raise the NOSPACE alarm again", do)
         if octets >= quota:
             return self.blocks(node.name, f"{saw}: the restored cluster would reject every write", do)
         if not is_defragmented:
             do = f"defragment etcd after the restore, or {do}"
-        return self.warns(node.name, f"{saw}: the restored cluster would have less than 10 % left", do)
+        return self.warns(node.name, f"{saw}: the restored cluster would have less than 10 % of its quota left", do)
 
 
 def _suggest_quota(octets: int) -> int:

@@ -62,7 +62,7 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_i
     collectors = (CONFIG, STATUS, MEMBER_LIST, CONTROL_PLANE_NODES, RUNNING_CLUSTER)
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot:
-        """The snapshot's content, read once for all checks."""
+        """Return the snapshot's content, read once for all checks."""
         return snapshot_content.read_snapshot_content(plan, inputs)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -112,15 +112,20 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_i
         for reason in dict.fromkeys(filter(None, reasons.values())):
             hosts = [host for host in reasons if reasons[host] == reason]
             if reason == identity.EMPTY:
-                saw = f"etcd answers on {', '.join(hosts)}, but seems to have started again empty: "
+                saw = f"etcd answers on {', '.join(hosts)}, but seems to have restarted with an empty database: "
                 saw += "the ConfigMap kube-system/kubeadm-config is missing"
                 if identity.setup_of(plan) is not identity.BY_KUBEADM:
-                    saw = f"etcd answers on {', '.join(hosts)}; nothing shows whether it has started again empty"
+                    saw = (
+                        f"etcd answers on {', '.join(hosts)}; runbook cannot tell whether it has restarted with an "
+                        "empty database"
+                    )
                 do = TRIAGE_FIRST
                 if plan.as_restore.was_compared_with_disks:
-                    do = "if clients wrote there what you need, save it first: the restore replaces that cluster"
+                    do = "if clients wrote data there that you need, save it first: the restore replaces that cluster"
             else:
-                saw = f"etcd on {', '.join(hosts)} holds another Kubernetes cluster than the snapshot: the namespace "
+                saw = (
+                    f"etcd on {', '.join(hosts)} holds a different Kubernetes cluster than the snapshot: the namespace "
+                )
                 saw += "kube-system is not the same. A restore replaces that whole cluster"
                 do = "make sure that the plan has the right hosts and the right snapshot"
             rank = Rank.DATA if reason == identity.EMPTY else Rank.OTHER_CLUSTER
@@ -147,7 +152,7 @@ def find_empty_hosts(plan: Plan, findings: Sequence[Finding]) -> list[str]:
 
 
 def _service_level(answers: Answers, empty: Sequence[str]) -> ServiceLevel | None:
-    """One host that serves is enough, unless its etcd is ``empty``."""
+    """Return how much of the cluster works. One host that serves is enough, unless its etcd is ``empty``."""
     has_leader = any(status.leader for node, status in member_statuses(answers).items() if node.name not in empty)
     if empty and not has_leader:
         return ServiceLevel.DOWN

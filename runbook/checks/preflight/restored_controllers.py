@@ -17,14 +17,20 @@ from runbook.model.plan import Plan
 class RestoredControllers(ContentCheck, id="RestoredControllers"):
     """The snapshot starts no GitOps tool or autoscaler."""
 
-    advice = "Correct Git first, or hold the controller with `spec.steps`, as `plans/gitops.yaml` does."
+    advice = "Correct Git first, or keep the controller stopped with `spec.steps`, as `plans/gitops.yaml` does."
     severity = Severity.WARNS
 
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
-        """The live cluster does not matter: a pause that was made there is in the data that the restore replaces."""
-        hold = "hold it with spec.steps, as the example plans/gitops.yaml does"
+        """Warn of each GitOps controller and autoscaler in the snapshot.
+
+        The live cluster does not matter, because a pause that was made there is in the data that the restore replaces.
+        """
+        hold = "keep the controller stopped with custom steps in spec.steps, as the example plans/gitops.yaml does"
         if any(step.run and step.at == BEFORE_CONTROLLERS for step in plan.steps):
-            hold = "check that your steps hold it: kubelets start its pods as soon as the API answers"
+            hold = (
+                "check that your custom steps keep the controller stopped: "
+                "kubelets start its pods as soon as the API answers"
+            )
         controllers: dict[str, list[str]] = {}
         for workload, tool in sorted(content.controllers.items()):
             controllers.setdefault(tool, []).append(workload)
@@ -32,9 +38,16 @@ class RestoredControllers(ContentCheck, id="RestoredControllers"):
             saw = f"the restored data starts {tool} ({list_first_few(workloads, 2)}), even if you have paused it since"
             data = {**SETTLED_BY_RESTORE, "tool": tool, "workloads": workloads[:20]}
             if tool in AUTOSCALERS:
-                yield self.warns("", f"{saw}: this autoscaler may remove nodes or pods by outdated facts", hold, data)
+                yield self.warns(
+                    "", f"{saw}: this autoscaler may remove nodes or pods based on outdated data", hold, data
+                )
             else:
-                yield self.warns("", f"{saw}: GitOps may repeat the accident", f"correct Git first, or {hold}", data)
+                yield self.warns(
+                    "",
+                    f"{saw}: GitOps may apply the change that caused the damage again",
+                    f"correct Git first, or {hold}",
+                    data,
+                )
         if any(group.kind in ("deployments", "statefulsets") for group in content.encrypted):
             saw = "the snapshot's workloads are encrypted, so it is unknown whether it starts GitOps or an autoscaler"
             yield self.warns("", saw, f"if you use one, {hold}", SETTLED_BY_RESTORE)

@@ -105,11 +105,14 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
     collectors = (STATUS,)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """One member shows the cluster's revision. Without the snapshot's, the outage checks the bump again."""
+        """Return True if another member has shown the cluster's revision, or only the snapshot's is missing.
+
+        In that case, the outage checks the bump again.
+        """
         return unknown.is_answered_elsewhere or unknown.fact == OWN_QUESTION
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The revision of a snapshot on this host."""
+        """Ask for the revision of a snapshot on this host."""
         if _known_snapshot_revision(target.inputs) is not None:
             return ()
         return (
@@ -119,7 +122,7 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         )
 
     def look(self, plan: Plan, inputs: RunInputs) -> int | None:
-        """The snapshot's revision; for a snapshot on a node, that of the downloaded copy."""
+        """Return the snapshot's revision. For a snapshot on a node, read the downloaded copy."""
         if (revision := _known_snapshot_revision(inputs)) is not None:
             return revision
         if not plan.as_restore.snapshot.node:
@@ -130,7 +133,7 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
             return None
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> int:
-        """The highest revision in the databases of a dead cluster, if the bump depends on it; else 0.
+        """Return the highest revision in the databases of a dead cluster, if the bump depends on it; else 0.
 
         An earlier restore may have raised it.
         """
@@ -156,7 +159,10 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
     def _judge_bump(
         self, plan: Plan, inputs: RunInputs, answers: Answers, revisions: Mapping[str, int], highest: int
     ) -> Iterator[Finding]:
-        """With a lower revision, watches would continue at revisions that now have another meaning."""
+        """Judge whether the restored revision is high enough.
+
+        With a lower revision, watches would continue at revisions that now have another meaning.
+        """
         snapshot = self.look_result(answers)
         if snapshot is None:
             snapshot = _snapshot_revision_on_host(plan, answers)
@@ -173,8 +179,13 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         if plan.as_restore.cluster.bump_may_grow and needed > Cluster.bump_revision:
             bump = max(bump, needed)
             evidence = str(reached) if only_a_journal_knows else f"the cluster has reached revision {highest}"
-            saw = f"{evidence}, so the bump grows to {bump}"
-            yield self.warns("", saw, "no action needed: the plan names no bump", {**NO_ACTION, GROWN: bump})
+            saw = f"{evidence}, so the revision bump grows to {bump}"
+            yield self.warns(
+                "",
+                saw,
+                "no action needed: the plan does not set spec.cluster.bumpRevision, so runbook chooses the bump",
+                {**NO_ACTION, GROWN: bump},
+            )
             return
         restored = snapshot + bump
         on_disks = _highest_revision_on_disks(plan)
@@ -215,8 +226,8 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         A cluster that has data below them was set back by other means, so its clients may have started anew.
         """
         saw = (
-            f"{reached}; if clients have seen its data, the restored revision {restored} is too low, and their "
-            "watches stay silent"
+            f"{reached}; if clients have seen that data, the restored revision {restored} is too low, "
+            "and their watches will receive no events"
         )
         higher = sufficient_bump(reached.revision, snapshot)
         do = f"in the plan, remove spec.cluster.bumpRevision, or set spec.cluster.bumpRevision: {higher}"
@@ -233,8 +244,8 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
             return self._judge_cluster_ahead_of_clock(snapshot, restored, known)
         if restored > clock + _REVISIONS_PER_DAY:
             saw = (
-                f"the restored revision {restored} is far above the one that runbook derives from the clock, so "
-                "its bump after another total loss could be too small"
+                f"the restored revision {restored} is far above the one that runbook derives from the clock, "
+                "so the bump that runbook chooses after a future loss of all etcd data could be too small"
             )
             do = "unless clients have seen such revisions, set spec.cluster.bumpRevision: "
             return self.warns("", saw, f"{do}{round_up_bump(clock - snapshot)}")
@@ -244,16 +255,17 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
     def _judge_cluster_ahead_of_clock(self, snapshot: int, restored: int, known: int) -> Finding:
         """Judge the bump of a cluster that an earlier bump has put beyond :func:`unreachable_revision`."""
         saw = (
-            f"the cluster's last revision is unknown, but a copy has reached {known}; if clients have seen a revision "
-            f"above {restored}, their watches stay silent"
+            f"the cluster's last revision is unknown, but a copy has reached {known}; "
+            f"if clients have seen a revision above {restored}, their watches will receive no events"
         )
         if restored < known + MARGIN // 2:
             return self.warns(
                 "", saw, f"in the plan, set spec.cluster.bumpRevision: {sufficient_bump(known, snapshot)}"
             )
         do = (
-            f"no action needed unless the cluster was restored, or has made {restored - known} revisions, since "
-            f"revision {known}; then raise spec.cluster.bumpRevision by those bumps and revisions"
+            f"no action needed, unless the cluster was restored after revision {known}, "
+            f"or has made {restored - known} revisions since then; in that case, "
+            "raise spec.cluster.bumpRevision by those bumps and revisions"
         )
         return self.warns("", saw, do, rank=Rank.MINOR)
 
@@ -265,10 +277,11 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
                 f"etcd is at revision {current}, below the snapshot's revision {snapshot}, so etcd's data is new, or "
                 "was restored after the snapshot"
             )
-        saw = f"{why}; if clients have seen a revision above {restored}, their watches stay silent"
+        saw = f"{why}; if clients have seen a revision above {restored}, their watches will receive no events"
         do = (
-            f"no action needed unless the cluster was restored, or has made {restored - snapshot} revisions, since "
-            f"this snapshot; then set spec.cluster.bumpRevision: {safe_revision - snapshot}"
+            "no action needed, unless the cluster was restored after this snapshot was taken, "
+            f"or has made {restored - snapshot} revisions since then; in that case, set spec.cluster.bumpRevision: "
+            f"{safe_revision - snapshot}"
         )
         has_margin = restored >= snapshot + MARGIN // 2
         return self.warns("", saw, do, rank=Rank.MINOR if has_margin else Rank.UNRANKED)

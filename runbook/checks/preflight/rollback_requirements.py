@@ -66,7 +66,7 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
     collectors = (DISKS, SNAPSHOT_BYTES)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Possible sources of an etcd server, and the size and the state of the data."""
+        """Ask for possible sources of an etcd server, and the size and the state of the data."""
         if not is_member(target):
             return ()
         paths = target.node.paths
@@ -81,7 +81,10 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
         return [read_only_script(REQUIREMENTS_SCRIPT, *words), noexec_question(target), replace(fault, parallel=True)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Only warn: the restore itself needs none of this."""
+        """Warn of whatever a late rollback would lack.
+
+        This never blocks, because the restore itself needs none of it.
+        """
         snapshot_bytes = snapshot_size(plan, self.look_result(answers), answers) or 0
         if not inputs.returning_node:  # one node that catches up says nothing about the others
             yield from self._judge_old_data(plan, answers)
@@ -102,7 +105,10 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
             has_server = bool(plan.runs_as.etcd_unit) or any(row[:1] in (["server"], ["unknown"]) for row in rows)
             warnings = []
             if why := describe_noexec(node, mount):
-                saw = f"{why}, so a rollback is impossible once API servers have started: it runs a copy of etcd there"
+                saw = (
+                    f"{why}, so a rollback is impossible once API servers have started: "
+                    "a rollback runs a copy of etcd in that directory"
+                )
                 do = advise_move_or_remount(node, mount)
                 warnings.append(self.warns(node.name, saw, do, {OBSTACLE: "a workspace with noexec"}))
             if not has_server:
@@ -114,7 +120,10 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
             ]
 
     def _warn_of_missing_server(self, node: Node) -> Finding:
-        """:class:`KeptServer` says whether a copy was kept after all."""
+        """Warn that the host has no etcd program to copy.
+
+        :class:`KeptServer` says whether a copy was kept after all.
+        """
         saw = (
             "cannot keep a copy of the etcd program for a rollback: etcd is not running, and neither an image "
             "on this host nor the PATH has the program"
@@ -136,7 +145,7 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
         return self.warns(target.name, saw, do, {OBSTACLE: "too little disk space"})
 
     def _judge_old_data(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
-        """One host with readable data is enough."""
+        """Warn if no host has readable old data. One host with readable data is enough."""
         faults: dict[str, str] = {}
         old_data: dict[str, OldData] = {}
         for node, (requirements, _mount, fault) in hosts_that_answered(answers, plan.members):
@@ -150,7 +159,10 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
                 hosts_by_fault.setdefault(text, []).append(name)
             causes = "; ".join(f"{listed(names)}: {text}" for text, names in hosts_by_fault.items())
             saw = f"no host has readable old data, so a rollback is impossible once API servers have started ({causes})"
-            do = "make sure that this is the right source; old files stay until `runbook finish`"
+            do = (
+                "make sure that you are restoring the right source; the old files stay on the hosts until `runbook "
+                "finish`"
+            )
             obstacle = {OBSTACLE: f"no intact old data on {listed(faults)}"}
             warning = self.warns("", saw, do, NO_WAY_BACK if len(faults) == len(plan.members) else obstacle)
             yield replace(warning, stakes=stakes)
@@ -159,7 +171,7 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
             yield replace(self.ok("", f"no damage was found in the old data on {readable}"), stakes=stakes)
 
     def look(self, plan: Plan, inputs: RunInputs) -> SnapshotSizes:
-        """The size of a snapshot on this machine."""
+        """Return the size of a snapshot on this machine."""
         return measure_local_snapshot(plan)
 
 
@@ -222,11 +234,14 @@ class KeptServer(Check, id=check_ids.KEPT_SERVER):
     severity = Severity.WARNS
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The version of the kept server, and the mount on which it must run."""
+        """Ask for the version of the kept server, and the mount on which it must run."""
         return [version_question(target), noexec_question(target)] if is_member(target) else []
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A missing server is only a warning: another host's log may be used, and a server may be installed later."""
+        """Warn of hosts that keep no etcd server.
+
+        This never blocks: another host's log may be used, and a server may be installed later.
+        """
         answered = list(hosts_that_answered(answers, plan.members))
         is_kept_anywhere = any(parse_kept_version(server) for _, (server, _mount) in answered)
         for node, (server, mount) in answered:

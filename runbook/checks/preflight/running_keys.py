@@ -117,7 +117,10 @@ class KeyListing:
 
 
 def _list_keys(visit: Visit) -> Collecting[KeyListing]:
-    """Of members with the same data, only the first lists the keys. Only that list has their prefix."""
+    """List a member's keys, and ask for its cluster's identity.
+
+    Of the members with the same data, only the first lists the keys, and only that list has their prefix.
+    """
     keys = (yield {"keys": key_listing_question(visit.target)})["keys"]
     rows, _ = key_listing.parse_lines(keys)
     if not any(row.startswith("page ") for row in rows):

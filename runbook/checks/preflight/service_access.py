@@ -33,7 +33,7 @@ def find_access_problems(plan: Plan, inputs: RunInputs, facts: Facts) -> Iterato
 def _find_service_problems(plan: Plan, inputs: RunInputs, view: ServiceView, access: Access) -> Iterator[Problem]:
     name = view.service.name
     if access.untested:
-        evidence = f"could not test the access of the user {access.user}, as which {name} runs: {access.untested}"
+        evidence = f"could not test the file access of the user {access.user}, which {name} runs as: {access.untested}"
         remedy = f"make sure that this user can open the files that {view.service.origin} names"
         yield replace(view.report_fault(PERMISSION_DENIED, evidence, remedy), prevents=frozenset())
     node = plan.node(view.host.name)
@@ -53,7 +53,10 @@ def _find_service_problems(plan: Plan, inputs: RunInputs, view: ServiceView, acc
 
 
 def _hinders_repair(plan: Plan, node: Node, denial: Denial) -> bool:
-    """A member that joins writes new data, and creates its WAL directory itself."""
+    """Return True if the missing permission stops a repair.
+
+    A member that joins writes new data, and creates its WAL directory itself.
+    """
     if denial.lack is MissingPermission.CONTENT:
         return not concerns.moves_data(plan, node)
     if denial.lack is MissingPermission.EXIST and denial.purpose is PathPurpose.WAL:
@@ -62,7 +65,10 @@ def _hinders_repair(plan: Plan, node: Node, denial: Denial) -> bool:
 
 
 def _hinders_restore(plan: Plan, node: Node, view: ServiceView, denial: Denial) -> bool:
-    """A restore replaces the content of etcd's directories, and creates those that are missing."""
+    """Return True if the missing permission stops a restore.
+
+    A restore replaces the content of etcd's directories, and creates those that are missing.
+    """
     if denial.lack is MissingPermission.CONTENT:
         return False
     if denial.lack is MissingPermission.EXIST and denial.purpose is PathPurpose.HOME:
@@ -74,5 +80,8 @@ def _hinders_restore(plan: Plan, node: Node, view: ServiceView, denial: Denial) 
 
 
 def _is_cured_by_owner(node: Node, denial: Denial) -> bool:
-    """The swap gives etcd's directories to the plan's owner, unless a link leads to them."""
+    """Return True if the new owner fixes the missing permission.
+
+    The swap gives etcd's directories to the plan's owner, unless a link leads to them.
+    """
     return denial.lack is MissingPermission.OWN or denial.path in (node.paths.data_dir, node.paths.wal_dir)

@@ -39,7 +39,7 @@ def _needs_of_host(plan: Plan, node: Node) -> frozenset[Need]:
 
 
 def _may_restart_kubelet(plan: Plan, node: Node) -> bool:
-    """A kubelet that does not stop its pods is restarted."""
+    """Return True if the plan stops a pod on this host. A kubelet that does not stop its pods is restarted."""
     return any(not plan.runs_as.unit_of(service) for service in concerns.stopped_services(plan, node))
 
 
@@ -54,7 +54,10 @@ def _is_settled(plan: Plan, host: HostFacts, problem: Problem) -> bool:
 
 
 def _may_block(problem: Problem, inputs: RunInputs) -> bool:
-    """A rollback is the last way out, so only what a printed command corrects may hold it up."""
+    """Return True if the problem may block.
+
+    A rollback is the last way out, so only a problem that a printed command corrects may block it.
+    """
     return not inputs.generation.is_rollback or COMMAND_DETAIL in problem.details
 
 
@@ -67,26 +70,31 @@ def _find_further_flag_problems(facts: Facts, host: HostFacts, known: list[Probl
     view = ServiceView(facts, host, host.services, etcd)
     yield from service_settings.find_refused_flags(view)
     if etcd.flag_doubts:
-        evidence = f"etcd may not start, and could not be asked about its flags: {'; '.join(etcd.flag_doubts)}"
+        evidence = (
+            f"etcd may not start, and runbook could not ask it which flags it accepts: {'; '.join(etcd.flag_doubts)}"
+        )
         remedy = (
-            f"correct {view.locate_settings(evidence)} on {host.name}, unless you know that its etcd takes these flags"
+            f"correct {view.locate_settings(evidence)} on {host.name}, unless you know that the etcd there accepts "
+            "these flags"
         )
         yield replace(view.report_fault(FLAG_INVALID, evidence, remedy), prevents=frozenset())
 
 
 class ServicesStart(Surveyed, id=check_ids.SERVICES_START):
-    """Nothing is known to keep the services from starting."""
+    """No known problem keeps the services from starting."""
 
-    advice = "Correct what the message names; new data would not cure it. Then ask `runbook triage`."
+    advice = (
+        "Fix the problem that the message names, because restoring data would not fix it. Then run `runbook triage`."
+    )
     if_ignored = "the service does not start again, and the run halts with that service down"
     collectors = (host_facts.MACHINE, host_facts.KUBELET, host_facts.SERVICES)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """Only the hosts on which the plan waits for a service, or stops a pod."""
+        """Select the hosts on which the plan waits for a service, or stops a pod."""
         return isinstance(host, Node) and bool(_needs_of_host(plan, host) or _may_restart_kubelet(plan, host))
 
     def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> Finding:
-        """Only a known obstacle blocks."""
+        """Warn of a fact that could not be collected. Only a known obstacle blocks."""
         return self.warns(host.name, f"could not look at {why}", "check the host, then try again")
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -98,7 +106,10 @@ class ServicesStart(Surveyed, id=check_ids.SERVICES_START):
         return self.judge_facts(plan, inputs, Facts(tuple(HostFacts(node, **value) for node, value in hosts.items())))
 
     def judge_facts(self, plan: Plan, inputs: RunInputs, facts: Facts) -> Iterator[Finding]:
-        """What may have been corrected since only warns."""
+        """Report the problems that keep a service from starting.
+
+        A problem that may have been corrected since only warns.
+        """
         problems = [*fitness.find_lasting_problems(facts), *service_access.find_access_problems(plan, inputs, facts)]
         for host in facts.hosts:
             host_problems = [
@@ -110,23 +121,31 @@ class ServicesStart(Surveyed, id=check_ids.SERVICES_START):
             host_problems += list(_find_further_flag_problems(facts, host, host_problems))
             for problem in host_problems:
                 if problem.may_be_over:
-                    yield self.warns(host.name, problem.evidence, f"unless that is done: {problem.remedy}")
+                    yield self.warns(host.name, problem.evidence, f"if this is not fixed yet: {problem.remedy}")
                 elif problem.prevents & _needs_of_host(plan, plan.node(host.name)) and _may_block(problem, inputs):
                     yield self.blocks(host.name, problem.evidence, problem.remedy)
                 else:
                     yield self.warns(host.name, problem.evidence, problem.remedy)
             if not host_problems:
-                yield self.ok(host.name, "the services' settings, files and logs show no obstacle")
+                yield self.ok(
+                    host.name, "the services' settings, files and logs show nothing that keeps them from starting"
+                )
 
     def _judge_kubelet_restart(self, host: str, problems: list[Problem]) -> Iterator[Finding]:
-        """A fence and a removal work without the kubelet, and may be urgent. So the risk to the Node only warns."""
+        """Warn if the kubelet would not survive a restart.
+
+        A fence and a removal work without the kubelet, and may be urgent. So the risk to the Node only warns.
+        """
         risks = [
             problem
             for problem in problems
             if problem.service == KUBELET and problem.severity is ProblemSeverity.RISK and problem.prevents
         ]
         for problem in risks:
-            saw = f"{problem.evidence}; the run may restart it to stop the pods, and that Node would then be down"
+            saw = (
+                f"{problem.evidence}; the run may restart the kubelet to stop the pods, "
+                "and that Node would then be down"
+            )
             yield self.warns(host, saw, problem.remedy)
         if not risks:
-            yield self.ok(host, "a restart of the kubelet would do no harm that is known")
+            yield self.ok(host, "no known problem makes a restart of the kubelet risky")

@@ -16,19 +16,19 @@ from runbook.survey.facts.certificates import CA
 
 
 class SnapshotCa(ContentCheck, id="SnapshotCa"):
-    """The snapshot's objects name the hosts' CA."""
+    """The CA in the snapshot's objects is the CA on the hosts."""
 
     rank = Rank.OTHER_CLUSTER
-    advice = "If the cluster was installed anew, restore it, and then do the tasks that the result lists."
+    advice = "If the cluster was reinstalled, restore it, and then do the tasks that the result lists."
     severity = Severity.WARNS
     collectors = (CERTIFICATES,)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The API servers' hosts."""
+        """Select the hosts of the API servers."""
         return host in plan.api_hosts
 
     def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> None:
-        """The check of the certificates reports that."""
+        """Report nothing: the check of the certificates reports files that cannot be read."""
 
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Compare the keys, because a renewed CA keeps its key.
@@ -43,13 +43,13 @@ class SnapshotCa(ContentCheck, id="SnapshotCa"):
                 on_hosts.update(ca.public_keys)
                 paths.add(ca.path)
         if not in_snapshot or not on_hosts:
-            yield self.ok("", "the snapshot or the hosts show no CA to compare")
+            yield self.ok("", "the CAs were not compared, because none was found in the snapshot or none on the hosts")
             return
         if in_snapshot & on_hosts:
-            yield self.ok("", "the snapshot names the hosts' CA")
+            yield self.ok("", "the snapshot has the same CA as the hosts")
             return
-        saw = f"the snapshot has another CA than {listed(sorted(paths))} on the hosts: "
-        saw += "kubelets and service account tokens of that installation may be refused"
+        saw = f"the snapshot has a different CA than {listed(sorted(paths))} on the hosts: "
+        saw += "kubelets and service account tokens from the snapshot's cluster may be refused"
         do = "make sure that this is the right snapshot; the result of the run lists the commands to type afterwards"
         if content.join_authorities or content.identity.kubeadm_config:
             saw += ", and kubeadm join fails until the ConfigMap kube-public/cluster-info is written again"

@@ -144,11 +144,11 @@ class ContentCheck(Surveyed, LookingCheck[Content | UnreadSnapshot]):
     fetches_snapshot = True
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot:
-        """The snapshot's content, read once for all checks. The copy of a node's snapshot leaves no trace."""
+        """Return the snapshot's content, read once for all checks. The copy of a node's snapshot leaves no trace."""
         return read_snapshot_content(plan, inputs)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Skipped if the content cannot be read, which one check reports."""
+        """Judge the content, if it could be read. Only ``SnapshotContent`` reports content that could not be read."""
         content = self.look_result(answers)
         if isinstance(content, Content):
             yield from self.judge_content(plan, content, answers, time.time())
@@ -167,19 +167,20 @@ class SnapshotContent(ContentCheck, id=check_ids.SNAPSHOT_CONTENT):
     advice = "Use another snapshot."
     if_ignored = "etcd does not start on the restored data, and the run halts with the cluster down"
     guards = "a file without a usable cluster could replace the cluster's data"
-    why_unchanging = "It judges the snapshot, and the run is bound to the snapshot's checksum."
+    why_unchanging = "It checks only the snapshot, and the run is bound to the snapshot's checksum."
     collectors = (CONFIG, STATUS)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """What this check guards is in the snapshot. The hosts' answers only serve its predictions."""
+        """Return True: what this check guards is in the snapshot. The hosts' answers only serve its predictions."""
         return True
 
     def report_unread(self, plan: Plan, inputs: RunInputs, unread: UnreadSnapshot | None) -> Iterator[Finding]:
         """Report why the content is unknown. The connection check reports a silent host."""
         advice = (
-            "test a copy of the file with `runbook snapshot verify FILE`; what a restore would lose is unknown, and "
-            "whether the hosts have the keys of encrypted Secrets, whether the file is of this cluster and this etcd "
-            "version, and whether one of its members still runs outside the plan"
+            "test a copy of the file with `runbook snapshot verify FILE`; "
+            "runbook does not know what a restore would lose, whether the hosts have the keys of encrypted Secrets, "
+            "whether the file is from this cluster and this etcd version, "
+            "or whether one of its members still runs outside the plan"
         )
         if unread is None:
             if plan.as_restore.snapshot.node in inputs.absent:
@@ -240,7 +241,7 @@ class SnapshotContent(ContentCheck, id=check_ids.SNAPSHOT_CONTENT):
                 etcd_version = "{}.{}".format(*etcd_series)
                 saw = f"the snapshot is from etcd {snapshot_version}, but this host runs {etcd_version}"
                 if etcd_versions.refuses_snapshot(etcd_series, snapshot_series):
-                    do = f"give the hosts etcd {snapshot_version}, or use a snapshot from before etcd's upgrade"
+                    do = f"install etcd {snapshot_version} on the hosts, or use a snapshot from before etcd's upgrade"
                     yield self.predicts(node.name, f"{saw}, which does not start on that data", do)
                 elif etcd_series == (running or configured):
                     do = "restore with the snapshot's minor version of etcd, then upgrade etcd"
@@ -257,7 +258,7 @@ class KnownObjects(ContentCheck, id="KnownObjects"):
     )
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan names objects."""
+        """Apply only if the plan names objects."""
         return bool(expected_object_keys(plan))
 
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:

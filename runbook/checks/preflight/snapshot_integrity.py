@@ -90,14 +90,14 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
 
     rank = Rank.DATA
     advice = "Use another copy, or another snapshot."
-    guards = "damaged data, or data that nobody has approved, could replace the cluster's"
+    guards = "damaged data, or data that nobody has approved, could replace the cluster's data"
     why_unchanging = "The run is bound to the snapshot's checksum, and each host verifies its copy."
     skip_on_catch_up = True
     slow = True
     fetches_snapshot = True
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Checksums and status, only from the node that has the snapshot."""
+        """Ask the node that has the snapshot for the file's checksums and status."""
         source = target.plan.as_restore.snapshot
         if source.node != target.name or not isinstance(target.host, Node):
             return ()
@@ -105,7 +105,7 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
         return [read_only_script(CHECKSUMS_SCRIPT, str(source.path), timeout=timeout), snapshot_status_question(target)]
 
     def look(self, plan: Plan, inputs: RunInputs) -> FileFacts:
-        """The local file, or the copy downloaded from elsewhere, read from end to end."""
+        """Read the local file, or the copy that was downloaded from elsewhere, from end to end."""
         source = plan.as_restore.snapshot
         if source.node:
             return _inspect_downloaded_copy(plan)

@@ -12,13 +12,16 @@ from runbook.model.step import RunInputs
 
 
 class SudoRecords(Check, id="SudoRecords"):
-    """No session record of sudo gets the cluster's Secrets."""
+    """The cluster's Secrets do not end up in sudo's session logs."""
 
     advice = "Exempt the login from `log_input` and `log_output`, or log in as root."
     severity = Severity.WARNS
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The sessions of the other checks have shown it. Workers get no data."""
+        """Warn of the nodes on which sudo records sessions.
+
+        The sessions of the other checks have shown that. Workers get no data, so they do not count.
+        """
         users = {
             node.name: user for node in plan.nodes if (user := sudo_records.recorded_user(node.host, node.ssh.port))
         }
@@ -26,4 +29,4 @@ class SudoRecords(Check, id="SudoRecords"):
             saw = f"sudo records the sessions of {user}: {sudo_records.DANGER}"
             yield self.warns(name, saw, sudo_records.describe_remedy(user))
         if not users:
-            yield self.ok("", "no session was seen to be recorded")
+            yield self.ok("", "runbook saw no sign that sudo records its sessions")

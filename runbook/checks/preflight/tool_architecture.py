@@ -61,22 +61,22 @@ SERVER_HEADER = Fact(
 
 
 class ToolArchitecture(Surveyed, LookingCheck[dict[str, str]], id="ToolArchitecture"):
-    """The plan's programs are built for the hosts."""
+    """The plan's programs are built for the hosts' architecture."""
 
     advice = "Use builds for the hosts' architecture in `spec.tools`."
     if_ignored = "the first step that needs such a program fails"
     collectors = (SERVER_HEADER,)
 
     def applies(self, plan: Plan) -> bool:
-        """Other checks start the host's own etcdctl and etcdutl."""
+        """Apply only if the plan brings programs. Other checks start the host's own etcdctl and etcdutl."""
         return bool(plan.tools.upload or plan.tools.etcd)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The host's architecture."""
+        """Ask for the host's architecture."""
         return [read_only_command("uname", "-m")] if is_node(target) else ()
 
     def look(self, plan: Plan, inputs: RunInputs) -> dict[str, str]:
-        """The system that each tool to upload is built for."""
+        """Return the system that each tool to upload is built for."""
         directory = plan.tools.upload
         if not directory:
             return {}
@@ -85,7 +85,10 @@ class ToolArchitecture(Surveyed, LookingCheck[dict[str, str]], id="ToolArchitect
         }
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A run might otherwise start the wrong program for the first time in the outage."""
+        """Block on a program for another architecture.
+
+        A run might otherwise start the wrong program for the first time in the outage.
+        """
         upload_systems = self.look_result(answers) or {}
         machines = {node: machine for node, (machine,) in hosts_that_answered(answers, plan.nodes)}
         is_mixed = len({machine.out for machine in machines.values() if machine.ok}) > 1
@@ -98,7 +101,7 @@ class ToolArchitecture(Surveyed, LookingCheck[dict[str, str]], id="ToolArchitect
             architecture = ARCHITECTURES.get(machine.out.strip())
             needed = f"linux-{architecture}"
             wrong = {path: system for path, system in systems.items() if system not in ("", needed)}
-            saw = listed(f"{path} is for {system}" for path, system in wrong.items())
+            saw = listed(f"{path} is built for {system}" for path, system in wrong.items())
             if wrong and architecture:
                 do = f"replace {listed(wrong)} with the build for {needed}"
                 if is_mixed and set(wrong) != {plan.tools.etcd}:
@@ -108,4 +111,4 @@ class ToolArchitecture(Surveyed, LookingCheck[dict[str, str]], id="ToolArchitect
                 saw = f"cannot tell whether {listed(systems)} can run on the host"
                 yield self.warns(node.name, saw, "compare `file PROGRAM` with `uname -m` on the host")
             else:
-                yield self.ok(node.name, "no program of the plan is for another architecture")
+                yield self.ok(node.name, "none of the plan's programs is built for another architecture")

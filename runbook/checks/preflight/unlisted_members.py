@@ -57,13 +57,13 @@ READING_SECONDS = 15
 MAKES_A_COPY = {"copy": True}
 """The data of the warning that the restore makes a copy of a running cluster."""
 KEEP_APART = (
-    "keep the copy away from the original's workers, volumes and cloud account; to recover the original instead, type "
-    "`runbook triage` with its hosts"
+    "keep the copy away from the original cluster's workers, volumes and cloud account; "
+    "to recover the original instead, type `runbook triage` with its hosts"
 )
 MAKE_SNAPSHOT_READABLE = (
-    "try again, with room for the snapshot in TMPDIR, or name a copy on a local disk in spec.snapshot.from"
+    "make room for the snapshot in TMPDIR and try again, or name a copy on a local disk in spec.snapshot.from"
 )
-TRIAGE = "type `runbook triage` with all hosts: that member may have newer data, so that no restore is needed"
+TRIAGE = "type `runbook triage` with all hosts: that member may have newer data, and then no restore is needed"
 LOGIN_CHECKS = (
     "client-certificate",
     "step-commands",
@@ -126,7 +126,7 @@ def _remembers_peers(search: OutsiderSearch) -> bool:
 
 
 class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_ids.PEERS):
-    """No member named by the hosts or the snapshot runs outside the plan."""
+    """No member that the hosts or the snapshot list runs outside the plan."""
 
     rank = Rank.OUTSIDE_PLAN
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
@@ -137,11 +137,14 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
     collectors: ClassVar[tuple[Fact[Any], ...]] = (CONFIG, STATUS, MEMBER_LIST, MEMBERS_IN_DATA)
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot | None:
-        """The snapshot's content, read once for all checks. A rollback does not need the file."""
+        """Return the snapshot's content, read once for all checks. A rollback does not need the file."""
         return None if inputs.generation.is_rollback else snapshot_content.read_snapshot_content(plan, inputs)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Old data that cannot be read only warns, and ``judge`` reports each peer that no host could ask."""
+        """Return True if the check can pass without this answer.
+
+        Old data that cannot be read only warns, and ``judge`` reports each peer that no host could ask.
+        """
         if unknown.fact in (MEMBERS_IN_DATA.field, OWN_QUESTION):
             return True
         return unknown.is_answered_elsewhere and unknown.fact != CONFIG.field
@@ -165,7 +168,10 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
         )
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A member that answers any host is running; one with an open peer port may be running."""
+        """Report the members outside the plan.
+
+        A member that answers any host is running; one with an open peer port may be running.
+        """
         searches = []
         planned_ids = {status.member_id for status in member_statuses(answers).values()}
         for node in STATUS.of(answers):
@@ -192,7 +198,10 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
                 claim = f"a member outside the plan is running ({listed(dict.fromkeys(members))})"
                 findings.append(report_unknown(self, plan, inputs, unknown, claim))
         if originals and not inputs.generation.is_rollback:
-            saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
+            saw = (
+                "the cluster that the snapshot came from still runs on other hosts, "
+                f"so this restore makes a copy of it: {listed(originals)}"
+            )
             findings.append(self.warns("", saw, KEEP_APART, MAKES_A_COPY))
         content = self.look_result(answers)
         is_unread = isinstance(content, UnreadSnapshot) and content.obstacle is Obstacle.UNREADABLE
@@ -202,7 +211,7 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
             findings.append(self.blocks("", saw, MAKE_SNAPSHOT_READABLE))
         if unasked and not findings:
             return
-        first, *others = findings or [self.ok("", "no member of this cluster is known outside the plan")]
+        first, *others = findings or [self.ok("", "runbook found no member of this cluster outside the plan")]
         named = {search.target.name: store_members(search.known) for search, _ in searches if search.unplanned}
         yield replace(first, data={**first.data, NAMED_MEMBERS: named}) if named else first
         yield from others
@@ -249,7 +258,7 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
             )
             if inputs.generation.is_rollback:
                 stop = advise_on_unplanned_member(plan, inputs, do)
-                do = f"if it is of another cluster, block the port for the hosts in the plan; otherwise, {stop}"
+                do = f"if it belongs to another cluster, block the port for the hosts in the plan; otherwise, {stop}"
             report = self.blocks if _may_be_locked_out(plan, inputs, answers) else in_doubt
             yield report("", saw, do)
         elif outsider.known.unreadable_urls and not has_moved:
@@ -265,7 +274,7 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
 
 
 class MovesAlone(Peers, id="MovesAlone"):
-    """A member that moves as the plan's only one has no peers."""
+    """If the plan moves its only member, the cluster has no other members."""
 
     advice = "Add the other members to `spec.nodes`."
     guards = "a member could move away from peers that still count on its vote"
@@ -274,21 +283,28 @@ class MovesAlone(Peers, id="MovesAlone"):
     collectors = (CONFIG, STATUS, CLUSTER_VIEW, MEMBERS_IN_DATA)
 
     def applies(self, plan: Plan) -> bool:
-        """With other members in the plan, one of them shows the member list."""
+        """Apply only if the plan moves its only member.
+
+        With other members in the plan, one of them shows the member list.
+        """
         return bool(plan.readdress) and len(plan.members) == 1
 
     def look(self, plan: Plan, inputs: RunInputs) -> None:
-        """A repair has no snapshot."""
+        """Read nothing, because a repair has no snapshot."""
 
     def _judge_outsider(
         self, plan: Plan, inputs: RunInputs, answers: Answers, outsider: Outsider, state: PeerState
     ) -> Iterator[Finding]:
-        """Another check looks at the member's own old address. Data may name members that were removed long ago."""
+        """Report a member outside the plan, and block only if it may be running.
+
+        Another check looks at the moving member's own old address. The data may name members that were removed long
+        ago.
+        """
         subject = f"{outsider.known.description} is not in the plan"
         do = TriageAdvice("add it to spec.nodes, or type `runbook triage`", "name its host with --host")
         if plan.find_move(outsider.known.name):
             return
         if state is PeerState.MAY_RUN:
-            yield self.blocks("", f"{subject}, but it runs", do)
+            yield self.blocks("", f"{subject}, but it is running", do)
         else:
             yield self.warns("", f"{subject}, and does not answer", f"unless it was removed, {do}")

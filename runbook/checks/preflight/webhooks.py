@@ -23,19 +23,19 @@ class Webhooks(LookingCheck[list[UnusableSecret | None]], id="Webhooks"):
     severity = Severity.WARNS
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan has webhooks."""
+        """Apply only if the plan has webhooks."""
         return bool(plan.notify)
 
     def look(self, plan: Plan, inputs: RunInputs) -> list[UnusableSecret | None]:
-        """The environment variables and files with the URLs, headers and routing keys."""
+        """Check the environment variables and files with the URLs, headers and routing keys."""
         return [_find_secret_fault(webhook) for webhook in plan.notify]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A missing or wrong secret never stops a restore: the webhook gets no events."""
+        """Warn of each missing or wrong secret. That never stops a restore: the webhook just gets no events."""
         for index, error in enumerate(self.look_result(answers) or ()):
             where = f"spec.notify[{index}]"
             if error is None:
-                yield self.ok("", f"{where}: the URL is there")
+                yield self.ok("", f"{where}: the URL is available")
             else:
                 do = f"{MEANINGS[error.fault].advice.removesuffix('.')}; the restore works without it"
                 yield replace(self.warns("", f"{where}: {error}", do, rank=Rank.MINOR), code=str(error.fault))

@@ -44,7 +44,7 @@ def _lease_questions(target: Target) -> dict[str, Command]:
 
 
 def _shared_lease_questions(target: Target, cluster: str) -> dict[str, Command]:
-    """Of the hosts that show the same cluster, only one is asked."""
+    """Return the questions for the Leases. Of the hosts that show the same cluster, only one is asked."""
     questions = now_and_later(node_listing.all_heartbeats_question(target))
     return {
         name: replace(command, shared_key=f"heartbeat {number} of {cluster}")
@@ -85,12 +85,16 @@ class Workers(Surveyed, id=check_ids.WORKERS):
     collectors = (WORKER_NODES,)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Use the longest list, because a wiped host may serve an empty cluster."""
+        """Record which workers work.
+
+        The longest list of Nodes counts, because a wiped host may serve an empty cluster.
+        """
         longest = max(WORKER_NODES.of(answers).values(), key=lambda view: len(view.nodes), default=WorkerNodes())
         nodes = longest.nodes
         if unasked := len(workers_beyond_limit(plan)):
             saw = (
-                f"only the first {MAX_PARALLEL_WORKERS} workers are asked; {unasked} more are visited after the outage"
+                f"only the first {MAX_PARALLEL_WORKERS} workers are checked now; "
+                f"runbook connects to the other {unasked} after the outage"
             )
             yield self.ok("", saw)
         if nodes:

@@ -17,24 +17,28 @@ WORLD_WRITABLE = 0o002
 GROUP_WRITABLE = 0o020
 STICKY_BIT = 0o1000
 MAKE_PRIVATE = (
-    "set spec.paths.workspace to another directory, below directories that only root can change; or, if only runbook "
-    "uses the listed ones, check their content, then apply `chown root:` and `chmod go-w` to them"
+    "set spec.paths.workspace to another directory, whose parent directories only root can change; or, "
+    "if only runbook uses the listed directories, check their content, "
+    "then apply `chown root:` and `chmod go-w` to them"
 )
 
 
 class WorkspaceOwner(Check, id="WorkspaceOwner"):
-    """Only root can write to the directory for runs."""
+    """Only root can write to runbook's workspace on the hosts."""
 
     guards_lock = True
     advice = "Set `spec.paths.workspace` to a directory that belongs to root."
     guards = "another user could read the cluster's Secrets, or change what the run executes as root"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Owner and mode of the directory and all its parents."""
+        """Ask for the owner and mode of the directory and of all its parents."""
         return [read_only_script(OWNERS_SCRIPT, target.node.paths.workspace)] if is_node(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """In a sticky directory such as /tmp, other users cannot replace root's files, but can create them first."""
+        """Block if other users can change the workspace.
+
+        In a sticky directory such as /tmp, other users cannot replace root's files, but can create them first.
+        """
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             path = node.paths.workspace
             writable = find_writable_directories(result, path)

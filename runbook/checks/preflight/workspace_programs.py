@@ -32,7 +32,7 @@ def describe_noexec(node: Node, answer: Result) -> str:
 def advise_remount(node: Node, answer: Result) -> str:
     """Return the advice that lets programs run on that mount."""
     command = ssh_command(node, "mount", "-o", "remount,bind,exec", printable(answer.out.strip()))
-    return f"allow programs there until `runbook finish`: {command}"
+    return f"allow programs to run there until `runbook finish`: {command}"
 
 
 def advise_move_or_remount(node: Node, answer: Result) -> str:
@@ -55,18 +55,21 @@ TOOL_ORIGINS = Fact(
 
 
 class WorkspacePrograms(Surveyed, id="WorkspacePrograms"):
-    """The tools can run in the directory for runs."""
+    """The tools can run in runbook's workspace on the hosts."""
 
     advice = "Set `spec.paths.workspace` to a directory on a file system without noexec."
     if_ignored = "the first step that needs such a tool fails"
     collectors = (TOOL_ORIGINS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The workspace's mount."""
+        """Ask for the workspace's mount."""
         return [noexec_question(target)] if is_node(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The host's own tools are only linked, so they run in any case."""
+        """Block if copied tools cannot run in the workspace.
+
+        The host's own tools are only linked, so they run in any case.
+        """
         for node, (mount,) in hosts_that_answered(answers, plan.nodes):
             copied = listed(_list_copied_tools(Target(plan, inputs, node), TOOL_ORIGINS.of(answers).get(node)))
             if copied and (why := describe_noexec(node, mount)):
@@ -77,11 +80,14 @@ class WorkspacePrograms(Surveyed, id="WorkspacePrograms"):
                 saw = f"cannot tell whether {node.paths.workspace} is on a file system with noexec: {mount.tail(1)}"
                 yield self.warns(node.name, saw, "install findmnt, or look for noexec in /proc/mounts")
             else:
-                yield self.ok(node.name, "no mount keeps the tools from running")
+                yield self.ok(node.name, "no noexec mount keeps the tools from running")
 
 
 def _needs_etcds_tools(target: Target) -> bool:
-    """A repair starts etcdctl where it lies."""
+    """Return True if the run puts etcd's tools into its directory on this host.
+
+    A repair starts etcdctl where it is installed.
+    """
     return target.node.is_member and not target.plan.repair
 
 
@@ -104,7 +110,10 @@ def _list_copied_tools(target: Target, origins: Mapping[str, tools.FoundTool] | 
 
 
 def _is_from_image(plan: Plan, name: str, tool: tools.FoundTool | None) -> bool:
-    """A new machine does not know its image yet. It keeps its own tool if the plan names it, or its series fits."""
+    """Return True if the tool will be copied from etcd's image.
+
+    A new machine does not know its image yet. It keeps its own tool if the plan names it, or its series fits.
+    """
     if not (plan.fresh_hosts and (plane := bundled_control_plane(plan))):
         return bool(tool and tool.origin != "host")
     fits = tool and tool.version.split(".")[:2] == plane.member.version.split(".")[:2]

@@ -37,20 +37,23 @@ class MemberCertificates(CertificateCheck, id="MemberCertificates"):
     For a renewal, and for the restart of a member that serves, this only warns.
     """
 
-    advice = "Copy the CA from a member that serves, and issue the host's certificates anew."
+    advice = "Copy the CA from a working member, and reissue the host's certificates."
     if_ignored = "the host cannot work with the others, and the repair may halt with one member fewer"
     collectors = (CERTIFICATES, CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan starts a member, or renews its certificates."""
+        """Apply only if the plan starts a member, or renews its certificates."""
         return any(_is_judged(plan, node) for node in plan.members)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """All members, for the comparison."""
+        """Select all members, so that they can be compared."""
         return host in plan.members
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A newcomer is compared with the members that serve and stay, any other host with the majority."""
+        """Report certificates that the other members would not accept.
+
+        A newcomer is compared with the members that serve and stay, any other host with the majority.
+        """
         hosts = certificates_for_plan(plan, answers)
         serving = [node for node, status in member_statuses(answers).items() if status.leader]
         for node, config in CONFIG.of(answers).items():
@@ -64,7 +67,7 @@ class MemberCertificates(CertificateCheck, id="MemberCertificates"):
                 yield from findings or [self.ok(node.name, summary)]
 
     def severity_if_unread(self, plan: Plan, node: Node) -> Severity:
-        """That blocks only a member that must serve."""
+        """Return the severity of unreadable files. They block only on a member that must serve."""
         return Severity.BLOCKS if concerns.needs_etcd(plan, node) else Severity.WARNS
 
     def _judge_shared_files(
@@ -85,24 +88,34 @@ class MemberCertificates(CertificateCheck, id="MemberCertificates"):
                 continue
             path = find_shared_files(compared, role)[node.name].path
             if role == TOKEN_KEY:
-                saw = f"{path} differs from that of {others}: their tokens would fail here"
-                yield self.blocks(node.name, saw, "copy that file, with its private key, from one of them")
+                saw = f"{path} differs from the same file on {others}: tokens from there would be rejected on this host"
+                yield self.blocks(
+                    node.name, saw, "copy that file, with its private key, from a host that has the right one"
+                )
             else:
-                saw = f"{path} is another CA than that of {others}, so the hosts reject each other's certificates"
-                do = "copy the cluster's CA, with its key, to this host, and issue the host's certificates anew with it"
+                saw = (
+                    f"{path} is a different CA than the one on {others}, so the hosts reject each other's certificates"
+                )
+                do = "copy the cluster's CA, with its key, to this host, and reissue the host's certificates with it"
                 yield self.blocks(node.name, saw, do)
 
     def _judge_host_files(
         self, plan: Plan, node: Node, certificates: Certificates, config: HostConfig
     ) -> Iterator[Finding]:
-        """A renewal cures dates and lost keys. Without one, they block a newcomer, which fails after its removal."""
+        """Report the flaws of a host's own certificates.
+
+        A renewal fixes dates and lost keys. Without a renewal, these flaws block a newcomer, which would fail after its
+        removal.
+        """
         must_serve = node.name in repair_order.newcomers(plan.repair) or bool(plan.find_move(node.name))
         is_renewed = concerns.is_renewed(plan, node)
         etcd_flaws = [flaw for flaw in find_flaws(certificates) if flaw.file.service == ETCD]
         missing_paths = dict.fromkeys(flaw.path for flaw in etcd_flaws if flaw.cause is causes.MISSING)
         if missing_paths and config.member and not is_renewed:
             report = self.blocks if must_serve else self.warns
-            do = "put the files back" + ("; `renewCertificates` makes a lost key anew" if plan.is_stacked else "")
+            do = "put the files back" + (
+                "; `renewCertificates` creates a new key if one is lost" if plan.is_stacked else ""
+            )
             yield report(node.name, f"etcd cannot start without {listed(missing_paths)}", do)
         for flaw in (
             flaw
@@ -114,7 +127,11 @@ class MemberCertificates(CertificateCheck, id="MemberCertificates"):
             elif not is_renewed:
                 finding = self.report_flaw(node, flaw, blocks=must_serve and flaw.cause is not causes.EXPIRES_SOON)
                 can_renew = flaw.file.renew and flaw.cause is not causes.PREMATURE
-                yield replace(finding, do=f"put `renewCertificates: {node.name}` first") if can_renew else finding
+                yield (
+                    replace(finding, do=f"put `renewCertificates: {node.name}` first in spec.repair")
+                    if can_renew
+                    else finding
+                )
         for flaw in filter(stops_kubelet, find_flaws(certificates)):
             if not (is_renewed and flaw.cause is causes.EXPIRED):
                 yield self.report_flaw(node, flaw, blocks=must_serve)
@@ -133,22 +150,25 @@ def _stays(plan: Plan, node: Node) -> bool:
 class Reissuable(CertificateCheck, id=check_ids.REISSUABLE):
     """New certificates come from the cluster's own CAs."""
 
-    advice = "List all control planes in `spec.nodes`, and first one that has the cluster's CAs with their keys."
+    advice = "List all control planes in `spec.nodes`, beginning with one that has the cluster's CAs with their keys."
     guards = "a wrong CA could replace the cluster's own"
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan issues certificates anew."""
+        """Apply only if the plan reissues certificates."""
         return any(repair.reissues_certificates for repair in plan.repair)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Triage asks the same of its plan."""
+        """Report what keeps each host from getting new certificates. Triage asks the same of its plan."""
         hosts = {node.name: certificates for node, certificates in certificates_for_plan(plan, answers).items()}
         for node in plan.nodes:
             if node.name in hosts and concerns.is_reissued(plan, node):
                 yield from self._judge_host(Target(plan, inputs, node), hosts)
 
     def severity_if_unread(self, plan: Plan, node: Node) -> Severity | None:
-        """A donor that was not read is among the obstacles."""
+        """Block only on a host that gets new certificates.
+
+        A donor that was not read is reported among the obstacles.
+        """
         return Severity.BLOCKS if concerns.is_reissued(plan, node) else None
 
     def _judge_host(self, target: Target, hosts: Mapping[str, Certificates]) -> Iterator[Finding]:
@@ -157,16 +177,21 @@ class Reissuable(CertificateCheck, id=check_ids.REISSUABLE):
             self.blocks(target.name, saw, do) for saw, do in reissuing.find_obstacles(target.node, donors, hosts)
         ]
         if not findings and (replaced_files := reissuing.find_replaced_cas(target.name, donors, hosts)):
-            saw = f"the host gets the cluster's CA in the place of {listed(replaced_files)}"
+            saw = f"the repair replaces {listed(replaced_files)} with the cluster's CA"
             findings.append(
                 self.warns(target.name, saw, "the old files stay in the run's directory until `runbook finish`")
             )
         if (serving := hosts[target.name].with_role(API_SERVING)) and not serving.names:
             saw = (
-                f"{serving.path} shows no names, so the new one has further certSANs only if kubeadm-config can be read"
+                f"no names could be read from {serving.path}, so the new certificate gets additional certSANs only if "
+                "kubeadm-config can be read"
             )
             findings.append(
-                self.warns(target.name, saw, "check its names afterwards, and add a missing one with kubeadm")
+                self.warns(
+                    target.name,
+                    saw,
+                    "check the names in the new certificate afterwards, and add any missing name with kubeadm",
+                )
             )
         for flaw in filter(stops_kubelet, find_flaws(hosts[target.name])):
             if not (concerns.is_renewed(target.plan, target.node) and flaw.cause is EXPIRED):

@@ -58,7 +58,10 @@ def _cluster_questions(target: Target, prefix: str) -> dict[str, Command]:
 
 
 def _look_at_data(visit: Visit) -> Collecting[_FenceAnswers]:
-    """A member that answers is asked for its cluster, if need be in the way in which its API server asks it."""
+    """Collect what a host shows of its data.
+
+    A member that answers is asked for its cluster, if necessary in the same way as its API server asks it.
+    """
     target = visit.target
     readyz = clients.kubectl(target, "get", "--raw", "/readyz", timeout=5, early=True)
     asks_api = target.plan.is_stacked and target.name in _hosts_to_fence(target.plan)
@@ -115,7 +118,7 @@ class _DataCopy(ClusterView):
 
 
 class FenceSafe(Surveyed, id="FenceSafe"):
-    """A fence takes neither a real cluster's quorum nor the only copy of its data.
+    """A fence stops neither a real cluster's quorum nor the only copy of its data.
 
     An empty cluster may always be fenced. Another one may lose its quorum only if a host outside it has data that may
     be the right one.
@@ -126,15 +129,18 @@ class FenceSafe(Surveyed, id="FenceSafe"):
     collectors = (CONFIG, STATUS, FENCE_ANSWERS)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Another host's disk may hang. It then counts as having no data, which allows no further fence."""
+        """Return True for the log of a host that is not being fenced.
+
+        That host's disk may hang. It then counts as having no data, which allows no further fence.
+        """
         return unknown.question == "log" and unknown.host not in _hosts_to_fence(plan)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan fences a host."""
+        """Apply only if the plan fences a host."""
         return bool(_hosts_to_fence(plan))
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Each host is judged as if all of the plan's fences stood."""
+        """Judge each host to be fenced, as if all of the plan's fences were in place."""
         fenced = {node.name for node, config in CONFIG.of(answers).items() if config.fenced}
         copies = {
             node.name: _DataCopy.from_answers(member_statuses(answers).get(node), host_answers)
@@ -145,8 +151,10 @@ class FenceSafe(Surveyed, id="FenceSafe"):
         others = {name: copy for name, copy in with_data.items() if name not in _hosts_to_fence(plan)}
         for name in _hosts_to_fence(plan):
             if not plan.node(name).is_member:
-                saw = "this host has no member, so neither `replace` nor `add` can lift its fence"
-                yield self.warns(name, saw, "to lift it without a restore, type `runbook rollback` before `finish`")
+                saw = "this host has no etcd member, so neither `replace` nor `add` can remove its fence"
+                yield self.warns(
+                    name, saw, "to remove the fence without a restore, type `runbook rollback` before `finish`"
+                )
             elif name in fenced:
                 yield self.ok(name, "this host is fenced already")
             elif copy := copies.get(name):
@@ -164,7 +172,9 @@ class FenceSafe(Surveyed, id="FenceSafe"):
         if copy.listens and not copy.status:
             saw = "etcd here runs but does not answer, so it is unknown whether a real cluster needs its vote"
             if copy.api_ready:
-                return self.blocks(name, saw, "let spec.paths name a certificate that etcd accepts, or renew it first")
+                return self.blocks(
+                    name, saw, "set spec.paths to a certificate that etcd accepts, or renew the certificate first"
+                )
             return self.warns(name, saw, f"{LIFTED_BY}; if in doubt, {TRIAGE}")
         return self.ok(name, f"etcd here does not serve, and there is data on {listed(others)}")
 
@@ -180,10 +190,12 @@ class FenceSafe(Surveyed, id="FenceSafe"):
         remaining = (voters - stopped) & membership.serving_with(copy.status, copy.all_statuses)
         if 2 * len(remaining) > len(voters):
             return self.warns(
-                name, f"etcd here is one of {len(voters)} voters, and {len(remaining)} keep serving", LIFTED_BY
+                name,
+                f"etcd here is one of {len(voters)} voting members, and {len(remaining)} of them keep serving",
+                LIFTED_BY,
             )
         rivals = [other for other, other_copy in others.items() if _is_rival(plan, copy, other, other_copy)]
-        saw = "etcd here serves a cluster that is not empty, and the fence takes its quorum"
+        saw = "etcd here serves a cluster that is not empty, and that cluster loses its quorum if this host is fenced"
         if rivals:
             return self.warns(name, saw, f"go on only if the right data is on {listed(rivals)}")
         return self.blocks(name, saw, NAME_THE_OTHERS)
@@ -221,22 +233,22 @@ def _nodes_started_on_their_data(plan: Plan) -> set[str]:
 
 
 class StaysFenced(Surveyed, id="StaysFenced"):
-    """No restart and no renewal is meant to start a fenced host."""
+    """The plan does not try to start a fenced host with a restart or a renewal."""
 
-    advice = "Write `replace` or `add` for that host, or restore the cluster."
+    advice = "Use the repair `replace` or `add` for that host, or restore the cluster."
     guards = "a fenced host could serve its wrong data again"
     collectors = (CONFIG,)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan starts a host on its own data."""
+        """Apply only if the plan starts a host on its own data."""
         return bool(_nodes_started_on_their_data(plan))
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The hosts that are started."""
+        """Select the hosts that are started."""
         return host.name in _nodes_started_on_their_data(plan)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The steps would leave the fence, and wait in vain."""
+        """Block on a fenced host. The steps would leave the fence in place, and wait in vain."""
         for node, config in CONFIG.of(answers).items():
             if config.fenced:
                 do = f"to renew its certificates, add `filesOnly: true`; to bring it back, {TRIAGE}"
@@ -267,20 +279,20 @@ HELD_ADDRESSES = Fact(
 class FencedAddress(Surveyed, id="FencedAddress"):
     """A fenced host has given up its virtual IP."""
 
-    advice = "Stop what holds the address on that host, and remove the address."
+    advice = "Stop the program that holds the address on that host, and remove the address."
     severity = Severity.WARNS
     collectors = (API_URLS, HELD_ADDRESSES)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan leaves a host fenced."""
+        """Apply only if the plan leaves a host fenced."""
         return bool(repair_order.fenced_nodes(plan.repair))
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The fenced hosts."""
+        """Select the fenced hosts."""
         return host.name in repair_order.fenced_nodes(plan.repair)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Clients of an address that stays here reach no API server."""
+        """Warn of each address that stays on a fenced host, because its clients reach no API server."""
         for node, result in HELD_ADDRESSES.of(answers).items():
             if not result.ok:
                 saw = f"it is unknown whether this host still has a virtual IP: {result.tail(1)}"
@@ -290,4 +302,8 @@ class FencedAddress(Surveyed, id="FencedAddress"):
             for address, _, device in (line.partition(" ") for line in result.out.splitlines()):
                 remove = ssh_command(node, "ip", "address", "del", address, "dev", device)
                 saw = f"this host still has {address}, so clients of that address may reach no API server"
-                yield self.warns(node.name, saw, f"if that is a virtual IP, stop what holds it here, then: {remove}")
+                yield self.warns(
+                    node.name,
+                    saw,
+                    f"if that is a virtual IP, stop the program that holds it on this host, then: {remove}",
+                )

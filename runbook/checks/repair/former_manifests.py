@@ -44,7 +44,7 @@ class FormerManifests(Surveyed, ExaminingCheck[list[Finding]], id=check_ids.FORM
     collectors = (CONFIG, CLUSTER_VIEW)
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """The former manifests, and what they refer to."""
+        """Return the questions for the former manifests, and for what they refer to."""
         return preview_questions(target) if exchange.revertible_pods(target) else ()
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> list[Finding]:
@@ -87,7 +87,10 @@ class FormerManifests(Surveyed, ExaminingCheck[list[Finding]], id=check_ids.FORM
 
 
 def _is_guard(objection: RevertObjection) -> bool:
-    """Only an objection that cannot be ignored makes the further rules needless."""
+    """Return True if the objection blocks and cannot be ignored.
+
+    Only such an objection makes further rules needless.
+    """
     return objection.blocks and objection.id not in FormerManifests.predicting_codes
 
 
@@ -114,12 +117,14 @@ def _apply_rules(
             if not any(map(_is_guard, change_objections)):
                 objections += _compare_with_plan(host, entry, change)
             if file.is_shared:
-                saw = f"others than root can write to {change}, and its pod runs as root"
-                objections.append(RevertObjection("", saw, "read the difference with care", blocks=False))
+                saw = f"users other than root can write to {change}, and its pod runs as root"
+                objections.append(
+                    RevertObjection("", saw, "read the differences carefully before you continue", blocks=False)
+                )
     if not changes:
         saw = "the former manifests are the same as the present ones, so nothing changes"
         objections.append(
-            RevertObjection("", saw, "after two tries of an upgrade, name kubeadm's earlier backup", blocks=False)
+            RevertObjection("", saw, "if the upgrade was tried twice, use kubeadm's earlier backup", blocks=False)
         )
     if not any(map(_is_guard, objections)):
         objections += rules.check_together(host, changes)
@@ -141,7 +146,7 @@ def _read_former_manifests(host: ManifestHost, entry: RevertManifests) -> dict[s
     lacking = [name for name in entry.revertible_components if name not in file_by_name]
     if lacking and (entry.components or not file_by_name):
         wanted = listed(f"{name}.yaml" for name in lacking)
-        raise ParseError(f"{entry.source} lacks {wanted}; for a copy with another name, give `from` that file")
+        raise ParseError(f"{entry.source} lacks {wanted}; if your copy has another name, set `from` to that file")
     return file_by_name
 
 
@@ -169,11 +174,14 @@ def _compare_with_other_apis(
         other_series = parse_series(api.version)
         if former_series and other_series and abs(former_series[1] - other_series[1]) > 1:
             saw = f"{change} has {change.former.version}, more than one minor version from {api.version} on {name}"
-            yield RevertObjection(rules.SKEW, saw, "name a copy of the cluster's version")
+            yield RevertObjection(rules.SKEW, saw, "use a copy that has the cluster's version")
 
 
 def _compare_with_plan(host: ManifestHost, entry: RevertManifests, change: ManifestChange) -> Iterator[RevertObjection]:
-    """The plan must describe the former etcd, because the run waits for that one, and must name a changed directory."""
+    """Compare the former etcd manifest with the plan.
+
+    The plan must describe the former etcd, because the run waits for that one, and must name a changed directory.
+    """
     pod = change.former.pod
     node = host.target.node
     if change.name != ETCD or not (pod and pod.data_dir):
@@ -184,8 +192,9 @@ def _compare_with_plan(host: ManifestHost, entry: RevertManifests, change: Manif
         yield RevertObjection(rules.OTHER_DATA, saw, do)
     elif saw:
         do = (
-            "the cluster loses the writes that only the other directory has, and again with a rollback; no "
-            "directory of the host is deleted. Afterwards, restart the kubelets and other programs that watch the API"
+            "the cluster loses the writes that only the other directory has, "
+            "and a rollback loses writes again in the same way; no directory on the host is deleted. Afterwards, "
+            "restart the kubelets and other programs that watch the API"
         )
         yield RevertObjection(rules.OTHER_DATA, saw, do, blocks=False)
     elif entry.data_dir not in ("", pod.data_dir):
@@ -219,5 +228,5 @@ def find_restart_objections(view: ClusterView, *, repaired: Sequence[str] = ()) 
         return []
     if len(voters) < 3:
         return [RevertObjection("", f"{API_IS_INTERRUPTED} while etcd restarts here", CHOOSE_A_TIME, blocks=False)]
-    saw = "etcd would have no quorum while this member restarts, because another one does not serve"
+    saw = "etcd would have no quorum while this member restarts, because another member is not working"
     return [RevertObjection("", saw, "repair that member first, or leave etcd out with `components`")]

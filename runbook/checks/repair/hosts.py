@@ -39,7 +39,7 @@ from runbook.survey.facts.machine import room_for_member
 SETTINGS_SCRIPT = Script("repair.SETTINGS", SOURCE_OF + shell("etcd_settings", ""))
 LACKS_SCRIPT = Script("repair.LACKS", SOURCE_OF + CERTIFICATES + shell("repair_lacks", ""))
 
-SET_THE_CLOCK = "correct the wrong clock: new certificates get their dates from it"
+SET_THE_CLOCK = "correct the wrong clock: new certificates get their dates from the host's clock"
 NO_MANIFEST_EXIT_CODE = 3
 
 
@@ -51,7 +51,7 @@ class RepairFiles(Check, id="RepairFiles"):
     guards = "etcd could start an empty cluster, or delete data that an earlier run has kept"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """What the host lacks, and whether it has none of kubeadm's files."""
+        """Ask what the host lacks, and whether it has none of kubeadm's files."""
         plan = target.plan
         if not concerns.repairs_on(plan, target.name):
             return ()
@@ -77,7 +77,10 @@ class RepairFiles(Check, id="RepairFiles"):
         return [read_only_script(LACKS_SCRIPT, *places, pods, *certificates), blank]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """An etcd without a log must never be started as it is: the first node would serve an empty cluster."""
+        """Report the files that a host lacks.
+
+        An etcd without a log must never be started as it is: the first node would serve an empty cluster.
+        """
         for node, (result, blank) in hosts_that_answered(answers, plan.nodes):
             lacks: dict[str, list[str]] = {}
             issued = ("manifest", "certificate") if blank.ok and repair_files.members_joined_by(plan, node.name) else ()
@@ -97,7 +100,10 @@ class RepairFiles(Check, id="RepairFiles"):
 
 
 def _is_started(target: Target, service: str) -> bool:
-    """Beside a unit, only a restart and a renewal concern the static pods."""
+    """Return True if the repair starts this service.
+
+    Beside a unit, only a restart and a renewal concern the static pods.
+    """
     return service == ETCD or concerns.is_whole_host_repaired(target.plan, target.node)
 
 
@@ -115,7 +121,7 @@ def _find_obstacles(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iter
         yield f"{node.paths.manifests} lacks {listed(files)}", do
     if "log" in lacks and concerns.needs_etcd(plan, node) and not joins:
         saw = f"{repair_files.wal_directory(node)} has no write-ahead log, so etcd might start an empty cluster"
-        yield saw, f"write `replace: {node.name}` instead"
+        yield saw, f"use `replace: {node.name}` in spec.repair instead"
     if joins and (hidden := lacks.get("hidden")):
         yield f"a new member would delete {listed(hidden)}", "type `runbook finish` for the run that has left them"
 
@@ -123,10 +129,13 @@ def _find_obstacles(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iter
 def _predict_failures(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
     joins = node.name in repair_order.newcomers(plan.repair)
     if programs := lacks.get("program"):
-        yield f"these programs are missing: {listed(programs)}", "install them; spec.tools.upload can bring crictl"
+        yield (
+            f"these programs are missing: {listed(programs)}",
+            "install them; runbook can upload crictl from the directory in spec.tools.upload",
+        )
     gets_files = concerns.is_renewed(plan, node) or concerns.is_reissued(plan, node)
     if joins and not gets_files and (files := lacks.get("certificate", [])):
-        do = f"if they have expired, put `renewCertificates: {node.name}` first"
+        do = f"if they have expired, put `renewCertificates: {node.name}` first in spec.repair"
         if not plan.is_stacked:
             do += "; or issue them again, with the cluster's installer"
         yield f"a new member would fail, because these are missing or have expired: {listed(files)}", do
@@ -140,19 +149,19 @@ class RepairSettings(Surveyed, id="RepairSettings"):
 
     advice = "Correct the plan, or etcd's settings on the host."
     if_ignored = "etcd does not start, and the repair halts with that member down"
-    guards = "the repair could move the wrong data, or start a cluster of its own on that host"
+    guards = "the repair could move the wrong data, or start a separate cluster on that host"
     collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if etcd is a static pod."""
+        """Apply only if etcd is a static pod."""
         return not plan.runs_as.etcd_unit
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The members under repair."""
+        """Select the members under repair."""
         return host in plan.members and bool(concerns.repairs_on(plan, host.name))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The files that the repair edits."""
+        """Read the files that the repair edits."""
         if not self.concerns(target.plan, target.host):
             return ()
         files = (
@@ -162,7 +171,10 @@ class RepairSettings(Surveyed, id="RepairSettings"):
         return [read_only_script(SETTINGS_SCRIPT, target.node.paths.manifests, *files)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The other check reports a missing manifest."""
+        """Report settings that differ from the plan, or cannot be edited.
+
+        ``RepairFiles`` reports a missing manifest.
+        """
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             if result.code == NO_MANIFEST_EXIT_CODE:
                 continue
@@ -235,7 +247,7 @@ def _find_setting_faults(plan: Plan, node: Node, before: StaticPod, after: Stati
     if changes_others or unknown or any(after.flag(name) != value for name, value in wanted.items()):
         flags = listed(f"--{name}={value}" for name, value in wanted.items()) or "no --force-new-cluster"
         saw = f"runbook cannot edit {actual_file} so that it has {flags}{''.join(f'; {why}' for why in unknown)}"
-        yield saw, "start etcd directly and with plain values, as kubeadm does"
+        yield saw, "change the manifest so that it starts etcd directly and with plain values, as kubeadm does"
 
 
 def _renewal_question(target: Target, *certificates: str) -> Command:
@@ -244,7 +256,10 @@ def _renewal_question(target: Target, *certificates: str) -> Command:
 
 
 def _find_renewal_obstacles(visit: Visit) -> Collecting[list[str]]:
-    """Outside stacked etcd, also look at the certificates that the services' settings name."""
+    """Return what keeps the host from renewing its certificates.
+
+    Outside stacked etcd, also look at the certificates that the services' settings name.
+    """
     target = visit.target
     paths: list[str] = []
     if not target.plan.is_stacked:
@@ -278,21 +293,24 @@ class Renewal(Surveyed, id="Renewal"):
     collectors = (CONFIG, MACHINE, host_facts.CERTIFICATES, RENEWAL_OBSTACLES)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan renews certificates."""
+        """Apply only if the plan renews certificates."""
         return any(repair.renews_certificates for repair in plan.repair)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The hosts that sign."""
+        """Select the hosts that sign."""
         return isinstance(host, Node) and concerns.is_renewed(plan, host)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Outside stacked etcd, the API server's state."""
+        """Ask whether the API server is ready, unless etcd is stacked."""
         if target.plan.is_stacked or not is_api_host(target):
             return ()
         return [clients.kubectl(target, "get", "--raw", "/readyz", timeout=5)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A new certificate gets its dates from the host's clock."""
+        """Block on a wrong clock, or on a CA that cannot sign.
+
+        A new certificate gets its dates from the host's clock.
+        """
         ready = [node.name for node, (readyz,) in hosts_that_answered(answers, plan.api_hosts) if readyz.ok]
         if saw := describe_last_api_server(ready, [repair.target for repair in plan.repair if repair.restarts_api]):
             yield self.warns("", saw, CHOOSE_A_TIME)
@@ -309,28 +327,28 @@ class Renewal(Surveyed, id="Renewal"):
 
 
 class RepairRoom(Surveyed, id="RepairRoom"):
-    """The disks have room for the snapshot, a defragmentation, and a newcomer's copy of the database."""
+    """The disks have room for the snapshot, a defragmentation, and a new member's copy of the database."""
 
-    advice = "Free space on the host. Delete none of etcd's files."
-    if_ignored = "the repair fails, and a disk that fills up can stop a member that serves"
+    advice = "Free disk space on the host, but do not delete etcd's files."
+    if_ignored = "the repair fails, and a disk that fills up can stop a working member"
     collectors = (DISKS, STATUS)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the repair talks to etcd."""
+        """Apply only if the repair talks to etcd."""
         return bool(repair_order.witnesses(plan))
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The members."""
+        """Select the members."""
         return host in plan.members
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Whether etcdutl can verify the snapshot."""
+        """Ask whether etcdutl can verify the snapshot."""
         if target.name != _node_taking_snapshot(target.plan, target.inputs):
             return ()
         return [read_only_command(*tools.early_argv(target, "etcdutl"), "version")]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Each copy is taken to be as large as the largest database."""
+        """Block if a disk has too little room. Each copy is taken to be as large as the largest database."""
         copy_bytes = max((status.db_size for status in member_statuses(answers).values()), default=0)
         defragments = any(repair.defragments for repair in plan.repair)
         etcdutl_versions = {node: version for node, (version,) in hosts_that_answered(answers, plan.members)}
@@ -351,7 +369,7 @@ class RepairRoom(Surveyed, id="RepairRoom"):
             for disk, need in needs.items():
                 if need > disk.free:
                     saw = f"{disk.directory} has {size(disk.free)} free, and needs {size(need)}"
-                    findings.append(self.blocks(node.name, saw, "free space there"))
+                    findings.append(self.blocks(node.name, saw, "free disk space there, but do not delete etcd's data"))
             if takes_snapshot and not etcdutl_versions[node].ok:
                 saw = etcdutl_versions[node].tail(1)
                 findings.append(self.blocks(node.name, saw, "install etcdutl, to verify the snapshot"))

@@ -54,18 +54,21 @@ class KubeadmAnswers:
 
 
 class NewcomerFits(Surveyed, id="NewcomerFits"):
-    """A newcomer's etcd is not older than the cluster's, and its quota holds the database."""
+    """A new member's etcd is not older than the cluster's, and the database fits in its quota."""
 
     advice = "Give etcd on that host the version and the quota of the other members."
     if_ignored = "the member cannot join, or it raises NOSPACE and the whole cluster refuses writes"
     collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if a node joins."""
+        """Apply only if a node joins."""
         return bool(repair_order.newcomers(plan.repair))
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """One member above its quota raises NOSPACE for all. A host without settings gets another member's."""
+        """Block on an old etcd, or on a quota that is too small.
+
+        One member above its quota raises NOSPACE for all. A host without settings gets another member's.
+        """
         configs = {node.name: member for node, member in member_configs(answers).items()}
         statuses = {node.name: status for node, status in member_statuses(answers).items()}
         staying = {name: status for name, status in statuses.items() if not concerns.moves_data(plan, plan.node(name))}
@@ -78,13 +81,13 @@ class NewcomerFits(Surveyed, id="NewcomerFits"):
             quota = member.quota
             if (parse_series(version) or oldest) < oldest:
                 saw = f"etcd {version} cannot join members that run etcd 3.{oldest[1]}"
-                yield self.blocks(name, saw, f"let {member.origin} start etcd 3.{oldest[1]}")
+                yield self.blocks(name, saw, f"change {member.origin} so that it starts etcd 3.{oldest[1]}")
             elif quota and quota <= database_bytes and quota not in usual_quotas:
                 saw = f"etcd's quota is {size(quota)} here, and the database has {size(database_bytes)}"
                 saw += ": all writes would fail"
                 yield self.blocks(name, saw, f"raise {member.locate_setting('quota-backend-bytes')}")
             else:
-                yield self.ok(name, "nothing in etcd's version and quota keeps it from joining")
+                yield self.ok(name, "etcd's version and quota on this host do not keep it from joining")
 
 
 @dataclass(frozen=True)
@@ -111,18 +114,21 @@ NEWCOMER_ANSWERS = Fact(
 
 
 class BlankHosts(Surveyed, id="BlankHosts"):
-    """A newcomer without kubeadm's files can get them from a serving member."""
+    """A joining host without kubeadm's files can get them from a working member."""
 
     advice = "Install kubeadm on the host, or join it with `kubeadm join --control-plane`."
     if_ignored = "the host gets no working control plane, and the repair may halt with one member fewer"
     collectors = (NEWCOMER_ANSWERS,)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if a node joins kubeadm's stacked etcd."""
+        """Apply only if a node joins kubeadm's stacked etcd."""
         return plan.is_stacked and bool(repair_order.newcomers(plan.repair))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The donor shows what it would give, without its private keys. The others show an outline of their files."""
+        """Ask the hosts for kubeadm's files.
+
+        The donor shows what it would give, without its private keys. The others show an outline of their files.
+        """
         if target.name == blank_host.find_donor(target.plan, target.inputs.absent):
             return [capture.bundle_question(target, with_keys=False)]
         if is_member(target) or target.name in repair_order.newcomers(target.plan.repair):
@@ -130,7 +136,10 @@ class BlankHosts(Surveyed, id="BlankHosts"):
         return ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The keys of the CAs leave their host, so the responder is told before the question."""
+        """Report whether each blank host can get its files.
+
+        The keys of the CAs leave their host, so the responder is told before the question.
+        """
         files_by_host = {node.name: files for node, (files,) in hosts_that_answered(answers, plan.nodes)}
         donor = blank_host.find_donor(plan, inputs.absent)
         for name, index in repair_order.newcomers(plan.repair).items():
@@ -140,7 +149,7 @@ class BlankHosts(Surveyed, id="BlankHosts"):
             if host_answers.blank.ok:
                 yield from self._judge_blank_host(plan, index, plan.node(donor), host_answers, files_by_host)
             else:
-                yield self.ok(name, "the host needs no files from another one")
+                yield self.ok(name, "the host needs no files from another host")
 
     def _judge_blank_host(
         self, plan: Plan, index: int, donor: Node, host_answers: KubeadmAnswers, files_by_host: Mapping[str, Result]
@@ -149,7 +158,9 @@ class BlankHosts(Surveyed, id="BlankHosts"):
         try:
             donated = capture.parse(donor, files_by_host[donor.name])
         except ParseError as error:
-            yield self.blocks(name, f"{BLANK}, and {donor.name} does not show its own: {error}", "check that host")
+            yield self.blocks(
+                name, f"{BLANK}, and {donor.name} does not show its own files: {error}", "check that host"
+            )
             return
         newcomer = donation.make_newcomer(plan, index, donor, donated)
         faults = [*_find_host_faults(newcomer.node, host_answers)] or [
@@ -163,10 +174,10 @@ class BlankHosts(Surveyed, id="BlankHosts"):
             yield from (self.blocks(name, f"{BLANK}, and {saw}", do) for saw, do in faults)
             return
         saw = f"{BLANK}: it gets {listed(_list_donations(newcomer))} and the manifests from {donor.name}"
-        do = "if you give the repair up, remove those keys there"
+        do = "if you abandon the repair, remove those keys from this host"
         yield self.warns(name, "; ".join([saw, *donated.warnings]), do)
         if lacking := list(_list_withheld(newcomer, donor, _parse_outlines(plan, files_by_host))):
-            do = f"give {name} its own version of what it needs of these: {'; '.join(lacking)}"
+            do = f"if {name} needs any of these, set them up there yourself: {'; '.join(lacking)}"
             yield self.warns(name, f"the host does not get {'; '.join(lacking)}", do, ADVICE_FOR_LATER)
 
 
@@ -238,7 +249,10 @@ def _find_host_faults(node: Node, answers: KubeadmAnswers) -> Iterator[tuple[str
 
 
 def _find_version_faults(version: str, skew: Mapping[str, range], answers: KubeadmAnswers) -> Iterator[tuple[str, str]]:
-    """A version that does not show is not judged: an image may have only a digest."""
+    """Yield the programs whose versions do not fit the cluster's.
+
+    A version that is unknown is not judged, because an image may have only a digest.
+    """
     cluster_major, cluster_minor = parse_series(version) or (0, 0)
     for program, result in (("kubeadm", answers.kubeadm_version), ("kubelet", answers.kubelet_version)):
         major, minor = parse_series(result.out) or (0, 0)
@@ -275,4 +289,4 @@ def _find_donor_faults(plan: Plan, newcomer: Newcomer, causes: Sequence[str]) ->
     if pods[API_SERVER].flag("advertise-address") not in ("", node.address):
         mismatches.append("its API server has another address than its etcd")
     if mismatches:
-        yield f"those of {donor} do not fit: {'; '.join(mismatches)}", f"correct the plan, or {BY_HAND}"
+        yield f"the files of {donor} do not fit: {'; '.join(mismatches)}", f"correct the plan, or {BY_HAND}"

@@ -140,11 +140,11 @@ class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NE
     needs_download = True
 
     def applies(self, plan: Plan) -> bool:
-        """Only `add` and `replace` set data aside."""
+        """Apply only to `add` and `replace`, which set data aside."""
         return bool(_joining_nodes(plan))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Whether each host that joins has a database."""
+        """Ask whether each host that joins has a database."""
         if target.host not in _joining_nodes(target.plan):
             return ()
         return [read_only_command("test", "-s", f"{target.node.paths.data_dir}/member/snap/db")]
@@ -170,7 +170,11 @@ class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NE
         return joining_data
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A member only warns, unless it has the better data: it was outvoted, or a restore was meant for it too."""
+        """Report the joining hosts that have newer data.
+
+        A current member only warns, because it was outvoted, or a restore was meant for it too. It blocks if it has the
+        better data.
+        """
         for joining in self.examine_result(answers):
             comparison = joining.comparison
             node = plan.node(joining.host)
@@ -184,7 +188,7 @@ class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NE
                 yield self.blocks(node.name, f"the data here {newer}", advise_on_newer_data(node))
             elif keys := comparison.overwritten:
                 yield self.warns(
-                    node.name, f"the cluster has overwritten the last changes here, to {keys}", DATA_IS_KEPT
+                    node.name, f"the cluster has since overwritten this host's last changes to {keys}", DATA_IS_KEPT
                 )
             elif comparison.damage and not joining.is_member:
                 yield self.warns(node.name, f"the data here could not be compared: {comparison.damage}", DATA_IS_KEPT)
@@ -202,8 +206,9 @@ def advise_on_newer_data(node: Node) -> str:
     data = f"{node.paths.data_dir}/member"
     rename = ssh_command(node, "mv", "-T", data, f"{data}.unwanted")
     return (
-        f"to keep it, restore all hosts with spec.snapshot.from set to member://{node.name}?force=true, which "
-        f"drops what the cluster has written since; to give it up, keep etcd there stopped and rename it: {rename}"
+        f"to keep this data, restore all hosts with spec.snapshot.from set to member://{node.name}?force=true, "
+        "which drops what the cluster has written since; to discard it, keep etcd stopped on this host, "
+        f"and rename its data directory: {rename}"
     )
 
 

@@ -52,21 +52,24 @@ class Repaired(Surveyed, id=check_ids.REPAIRED):
     The same holds for a control plane that does not work while its etcd is down, is a learner, or has an alarm.
     """
 
-    advice = "Type `runbook triage`, which names what is left."
+    advice = "Type `runbook triage`, which names the remaining problems."
     guards = UNVERIFIED_RESULT
     proves = "on {hosts}, {saw}"
     collectors = (STATUS,)
 
     def retry_seconds(self, plan: Plan) -> float:
-        """After a restart, the members need a quorum before the API servers start."""
+        """Return the time for a quorum and for the API servers.
+
+        After a restart, the members need a quorum before the API servers start.
+        """
         return plan.timeouts.quorum + plan.timeouts.api_server
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """All hosts, unless the repair need not leave them serving."""
+        """Select all hosts, unless the repair need not leave them serving."""
         return plan.repair[-1].verifies_hosts
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """On a repaired host, the API server's state, the containers, and the nodes."""
+        """Ask a repaired host for the API server's state, the containers, and the nodes."""
         if not (self.concerns(target.plan, target.host) and _has_started_api_server(target)):
             return ()
         ready = clients.kubectl(target, "get", "--raw", "/readyz", early=True)
@@ -78,7 +81,10 @@ class Repaired(Surveyed, id=check_ids.REPAIRED):
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A cluster that is down only warns if the first checks have found it so: it has another fault."""
+        """Report the repaired hosts that do not work.
+
+        A cluster that is down only warns if the first checks already found it down, because it then has another fault.
+        """
         findings = list(self._judge_hosts(plan, inputs, answers))
         has_leader = any(status.leader for status in member_statuses(answers).values())
         readiness = [readyz.ok for _, (readyz, _, _) in hosts_that_answered(answers, plan.api_hosts)]
@@ -92,7 +98,7 @@ class Repaired(Surveyed, id=check_ids.REPAIRED):
                 yield replace(finding, severity=severity, data=CLUSTER_DOWN)
 
     def _judge_hosts(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A witness must still serve. Other hosts are only compared."""
+        """Judge the witnesses, which must still serve, and the started hosts. Other hosts are only compared."""
         states = STATUS.of(answers)
         api_answers = {
             node: _ApiAnswers(readyz, containers, listing)
@@ -116,7 +122,7 @@ class Repaired(Surveyed, id=check_ids.REPAIRED):
                 report = self.warns if is_only_renewed else self.blocks
                 yield report(node.name, saw, TRIAGE)
             elif not is_only_renewed and (status.is_learner or cluster_ids - {status.cluster_id}):
-                yield self.blocks(node.name, "etcd here is no voter of the repaired cluster", TRIAGE)
+                yield self.blocks(node.name, "etcd here is not a voting member of the repaired cluster", TRIAGE)
             else:
                 yield self._judge_serving_member(target, status, api_answers.get(node))
 
@@ -159,7 +165,7 @@ def _started_nodes(plan: Plan) -> list[str]:
 
 
 def _has_started_api_server(target: Target) -> bool:
-    """Whether the repair has started the host's API server."""
+    """Return True if the repair has started the host's API server."""
     restarted = concerns.is_whole_host_repaired(target.plan, target.node)
     return (
         target.name in _started_nodes(target.plan) and target.node.is_api_host and (target.plan.is_stacked or restarted)
@@ -195,34 +201,34 @@ def _find_api_faults(target: Target, api: _ApiAnswers) -> Iterator[str]:
 class AlarmsBefore(Surveyed, ExaminingCheck[Sequence[str]], id=check_ids.ALARMS_BEFORE):
     """Etcd's alarms before the repair."""
 
-    advice = "Nothing is needed. The verification compares the alarms with these."
-    if_ignored = "the verification may take an old alarm for a new one"
+    advice = "No action is needed. After the repair, runbook compares etcd's alarms with these."
+    if_ignored = "the verification may mistake an old alarm for a new one"
     always_recorded = True
     skip_on_catch_up = True
     collectors = (STATUS,)
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """A few pages of the database."""
+        """Return the command that reads a few pages of the database."""
         if not is_member(target):
             return ()
         return [remote_database.piece_command(_database_path(target.node), 0, remote_database.PIECE_BYTES)]
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[str]:
-        """An alarm outlasts a stop. If no member serves, the databases of the silent ones have it."""
+        """Read the alarms from the databases of the silent members, if no member serves. An alarm outlasts a stop."""
         if any(status.leader for status in _current_statuses(answers)):
             return ()
         silent = [node for node, state in STATUS.of(answers).items() if not state.status]
         return [kind for node in silent for kind in _read_stored_alarms(hosts, node)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Note them in the journal."""
+        """Record the alarms in the journal."""
         kinds = sorted(_alarm_kinds(_current_statuses(answers)) | set(self.examine_result(answers)))
-        saw = f"etcd already has the alarm {listed(kinds)}" if kinds else "no alarm of etcd was seen before the run"
+        saw = f"etcd already has the alarm {listed(kinds)}" if kinds else "runbook saw no etcd alarm before the run"
         yield self.ok("", saw, {"alarms": kinds})
 
 
 class NoNewAlarm(Surveyed, id="NoNewAlarm"):
-    """No alarm of etcd has arisen during the run."""
+    """Etcd has raised no alarm during the run."""
 
     advice = "Type `runbook triage`, which names the cause, and writes the plan that clears the alarm."
     guards = UNVERIFIED_RESULT
@@ -236,18 +242,21 @@ class NoNewAlarm(Surveyed, id="NoNewAlarm"):
         return NoNewAlarm(is_last=True)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """An alarm that the plan has disarmed counts as new."""
+        """Block on a new alarm. An alarm that the plan has disarmed counts as new."""
         statuses = _current_statuses(answers)
         alarms = _alarm_kinds(statuses)
         disarmed = {CORRUPT if repair.changes_members else repair.disarmed_alarm for repair in plan.repair}
         allowed = (alarms if inputs.alarms is None else inputs.alarms) - disarmed
         if new_alarms := sorted(alarms - allowed):
             saw = f"etcd has raised the alarm {listed(new_alarms)} during this run, so the cluster refuses writes"
-            yield self.blocks("", saw, "type `runbook triage`; a rollback alone does not disarm it")
+            yield self.blocks("", saw, "type `runbook triage`; a rollback alone does not clear the alarm")
         elif not self._is_last:
             return
         elif alarms and inputs.alarms is None:
-            saw = f"etcd has the alarm {listed(sorted(alarms))}, and this run has not noted whether it had that before"
+            saw = (
+                f"etcd has the alarm {listed(sorted(alarms))}, and this run did not record whether the alarm existed "
+                "before"
+            )
             yield self.warns("", saw, "type `runbook triage`")
         elif statuses:
             yield self.ok("", "etcd has no new alarm")
@@ -256,7 +265,10 @@ class NoNewAlarm(Surveyed, id="NoNewAlarm"):
 
 
 def _current_statuses(answers: Answers) -> list[etcd.EndpointStatus]:
-    """A member without a leader may still show an alarm that the others have disarmed."""
+    """Return the statuses of the members with a leader, or all statuses if there are none.
+
+    A member without a leader may still show an alarm that the others have disarmed.
+    """
     statuses = list(member_statuses(answers).values())
     return [status for status in statuses if status.leader] or statuses
 

@@ -88,34 +88,43 @@ class OwnData(Surveyed, id="OwnData"):
     collectors = (LOG_HEAD,)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """A member that the plan leaves alone may have a disk that hangs."""
+        """Return True for a member that the plan does not start on its data.
+
+        Such a member may have a disk that hangs.
+        """
         return not starts_on_its_data(plan, plan.node(unknown.host))
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan may start a member on its data, and has another one."""
+        """Apply only if the plan may start a member on its data, and has another member."""
         return len(plan.members) > 1 and any(starts_on_its_data(plan, node) for node in plan.members)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Another check reports a missing log, and etcd itself refuses one without IDs."""
+        """Report hosts whose logs have the same member ID.
+
+        Another check reports a missing log, and etcd itself refuses one without IDs.
+        """
         for node, head in LOG_HEAD.of(answers).items():
             if head.failure:
-                saw = f"cannot read the write-ahead log, so it is unknown which member this data is of: {head.failure}"
+                saw = (
+                    "cannot read the write-ahead log, so it is unknown which member this data belongs to: "
+                    f"{head.failure}"
+                )
                 yield self.warns(node.name, saw, "make sure that this host's data is not a copy of another member's")
         owners = {node.name: _parse_owner(head) for node, head in LOG_HEAD.of(answers).items()}
         for name, owner in owners.items():
             if not (owner and starts_on_its_data(plan, plan.node(name))):
                 continue
-            saw = f"the data here is that of the member {owner.member:x}"
+            saw = f"the data here belongs to the member {owner.member:x}"
             if twins := [other for other in owners if other != name and owners[other] == owner]:
                 # A renewal, or the preparation of a restore, may be needed before the copy can be replaced.
                 report = self.blocks if concerns.needs_etcd(plan, plan.node(name)) else self.warns
-                yield report(name, f"{saw}, and so is that on {listed(twins)}", TRIAGE)
+                yield report(name, f"{saw}, and so does the data on {listed(twins)}", TRIAGE)
             else:
                 yield self.ok(name, saw)
 
 
 def starts_on_its_data(plan: Plan, node: Node) -> bool:
-    """Whether the plan may start this member on the data that it has."""
+    """Return True if the plan may start this member on the data that it has."""
     return concerns.may_start_etcd(plan, node) and not concerns.moves_data(plan, node)
 
 
@@ -147,7 +156,7 @@ class _LogState:
 
 
 class WholeLog(Surveyed, ExaminingCheck[Sequence[_LogState]], id="WholeLog"):
-    """Without a quorum, no stopped member starts on a write-ahead log with a hole.
+    """Without a quorum, no stopped member starts on a write-ahead log with a gap.
 
     etcd cuts its log at a hole, and drops the acknowledged writes behind it. A quorum that serves still has them.
     """
@@ -155,16 +164,16 @@ class WholeLog(Surveyed, ExaminingCheck[Sequence[_LogState]], id="WholeLog"):
     rank = Rank.DATA
     reads_data = True
     advice = "Type `runbook triage`, which states the loss, and offers a restore or a salvage."
-    guards = "etcd would drop the acknowledged writes behind the hole"
+    guards = "etcd would drop the acknowledged writes that come after the gap in its log"
     collectors = (STATUS,)
     needs_download = True
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """A member without a status counts as stopped, so its log is read."""
+        """Return True: a member without a status counts as stopped, so its log is read."""
         return True
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan may start a member on its data."""
+        """Apply only if the plan may start a member on its data."""
         return any(starts_on_its_data(plan, node) for node in plan.members)
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[_LogState]:
@@ -175,7 +184,7 @@ class WholeLog(Surveyed, ExaminingCheck[Sequence[_LogState]], id="WholeLog"):
             return [_inspect_log(disk) for disk in disks]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """With other members, this only warns, because they may have the writes too."""
+        """Report damaged logs. If there are other members, this only warns, because they may have the writes too."""
         for node, log in zip(_find_members_at_risk(plan, answers), self.examine_result(answers), strict=False):
             if log.unread is not None:
                 yield self.warns(node.name, f"the write-ahead log could not be checked: {log.unread}", TRIAGE)
@@ -184,7 +193,7 @@ class WholeLog(Surveyed, ExaminingCheck[Sequence[_LogState]], id="WholeLog"):
                 saw = f"the write-ahead log is damaged ({log.damage}), and a start of etcd may drop all later writes"
                 yield report(node.name, saw, DEEP_TRIAGE)
             else:
-                yield self.ok(node.name, "no hole was found in the write-ahead log")
+                yield self.ok(node.name, "no gap was found in the write-ahead log")
 
 
 def _find_members_at_risk(plan: Plan, answers: Answers) -> list[Node]:
@@ -196,7 +205,7 @@ def _find_members_at_risk(plan: Plan, answers: Answers) -> list[Node]:
 
 
 def _inspect_log(disk: HostDisk) -> _LogState:
-    """Another check reports a log that is missing."""
+    """Return the damage to a log, or why it could not be read. Another check reports a log that is missing."""
     if not skimming.skim(disk, serves=False):
         disk.is_skimmed = False
         try:

@@ -23,9 +23,9 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer, has_failed_on_host
 from runbook.survey.collecting import Collecting, Cost, Visit
 
-TRIAGE = TriageAdvice("type `runbook triage` with all hosts, which finds the option that loses least")
+TRIAGE = TriageAdvice("type `runbook triage` with all hosts, which finds the option that loses the least data")
 DEEP_TRIAGE = TriageAdvice("type `runbook triage --deep` with all hosts")
-NO_HASHES = Result(1, err="the member through which the repair talks to etcd gets no status of them")
+NO_HASHES = Result(1, err="the member through which the repair talks to etcd gets no status from these members")
 _NOT_ASKED = Result(None)
 
 
@@ -49,7 +49,7 @@ def _sign_questions(target: Target, prefix: str) -> dict[str, Command]:
 
 
 def _look_for_signs(visit: Visit) -> Collecting[ClusterSigns]:
-    """Only a member that serves is asked."""
+    """Ask a member for the signs of a real cluster, but only if it serves."""
     view = yield from CLUSTER_VIEW.collect(visit)
     if not view.serves:
         return ClusterSigns()
@@ -108,22 +108,25 @@ def _may_be_the_real_one(dropped: _MemberView, witness_view: _MemberView) -> boo
 
 
 class Quorum(Surveyed, id=check_ids.QUORUM):
-    """No repair costs the quorum, and etcd allows each change.
+    """No repair breaks the quorum, and etcd allows each change.
 
     The repairs are applied in their order to the member list, with the members that serve now.
     """
 
     rank = Rank.DATA
     advice = "Change the plan as the message says, or type `runbook triage`."
-    guards = "the repair could cost the quorum, or spread the data of the wrong cluster"
+    guards = "the repair could break the quorum, or spread the data of the wrong cluster"
     collectors = (CONFIG, CLUSTER_VIEW, CLUSTER_SIGNS)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Without a witness, it only warns. A log that cannot be listed counts as one that exists."""
+        """Return True for the log, or if there is no witness.
+
+        Without a witness, the check only warns. A log that cannot be listed counts as one that exists.
+        """
         return unknown.fact == OWN_QUESTION or not repair_order.witnesses(plan)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The write-ahead log."""
+        """List the write-ahead log."""
         return [repair_files.wal_question(target)] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -176,7 +179,9 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
         voters = max((sum(not member.is_learner for member in view.members) for view in views.values()), default=0)
         if defragments and serving and 2 * (len(serving) - 1) <= voters:
             yield self.warns(
-                "", f"{API_IS_INTERRUPTED} while a member defragments, because the others are no quorum", CHOOSE_A_TIME
+                "",
+                f"{API_IS_INTERRUPTED} while a member defragments, because the other members do not form a quorum",
+                CHOOSE_A_TIME,
             )
 
     def _judge_witnesses(self, plan: Plan, views: dict[str, _MemberView], names: Sequence[str]) -> Iterator[Finding]:
@@ -188,10 +193,10 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
             view = views[name]
             if not (view.serves and view.members):
                 others = [other for other in views if views[other].serves and other not in (name, *leaving)]
-                do = f"list a member that serves first in spec.nodes: {listed(others)}" if others else TRIAGE
-                yield self.blocks(name, "the repair talks to etcd through this member, which does not serve", do)
+                do = f"put a working member first in spec.nodes: {listed(others)}" if others else TRIAGE
+                yield self.blocks(name, "the repair talks to etcd through this member, which is not working", do)
             elif view.status and first.status and view.status.cluster_id != first.status.cluster_id:
-                yield self.blocks(name, f"this member is in another cluster than {names[0]}", TRIAGE)
+                yield self.blocks(name, f"this member is in a different cluster than {names[0]}", TRIAGE)
 
     def _judge_member_changes(self, plan: Plan, views: dict[str, _MemberView], witness: str) -> Iterator[Finding]:
         witness_view = views[witness]
@@ -214,19 +219,29 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
     def _warn_if_histories_are_united(
         self, plan: Plan, views: dict[str, _MemberView], witness: str
     ) -> Iterator[Finding]:
-        """After the plan of one history, that of another would succeed too, and seem to have brought its data back."""
+        """Warn if the host already has the history that the plan keeps.
+
+        After the plan of one history has run, the plan of another history would succeed too, and would seem to have
+        brought its data back.
+        """
         for name in repair_order.nodes_discarding_writes(plan.repair):
             view = views.get(name)
             if view and view.status and membership.serving_with(views[witness].status, [view.status]):
-                saw = f"etcd here is in one cluster with {witness}, so this plan brings no diverged data back"
+                saw = (
+                    f"etcd here is already in the same cluster as {witness}, so this plan brings no diverged data back"
+                )
                 do = (
-                    "if the other side's plan has run, do not `finish` that run: "
-                    f"the data that it has set aside on {witness} can be restored with member://{witness}?dir=DIRECTORY"
+                    "if you have already run the plan for the other side of the split brain, "
+                    f"do not `finish` that run: you can restore the data that it has set aside on {witness} with "
+                    f"member://{witness}?dir=DIRECTORY"
                 )
                 yield self.warns(name, saw, do)
 
     def _judge_corrupt_alarm(self, plan: Plan, witness_view: _MemberView) -> Iterator[Finding]:
-        """Only a majority with equal hashes can overrule the alarm, which the repair would disarm."""
+        """Block if a member that stays has the alarm CORRUPT.
+
+        Only a majority with equal hashes can overrule the alarm, which the repair would disarm.
+        """
         targets = (repair.target for repair in plan.repair if repair.removes_member)
         leaving = [
             member for target in targets for member in membership.find_matching(witness_view.members, plan, target)
@@ -242,13 +257,13 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
     def _judge_dropped_data(
         self, plan: Plan, views: dict[str, _MemberView], witness: str, cluster_id: int
     ) -> Iterator[Finding]:
-        """The data that is set aside may be the right one."""
+        """Report data that the repair would set aside, although it may be the right data."""
         dropped = list(dict.fromkeys(repair.target for repair in plan.repair if repair.changes_members))
         if dropped and views[witness].unconfigured:
             sign = setup_of(plan).name
             saw = (
-                f"the cluster on {witness} has no {sign}, so it may have started empty; the repair "
-                f"would put its data in the place of that on {listed(dropped)}"
+                f"the cluster on {witness} has no {sign}, so it may have started empty; "
+                f"the repair would replace the data on {listed(dropped)} with that cluster's data"
             )
             witness_view = views[witness]
             if not witness_view.has_workloads:
@@ -257,11 +272,16 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
             elif any(_may_be_the_real_one(views[name], witness_view) for name in dropped if name in views):
                 yield self.blocks(witness, saw, TRIAGE)
             else:
-                yield self.warns(witness, saw, "it has workloads, so go on if kubeadm has not made this cluster")
+                yield self.warns(
+                    witness, saw, "that cluster has workloads, so continue if it was not set up by kubeadm"
+                )
         for name in dropped:
             view = views.get(name)
             if view and view.status and view.status.cluster_id != cluster_id:
-                saw = f"etcd here is of another cluster, {view.status.cluster_id:x}, at revision {view.status.revision}"
+                saw = (
+                    f"etcd here belongs to another cluster, {view.status.cluster_id:x}, "
+                    f"at revision {view.status.revision}"
+                )
                 is_real_cluster = len(view.members) > 1 and not view.unconfigured
                 if is_real_cluster and name not in repair_order.nodes_discarding_writes(plan.repair):
                     yield self.blocks(name, f"{saw}, with {len(view.members)} members", TRIAGE)
@@ -277,7 +297,10 @@ def _is_first_witness(visit: Visit) -> bool:
 
 
 def _ask_for_hashes(visit: Visit) -> Collecting[Result]:
-    """The witness asks only those that answer it for their hashes: etcdctl would wait minutes for any other."""
+    """Ask the witness for the hashes of the members that stay and answer it.
+
+    Etcdctl would wait minutes for any other.
+    """
     plan = visit.target.plan
     view = yield from CLUSTER_VIEW.collect(visit)
     staying_urls = {url for name in _staying_members(plan) for url in plan.node(name).client_urls}
@@ -306,23 +329,29 @@ class SameData(Surveyed, id="SameData"):
 
     rank = Rank.DATA
     advice = "Type `runbook triage --deep`, which finds the member with the wrong data."
-    guards = "wrong data could be copied to another member, or the difference hidden for good"
+    guards = "wrong data could be copied to another member, or the difference could be hidden for good"
     collectors = (CLUSTER_VIEW, STAYING_HASHES)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """A member that leaves has no say, unless it is the witness that asks for the hashes."""
+        """Return True for a member that leaves, unless it is the witness that asks for the hashes."""
         return unknown.host not in (*_staying_members(plan), *repair_order.witnesses(plan))
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the repair talks to etcd, and two members stay."""
+        """Apply only if the repair talks to etcd, and at least two members stay."""
         return bool(repair_order.witnesses(plan)) and len(_staying_members(plan)) > 1
 
     def retry_seconds(self, plan: Plan) -> float:
-        """A member may be a moment behind, in a compaction, or apply a write while it reports its status."""
+        """Return a short time for retries.
+
+        A member may be a moment behind, be in a compaction, or apply a write while it reports its status.
+        """
         return 5.0
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Each member that serves must have a hash. Whether enough of them serve is the other check's question."""
+        """Block unless all staying members that serve have the same hash.
+
+        ``Quorum`` checks whether enough of them serve.
+        """
         statuses = {
             node.name: view.status
             for node, view in CLUSTER_VIEW.of(answers).items()

@@ -36,25 +36,26 @@ class QuotaRoom(Surveyed, id=check_ids.QUOTA_ROOM):
     """The database has room below its quota again."""
 
     advice = (
-        "Delete what fills the database, or raise `--quota-backend-bytes`. `runbook triage` names the largest kinds."
+        "Delete what fills the database, or raise `--quota-backend-bytes`. "
+        "`runbook triage` names the kinds of objects that take the most space."
     )
     severity = Severity.WARNS
     always_recorded = True
     collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan clears NOSPACE."""
+        """Apply only if the plan clears NOSPACE."""
         return any(repair.defragments for repair in plan.repair)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The members."""
+        """Select the members."""
         return host in plan.members
 
     def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> None:
-        """This check only informs. Others say that a member does not answer."""
+        """Report nothing, because this check only informs. Other checks say that a member does not answer."""
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The member with the least room raises the alarm for all."""
+        """Report the room of the member that has the least, because that member raises the alarm for all."""
         statuses = member_statuses(answers)
         rooms = [
             _Room(member, statuses[node].db_size, member.quota)

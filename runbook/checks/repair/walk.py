@@ -69,15 +69,20 @@ class RepairSimulation:
         members_after = repair_order.members_before(self.plan, len(self.plan.repair))
         only_removes_one = any(repair.removes_member and not repair.adds_member for repair in self.plan.repair)
         if not self.plan.is_stacked and (members_before != members_after or only_removes_one):
-            do = "afterwards, make --etcd-servers of each API server list the members, also in the installer's settings"
+            do = (
+                "afterwards, update --etcd-servers of each API server to list the members, "
+                "and update your installer's settings too"
+            )
             yield RepairObjection(
-                "the repair changes the member list, but no API server's list of them", do, blocks=False
+                "the repair changes etcd's members, but does not update the API servers' lists of members",
+                do,
+                blocks=False,
             )
         if len(self.voters) == 1:
-            saw = "afterwards the cluster has one voter, whose disk has the only current copy of the data"
+            saw = "afterwards the cluster has one voting member, whose disk has the only current copy of the data"
             yield RepairObjection(saw, "add two members soon", blocks=False)
         if len(self.voters) == 2:
-            saw = "afterwards the cluster has two voters, and stops if either fails"
+            saw = "afterwards the cluster has two voting members, and stops if either fails"
             yield RepairObjection(saw, "add a third member soon", blocks=False)
 
     @property
@@ -123,9 +128,9 @@ class RepairSimulation:
             if not self._has_quorum() and len(self.voters) > 2:
                 down = self._list_down_voters()
                 saw = f"etcd would have no quorum while {node.name} restarts, because these would be down: {down}"
-                yield RepairObjection(saw, "first restart or replace the member that does not serve")
+                yield RepairObjection(saw, "first restart or replace the member that is not working")
             elif not self._has_quorum():
-                saw = f"{API_IS_INTERRUPTED} while {node.name} restarts, because the others are no quorum"
+                saw = f"{API_IS_INTERRUPTED} while {node.name} restarts, because the other members do not form a quorum"
                 yield RepairObjection(saw, CHOOSE_A_TIME, blocks=False)
             self.members[self.members.index(member)] = replace(member, peer_urls=node.peer_urls)
 
@@ -134,7 +139,9 @@ class RepairSimulation:
         everyone = listed(f"{member.name} ({member.id:x})".strip() for member in self.members)
         if len(matches) > 1:
             do = "type `runbook triage`, because one of them may be needed; remove any other by its ID"
-            yield RepairObjection(f"{repair.target} fits several members, of {everyone}", TriageAdvice(do))
+            yield RepairObjection(
+                f"{repair.target} matches several members; the members are {everyone}", TriageAdvice(do)
+            )
         if not matches and not membership.peer_urls(self.plan, repair.target):
             yield RepairObjection(f"etcd has no member {repair.target}, only {everyone}", "correct spec.repair")
         for member in matches:
@@ -150,7 +157,7 @@ class RepairSimulation:
                     f"{API_IS_INTERRUPTED} from the stop of {repair.target} until "
                     f"{listed(repair.then_start)} runs again"
                 )
-                yield RepairObjection(saw, "there is no other way while their data differs", blocks=False)
+                yield RepairObjection(saw, "this cannot be avoided while the members' data differs", blocks=False)
             self.serving |= {started.id for name in repair.then_start for started in self._find_members(name)}
             self.members.remove(member)
             if not self._has_quorum():
@@ -168,12 +175,16 @@ class RepairSimulation:
                 saw, "restart that member first, or remove it in an earlier entry and add it in a later one"
             )
         if learners := listed(name_or_id(member) for member in self.members if member.is_learner):
-            yield RepairObjection(f"etcd takes one learner at a time, and has {learners}", "remove or replace it first")
+            yield RepairObjection(
+                f"etcd allows only one learner at a time, and already has {learners}", "remove or replace it first"
+            )
         new_id = -1 - index  # it only has to be unlike the real ones, which are unsigned
         self.members.append(Member(new_id, node.name, node.peer_urls, node.client_urls, is_learner=False))
         self.serving.add(new_id)
         if difference := membership.describe_difference(
             self.members, repair_order.members_before(self.plan, index + 1)
         ):
-            do = "spec.nodes must have every member, and no other node but those to add"
-            yield RepairObjection(f"{node.name} must know exactly the members, but {difference}", do)
+            do = "spec.nodes must list every member, and no other nodes except those that the plan adds"
+            yield RepairObjection(
+                f"the plan must match etcd's member list before {node.name} can join, but {difference}", do
+            )

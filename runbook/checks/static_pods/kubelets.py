@@ -44,15 +44,15 @@ class KubeletActive(Surveyed, id="KubeletActive"):
     """The kubelet is active on every host."""
 
     advice = "Start the kubelet."
-    if_ignored = "no static pod stops or starts on that host, and the run halts in its outage"
+    if_ignored = "no static pod stops or starts on that host, and the run halts with the cluster down"
     collectors = (KUBELET_UNIT,)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """Workers too."""
+        """Select all hosts, including the workers."""
         return True
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """An inactive kubelet does not stop or start pods."""
+        """Block on an inactive kubelet, because it does not stop or start pods."""
         for host, state in KUBELET_UNIT.with_workers(answers).items():
             if state == "active":
                 yield self.ok(host.name, "active")
@@ -75,11 +75,14 @@ class Runtime(Check, id=check_ids.RUNTIME):
     after_upload = False
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The same command as in the steps."""
+        """List the containers, with the same command as the steps."""
         return [LIST_CONTAINERS] if has_pods(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Without crictl, the steps cannot confirm that a container is gone."""
+        """Block if crictl cannot list the containers.
+
+        Without crictl, the steps cannot confirm that a container is gone.
+        """
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             containers = _parse_containers(result)
             if result.code == 127 and not self.after_upload:  # the check of all tools reports a missing crictl
@@ -94,8 +97,9 @@ class Runtime(Check, id=check_ids.RUNTIME):
             elif containers is None:
                 saw = f"`crictl ps` fails: {result.tail()}"
                 do = (
-                    "start the container runtime, or correct its endpoint in the kubelet's settings (if they name "
-                    f"none, in /etc/crictl.yaml); to test it: {runtime_command(node, 'crictl', 'info')}"
+                    "start the container runtime, or correct its endpoint in the kubelet's settings (or in "
+                    "/etc/crictl.yaml, if the kubelet's settings have no endpoint); to test it: "
+                    f"{runtime_command(node, 'crictl', 'info')}"
                 )
                 yield self.blocks(node.name, saw, do)
             else:
@@ -113,13 +117,14 @@ class KubeletObeys(Surveyed, id=check_ids.KUBELET_OBEYS):
     collectors = (CONTROL_PLANE_NODES, API_URLS)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The containers, as the check of the runtime lists them."""
+        """List the containers, as the check of the runtime does."""
         return [LIST_CONTAINERS] if is_api_host(target) and has_pods(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A kubelet that started while its API server was down deletes no pod until it has reached that server.
+        """Warn of kubelets that cannot reach an API server.
 
-        That server is the one in its kubelet.conf (the kubelet's "sources are ready").
+        A kubelet that started while its API server was down deletes no pod until it has reached that server. That
+        server is the one in its kubelet.conf (the kubelet's "sources are ready").
         """
         serving: dict[str, bool] = {}
         server_by_node: dict[str, str] = {}
@@ -139,7 +144,7 @@ class KubeletObeys(Surveyed, id=check_ids.KUBELET_OBEYS):
         if cut_off:
             names = listed(cut_off)
             saw = (
-                f"the kubelets on {names} cannot reach an API server; a kubelet that has started since the API server "
+                f"the kubelets on {names} cannot reach an API server; a kubelet that was started after the API server "
                 "went down does not stop pods"
             )
             do = "no action needed: runbook restarts such a kubelet, and stops the pods itself"
@@ -172,16 +177,16 @@ class OwnerExists(Check, id="OwnerExists"):
     if_ignored = "the preparation fails, and is undone"
 
     def applies(self, plan: Plan) -> bool:
-        """Not for ``keep``, the default: the new data gets the old data's owner."""
+        """Apply unless the owner is ``keep``, the default, which gives the new data the old data's owner."""
         return plan.as_restore.owner != "keep"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The names that the host does not know."""
+        """Ask for the names that the host does not know."""
         user, _, group = target.plan.as_restore.owner.partition(":")
         return [read_only_script(MISSING_OWNER_SCRIPT, user, group or user)] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Numeric IDs need no name."""
+        """Block on a user or group that the host does not know. Numeric IDs need no name."""
         for node, (result,) in hosts_that_answered(answers, plan.members):
             unknown = [line for line in result.out.splitlines() if line.strip() and not line.split()[-1].isdigit()]
             if unknown or not result.ok:

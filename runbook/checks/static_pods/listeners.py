@@ -144,15 +144,15 @@ class Listeners(Surveyed, id="Listeners"):
     collectors = (CONFIG,)
 
     def retry_seconds(self, plan: Plan) -> float:
-        """A container may be restarting."""
+        """Return the time for retries, because a container may be restarting."""
         return RESTART_SECONDS
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The hosts on which a port must close or open."""
+        """Select the hosts on which a port must close or open."""
         return isinstance(host, Node) and bool(_concerned_services(plan, host))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The listening sockets and the runtime's containers, both with their processes."""
+        """List the listening sockets and the runtime's containers, both with their processes."""
         if not self.concerns(target.plan, target.host):
             return ()
         pods = [name for name in (ETCD, API) if has_pods(target) and not target.plan.runs_as.unit_of(name)]
@@ -223,7 +223,10 @@ class Listeners(Surveyed, id="Listeners"):
         units = [listening.stoppable_unit(pid) for _, pid in processes if listening.stoppable_unit(pid)]
         pids = ",".join(dict.fromkeys(str(pid) for _, pid in processes))
         command = ssh_command(node, "ps", "-fp", pids) if pids else ssh_command(node, "ss", "-ltnp")
-        do = f"stop the other process, or name its runtime in the kubelet's settings; to see the process: {command}"
+        do = (
+            "stop the other process, or set its container runtime in the kubelet's settings; to see the process: "
+            f"{command}"
+        )
         if plan.unit_services(node):
             do = f"correct spec.etcd and spec.controlPlane in the plan, or stop the other process: {command}"
         elif units:
@@ -260,11 +263,14 @@ class RuntimeAfterUpload(Runtime, id="RuntimeAfterUpload"):
     after_upload = True
 
     def applies(self, plan: Plan) -> bool:
-        """Only a plan that uploads tools. It runs after all preparations, before anything is stopped."""
+        """Apply only to a plan that uploads tools.
+
+        This check runs after all preparations, before anything is stopped.
+        """
         return bool(plan.tools.upload)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The same questions, if crictl is among the uploads."""
+        """Ask the same questions, if crictl is among the uploads."""
         return _with_uploaded_crictl(Runtime(), target)
 
 
@@ -272,11 +278,11 @@ class ListenersAfterUpload(Listeners, id="ListenersAfterUpload"):
     """The uploaded crictl shows only kubeadm's containers on the ports."""
 
     def applies(self, plan: Plan) -> bool:
-        """Only a plan that uploads tools."""
+        """Apply only to a plan that uploads tools."""
         return bool(plan.tools.upload)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The same questions, if crictl is among the uploads."""
+        """Ask the same questions, if crictl is among the uploads."""
         return _with_uploaded_crictl(Listeners(), target)
 
 

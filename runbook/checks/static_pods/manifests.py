@@ -46,11 +46,11 @@ class ManifestCheck(Surveyed):
     """True for one of these checks, so that the fault is reported once."""
 
     def applies(self, plan: Plan) -> bool:
-        """Unless everything is a unit."""
+        """Apply unless every service is a unit."""
         return any(map(plan.pod_services, plan.nodes))
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The hosts with static pods."""
+        """Select the hosts with static pods."""
         return isinstance(host, Node) and bool(plan.pod_services(host))
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -62,7 +62,7 @@ class ManifestCheck(Surveyed):
                 yield from self.judge_host(plan, node, files)
             elif self.reports_unreadable_directory:
                 saw = f"cannot read {node.paths.manifests}: {result.tail() or 'the listing is incomplete'}"
-                do = "set spec.paths.manifests to the kubelet's staticPodPath; if it is that already, "
+                do = "set spec.paths.manifests to the kubelet's staticPodPath; if it already has that value, "
                 do += f"look at the files: {ssh_command(node, 'ls', '-la', node.paths.manifests)}"
                 yield self.blocks(node.name, saw, _advise_unless_moved(do))
 
@@ -83,10 +83,13 @@ class Manifests(ManifestCheck, id="Manifests"):
     reports_unreadable_directory = True
     advice = "Put kubeadm's manifests back, or correct `spec.paths.manifests`."
     if_ignored = "the run cannot stop or start that pod, and halts, possibly with the cluster down"
-    guards = "the run could not save a manifest, or etcd could start with unread settings that destroy its data"
+    guards = (
+        "the run might be unable to save a manifest, or etcd could start with settings that were not checked and "
+        "that destroy its data"
+    )
 
     def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
-        """Each must run its program: the steps move these files away and back."""
+        """Report manifests that are missing or do not run their program. The steps move these files away and back."""
         faults: dict[str, str] = {}
         programs = programs_by_name(files, plan.pod_services(node))
         for name, program in programs.items():
@@ -105,7 +108,7 @@ class Manifests(ManifestCheck, id="Manifests"):
     def _report_faults(
         self, plan: Plan, node: Node, files: Mapping[str, ManifestFile], faults: Mapping[str, str]
     ) -> Finding:
-        """``faults`` says what is wrong, by the file's name."""
+        """Return one finding for the faulty manifests. ``faults`` says what is wrong, by the file's name."""
         etcd_name = manifest_name(files, ETCD)
         programs = programs_by_name(files, plan.pod_services(node))
         parsed = [name for name in programs if (file := files.get(name)) and file.pod]
@@ -135,7 +138,7 @@ class Manifests(ManifestCheck, id="Manifests"):
         )
         yield self.ok(node.name, f"{which} are in {node.paths.manifests}")
         if plan.uses_new_directory and node.is_member and files[etcd_name].kind == "link":
-            saw = f"{etcd_name} is a symbolic link; new-directory replaces it with an edited plain file"
+            saw = f"{etcd_name} is a symbolic link; the strategy new-directory replaces it with an edited plain file"
             yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
 
 
@@ -143,7 +146,7 @@ class OtherManifests(ManifestCheck, id="OtherManifests"):
     """No other manifest runs a part of the control plane."""
 
     advice = "Move the other manifest out of the directory."
-    guards = "the kubelet could start a pod from the copy while its data is being replaced"
+    guards = "the kubelet could start a pod from the other manifest while etcd's data is being replaced"
 
     def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Check every file without a leading dot, even ``etcd.yaml.bak``, because the kubelet reads them all."""
@@ -167,7 +170,9 @@ class OtherManifests(ManifestCheck, id="OtherManifests"):
             do = "expect these pods to fail during the restore if they need etcd or the API server; check them after it"
             yield self.warns(node.name, saw, do, rank=Rank.MINOR)
         if not duplicates and not unrelated:
-            yield self.ok(node.name, "no copy of a manifest" if plan.repair else "no other static pod")
+            yield self.ok(
+                node.name, "the directory has no second copy of a manifest" if plan.repair else "no other static pod"
+            )
 
 
 def _describe_file(file: ManifestFile) -> str:
@@ -177,7 +182,10 @@ def _describe_file(file: ManifestFile) -> str:
 def _advise_on_duplicates(
     plan: Plan, node: Node, files: Mapping[str, ManifestFile], duplicates: Mapping[str, str]
 ) -> str:
-    """``duplicates`` has the component that each further manifest runs, by the file's name."""
+    """Return the advice for duplicate manifests.
+
+    ``duplicates`` has the component that each one runs, by the file's name.
+    """
     programs = programs_by_name(files, plan.pod_services(node))
     move = ssh_command(node, "mv", *(f"{node.paths.manifests}/{name}" for name in duplicates), "/root/")
     do = f"move each such file to another directory: {move}"
@@ -188,8 +196,8 @@ def _advise_on_duplicates(
     absent = programs.keys() - files.keys()
     if missing_manifests := [f"{component}.yaml" for component in duplicates.values() if f"{component}.yaml" in absent]:
         do = (
-            f"the host has no {listed(dict.fromkeys(missing_manifests))}: "
-            "give the right file that name, and keep no other"
+            f"the host has no {listed(dict.fromkeys(missing_manifests))}: rename the right file to that name, "
+            "and keep no other copy in the directory"
         )
     if next(iter(duplicates)) not in programs_by_name(files):
         return do
@@ -202,8 +210,8 @@ class EtcdManifest(ManifestCheck, id="EtcdManifest"):
     """Each etcd.yaml matches the plan."""
 
     advice = "Correct the plan, or `etcd.yaml` on the host."
-    if_ignored = "runbook cannot see whether etcd serves, now or later, and the run halts in its outage"
-    guards = "the run could replace the data of another member, or in a directory that etcd does not use"
+    if_ignored = "runbook cannot see whether etcd works, now or later, and the run halts with the cluster down"
+    guards = "the run could replace the data of another member, or put the data in a directory that etcd does not use"
 
     def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
         """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""
@@ -237,7 +245,7 @@ def find_pod_differences(
 
 
 class EtcdFlags(ManifestCheck, id="EtcdFlags"):
-    """Etcd's settings are clear, and none endangers the data."""
+    """Etcd's settings are unambiguous, and none endangers the data."""
 
     advice = "Correct the setting in `etcd.yaml`, or in etcd's configuration file."
     if_ignored = "etcd does not start, and the run halts with the cluster down"
@@ -264,7 +272,7 @@ class EtcdFlags(ManifestCheck, id="EtcdFlags"):
                 node.name, "; ".join(weaknesses), f"remove this setting from {settings_file} unless you need it: {edit}"
             )
         if not dangers and not unclear_settings and not weaknesses:
-            yield self.ok(node.name, f"etcd's settings in {settings_file} are clear, and none endangers the data")
+            yield self.ok(node.name, f"etcd's settings in {settings_file} are unambiguous, and none endangers the data")
 
 
 class PodNames(ManifestCheck, id="PodNames"):
@@ -272,10 +280,10 @@ class PodNames(ManifestCheck, id="PodNames"):
 
     advice = "Use kubeadm's names in the manifest."
     if_ignored = "the run does not find that pod, and halts with the cluster down or ends unverified"
-    guards = "the run could take a running etcd for stopped, and move its data"
+    guards = "the run could mistake a running etcd for a stopped one, and move its data"
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The hosts whose pods are stopped."""
+        """Select the hosts whose pods are stopped."""
         return (
             isinstance(host, Node)
             and bool(plan.pod_services(host) and concerns.stopped_services(plan, host))
@@ -320,11 +328,11 @@ def _find_odd_names(pod: StaticPod, component: str) -> Iterator[str]:
 class ManifestLinks(Check, id="ManifestLinks"):
     """No manifest that was a link has become a plain file."""
 
-    advice = "Make the target of the link equal to the manifest, then create the link again."
+    advice = "Copy the manifest's content to the link's target, then create the link again."
     severity = Severity.WARNS
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The links that the run has saved and not put back."""
+        """List the links that the run has saved and not put back."""
         if not has_pods(target):
             return ()
         return [
@@ -334,7 +342,10 @@ class ManifestLinks(Check, id="ManifestLinks"):
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A link returns only if its target has the saved content; otherwise the saved content returns as a file."""
+        """Warn of links that have become files.
+
+        A link is put back only if its target has the saved content. Otherwise, the saved content is put back as a file.
+        """
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             rows = (line.partition("/") for line in result.out.splitlines())
             replaced = {name: target for name, _, target in rows if target}
@@ -342,7 +353,7 @@ class ManifestLinks(Check, id="ManifestLinks"):
                 path = f"{node.paths.manifests}/{name}"
                 saw = f"{path} was a link to {target}, and is a plain file now, because their contents differ"
                 link = ssh_command(node, "ln", "-sf", "--", target, path)
-                do = f"make {target} equal to {path}, then create the link again: {link}"
+                do = f"copy the content of {path} to {target}, then create the link again: {link}"
                 yield self.warns(node.name, saw, do, ADVICE_FOR_LATER, rank=Rank.MINOR)
             if result.ok and not replaced:
                 yield self.ok(node.name, "no link was replaced by a file")

@@ -26,10 +26,10 @@ class HostPath(ManifestCheck, id="HostPath"):
     """One volume of etcd.yaml is the data directory (new-directory only)."""
 
     advice = "Use `strategy: swap`."
-    guards = "etcd could start on other data than the run has put in place"
+    guards = "etcd could start on different data than the run has put in place"
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the manifest is edited."""
+        """Apply only if the run edits the manifest."""
         return plan.uses_new_directory
 
     def judge_host(self, plan: Plan, node: Node, files: Mapping[str, ManifestFile]) -> Iterator[Finding]:
@@ -39,7 +39,10 @@ class HostPath(ManifestCheck, id="HostPath"):
         if file is None or file.pod is None or file.pod.data_dir != data_dir:
             return  # reported by the checks of the manifests
         if parent_mounts := [path for _, path in file.pod.host_mounts() if data_dir.startswith(f"{path.rstrip('/')}/")]:
-            saw = f"etcd's container mounts {listed(parent_mounts)}, and would see the file that blocks {data_dir}"
+            saw = (
+                f"etcd's container mounts {listed(parent_mounts)}, so it would see the file that the run puts in "
+                f"place of {data_dir}"
+            )
             yield self.blocks(node.name, saw, USE_SWAP)
         elif (config := file.pod.config_file) and config.startswith(f"{data_dir}/"):
             saw = f"etcd's configuration file {config} is in the data directory, so the new directory would lack it"
@@ -68,18 +71,21 @@ class OldDirectory(Check, id="OldDirectory"):
     """The whole data directory can be set aside (new-directory only)."""
 
     advice = "Move other files out of the data directory, or use `strategy: swap`."
-    guards = "files that are not etcd's would be moved with the old data, and removed with it"
+    guards = "files that do not belong to etcd would be moved with the old data, and removed with it"
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the directory is renamed."""
+        """Apply only if the run renames the directory."""
         return plan.uses_new_directory
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The entries of the data directory, and the mount points in it."""
+        """List the entries of the data directory, and the mount points in it."""
         return [read_only_script(CONTENT_SCRIPT, target.node.paths.data_dir)] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Everything in the directory moves with it, and `finish` removes it."""
+        """Report whatever is in the directory besides etcd's data.
+
+        Everything in the directory moves with it, and `finish` removes it.
+        """
         for node, (result,) in hosts_that_answered(answers, plan.members):
             data_dir = node.paths.data_dir
             lines = [line.partition(" ") for line in result.out.splitlines()]

@@ -34,11 +34,11 @@ class UnitCheck(Surveyed):
     collectors = (CONFIG,)
 
     def applies(self, plan: Plan) -> bool:
-        """If anything is a unit, etcd is."""
+        """Apply only if etcd is a unit. If anything is a unit, etcd is."""
         return bool(plan.runs_as.etcd_unit)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The hosts with units."""
+        """Select the hosts with units."""
         return isinstance(host, Node) and bool(plan.unit_services(host))
 
 
@@ -47,11 +47,14 @@ class UnitsUsable(UnitCheck, id="Units"):
 
     advice = "Correct `spec.etcd.unit` in the plan, or the unit on the host."
     if_ignored = "the service does not start, and the run halts with the cluster down"
-    guards = "the run could stop the wrong process, and move the data under a running etcd"
+    guards = "the run could stop the wrong process, and move the data while etcd is running"
     judges_changed_config = False  # the run itself holds the unit by then
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The steps know a service only as its unit's process."""
+        """Report the units that the steps could not stop or start.
+
+        The steps know a service only as its unit's process.
+        """
         for node, config in CONFIG.of(answers).items():
             result = config.answer
             unit_by_name = parse_units(result.out)
@@ -84,7 +87,7 @@ class UnitsUsable(UnitCheck, id="Units"):
             do = f"end that run; if it is gone for good, remove the file: {remove}"
             yield self.blocks(node.name, f"another run keeps {name} stopped, with {hold_path(name)}", do)
         elif facts.get("NeedDaemonReload") == "yes":
-            do = f"let systemd read them: {reload}"
+            do = f"reload systemd: {reload}"
             yield self.blocks(node.name, f"systemd may not have read the present files of {name}", do)
         elif broken_program.endswith("/etcd"):
             command = ssh_command(node, broken_program, "--version")
@@ -114,7 +117,7 @@ class EtcdUnit(UnitCheck, id="EtcdUnit"):
     guards = "the run could replace the wrong data, or etcd could start with a setting that destroys it"
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The steps use the plan's values, etcd those of its unit."""
+        """Compare etcd's unit with the plan. The steps use the plan's values, etcd those of its unit."""
         for node, config in CONFIG.of(answers).items():
             if not node.is_member:
                 continue
@@ -133,7 +136,10 @@ class EtcdUnit(UnitCheck, id="EtcdUnit"):
                 refusals = f"{member.unit}: {'; '.join(member.start_blockers)}"
                 yield self.predicts(node.name, refusals, f"correct this setting; {show_files}")
             if unclear := [fault for fault in member.unclear if fault not in member.start_blockers]:
-                do = f"give every setting once, with a plain value, and as the running etcd has it; {show_files}"
+                do = (
+                    "give every setting only once, with a plain value that matches what the running etcd uses; "
+                    f"{show_files}"
+                )
                 yield self.blocks(node.name, f"{member.unit}: {'; '.join(unclear)}", do)
             elif mismatches := list(find_differences(node, member, plan.members)):
                 report = self.predicts if is_planned_member(node, member) else self.blocks
@@ -155,26 +161,29 @@ class RepairUnit(Surveyed, id="RepairUnit"):
 
     advice = "Correct the plan, or the unit's files on the host."
     if_ignored = "etcd does not start, and the repair halts with that member down"
-    guards = "the repair could move the wrong data, or start a cluster of its own on that host"
+    guards = "the repair could move the wrong data, or start a separate cluster on that host"
     collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
-        """Only if etcd is a unit."""
+        """Apply only if etcd is a unit."""
         return bool(plan.runs_as.etcd_unit)
 
     def concerns(self, plan: Plan, host: Node | Worker) -> bool:
-        """The members under repair."""
+        """Select the members under repair."""
         return host in plan.members and bool(concerns.repairs_on(plan, host.name))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The unit after the edit."""
+        """Read the unit as it would be after the edit."""
         if not self.concerns(target.plan, target.host):
             return ()
         name = target.plan.runs_as.etcd_unit
         return [unit.read_as_repaired(name, repair_files.members_joined_by(target.plan, target.name))]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The files belong to the cluster's installer, so the responder is told which ones change."""
+        """Report the unit's faults, and the files that the repair edits.
+
+        The files belong to the cluster's installer, so the responder is told which ones change.
+        """
         name = plan.runs_as.etcd_unit
         for node, (as_repaired,) in hosts_that_answered(answers, plan.members):
             as_it_is = CONFIG.of(answers)[node].answer
@@ -224,7 +233,10 @@ def _find_unit_faults(plan: Plan, node: Node, as_it_is: Unit, as_repaired: Unit)
     if as_it_is.is_held and not (members or concerns.is_only_removed(plan, node)):
         yield f"{unit.hold_path(as_it_is.name)} keeps the unit stopped", "finish the run that holds it, or use `add`"
     if as_it_is.dependents and any(repair.renews_certificates or repair.stopped_services(plan) for repair in repairs):
-        saw = f"systemd stops {listed(as_it_is.dependents)} together with {as_it_is.name}, and no repair starts that"
+        saw = (
+            f"systemd stops {listed(as_it_is.dependents)} together with {as_it_is.name}, "
+            "and the repair does not start that again"
+        )
         yield saw, "change that dependency to Wants=, and reload systemd"
     yield from _find_setting_faults(
         plan, node, host_config.member_config(as_it_is), host_config.member_config(as_repaired)
@@ -252,4 +264,7 @@ def _find_setting_faults(
     misses_wanted = any(set(after.flag(key).split(",")) != set(value.split(",")) for key, value in wanted.items())
     if is_garbled or changes_others or misses_wanted:
         settings = listed(f"{key} is {value}" for key, value in wanted.items()) or "force-new-cluster is off"
-        yield f"runbook cannot edit the unit's files so that {settings}", "write that into them yourself"
+        yield (
+            f"runbook cannot edit the unit's files so that {settings}",
+            "make that change in the unit's files yourself",
+        )

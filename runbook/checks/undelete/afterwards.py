@@ -27,12 +27,18 @@ from runbook.undelete.scopes import Purpose
 
 CHECK_AND_RESUME = "check the API server, then type `runbook resume`"
 _NOT_MADE = {
-    roles.OPERATED: ("their operators have not created these yet", "let the operators run, and check them"),
-    UNREADABLE: ("these could not be read, and are missing", "undelete them with their key, or create them by hand"),
+    roles.OPERATED: (
+        "these objects have not yet been created again by their operators",
+        "let the operators run, and check them",
+    ),
+    UNREADABLE: (
+        "these objects could not be read, and are missing",
+        "undelete them with their key, or create them by hand",
+    ),
 }
 _GRACE_SECONDS = 10.0
 """Seconds for a controller to notice the new objects."""
-_BY_KUBERNETES = ("their controllers have not made these again", "see the events in the namespace")
+_BY_KUBERNETES = ("these objects have not been created again by their controllers", "see the events in the namespace")
 
 
 def _with_names(finding: Finding, names: Iterable[object]) -> Finding:
@@ -48,7 +54,7 @@ class UndeleteOutcome:
 
 
 class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDELETED):
-    """Each object exists, and equals its source but for what the cluster assigns.
+    """Each object exists, and equals its source except for what the cluster assigns.
 
     A difference only warns: a controller or a webhook may change an object at any time.
     """
@@ -57,7 +63,7 @@ class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDEL
     guards = UNVERIFIED_RESULT
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The items, and the new UIDs."""
+        """Ask for the items, and their new UIDs."""
         return (
             [cluster_objects.look_at_run(target)]
             if target.name == cluster_objects.host_of(target.plan, target.inputs).name
@@ -83,7 +89,7 @@ class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDEL
         return UndeleteOutcome(comparison, uids)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The journal gets each new UID."""
+        """Report the objects that are missing or differ, and record each new UID for the journal."""
         outcome = self.examine_result(answers)
         if isinstance(outcome, ParseError):
             yield self.blocks("", f"cannot list the objects: {outcome}", CHECK_AND_RESUME)
@@ -96,19 +102,19 @@ class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDEL
         yield self.ok("", f"this run has created {plural(len(outcome.uids), 'object')}", data)
         if comparison.missing:
             report = self.warns if cluster_objects.is_partial(plan) else self.blocks
-            saw = f"these do not exist: {list_briefly(comparison.missing)}"
+            saw = f"these objects do not exist: {list_briefly(comparison.missing)}"
             yield _with_names(report("", saw, "find out what refuses or deletes them"), comparison.missing)
         if comparison.differing:
-            saw = f"these differ from the source: {comparison.differences()}"
+            saw = f"these objects differ from the source: {comparison.differences()}"
             yield _with_names(self.warns("", saw, GET_THE_OLD_OBJECT), comparison.differing)
         if comparison.unmanaged:
-            saw = f"these lack their old field managers: {list_briefly(comparison.unmanaged)}"
+            saw = f"these objects lack their old field managers: {list_briefly(comparison.unmanaged)}"
             do = "the next server-side apply needs --force-conflicts, and removes no field"
             yield _with_names(self.warns("", saw, do), comparison.unmanaged)
 
 
 class UndeletedWork(Check, id="UndeletedWork"):
-    """The claims are bound to their old volumes, and the workloads have as many available pods as they had.
+    """PersistentVolumeClaims are bound to their old volumes, and workloads have as many available pods as before.
 
     What was left to a controller is named if it does not exist by then.
     """
@@ -117,17 +123,20 @@ class UndeletedWork(Check, id="UndeletedWork"):
     guards = UNVERIFIED_RESULT
 
     def retry_seconds(self, plan: Plan) -> float:
-        """Pods may have to pull their images."""
+        """Return the timeout for Nodes, because pods may have to pull their images."""
         return plan.timeouts.nodes_ready
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The claims, their volumes, and the workloads."""
+        """List the claims, their volumes, and the workloads."""
         if target.name != cluster_objects.host_of(target.plan, target.inputs).name:
             return ()
         return [cluster_objects.look(target, Purpose.WORK)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A claim without its volume only warns, as it did before the question."""
+        """Report the claims and workloads that do not work.
+
+        A claim without its volume only warns, as it did before the question.
+        """
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             try:
                 yield from self._judge_workloads(
@@ -150,9 +159,14 @@ class UndeletedWork(Check, id="UndeletedWork"):
             if must_work and (live := cluster.find_created(item)) and not _is_working(item, live):
                 idle.append(live)
         if waiting := list_briefly(live.id for live in idle if live.get("status") is not None):
-            yield self.blocks("", f"not bound, or with fewer available pods than before: {waiting}", self.advice)
+            yield self.blocks(
+                "", f"these objects are not bound, or have fewer available pods than before: {waiting}", self.advice
+            )
         elif idle:
-            saw = f"these have no status, so it is unknown whether they work: {list_briefly(live.id for live in idle)}"
+            saw = (
+                "these objects have no status, so it is unknown whether they work: "
+                f"{list_briefly(live.id for live in idle)}"
+            )
             yield self.warns("", saw, "check the controller manager")
         elif not hopeless:
             yield self.ok("", "the claims are bound, and the workloads are as available as before")
@@ -176,7 +190,7 @@ class UndeletedWork(Check, id="UndeletedWork"):
             if outdated_now < item.outdated:
                 moved[item.id] = f"{item.id} ({outdated_now} instead of {item.outdated})"
         if moved:
-            saw = f"these rollouts have gone on, and fewer pods have a former version: {list_briefly(moved.values())}"
+            saw = f"these rollouts have continued, so fewer pods run an earlier version: {list_briefly(moved.values())}"
             yield _with_names(self.warns("", saw, "if that is wrong, use `kubectl rollout undo`"), moved)
 
 

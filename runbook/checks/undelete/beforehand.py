@@ -43,37 +43,39 @@ from runbook.undelete.volumes import VolumeFate
 
 ADVICE_BY_VOLUME_FATE = {
     VolumeFate.DELETED: (
-        "these volumes were deleted with their data, so their claims get new, empty ones",
+        "these PersistentVolumes were deleted with their data, so their claims get new, empty volumes",
         "restore the data from a backup of the volumes",
     ),
     VolumeFate.FORGOTTEN: (
-        "these volumes are gone, so their claims stay Pending",
-        "if their data still exists, name them too: the saved copy has them",
+        "these PersistentVolumes are gone, so their claims stay Pending",
+        "if their data still exists, undelete the volumes too: the saved copy contains them",
     ),
     VolumeFate.DYING: (
-        "these volumes are being deleted too, so their claims do not get their data back",
+        "these PersistentVolumes are being deleted too, so their claims do not get their data back",
         "undelete them together with the claims",
     ),
     VolumeFate.TAKEN: (
-        "other claims have these volumes, so the old claims stay Pending",
+        "these PersistentVolumes now belong to other claims, so the old claims stay Pending",
         "find out whose data they have now",
     ),
     VolumeFate.PASSED_OVER: (
-        "these volumes stay unused, because their claims exist again with other ones",
-        "stop their pods, delete the new claims, and type this undelete again: it takes the saved ones",
+        "these PersistentVolumes stay unused, because their claims were created again with other volumes",
+        "stop the pods that use the new claims, delete those claims, and type this undelete again: "
+        "it brings back the saved claims",
     ),
 }
 NOTHING_TO_UNDELETE = {"no_work": True}
 """The ``data`` of the finding that no step would change anything."""
 EXISTING = "existing"
 GET_THE_OLD_OBJECT = (
-    "for an old one, delete the new one and undelete it, or read it from the saved copy with `runbook snapshot extract`"
+    "to get an old object back, delete the new one and undelete it, "
+    "or read the old one from the saved copy with `runbook snapshot extract`"
 )
 MAX_JOURNALLED_NAMES = 20_000
 """So many names leave the journal room for further verifications. The undo goes by the host's list, which has all."""
 _MAX_NAMES_PER_NOTE = 2000
 """Of each note, in the journal."""
-_PARTIAL = "or go on without them: --partial, which is `partial: true` in a plan"
+_PARTIAL = "or continue without them: add --partial, or set `partial: true` in the plan"
 
 
 @dataclass(frozen=True)
@@ -116,18 +118,18 @@ LIVE_OBJECTS = Fact(
 class Undeletable(
     Surveyed, ExaminingCheck[source_comparison.SourceComparison | ParseError | None], id=check_ids.UNDELETABLE
 ):
-    """The API server can take the deleted objects. What cannot come back is named."""
+    """The API server can accept the deleted objects."""
 
     rank = Rank.DATA
     needs_download = True
     advice = "Read each warning before you answer. docs/repairs.md explains them."
     if_ignored = "the API server refuses those objects, and the run stops before all are back"
-    guards = "objects could be created without knowing what the cluster has in their place"
+    guards = "runbook could create objects without knowing which objects with those names already exist"
     why_unchanging = "Each step of an undelete lists the objects itself, before it creates one."
     collectors = (LIVE_OBJECTS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The scripts' programs, and the versions that are served."""
+        """Ask whether the scripts' programs exist, and which API versions are served."""
         if not _is_asked(target):
             return ()
         return [
@@ -150,7 +152,7 @@ class Undeletable(
         return None
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Only an object that cannot be created at all blocks."""
+        """Report what comes back, and what does not. Only an object that cannot be created at all blocks."""
         for node, (programs, versions) in hosts_that_answered(answers, plan.nodes):
             live = LIVE_OBJECTS.of(answers)[node]
             if not programs.ok:
@@ -177,8 +179,13 @@ class Undeletable(
                 )
             rolling = list_briefly(item.id for item in to_create if item.outdated or item.current_revision)
             if rolling and cluster_objects.is_partial(plan):
-                saw = f"with --partial, each of these is left out if its old pods or revisions are refused: {rolling}"
-                yield self.warns("", saw, "if the result names one, remove the cause, and undelete it again")
+                saw = (
+                    "with --partial, each of these workloads is left out if the API server refuses its old pods or "
+                    f"revisions: {rolling}"
+                )
+                yield self.warns(
+                    "", saw, "if the result lists one of them as left out, fix the cause, and undelete it again"
+                )
             kubeconfig = node.paths.kubeconfig
             warnings = (
                 *_warn_of_losses(cluster, to_create),
@@ -201,7 +208,7 @@ class Undeletable(
                 *work.service_account_changes(cluster),
                 *work.owner_changes(cluster),
             ]
-            do = "to set one back that exists, use `runbook snapshot extract`"
+            do = "to get the earlier content of an object that still exists, use `runbook snapshot extract`"
             yield self.warns("", "there is no object to create", do, {} if patches else NOTHING_TO_UNDELETE)
         for note in parcel.read_notes(plan.deleted_objects):
             data: dict[str, object] = {"about": note.id, "names": note.names[:_MAX_NAMES_PER_NOTE]}
@@ -218,16 +225,19 @@ class Undeletable(
     ) -> Iterator[Finding]:
         if isinstance(comparison, ParseError):
             saw = f"the objects that exist cannot be compared with the deleted ones: {comparison}"
-            yield self.warns("", saw, "check the API server; they are not overwritten")
+            yield self.warns("", saw, "check the API server; the existing objects are not overwritten")
             return
         if comparison.restored:
             disks = [str(volumes.volume_of(item)) for item, fate in volumes.fates(cluster) if fate is VolumeFate.FINE]
             data = {"about": EXISTING, "names": [*disks, *comparison.restored][:MAX_JOURNALLED_NAMES]}
-            yield self.ok("", f"these exist as they were: {list_briefly(comparison.restored)}", data)
+            yield self.ok("", f"these objects exist as they were: {list_briefly(comparison.restored)}", data)
         for item in (item for item in cluster.items if item.additions):  # the run completes it
             comparison.differing.pop(str(item.id), None)
         if comparison.differing:
-            saw = f"these exist, differ from the deleted ones, and are not overwritten: {comparison.differences()}"
+            saw = (
+                "these objects exist, differ from the deleted ones, and are not overwritten: "
+                f"{comparison.differences()}"
+            )
             yield self.warns(
                 "",
                 saw,
@@ -249,7 +259,7 @@ def _find_impossible(
     if gone := list_briefly(
         namespace for namespace in namespaces if namespace not in coming and not cluster.find_lasting(namespace)
     ):
-        yield f"objects need {gone}, which is deleted", "undelete the namespace too, or create it"
+        yield f"some objects need {gone}, which is deleted", "undelete the namespace too, or create it"
     unknown = []
     retired = []
     for item in (item for item in to_create if item.id.kind not in defined):
@@ -261,7 +271,7 @@ def _find_impossible(
     if unknown:
         yield (
             f"the API server does not serve {list_briefly(unknown)}",
-            "undelete the definition too, as crd/NAME, or install it",
+            "undelete the CustomResourceDefinition too, as crd/NAME, or install it",
         )
     if retired:
         do = "serve that version again (`served: true` in its definition), or convert the output of `snapshot extract`"
@@ -286,7 +296,7 @@ def _warn_of_losses(cluster: ClusterObjects, to_create: Sequence[ParcelItem]) ->
         yield (
             "tokens",
             f"the old tokens of {list_briefly(accounts)} stay invalid",
-            "give new ones to clients outside the cluster",
+            "give new tokens to clients outside the cluster",
         )
     services = (service for service in cluster.of_kind(SERVICE) if cluster.find_lasting(service.id))
     taken = {address for service in services for address in addresses_of(service.body)}
@@ -299,12 +309,15 @@ def _warn_of_losses(cluster: ClusterObjects, to_create: Sequence[ParcelItem]) ->
     if orphans := list_briefly(_find_orphans(cluster, to_create)):
         yield (
             "owners",
-            f"an owner of these does not come back: {orphans}",
-            "undelete it too, or remove them yourself in time",
+            f"an owner of these objects does not come back: {orphans}",
+            "undelete the owner too, or remove these objects yourself when you no longer need them",
         )
     if jobs := list_briefly((item.id for item in to_create if item.id.kind in (JOB, POD) and not item.part), 40):
-        do = "if one must not, decline, and apply the others with `runbook snapshot extract`"
-        yield "jobs", f"these had not finished, and start from the beginning: {jobs}", do
+        do = (
+            "if one of them must not run again, decline the prompt, and apply the other objects with `runbook "
+            "snapshot extract`"
+        )
+        yield "jobs", f"these Jobs or Pods had not finished, and start again from the beginning: {jobs}", do
     anew = (
         item
         for item in cluster.items
@@ -313,11 +326,12 @@ def _warn_of_losses(cluster: ClusterObjects, to_create: Sequence[ParcelItem]) ->
     if lost := list_briefly(item.id for item in anew):
         yield (
             "rollouts-lost",
-            f"these were in a rollout and exist anew, so the run brings no former version back: {lost}",
+            "these workloads were in a rollout and have been created again, "
+            f"so the run does not bring their earlier versions back: {lost}",
             GET_THE_OLD_OBJECT,
         )
     if rolling := list_briefly(item.id for item in to_create if item.outdated):
-        saw = f"these were in a rollout, and each pod comes back in the version that it had: {rolling}"
+        saw = f"these workloads were in a rollout, and each pod comes back in the version that it had: {rolling}"
         yield "rollouts", saw, "a rollout goes on from there, unless it was paused, held back or stuck"
 
 
@@ -325,12 +339,22 @@ def _warn_of_hindrances(
     cluster: ClusterObjects, to_create: Sequence[ParcelItem], webhook_pods: Mapping[str, Result], kubeconfig: str
 ) -> Warnings:
     if saw := work.describe_pending_deletions(cluster):
-        do = "the run waits for it; if a finalizer's controller is gone, remove that finalizer yourself"
+        do = (
+            "the run waits until the deletion has finished; if a finalizer's controller is gone, "
+            "remove that finalizer yourself"
+        )
         yield "finalizers", saw, work.describe_setting_aside(cluster, kubeconfig) or do
     groups = [item.api_version.partition("/")[0] for item in to_create if item.wave == Wave.CUSTOM]
     if groups:
         saw = f"the operators of {list_briefly(groups)} see their resources for a moment without status and owners"
-        yield "operators", saw, "if one runs and might set things up anew, scale it to 0 until the run has ended"
+        yield (
+            "operators",
+            saw,
+            (
+                "if one of these operators is running and might set things up again from scratch, "
+                "scale it to 0 until the run has ended"
+            ),
+        )
     patterns = _list_resource_patterns(cluster, to_create)
     for service, hooks in _group_webhooks(cluster).items():
         if "true" in webhook_pods[service].out.split():
@@ -362,7 +386,7 @@ def _warn_of_volumes(cluster: ClusterObjects, kubeconfig: str) -> Warnings:
         ):
             yield f"volumes-{wanted.name.lower().replace('_', '-')}", f"{saw}: {names}", do
     if emptied := list_briefly(volumes.find_emptied(cluster)):
-        saw = f"these had the policy Delete, so they may come back without their data: {emptied}"
+        saw = f"these volumes had the reclaim policy Delete, so they may come back without their data: {emptied}"
         yield "volumes-emptied", saw, "check your storage; if the data is gone, undelete only the claims"
     if doomed := [volume.id.name for volume in volumes.find_endangered(cluster)]:
         patch = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
@@ -370,7 +394,14 @@ def _warn_of_volumes(cluster: ClusterObjects, kubeconfig: str) -> Warnings:
             ("kubectl", "patch", "pv", *doomed, "--type=merge", "-p", patch, "--kubeconfig", kubeconfig)
         )
         saw = f"Kubernetes may delete the data of the volumes {list_briefly(doomed)} at any moment, if it has not begun"
-        yield "retain", saw, f"the run first sets them to Retain, and leaves them so; to do that at once: {command}"
+        yield (
+            "retain",
+            saw,
+            (
+                "the run first sets their reclaim policy to Retain, and does not change it back; to do that right now: "
+                f"{command}"
+            ),
+        )
 
 
 def _group_webhooks(cluster: ClusterObjects) -> dict[str, list[admission.Webhook]]:

@@ -51,11 +51,14 @@ class EndpointAnswers(Surveyed, id="EndpointAnswers"):
     collectors = (API_URLS, ENDPOINT_REPLIES)
 
     def retry_seconds(self, plan: Plan) -> float:
-        """A load balancer needs a few health checks before it uses an API server again."""
+        """Return the time for retries. A load balancer needs a few health checks before it uses an API server again."""
         return GRACE_SECONDS
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Only warn: some load balancers do not lead back to the hosts behind them."""
+        """Warn if the API does not answer at an endpoint.
+
+        This never blocks, because some load balancers cannot be reached from the hosts behind them.
+        """
         for node, replies in ENDPOINT_REPLIES.of(answers).items():
             for server, answer in replies.items():
                 if answer.ok:

@@ -45,15 +45,21 @@ class EtcdHealthy(Surveyed, id="EtcdHealthy"):
     collectors = (ALL_HASHES,)
 
     def retry_seconds(self, plan: Plan) -> float:
-        """The members were healthy before the API servers started, so the time for a quorum is enough."""
+        """Return the timeout for a quorum.
+
+        That is enough, because the members were healthy before the API servers started.
+        """
         return plan.timeouts.quorum
 
     def final_check(self) -> Check:
-        """Etcd raises NOSPACE only at a write, which may come while the other checks wait."""
+        """Return a last check of the alarms.
+
+        Etcd raises NOSPACE only at a write, which may come while the other checks wait.
+        """
         return _StillNoAlarm()
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Each member's view of the cluster."""
+        """Ask for each member's view of the cluster."""
         if not is_member(target):
             return ()
         return [
@@ -63,7 +69,7 @@ class EtcdHealthy(Surveyed, id="EtcdHealthy"):
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Every host must see the same cluster, and it must be the planned one."""
+        """Block unless every host sees the same cluster, and that cluster is the planned one."""
         for node, (members, statuses, alarms) in hosts_that_answered(answers, plan.members):
             target = Target(plan, inputs, node)
             verdicts = [
@@ -88,7 +94,7 @@ class _StillNoAlarm(Check, id="EtcdHealthy"):
         return [etcdctl(target, "alarm", "list", "-w", "json")] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """The list goes through Raft, so one member's answer is enough."""
+        """Block on an alarm. The list of alarms goes through Raft, so one member's answer is enough."""
         asked = [(node, result) for node, (result,) in hosts_that_answered(answers, plan.members)]
         succeeded = [(node, result) for node, result in asked if result.ok]
         for node, result in succeeded or asked:

@@ -19,12 +19,12 @@ from runbook.model.unknown_answer import UnknownAnswer
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 SHORT_LIST = "/api/v1/namespaces?limit=1"
-UNPROVEN = "it is unproven that the API serves the {} data"
+UNPROVEN = "runbook cannot confirm that the API serves the {} data"
 LOOK_FOR_YOURSELF = "look at an object that the restore should have changed"
 CHECK_ETCD = "check etcd's log on the members, then type `runbook resume`"
 OTHER_ETCD = (
-    "find the etcd that `--etcd-servers` leads to; correct that flag and type `runbook resume`, or roll back and "
-    "restore that etcd"
+    "find out which etcd `--etcd-servers` points to; then correct that flag and type `runbook resume`, "
+    "or roll back and restore that etcd"
 )
 DATA_REPLACED = (
     "somebody has replaced etcd's data, so this run can be neither verified nor rolled back: type `runbook triage` to "
@@ -69,17 +69,20 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
     a moment later.
     """
 
-    advice = "Make the API server's `--etcd-servers` lead to the members of the plan, then resume the run."
+    advice = "Make the API server's `--etcd-servers` point to the members of the plan, then resume the run."
     guards = UNVERIFIED_RESULT
     proves = "the API serves the {data}"
     collectors = (SERVED_REVISION, RESTORED_SNAPSHOT)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """One member shows etcd's revision, but every API server must show its own."""
+        """Return True if another member has shown etcd's revision. Every API server must show its own revision."""
         return unknown.is_answered_elsewhere and unknown.fact != SERVED_REVISION.field
 
     def retry_seconds(self, plan: Plan) -> float:
-        """An API server may be busy for a moment. One that uses another etcd stays with it."""
+        """Return a short time for retries.
+
+        An API server may be busy for a moment, but one that uses another etcd will not change.
+        """
         return GRACE_SECONDS
 
     def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
@@ -87,14 +90,17 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
         return self.possible_follow_ups(target)
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """A read goes through Raft, so its revision is the cluster's newest."""
+        """Return a read from the member. A read goes through Raft, so its revision is the cluster's newest."""
         return [clients.etcdctl(target, "get", "runbook", "--keys-only", "-w", "json")] if is_member(target) else ()
 
     def report_gap(self, plan: Plan, host: Node | Worker, why: str) -> None:
-        """:meth:`judge` reports a question that has failed."""
+        """Report nothing: :meth:`judge` reports a question that has failed."""
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Without a bump, nothing can show it, so that only warns."""
+        """Compare each API server's revision with the restored one.
+
+        Without a bump, that shows nothing, so the check only warns.
+        """
         data_name = inputs.generation.incoming_data
         bump = plan.as_restore.cluster.bump_revision
         revisions = map(_parse_snapshot_revision, RESTORED_SNAPSHOT.of(answers).values())
@@ -125,7 +131,7 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
         if newest is None:
             saw = f"{UNPROVEN.format(data_name)}: no etcd member has reported its revision"
             return self.blocks(host, saw, CHECK_ETCD)
-        return self.ok(host, f"the API server's revision is the restored etcd's, which began at {restored}")
+        return self.ok(host, f"the API server's revision matches the restored etcd, which began at revision {restored}")
 
 
 def _parse_revision(read: Result) -> int | None:

@@ -16,25 +16,28 @@ from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Target
 
 STOP_ONE = (
-    "that cluster may have newer data: type `runbook triage` with all hosts; to keep the restored one, stop etcd and "
-    "the API server on that host for good, then type `runbook resume`"
+    "that cluster may have newer data: type `runbook triage` with all hosts; to keep the restored cluster, "
+    "stop etcd and the API server on that host for good, then type `runbook resume`"
 )
 
 
 class NoSecondCluster(Peers, id=check_ids.NO_SECOND_CLUSTER):
     """No member of the old cluster runs beside the restored one."""
 
-    advice = "Ask `runbook triage` with all hosts, which shows what each cluster has. Stop one, then resume the run."
+    advice = (
+        "Run `runbook triage` with all hosts, which shows what each cluster contains. Stop one cluster, "
+        "then resume the run."
+    )
     guards = UNVERIFIED_RESULT
     slow = False
     fetches_snapshot = False
     collectors = (CONFIG, STATUS, MEMBERS_IN_DATA)
 
     def look(self, plan: Plan, inputs: RunInputs) -> None:
-        """The journal has the members that the snapshot and the old data have named."""
+        """Read nothing: the journal has the members that the snapshot and the old data have named."""
 
     def listed_members(self, target: Target, answers: Answers) -> Sequence[Member]:
-        """``EtcdHealthy`` compares the restored cluster's list with the plan."""
+        """Return no members: ``EtcdHealthy`` compares the restored cluster's list with the plan."""
         return ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:

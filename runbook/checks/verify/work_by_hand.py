@@ -42,22 +42,25 @@ API_SERVER_LEASES = Fact(
 
 
 class WorkByHand(Surveyed, id=check_ids.WORK_BY_HAND):
-    """It is known which add-ons need work by hand."""
+    """Add-ons that need work by hand after the restore."""
 
-    advice = "Read the condition of each item of the work by hand, and decide whether it applies."
+    advice = "Read the list of work by hand. Each item has a condition, so decide whether it applies to your cluster."
     severity = Severity.WARNS
     always_recorded = True
     collectors = (CONFIG, API_SERVER_LEASES)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The DaemonSets, and the Deployments of GitOps tools."""
+        """List the DaemonSets, and the Deployments of GitOps tools."""
         paths = (add_ons.DAEMON_SETS, add_ons.GITOPS_DEPLOYMENTS) if is_api_host(target) else ()
         return [
             replace(kubectl(target, "get", "--raw", path, timeout=LISTING_SECONDS), large_output=True) for path in paths
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """One host's answer to a question is enough. Without any, the work is listed with its condition."""
+        """Record which add-ons the cluster has.
+
+        One host's answer to a question is enough. Without any, the work is listed with its condition.
+        """
         apis = (config.api for node, config in CONFIG.of(answers).items() if node.is_api_host)
         planned = api_server_addresses(plan, apis)
         names_by_topic: dict[str, list[str]] = {}
@@ -74,7 +77,9 @@ class WorkByHand(Surveyed, id=check_ids.WORK_BY_HAND):
                 ]
         if unknown := [title for topic, title in _TITLES.items() if topic not in names_by_topic]:
             saw = f"could not look for: {listed(unknown)}"
-            yield self.warns("", saw, "decide yourself whether the work by hand for these applies", names_by_topic)
+            yield self.warns(
+                "", saw, "decide yourself whether the listed work by hand applies to these", names_by_topic
+            )
         else:
             saw = "; ".join(f"{title}: {listed(names_by_topic[topic]) or 'none'}" for topic, title in _TITLES.items())
             yield self.ok("", saw, names_by_topic)

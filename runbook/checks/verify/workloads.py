@@ -47,7 +47,7 @@ class ClusterCheck(Surveyed):
     """A check of the serving cluster."""
 
     def retry_seconds(self, plan: Plan) -> float:
-        """Controllers need some time with a restored cluster."""
+        """Return the timeout for Nodes, because controllers need some time with a restored cluster."""
         return plan.timeouts.nodes_ready
 
 
@@ -87,15 +87,15 @@ class NodesReady(ClusterCheck, id="NodesReady"):
     collectors = (RESTORED_SNAPSHOT,)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Every API server lists the same nodes."""
+        """Return True if another API server has answered, because all of them list the same nodes."""
         return unknown.is_answered_elsewhere
 
     def applies(self, plan: Plan) -> bool:
-        """The plan can turn this check off."""
+        """Apply unless the plan turns this check off."""
         return plan.verify.nodes_ready
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The API's nodes and their Leases."""
+        """List the API's nodes and their Leases."""
         if not is_api_host(target):
             return ()
         return [
@@ -104,7 +104,7 @@ class NodesReady(ClusterCheck, id="NodesReady"):
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Nodes that are not ready block, with the reason. Absent nodes are ignored.
+        """Block on Nodes that are not ready, and give the reason. Absent nodes are ignored.
 
         Control planes outside the plan only warn: after a restore on the survivors, the dead ones never become ready.
         So do workers that were not seen to work before the run.
@@ -137,10 +137,10 @@ class NodesReady(ClusterCheck, id="NodesReady"):
         if gone := [node.name for node in kube_nodes if reasons[node] and node.name in outside]:
             yield self._warn_of_gone_control_planes(plan, gone, kube_nodes)
         if excused := some([node.name for node in late if node.name not in awaited]):
-            saw = f"these nodes are not Ready, and were not seen to work before the run either: {excused}"
+            saw = f"these nodes are not Ready, and runbook did not see them working before the run either: {excused}"
             do = (
-                f"look after the nodes that are not Ready: {excused}; restart the kubelet of one that comes back, and "
-                "delete one that is gone for good with `kubectl delete node NAME`"
+                f"check the nodes that are not Ready: {excused}; if a node comes back, restart its kubelet; "
+                "if it is gone for good, delete it with `kubectl delete node NAME`"
             )
             yield replace(self.warns("", saw, do, ADVICE_FOR_LATER), retry_seconds=GRACE_SECONDS, retry_pause=pause)
 
@@ -225,7 +225,11 @@ def _probe_question(*urls: str) -> Command:
 
 
 def _look_at_pods(visit: Visit) -> Collecting[ControlPlanePods]:
-    """The containers' names contain the kubelet's name for this node. Without that, list what kubeadm has labelled."""
+    """List the host's control-plane pods, and run the probes of those that are not ready yet.
+
+    The containers' names contain the kubelet's name for this node. Without that name, list the pods that kubeadm has
+    labelled.
+    """
     target = visit.target
     crictl_ps = with_crictl(target, read_only_command("crictl", "ps", "-a", "-o", "json"))
     containers = (yield {"containers": crictl_ps})["containers"]
@@ -264,15 +268,15 @@ class Pods(ClusterCheck, id="Pods"):
     collectors = (CONTROL_PLANE_PODS,)
 
     def applies(self, plan: Plan) -> bool:
-        """The plan can turn this check off."""
+        """Apply unless the plan turns this check off."""
         return plan.verify.pods
 
     def final_check(self) -> Check:
-        """All other pods are listed only once."""
+        """Return the check of all other pods, which are listed only once."""
         return _OtherPods()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Each host's own API server must list its pods as ready."""
+        """Block unless each host's own API server lists the host's pods as ready."""
         for node, state in CONTROL_PLANE_PODS.of(answers).items():
             try:
                 pods = kubernetes.parse_pods(state.listing.out)
@@ -336,7 +340,7 @@ class _OtherPods(Check, id="Pods"):
     severity = Severity.WARNS
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """One host counts them."""
+        """Ask one host to count the unhealthy pods."""
         first = next((node.name for node in target.plan.api_hosts if node.name not in target.inputs.absent), "")
         if target.name != first:
             return ()
@@ -377,11 +381,11 @@ class _ReadableObjects(ClusterCheck):
         """Return the plan's name for each object, and its path in the API."""
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan names objects."""
+        """Apply only if the plan names objects."""
         return bool(self.object_paths(plan))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """One request per object. The host reports only whether the object could be read."""
+        """Send one request per object. The host reports only whether the object could be read."""
         if not is_api_host(target) or target.name in repair_order.fenced_nodes(target.plan.repair):
             return ()
         gets = (
@@ -425,7 +429,7 @@ class Secrets(_ReadableObjects, id="Secrets"):
     proves = "the plan's Secrets can be read"
 
     def object_paths(self, plan: Plan) -> Mapping[str, str]:
-        """Names are ``namespace/name``."""
+        """Return the API path of each Secret. Names are ``namespace/name``."""
         paths = {}
         for secret in plan.verify.secrets:
             namespace, _, name = secret.partition("/")
@@ -444,7 +448,10 @@ class Rbac(_ReadableObjects, id="Rbac"):
     proves = "the expected RBAC roles exist"
 
     def object_paths(self, plan: Plan) -> Mapping[str, str]:
-        """Names are ``clusterrole/name`` or ``role/namespace/name``, and the same for bindings."""
+        """Return the API path of each role and binding.
+
+        Names are ``clusterrole/name`` or ``role/namespace/name``, and the same for bindings.
+        """
         return {text: api_path(text) for text in plan.verify.rbac}
 
 
@@ -466,7 +473,7 @@ class OwnChecks(ClusterCheck, id="OwnChecks"):
     proves = "passed: {saw}"
 
     def applies(self, plan: Plan) -> bool:
-        """Only if the plan has checks."""
+        """Apply only if the plan has checks."""
         return bool(plan.verify.checks)
 
     def retry_seconds(self, plan: Plan) -> float:
@@ -477,7 +484,7 @@ class OwnChecks(ClusterCheck, id="OwnChecks"):
         return max(RBAC_LOAD_SECONDS, *(check.within for check in plan.verify.checks))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """The plan's shell commands, on the hosts that it names; ``all`` means the control-plane hosts."""
+        """Return the plan's shell commands, on the hosts that it names; ``all`` means the control-plane hosts."""
         return [
             _shell_command(check.run, check.within)
             for check in target.plan.verify.checks
@@ -485,7 +492,7 @@ class OwnChecks(ClusterCheck, id="OwnChecks"):
         ]
 
     def local_commands(self, plan: Plan, inputs: RunInputs) -> Sequence[Command]:
-        """The plan's checks for the responder's machine."""
+        """Return the plan's checks for the responder's machine."""
         checks = (check for check in plan.verify.checks if check.on == "local")
         return [
             replace(_shell_command(check.run, check.within), directory=str(directory_of_check(plan, check.run)))
@@ -520,7 +527,7 @@ class HeldBack(ClusterCheck, id="HeldBack"):
     guards = UNVERIFIED_RESULT
 
     def applies(self, plan: Plan) -> bool:
-        """Only after an adoption that brought in local checks."""
+        """Apply only after an adoption that brought in local checks."""
         return any(check.on == WITHHELD for check in plan.verify.checks)
 
     def retry_seconds(self, plan: Plan) -> float:
@@ -528,7 +535,7 @@ class HeldBack(ClusterCheck, id="HeldBack"):
         return 0.0
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Each check is pending until a person approves it."""
+        """Block on each local check until a person approves it."""
         command = f"runbook resume {inputs.run} --approve-local {approval_digest(plan)}"
         for check in plan.verify.checks:
             if check.on == WITHHELD:

@@ -375,7 +375,7 @@ GUARDED = {
     "held-back": Row("needs your approval", lambda _: failing_check(WITHHELD)),
     "repair-files": Row("no write-ahead log", lambda _: Fault(repair("restart: m2"), replies=[Result(0, "log")])),
     "own-data": Row(
-        "and so is that on", lambda bench: with_data(bench, repair("restart: m2", 2), wal.new_cluster_log())
+        "and so does the data on", lambda bench: with_data(bench, repair("restart: m2", 2), wal.new_cluster_log())
     ),
     "whole-log": Row("log is damaged", hole_in_the_log),
     "repair-settings": Row("stranger", lambda _: edited_settings("--name=m2", "--name=stranger")),

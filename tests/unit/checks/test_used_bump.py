@@ -245,7 +245,7 @@ def test_the_clock_proves_nothing_about_a_cluster_that_is_ahead_of_it():
     assert too_low.severity is Severity.WARNS
     advised = int(too_low.do.split()[-1])
     assert advised > 2 * now
-    assert judged(advised, ahead).do.startswith("no action needed unless")
+    assert judged(advised, ahead).do.startswith("no action needed, unless")
 
 
 @pytest.mark.parametrize(("bump", "rank"), [(1000, Rank.UNRANKED), (BILLION, Rank.MINOR)])
