@@ -19,11 +19,14 @@ from runbook.operate.adopt.command import adopt_by_plan
 
 @click.command(epilog="Example: runbook adopt plan.yaml")
 @click.argument("plan", required=False, type=click.Path(path_type=Path))
-@with_host_options("Instead of a plan: a host of the run (repeatable).", required=False)
+@with_host_options("A host of the run, if you give no plan. Can be repeated.", required=False)
 @click.option(
-    "--workspace", default="/var/lib/etcd-runbook", show_default=True, help="Directory of the runs on the hosts."
+    "--workspace",
+    default="/var/lib/etcd-runbook",
+    show_default=True,
+    help="The directory in which the hosts keep the files of runs.",
 )
-@click.option("--run", "run_id", default="", help="Which run, if the hosts have several.")
+@click.option("--run", "run_id", default="", help="The ID of the run to take over, if the hosts have several runs.")
 @OUTPUT
 @with_log_options
 def adopt(
@@ -34,11 +37,14 @@ def adopt(
     run_id: str,
     output: str,
 ) -> None:
-    """Take over a run from another machine, with the copies of plan and journal on its hosts.
+    """Take over a run from another machine, using the copies of the plan and the journal that are on the hosts.
 
-    PLAN gives the hosts and logins. If it has the run's local commands, they need no approval, and start beside it.
-    Without a plan, one host is enough to find the run. The login options apply to this run from now on.
-    No service is changed, but the other machine is locked out; `runbook status PLAN` only looks.
+    runbook takes the hosts and logins from PLAN. If PLAN contains the same local commands as the run, they need no
+    approval, and run in PLAN's directory. Without a plan, one --host is enough to find the run. The run keeps using the
+    login options that you give here.
+
+    No service is changed, but the other machine can no longer continue the run. If you only want to see the state of
+    the run, type `runbook status PLAN`.
     """
     if plan and (hosts or workspace != Paths().workspace):
         raise click.UsageError(f"{plan} gives the hosts and their workspace: name either a plan or those, not both")

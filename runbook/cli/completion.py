@@ -18,7 +18,8 @@ SHELLS = {"bash": BashComplete, "zsh": ZshComplete, "fish": FishComplete}
 def completion(ctx: click.Context, shell: str, output: str) -> None:
     """Print the script that completes commands, options and run IDs.
 
-    Add the example to ~/.bashrc. For zsh: the same in ~/.zshrc. For fish: runbook completion fish | source
+    For bash, add the example line to ~/.bashrc. For zsh, add it to ~/.zshrc, and replace bash with zsh. For fish, use
+    this line: runbook completion fish | source
     """
     completer = SHELLS[shell](ctx.find_root().command, {}, "runbook", "_RUNBOOK_COMPLETE")
     script = ShellComplete.source(completer)  # BashComplete's own method starts a shell to ask for its version

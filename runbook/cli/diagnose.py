@@ -1,4 +1,4 @@
-"""Collect a support archive, secrets masked."""
+"""Collect logs for somebody who helps you."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ from runbook.triage.run import survey
 
 @click.command(epilog="Example: runbook diagnose plan.yaml")
 @click.argument("plan_or_run", required=False, metavar="[PLAN|RUN]")
-@with_host_options("Instead of a plan or a run: a control plane or a worker (repeatable).", required=False)
+@with_host_options("A control plane or a worker, if you give no plan or run. Can be repeated.", required=False)
 @click.option(
     "-o",
     "file",
     type=click.Path(path_type=Path, dir_okay=False),
-    help="The archive to write; never overwrites a file. Default: NAME-diagnose-TIME.tar.zst.",
+    help="The archive to write. An existing file is never overwritten. Default: NAME-diagnose-TIME.tar.zst.",
 )
 @OUTPUT
 @with_log_options
@@ -37,8 +37,10 @@ def diagnose(
 ) -> None:
     """Collect logs and settings for somebody who helps you, in one archive.
 
-    Name a run, a plan to include its open run, or the hosts. Default: the open run. Nothing is changed. Hosts that do
-    not answer are listed and left out. Secrets are masked by their form, so read the archive before you send it.
+    Name a run, a plan, or the hosts. With a plan, the archive also includes the plan's open run. By default, runbook
+    uses the open run. Nothing is changed. Hosts that do not answer are skipped, and the archive lists them.
+
+    runbook masks text that looks like a secret, but it can miss one. Read the archive before you send it.
     """
     if plan_or_run and hosts:
         raise click.UsageError(

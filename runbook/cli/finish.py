@@ -19,15 +19,15 @@ _COPIES_REMOVED = "this machine's encrypted copies of the hosts' data were remov
 
 @click.command(epilog="Example: runbook finish")
 @RUN
-@click.option("--accept", is_flag=True, help="Close the run although a host is gone or not verified.")
+@click.option("--accept", is_flag=True, help="Close the run even if a host is gone, or the run is not verified.")
 @YES
 @OUTPUT
 @with_log_options
 def finish(run: str | None, accept: bool, yes: bool, output: str) -> None:
     """Remove the old data and all other files of a run from the hosts.
 
-    Asks you first. Then asks every host whether the cluster serves the data of this run, and removes nothing if not.
-    A rollback is impossible afterwards.
+    You cannot roll back afterwards, so runbook asks you to confirm. It then checks that every host is serving the data
+    that this run left in place. If a host fails that check, nothing is removed.
     """
     process.outlive_terminal()
     try:

@@ -34,12 +34,25 @@ To go back, add ?until=before-delete:OBJECT or ?until=REVISION to spec.snapshot.
 
 @click.command(epilog="Example: runbook history plan.yaml --deleted --since 2h")
 @click.argument("plan", type=click.Path(path_type=Path), required=False)
-@with_host_options("A host, instead of a plan.", required=False)
-@click.option("--object", "name", default="", metavar="OBJECT", help="KIND/[NAMESPACE/]NAME, KIND, /KEY or /PREFIX/.")
-@namespace_option("The namespace of --object. Alone: this namespace and its objects.")
-@click.option("--since", callback=parse_since, metavar="AGE|TIME", help="Only changes with a later time.")
-@click.option("--deleted", is_flag=True, help="Only deletions.")
-@click.option("--all", "everything", is_flag=True, help="Also Leases, events, and each object of a deleted namespace.")
+@with_host_options("The host to read the log from, if you give no plan.", required=False)
+@click.option(
+    "--object",
+    "name",
+    default="",
+    metavar="OBJECT",
+    help="Show only the changes to this object: KIND/[NAMESPACE/]NAME, a whole KIND, or an etcd /KEY or /PREFIX/.",
+)
+@namespace_option("The namespace of --object. Without --object, this selects the namespace and all objects in it.")
+@click.option(
+    "--since",
+    callback=parse_since,
+    metavar="AGE|TIME",
+    help="Show only the changes since this time, such as 2h for the last two hours.",
+)
+@click.option("--deleted", is_flag=True, help="Show only deletions.")
+@click.option(
+    "--all", "everything", is_flag=True, help="Also show Leases, events, and each object of a deleted namespace."
+)
 @OUTPUT
 def history(
     plan: Path | None,
@@ -52,9 +65,10 @@ def history(
     login_options: LoginOptions,
     output: str,
 ) -> None:
-    """List recent changes from a member's write-ahead log, oldest first. etcd need not run.
+    """List recent changes from a member's write-ahead log, oldest first. This works even if etcd is down.
 
-    Use it to find the moment before an accident. Values are never shown, and nothing is changed on any host.
+    Use it to find the moment just before somebody deleted or damaged an object. The contents of objects are never
+    shown, and nothing is changed on any host.
     """
     if bool(plan) == bool(hosts):
         raise click.UsageError("give either a restore plan or --host")

@@ -37,7 +37,10 @@ from runbook.view.progress import waiting
 
 @click.command(epilog="Example: runbook init --host root@10.0.1.10 --snapshot etcd.db -o plan.yaml")
 @with_host_options(
-    "A control-plane host (repeatable). Name all, the dead ones too. A drill needs none.",
+    (
+        "A control-plane host. Repeat the option for every control plane, including those that are down. A drill "
+        "plan needs no hosts."
+    ),
     required=False,
     command_timeout=True,
 )
@@ -46,39 +49,71 @@ from runbook.view.progress import waiting
     type=click.Choice(["restore", "backup", "drill"]),
     default="restore",
     show_default=True,
-    help="Kind of plan: to restore a snapshot, to take snapshots, or to test them.",
+    help=(
+        "The kind of plan to write. A restore plan restores a snapshot, a backup plan takes snapshots, and a "
+        "drill plan tests them."
+    ),
 )
 @click.option(
-    "--name", metavar="NAME", help="The plan's name. Default: the cluster's; for backups, with an ending of its own."
+    "--name",
+    metavar="NAME",
+    help=(
+        "The plan's name. Default: the cluster's name. For a backup plan, runbook adds a suffix, so that two "
+        "clusters do not share a name."
+    ),
 )
 @click.option(
     "--snapshot",
     metavar="FILE|URL",
     help=(
-        "The snapshot: a file, a directory, host://NODE/PATH, or a store's URL. "
-        "A backup plan gives its hosts and its store's newest data, for a plan to keep in Git. "
-        "With --fresh-hosts, your restore plan gives its source, steps, checks and webhooks."
+        "The data to restore: a file, a directory, host://NODE/PATH, or a store's URL. If you give a backup plan, "
+        "the new plan uses its hosts and the newest data in its store, so you can keep the new plan in Git. With "
+        "--fresh-hosts, you can give your restore plan, and the new plan keeps its source, custom steps, checks "
+        "and webhooks."
     ),
 )
-@click.option("--fresh-hosts", is_flag=True, help="The hosts are new machines, to be built from the snapshot's bundle.")
+@click.option(
+    "--fresh-hosts",
+    is_flag=True,
+    help=(
+        "The hosts are new machines. The restore sets them up from the snapshot's bundle, which contains the "
+        "cluster's CAs, keys and manifests."
+    ),
+)
 @click.option("--start-kubelet", is_flag=True, help="Let the restore start the kubelets that are stopped.")
 @click.option(
     "--tools",
     type=click.Path(path_type=Path),
     metavar="DIR",
-    help="Directory with etcdctl, etcdutl or crictl, to be copied to the hosts. Only needed if init warns of one.",
+    help=(
+        "A directory with etcdctl, etcdutl or crictl, which the plan copies to the hosts. You need it only if "
+        "init warns about one of these programs."
+    ),
 )
 @click.option(
-    "--store", default="", metavar="DIR|URL", help="For a backup plan that needs no edit: where snapshots go."
+    "--store",
+    default="",
+    metavar="DIR|URL",
+    help=(
+        "With --kind backup: the store in which to keep the snapshots. With this option, the plan is ready to use "
+        "without editing."
+    ),
 )
-@click.option("--endpoint", default="", metavar="URL", help="With --store: its endpoint. Default: this shell's.")
-@click.option("--region", default="", help="With --store: its region. Default: this shell's.")
+@click.option(
+    "--endpoint",
+    default="",
+    metavar="URL",
+    help="With --store: the endpoint of the object store. Default: from this shell's environment.",
+)
+@click.option(
+    "--region", default="", help="With --store: the region of the bucket. Default: from this shell's environment."
+)
 @click.option(
     "--key",
     type=click.Path(path_type=Path),
     metavar="FILE",
     help=(
-        "With --store: the private age key, created if missing. Default: "
+        "With --store: the file with the private age key. runbook creates it if it is missing. Default: "
         f"{protection.DEFAULT_KEY_FILE} beside the plan."
     ),
 )
@@ -87,13 +122,13 @@ from runbook.view.progress import waiting
     "recipients",
     multiple=True,
     metavar="KEY",
-    help="With --store: a public key to encrypt to (repeatable).",
+    help="With --store: encrypt the snapshots with this public key. Can be repeated.",
 )
 @click.option(
     "--metrics",
     type=click.Path(path_type=Path),
     metavar="DIR",
-    help="With --store: node_exporter's directory of text files.",
+    help="With --store: write metrics into this directory, for node_exporter's textfile collector.",
 )
 @click.option("-o", "out", type=click.Path(path_type=Path), help="Write the plan to this file. Default: print it.")
 @click.option("--force", is_flag=True, help="Overwrite an existing file.")
@@ -120,7 +155,7 @@ def init(
 ) -> None:
     """Write a plan from the configuration of the hosts, whether the cluster works or not.
 
-    Hosts that are down are filled in from the others. Nothing is changed on any host.
+    If a host is down, runbook infers its settings from the other hosts. Nothing is changed on any host.
     """
     _require_valid_name(name)
     _require_restore_options_fit(kind, fresh_hosts=fresh_hosts, start_kubelet=start_kubelet)

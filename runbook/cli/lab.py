@@ -1,4 +1,4 @@
-"""Throwaway control planes on this machine."""
+"""Run throwaway control planes for practice."""
 
 from __future__ import annotations
 
@@ -75,24 +75,30 @@ def lab(context: click.Context, name: str | None) -> None:
 @click.option("--nodes", type=int, default=3, show_default=True, help="Number of control-plane nodes: m1, m2, …")
 @click.option("--workers", type=int, default=0, show_default=True, help="Number of workers: w1, w2, …")
 @click.option(
-    "--api-hosts", type=int, default=0, help="External etcd: the API servers get hosts of their own, a1, a2, …"
+    "--api-hosts",
+    type=int,
+    default=0,
+    help="Simulate external etcd: run the API servers on this many separate hosts, named a1, a2, …",
 )
 @click.option(
     "--units",
     type=click.Choice(CHOICES),
-    help="Run etcd under systemd, or all of the control plane.",
+    help="What systemd runs: only etcd, or the whole control plane.",
 )
 @click.option("--ipv6", is_flag=True, help="Give the hosts only IPv6 addresses.")
 @click.option("--wal-dir", is_flag=True, help="Put etcd's WAL into a separate directory, /var/lib/etcd-wal/wal.")
 @click.option("--user", default="ops", show_default=True, help="A second user besides root, with passwordless sudo.")
 @click.option(
-    "--disk", default="6g", show_default=True, help="Maximum disk size of each host. Uses memory as it fills."
+    "--disk",
+    default="6g",
+    show_default=True,
+    help="Maximum disk size of each host. The disk is kept in memory, and uses more as it fills.",
 )
 @click.option(
     "--etcd",
     default="",
     metavar="3.6|3.7|DIR",
-    help="Another etcd: 3.6 or 3.7 (built with Go), or the programs in DIR.",
+    help="Use another version of etcd: 3.6 or 3.7, which is built with Go, or the programs in DIR.",
 )
 @OUTPUT
 @click.pass_context
@@ -150,8 +156,10 @@ def status(context: click.Context, output: str) -> None:
 def exec_(context: click.Context, host: str, command: tuple[str, ...], output: str) -> None:
     """Run a command on a host of the lab.
 
-    HOST is a name (m1, cp1) or an address; the command runs as root. `operator` runs it on this machine, in the
-    network of the lab. The exit code is the command's. JSON has `exit_code`, `stdout` and `stderr`.
+    HOST is a name, such as m1 or cp1, or an address. The command runs as root. If HOST is `operator`, the command runs
+    on this machine, inside the lab's network.
+
+    runbook ends with the command's exit code. The JSON output has the keys `exit_code`, `stdout` and `stderr`.
     """
     selected_lab = Lab(context.obj)
     argv = selected_lab.argv(host, command)
@@ -181,7 +189,9 @@ def _add_host_command(name: str, help_text: str, message: str) -> None:
         show({"name": selected_lab.name, "host": host_name, "did": name}, f"{host_name} {message}", output)
 
 
-_add_host_command("crash", "Cut the power of a host. Memory, /run and /tmp are lost, the disk stays.", "has crashed")
+_add_host_command(
+    "crash", "Cut the power of a host. Its memory, /run and /tmp are lost, but its disk is kept.", "has crashed"
+)
 _add_host_command("boot", "Turn a host on again.", "boots")
 _add_host_command("unplug", "Disconnect a host from the network.", "is unplugged")
 _add_host_command("plug", "Reconnect a host to the network.", "is plugged in")
@@ -199,7 +209,7 @@ _add_host_command("plug", "Reconnect a host to the network.", "is plugged in")
 @OUTPUT
 @click.pass_context
 def fill(context: click.Context, objects: int, mb: int, output: str) -> None:
-    """Write test objects into the cluster. They are namespaces, pods, Secrets, ConfigMaps and random ballast."""
+    """Write test objects into the cluster. They are namespaces, pods, Secrets, ConfigMaps and random filler data."""
     totals = Lab(context.obj).fill(objects=objects, mb=mb)
     size_mib = totals["db_bytes"] / (1 << 20)
     show(
@@ -221,6 +231,6 @@ def fill(context: click.Context, objects: int, mb: int, output: str) -> None:
 @OUTPUT
 @click.pass_context
 def snapshot(context: click.Context, file: str, host: str | None, output: str) -> None:
-    """Save a snapshot of the lab's etcd. FILE is on this machine, mode 0600."""
+    """Save a snapshot of the lab's etcd. FILE is written on this machine, with mode 0600."""
     path = Lab(context.obj).snapshot(file, host)
     show({"file": str(path), "bytes": path.stat().st_size}, f"{path}: {path.stat().st_size} bytes", output)

@@ -40,9 +40,12 @@ def with_log_options(verb: Verb) -> Verb:
 
     file_type = click.Path(path_type=Path, dir_okay=False)
     log_file_option = click.option(
-        "--log-file", type=file_type, metavar="FILE", help="Log the commands on the hosts, as JSON."
+        "--log-file",
+        type=file_type,
+        metavar="FILE",
+        help="Append each command that runs on a host to this file, as JSON lines.",
     )
-    verbose_option = click.option("--verbose", is_flag=True, help="Print each command on the hosts.")
+    verbose_option = click.option("--verbose", is_flag=True, help="Print each command that runs on a host.")
     return cast("Verb", verbose_option(log_file_option(with_log)))
 
 

@@ -36,32 +36,46 @@ def _parse_command_timeout(ctx: click.Context, param: click.Parameter, text: str
 
 _FILE = click.Path(path_type=Path)
 _OPTIONS = (
-    click.option("--local", is_flag=True, help="This machine, without SSH."),
+    click.option("--local", is_flag=True, help="Use this machine as a host, without SSH."),
     click.option(
-        "--inventory", type=_FILE, metavar="FILE", help="The control planes and etcd hosts in this Ansible inventory."
+        "--inventory",
+        type=_FILE,
+        metavar="FILE",
+        help="Take the control planes and etcd hosts from this Ansible inventory.",
     ),
     click.option(
-        "--inventory-group", metavar="NAME", help="The inventory's group of control planes. Default: the usual names."
+        "--inventory-group",
+        metavar="NAME",
+        help=(
+            "The inventory group that contains the control planes. Default: common names, such as kube_control_plane "
+            "and masters."
+        ),
     ),
-    click.option("--kubeconfig", type=_FILE, metavar="FILE", help="The control planes of this cluster."),
-    click.option("--identity-file", type=_FILE, help="SSH key."),
-    click.option("--known-hosts-file", type=_FILE, help="Known host keys."),
-    click.option("--jump", metavar="[USER@]HOST[:PORT]", help="Jump host."),
+    click.option("--kubeconfig", type=_FILE, metavar="FILE", help="Find the control planes with this kubeconfig."),
+    click.option("--identity-file", type=_FILE, help="The private SSH key to log in with."),
+    click.option("--known-hosts-file", type=_FILE, help="The known_hosts file with the hosts' SSH keys."),
+    click.option("--jump", metavar="[USER@]HOST[:PORT]", help="Connect through this jump host."),
     click.option(
-        "--connect-timeout", callback=_parse_seconds, metavar="DURATION", help="For each login. Default: 10s."
+        "--connect-timeout",
+        callback=_parse_seconds,
+        metavar="DURATION",
+        help="The timeout for each SSH login. Default: 10s.",
     ),
     click.option(
         "--ssh-transport",
         "transport",
         type=click.Choice([name for name in get_args(Transport) if name != "local"]),
-        help="SSH client. Default: auto.",
+        help="Which SSH client to use. Default: auto.",
     ),
 )
 _COMMAND_TIMEOUT = click.option(
     COMMAND_TIMEOUT_OPTION,
     callback=_parse_command_timeout,
     metavar="DURATION",
-    help="Raise this for a slow host: runbook's commands there get proportionally longer. Default: 60s.",
+    help=(
+        "The timeout for commands on a host. Raise it for a slow host: runbook's own commands then get "
+        "proportionally more time. Default: 60s."
+    ),
 )
 
 

@@ -135,15 +135,16 @@ class _RootGroup(LazyGroup):
 )
 @click.version_option(__version__, prog_name="runbook")
 def cli() -> None:
-    """Repair or restore etcd on self-managed Kubernetes control planes: previewed, journalled, resumable, reversible.
+    """Repair or restore etcd on self-managed Kubernetes control planes. You can preview, resume and roll back a run.
 
-    Exit codes: 0 done · 1 a bug · 2 wrong usage or plan · 3 a check failed, no host was changed · 4 halted, resume or
-    roll back · 5 in progress (`status --exit-code`) · 6 another run has locked a host · 7 done but not verified ·
-    8 `drill`, `fleet` or `snapshot follow` could not reach a store or another dependency · 9 a fault, 10 only risks
-    (`triage --exit-code`) · 130 interrupted.
+    Exit codes: 0 success · 1 runbook has a bug · 2 the command or the plan is wrong · 3 a check failed, and no host was
+    changed · 4 the run has halted, so resume it or roll it back · 5 the run is in progress (`status --exit-code`) · 6
+    another run has locked a host · 7 the run is done, but not verified · 8 `drill`, `fleet` or `snapshot follow` could
+    not reach a store or another dependency · 9 there is a fault, 10 there are only risks (both with `triage
+    --exit-code`) · 130 the command was interrupted.
 
-    Environment: RUNBOOK_STATE_DIR (where runs are stored), RUNBOOK_AGE_IDENTITY (key file for encrypted snapshots),
-    NO_COLOR, TMPDIR.
+    Environment variables: RUNBOOK_STATE_DIR (the directory where runs are stored), RUNBOOK_AGE_IDENTITY (the key file
+    that decrypts snapshots), NO_COLOR and TMPDIR.
     """
     _remove_expired_copies()
 

@@ -17,23 +17,26 @@ from runbook.model.own_step import STEP_POINTS
 from runbook.model.times import TIME_EXAMPLES, NotATime, parse_time
 
 ENDPOINT = click.option(
-    "--endpoint", default="", metavar="URL", help="Endpoint of the object store. Default: the provider's."
+    "--endpoint",
+    default="",
+    metavar="URL",
+    help="Endpoint of the object store. Default: the cloud provider's endpoint.",
 )
 REGION = click.option("--region", default="", help="Region of the bucket.")
 IDENTITY = click.option(
     "--identity-file",
     type=click.Path(path_type=Path),
-    help="age identity or SSH key that decrypts the snapshot. Default: $RUNBOOK_AGE_IDENTITY.",
+    help="The age identity or SSH key that decrypts the snapshot. Default: $RUNBOOK_AGE_IDENTITY.",
 )
 FROM_PLAN = click.option(
     "--plan",
     type=click.Path(path_type=Path),
-    help="Backup plan with the store's settings. Required for host://.",
+    help="Take the store's settings from this backup plan. Required for a host:// URL.",
 )
 NEW_CLUSTER = click.option(
     "--new-cluster",
     is_flag=True,
-    help="The snapshot is meant to be of an empty or another cluster than the store's. Do not mark it as suspect.",
+    help="Do not mark the snapshot as suspect. Use this if you have emptied or replaced the cluster on purpose.",
 )
 BACKUP_PLAN = click.argument("plan")
 STORE = click.argument("plan_or_url", metavar="PLAN|URL")
@@ -74,7 +77,7 @@ SNAPSHOT = click.option(
     "--snapshot",
     metavar="SOURCE",
     callback=_parse_snapshot_source,
-    help="Restore this file or URL instead of spec.snapshot.from. A path begins at the current directory.",
+    help="Restore this file or URL instead of spec.snapshot.from. A relative path starts at the current directory.",
 )
 PLAN = click.argument("plan", type=click.Path(path_type=Path))
 RUN = click.argument("run", required=False, metavar="[RUN|PLAN]", shell_complete=_complete_run_or_node)
@@ -84,27 +87,36 @@ WITHOUT = click.option(
     multiple=True,
     metavar="NODE",
     shell_complete=_complete_run_or_node,
-    help="Continue without an unreachable node (minority only; repeatable).",
+    help="Continue without this unreachable node. Can be repeated, but more than half of the nodes must remain.",
 )
 PAUSE_AT = click.option(
     "--pause-at",
     multiple=True,
     type=click.Choice(STEP_POINTS),
     metavar="POINT",
-    help="Halt at before-outage, before-controllers or after-verify, until you resume. Repeatable.",
+    help=(
+        "Pause the run at this point until you resume it: before-outage, before-controllers or after-verify. Can "
+        "be repeated."
+    ),
 )
 SKIP_STEP = click.option(
-    "--skip-step", "skip", multiple=True, metavar="NAME", help="Leave out this step of spec.steps. Repeatable."
+    "--skip-step", "skip", multiple=True, metavar="NAME", help="Skip this custom step of spec.steps. Can be repeated."
 )
 IGNORE_CHECK = click.option(
     "--ignore-check",
     "ignored_checks",
     multiple=True,
     metavar="ID",
-    help="Let this check warn instead of blocking. Repeatable.",
+    help="Turn this check into a warning, so that it does not block the run. Can be repeated.",
 )
 APPROVE_LOCAL = click.option(
-    "--approve-local", default="", metavar="DIGEST", help="Run local steps and checks that `adopt` took from a host."
+    "--approve-local",
+    default="",
+    metavar="DIGEST",
+    help=(
+        "After `runbook adopt`: allow the plan's local steps and checks to run on your machine. `adopt` prints "
+        "their commands and this digest."
+    ),
 )
 ACCEPT_MANIFEST = click.option(
     "--accept-manifest",
@@ -112,7 +124,7 @@ ACCEPT_MANIFEST = click.option(
     multiple=True,
     metavar="NODE",
     shell_complete=_complete_run_or_node,
-    help="Accept manifests changed on this node (repeatable).",
+    help="Accept the manifests that somebody has changed on this node during the run. Can be repeated.",
 )
 OUTPUT = click.option(
     "--output", type=click.Choice(["text", "json"]), default="text", show_default=True, help="Output format."

@@ -1,4 +1,4 @@
-"""Show a plan's steps: the dry run."""
+"""Show a plan's steps, or do a dry run."""
 
 from __future__ import annotations
 
@@ -25,8 +25,14 @@ from runbook.view.preview import document as preview_view
 @PLAN
 @click.option("--commands", is_flag=True, help="Show every command for each host.")
 @click.option("--scripts", is_flag=True, help="Show every command and every script, including the read-only ones.")
-@click.option("--check", is_flag=True, help="Also connect to the hosts and run all checks (read-only).")
-@click.option("--explain", is_flag=True, help="With --check: also show the checks that passed, and each step's undo.")
+@click.option(
+    "--check",
+    is_flag=True,
+    help="Do a dry run: also connect to the hosts and run all checks. The checks change nothing.",
+)
+@click.option(
+    "--explain", is_flag=True, help="With --check: also show the checks that passed, and how each step is undone."
+)
 @SNAPSHOT
 @WITHOUT
 @IGNORE_CHECK
@@ -43,10 +49,13 @@ def preview(
     ignored_checks: tuple[str, ...],
     output: str,
 ) -> None:
-    """Show every step of a plan with its hosts and its undo. Nothing is changed.
+    """Show every step of a plan, the hosts on which it runs, and how it is undone. Nothing is changed.
 
-    The last line is a digest of everything that the run would do. `runbook run --approve DIGEST` runs exactly that.
-    For a source on a node or in a store, only the digest of --check covers the content.
+    With --check, this is the dry run: runbook also logs in to the hosts and runs all checks.
+
+    The last line is a digest, which is a checksum of everything that the run would do. `runbook run --approve DIGEST`
+    runs the plan only if the digest still matches. If the source is on a node or in a store, use the digest that
+    --check prints, because only that digest covers the content of the source.
     """
     if explain and not check:
         raise click.UsageError("--explain shows the checks that passed, so it needs --check.")

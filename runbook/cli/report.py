@@ -24,7 +24,7 @@ from runbook.view.report import terminal
     type=click.Choice(["text", "json", "html"]),
     default="text",
     show_default=True,
-    help="Output format: Markdown (plain text on a terminal), JSON, or one self-contained page.",
+    help="Output format. text is Markdown, or plain text on a terminal. html is one self-contained page.",
 )
 def report(run: str | None, output: str) -> None:
     """Print the timeline of a run and its result, as Markdown, JSON or HTML."""

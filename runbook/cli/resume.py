@@ -35,7 +35,10 @@ from runbook.operate.consent.prompt import Consent
     "--plan",
     "plan_file",
     type=click.Path(path_type=Path),
-    help="A plan with other connection, timeout, verify or notify settings, or corrected steps.",
+    help=(
+        "Continue with this edited copy of the plan. It may change the connection, timeout, verify and notify "
+        "settings, and correct custom steps."
+    ),
 )
 @APPROVE_LOCAL
 @PAUSE_AT
@@ -60,8 +63,9 @@ def resume(
 ) -> None:
     """Continue a run that was interrupted, halted or paused.
 
-    The journal and the hosts show which steps remain. Also repeats the final checks if they failed, and runs
-    the steps of nodes that were absent. Until the outage has begun, it asks you if more is at stake than you accepted.
+    runbook finds the remaining steps from the journal and the hosts. It also repeats the final checks if they failed,
+    and runs the pending steps of nodes that were absent. If the outage has not begun and you would now lose more than
+    you accepted, it asks you to confirm again.
     """
     process.outlive_terminal()
     selected_run = own_run.select_run(run, "resume", without, plan_file)

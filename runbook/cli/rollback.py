@@ -20,24 +20,40 @@ from runbook.operate.consent.prompt import Consent
 @click.command(epilog="Example: runbook rollback --discard-writes")
 @RUN
 @click.option(
-    "--discard-writes", is_flag=True, help="Discard new writes. Required once a restored API server was started."
+    "--discard-writes",
+    is_flag=True,
+    help="Discard the writes since the restore. Required once an API server has started on the restored data.",
 )
-@click.option("--to-restored", is_flag=True, help="After a rollback: return to the restored data.")
+@click.option("--to-restored", is_flag=True, help="Undo an earlier rollback, and return to the restored data.")
 @click.option(
     "--keep-uncertain/--drop-uncertain",
     "keep_uncertain",
     default=None,
-    help="Keep or drop writes that may not have been acknowledged. Needed only if most old logs are unreadable.",
+    help=(
+        "Keep or drop the last writes in the old data, which etcd may never have confirmed. Needed only if the "
+        "write-ahead logs of most members are unreadable."
+    ),
 )
 @click.option(
     "--above",
     type=click.IntRange(1, 2**62),
     metavar="REVISION",
-    help="A revision above all that clients have seen. Needed only if the hosts cannot report one.",
+    help=(
+        "A revision that is higher than any that a client has seen. Needed only if runbook cannot read the "
+        "current revision from the hosts."
+    ),
 )
-@click.option("--accept-older", is_flag=True, help="Allow old data that is older than the restored snapshot.")
-@click.option("--from", "source", metavar="NODE", help="Take the data of this node, even if another has newer data.")
-@click.option("--give-up", is_flag=True, help="End a repair half-way, although a step without an undo has run.")
+@click.option(
+    "--accept-older",
+    is_flag=True,
+    help="Put the old data back even if it is empty, or older than the restored snapshot.",
+)
+@click.option(
+    "--from", "source", metavar="NODE", help="Use the old data of this node, even if another node has newer data."
+)
+@click.option(
+    "--give-up", is_flag=True, help="End a repair that can be neither completed nor undone, and leave it half done."
+)
 @APPROVE_LOCAL
 @WITHOUT
 @IGNORE_CHECK
@@ -61,10 +77,13 @@ def rollback(
     ignored_checks: tuple[str, ...],
     output: str,
 ) -> None:
-    """Undo a restore or a repair. A restore returns to the old data, from any point until `finish` has begun.
+    """Undo a restore or a repair.
 
-    Once a restored API server was started, clients may have written new data. Then --discard-writes is required, and
-    you are asked first. A repair is undone only until it has removed or promoted a member, or compacted.
+    Rolling back a restore puts the old data back. You can do that at any point until `runbook finish` has begun. Once
+    an API server has started on the restored data, clients may have written new data, which a rollback discards. You
+    must then add --discard-writes, and runbook asks you to confirm.
+
+    A repair cannot be rolled back once it has removed a member, promoted a member, or compacted etcd.
     """
     selected_run = own_run.select_run(run, "rollback", without)
     data_options = GenerationOptions(keep_uncertain, above or 0, accept_older, source or "")

@@ -49,8 +49,14 @@ class _RunCommand(click.Command):
 @SNAPSHOT
 @WITHOUT
 @IGNORE_CHECK
-@click.option("--approve", metavar="DIGEST", help="Run only if this is the digest that `preview` printed.")
-@click.option("--dry-run", is_flag=True, help="Change nothing: the same as `runbook preview --check`.")
+@click.option(
+    "--approve",
+    metavar="DIGEST",
+    help="Run without asking, but only if the run still matches this digest from `runbook preview`.",
+)
+@click.option(
+    "--dry-run", is_flag=True, help="Run all checks, but change nothing. This is the same as `runbook preview --check`."
+)
 @PAUSE_AT
 @SKIP_STEP
 @OUTPUT
@@ -69,8 +75,8 @@ def run(
 ) -> None:
     """Carry out a plan: restore a cluster, or repair its members.
 
-    Checks all hosts, shows what you would lose, and asks you before anything is changed. Nothing is stopped before
-    every host is prepared. The old data is kept until `runbook finish`.
+    runbook checks all hosts, shows what you would lose, and asks you to confirm before it changes anything. It stops no
+    service until every host is prepared. The old data stays on the hosts until you type `runbook finish`.
     """
     if dry_run:
         ignored_note = " It does not compare the digest of --approve." if approve is not None else ""

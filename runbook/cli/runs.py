@@ -17,7 +17,7 @@ from runbook.view import run_list, status
 
 
 @click.command("runs", epilog="Example: runbook runs")
-@click.option("--all", "every", is_flag=True, help="List also the runs that were refused before they changed a host.")
+@click.option("--all", "every", is_flag=True, help="Also list the runs that were refused before they changed a host.")
 @OUTPUT
 def runs_(every: bool, output: str) -> None:
     """List the runs on this machine, newest first."""

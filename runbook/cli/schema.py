@@ -24,6 +24,6 @@ SCHEMA_FILES = {
 def schema(kind: str, output: str) -> None:
     """Print the JSON Schema of a kind of plan, of events, or of the result of `triage --output json`.
 
-    Editors and other programs use it. Both output formats are the same JSON.
+    Editors and other programs can use the schema to validate such files. Both output formats print the same JSON.
     """
     click.echo(path_of(RESTORE).with_name(SCHEMA_FILES[kind]).read_text("utf-8"), nl=False)

@@ -1,4 +1,4 @@
-"""Show a run to bystanders on a read-only page."""
+"""Show a run on a read-only web page."""
 
 from __future__ import annotations
 
@@ -30,25 +30,33 @@ UNCHANGED = "nothing was changed, and the run is not affected"
 @click.option(
     "--listen",
     metavar="ADDRESS[:PORT]",
-    help="Let other machines read the page, at this IP address; 0.0.0.0 is all. Needs --tls or --insecure.",
+    help=(
+        "Listen on this IP address, so that other machines can read the page. 0.0.0.0 means all addresses. Needs "
+        "--tls or --insecure."
+    ),
 )
 @click.option(
     "--name", metavar="HOST", help="Host name for the URL. Default: the address, or the name of this machine."
 )
 @click.option(
-    "--tls", nargs=2, metavar="CERTIFICATE KEY", help="Serve over TLS, with these PEM files: the chain, then the key."
+    "--tls",
+    nargs=2,
+    metavar="CERTIFICATE KEY",
+    help="Serve over TLS. Give two PEM files: first the certificate chain, then the private key.",
 )
 @click.option(
-    "--insecure", is_flag=True, help="Allow --listen without TLS. The network can read the page and its token."
+    "--insecure",
+    is_flag=True,
+    help="Allow --listen without TLS. Anybody on the network can then read the page and its token.",
 )
 @OUTPUT
 def serve(
     run: str | None, listen: str | None, name: str | None, tls: tuple[str, str] | None, insecure: bool, output: str
 ) -> None:
-    """Serve a page that shows a run while it moves: its steps, the outage, findings, lost data and next steps.
+    """Serve a live web page about a run, with its steps, outage, findings, lost data and next steps.
 
-    The page is read-only, and only this machine can open it, unless you add --listen. The printed URL has a token:
-    everybody who has the URL can read the page. Ctrl-C ends the page, never the run.
+    The page is read-only. Only this machine can open it, unless you add --listen. The printed URL contains a token, and
+    everybody who has the URL can read the page. Ctrl-C stops the page, and does not affect the run.
     """
     selected_run = run_selection.select_run(run, "serve")
     if listen is not None and not (tls or insecure):

@@ -23,16 +23,30 @@ from runbook.view.status_reading import StatusReading, watch_journal
 
 @click.command(epilog="Example: runbook status")
 @RUN
-@click.option("--follow", is_flag=True, help="Print each change, and the whole status when the run stops.")
-@click.option("--exit-code", "coded", is_flag=True, help="Exit with 0, 4, 5 or 7, according to the state.")
-@click.option("--from-hosts", is_flag=True, help="Ask the hosts, also for a run's ID, and fail if none answers.")
-@click.option("--run", "run_id", default="", help="With PLAN: another run on its hosts.")
+@click.option(
+    "--follow", is_flag=True, help="Keep printing the run's progress, and print the whole status when the run stops."
+)
+@click.option(
+    "--exit-code",
+    "coded",
+    is_flag=True,
+    help=(
+        "Report the state in the exit code: 0 complete or rolled back, 4 halted, 5 in progress, 7 done but not "
+        "verified."
+    ),
+)
+@click.option(
+    "--from-hosts",
+    is_flag=True,
+    help="Read the state from the hosts, even if you give a run's ID. Fail if no host answers.",
+)
+@click.option("--run", "run_id", default="", help="With PLAN: show the run with this ID from the plan's hosts.")
 @OUTPUT
 def status(run: str | None, follow: bool, coded: bool, from_hosts: bool, run_id: str, output: str) -> None:
     """Show the state of a run, the last known state of each host, and the next command.
 
-    PLAN means the run that has locked its hosts, else its newest open one there. Nothing is changed or taken over.
-    Exit codes with --exit-code: 0 complete or rolled back, 4 halted, 5 in progress, 7 done but not verified.
+    If you give a plan's file, status shows the run that has locked the plan's hosts. If they are not locked, it shows
+    the plan's newest open run. It changes nothing, and does not take the run over.
     """
     with contextlib.closing(_watch(run, run_id, from_hosts=from_hosts)) as readings:
         code = _show_status(readings, output=output, follow=follow)

@@ -39,7 +39,10 @@ def _plan_digest(plan: Path) -> str:
 @click.command(epilog="Example: runbook triage plan.yaml")
 @click.argument("plan", required=False, type=click.Path(path_type=Path))
 @with_host_options(
-    "A control-plane host (repeatable). One is enough. Default: those of PLAN, or --local on a control plane.",
+    (
+        "A control-plane host. Repeat the option for every control plane that you know. Default: the hosts of "
+        "PLAN, or this machine if it is a control plane."
+    ),
     required=False,
     command_timeout=True,
 )
@@ -48,7 +51,10 @@ def _plan_digest(plan: Path) -> str:
     "--snapshot",
     default="",
     metavar="FILE|URL",
-    help="Your newest backup, or its directory. Default: the backups of PLAN, and those on the hosts.",
+    help=(
+        "Your newest backup, or the directory that contains it. Default: the backups that PLAN names, and those "
+        "on the hosts."
+    ),
 )
 @click.option(
     "--since",
@@ -56,7 +62,7 @@ def _plan_digest(plan: Path) -> str:
     show_default=True,
     callback=parse_since,
     metavar="AGE|TIME",
-    help="Ignore namespaces that were deleted earlier.",
+    help="Ignore namespaces that were deleted before this time.",
 )
 @click.option(
     "--tools",
@@ -69,16 +75,29 @@ def _plan_digest(plan: Path) -> str:
     "out",
     type=click.Path(path_type=Path, file_okay=False, writable=True),
     metavar="DIR",
-    help="Write the plans here. Default: the state directory, but restores only with PLAN or --local.",
+    help=(
+        "Write the plans into this directory. Default: the state directory. Without this option, a restore plan "
+        "is written only if you give PLAN or --local."
+    ),
 )
-@click.option("--explain", is_flag=True, help="Also show all evidence, the other options, and what was ruled out.")
-@click.option("--deep", is_flag=True, help="Read every member's whole disk, also if the decision does not need it.")
-@click.option("--exit-code", is_flag=True, help="For monitoring: exit with 9 for a fault, and with 10 for only risks.")
+@click.option(
+    "--explain", is_flag=True, help="Also show all evidence, the other recovery options, and what was ruled out."
+)
+@click.option(
+    "--deep", is_flag=True, help="Read all of every member's data on disk, even if the verdict does not depend on it."
+)
+@click.option(
+    "--exit-code",
+    is_flag=True,
+    help="For monitoring: exit with code 9 if there is a fault, and with 10 if there are only risks.",
+)
 @click.option(
     "--facts",
     type=click.Path(path_type=Path),
     metavar="FILE",
-    help="Decide from the facts that a triage has saved, without a connection. No plan is written.",
+    help=(
+        "Use the facts that an earlier triage saved in this file, and do not connect to any host. No plan is written."
+    ),
 )
 @OUTPUT
 @with_log_options
@@ -97,12 +116,14 @@ def triage(
     facts: Path | None,
     output: str,
 ) -> None:
-    """Find out why kubectl fails, and recommend a remedy, a repair or a restore, with its loss and its plan.
+    """Find out why kubectl fails, and recommend how to recover.
 
-    Start here: most incidents need no restore. Nothing is changed on any host.
+    Start here, because most incidents need no restore. Triage recommends a fix by hand, a repair or a restore. It says
+    what you would lose, and writes the plan for a repair or a restore. Nothing is changed on any host.
 
-    PLAN is your restore plan. It gives the hosts, logins and backups, and a restore that triage writes keeps its name,
-    steps, checks and webhooks. Options beside it win, and --host adds a host.
+    PLAN is your team's restore plan. Triage takes the hosts, logins and backups from it. If triage writes a new restore
+    plan, that plan keeps the name, custom steps, checks and webhooks of PLAN. Options on the command line override
+    PLAN, and --host adds a host.
     """
     if facts and (plan or hosts or snapshot or deep):
         raise click.UsageError("--facts decides from that file alone: omit PLAN, hosts, --snapshot and --deep")

@@ -39,12 +39,17 @@ _FILE = click.Path(path_type=Path)
 
 @click.command(epilog="Example: runbook undelete namespace/shop --plan restore.yaml")
 @click.argument("names", nargs=-1, metavar="OBJECT...")
-@namespace_option("The namespace of the named objects. Alone: this namespace and its objects.")
+@namespace_option(
+    "The namespace of the objects that you name. If you name none, this selects the namespace and all objects in it."
+)
 @click.option(
     "--plan", type=_FILE, metavar="FILE", help="Take the hosts, logins, backups and keys from this restore plan."
 )
 @with_host_options(
-    "A control plane whose API server works. With external etcd, also a member. Default: those of --plan.",
+    (
+        "A control plane whose API server works. With external etcd, also name the host of an etcd member. "
+        "Default: the hosts of --plan."
+    ),
     required=False,
     command_timeout=True,
 )
@@ -52,14 +57,21 @@ _FILE = click.Path(path_type=Path)
     "--snapshot",
     default="",
     metavar="URL",
-    help="Any source of `snapshot extract`. Default: etcd's history, then the backups of --plan and on the hosts.",
+    help=(
+        "Take the objects from this source, in any form that `snapshot extract` accepts. Default: the old "
+        "revisions that etcd still has, then the backups that --plan names and the backups on the hosts."
+    ),
 )
-@click.option("--encryption-config", type=_FILE, help="An EncryptionConfiguration with keys that the host lacks.")
+@click.option(
+    "--encryption-config",
+    type=_FILE,
+    help="An EncryptionConfiguration with old keys, if the host no longer has the key that encrypted the objects.",
+)
 @ENDPOINT
 @REGION
 @click.option("--partial", is_flag=True, help="Go on without the objects that cannot be read or created.")
-@click.option("-o", "out", type=_FILE, help="Only write the plan, to this file.")
-@click.option("--force", is_flag=True, help="Overwrite that file.")
+@click.option("-o", "out", type=_FILE, help="Write the plan to this file, and do not run it.")
+@click.option("--force", is_flag=True, help="With -o: overwrite an existing file.")
 @YES
 @OUTPUT
 @with_log_options
@@ -81,9 +93,12 @@ def undelete(
 ) -> None:
     """Create deleted objects again, through the API. There is no outage, and no other write is lost.
 
-    OBJECT is namespace/NAME, crd/NAME, KIND/NAMESPACE/NAME, or KIND/NAME with -n. What was deleted with it comes back
-    too. Until etcd's next compaction, five to ten minutes after the deletion, no backup is needed. After
-    that, the objects are taken from the newest backup that has them, among those of --plan and those on the hosts.
+    OBJECT is namespace/NAME, crd/NAME, KIND/NAMESPACE/NAME, or KIND/NAME with -n. Everything that was deleted together
+    with the object comes back too.
+
+    You need no backup until etcd's next compaction, which comes five to ten minutes after the deletion. After that,
+    runbook searches the backups that --plan names and the backups on the hosts, and uses the newest one that contains
+    the objects.
     """
     if not (plan or hosts):
         raise missing_host_error("If you have a restore plan, give it as --plan FILE.")

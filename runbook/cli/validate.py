@@ -1,4 +1,4 @@
-"""Check plan files, without any connection."""
+"""Check plan files for errors, offline."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def _problem_as_json(problem: Problem) -> dict[str, Any]:
 @click.argument("plans", nargs=-1, required=True, type=click.Path(path_type=Path))
 @OUTPUT
 def validate(plans: tuple[Path, ...], output: str) -> None:
-    """Check plan files and report all errors with their lines. Connects to nothing."""
+    """Check plan files, and report every error with its line number. This command does not connect to any host."""
     errors, warnings = find_problems(plans)
     if output == "json":
         document = {

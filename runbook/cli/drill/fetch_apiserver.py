@@ -19,13 +19,19 @@ from runbook.model.login_options import LoginOptions
 
 @click.command("fetch-apiserver", epilog="Example: runbook drill fetch-apiserver --host root@10.0.1.10")
 @with_host_options("A host with a running API server.")
-@click.option("-o", "out", type=click.Path(path_type=Path), help="Write this file. Default: where drills look for it.")
+@click.option(
+    "-o",
+    "out",
+    type=click.Path(path_type=Path),
+    help="Write the program to this file. Default: the place where drills look for it.",
+)
 @OUTPUT
 @with_log_options
 def fetch_apiserver(hosts: tuple[str, ...], login_options: LoginOptions, out: Path | None, output: str) -> None:
     """Copy the cluster's own kube-apiserver out of its running container. Nothing is changed on the host.
 
-    Later drills run this program, so fetch it only from a host that you trust, with this machine's architecture.
+    Later drills will run this program, so fetch it only from a host that you trust. The host must have the same CPU
+    architecture as this machine.
     """
     (target,) = parse_targets([pick_one_host(hosts)], parse_login(login_options))
     out = out or cached_apiserver()

@@ -19,14 +19,18 @@ from runbook.model.login_options import LoginOptions
 @click.command("fetch-etcd", epilog="Example: runbook drill fetch-etcd --host root@10.0.1.10")
 @with_host_options("A control-plane host.", etcd_first=True)
 @click.option(
-    "-o", "out", type=click.Path(path_type=Path), help="Write into this directory. Default: where drills look."
+    "-o",
+    "out",
+    type=click.Path(path_type=Path),
+    help="Write the programs into this directory. Default: the place where drills look for them.",
 )
 @OUTPUT
 @with_log_options
 def fetch_etcd(hosts: tuple[str, ...], login_options: LoginOptions, out: Path | None, output: str) -> None:
     """Copy the cluster's own etcd, etcdctl and etcdutl out of its image. Nothing is changed on the host.
 
-    Later drills run these programs, so fetch them only from a host that you trust, with this machine's architecture.
+    Later drills will run these programs, so fetch them only from a host that you trust. The host must have the same CPU
+    architecture as this machine.
     """
     (target,) = parse_targets([pick_one_host(hosts)], parse_login(login_options))
     directory, version = fetching.fetch_etcd(target, out)

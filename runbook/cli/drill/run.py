@@ -28,31 +28,51 @@ PATH = click.Path(path_type=Path)
 
 @click.command(epilog="Example: runbook drill run drill.yaml --level api")
 @click.argument("source", metavar="[PLAN|URL]", default="drill.yaml")
-@click.option("--level", type=click.Choice(LEVELS), help="How far to go. Default: the plan's level, or data.")
+@click.option(
+    "--level", type=click.Choice(LEVELS), help="How thorough the drill is. Default: the plan's level, or else data."
+)
 @click.option("--etcd", type=PATH, metavar="DIR", help="Directory with etcd, etcdctl and etcdutl.")
 @click.option("--apiserver", type=PATH, help="A real kube-apiserver, for the levels api and cluster.")
 @click.option("--encryption-config", type=PATH, help="The cluster's EncryptionConfiguration, to read Secrets.")
-@click.option("--sign", type=PATH, help="Ed25519 SSH key that signs the evidence. Default: this machine's own.")
+@click.option(
+    "--sign",
+    type=PATH,
+    help="The Ed25519 SSH key that signs the evidence. Default: a key that runbook creates on this machine.",
+)
 @click.option("--evidence", metavar="STORE", help="Where the evidence goes. Default: next to the snapshot.")
-@click.option("--game-day", is_flag=True, help="Practise: a lab with this data, an untold fault, a score sheet.")
-@click.option("--seed", type=click.IntRange(0), metavar="N", help="Chooses the game day's fault. Default: random.")
+@click.option(
+    "--game-day",
+    is_flag=True,
+    help=(
+        "Practise a recovery: get a lab with this data and a fault that you must find, and a score sheet at the end."
+    ),
+)
+@click.option(
+    "--seed",
+    type=click.IntRange(0),
+    metavar="N",
+    help="A number that selects the game day's fault. The same number gives the same fault. Default: random.",
+)
 @IDENTITY
 @ENDPOINT
 @REGION
 @OUTPUT
 @click.pass_context
 def run(ctx: click.Context, /, source: str, endpoint: str, region: str, output: str, **settings: Any) -> None:
-    """Restore a snapshot on this machine, check the result, and write signed evidence. Logs in to no real host.
+    """Restore a snapshot on this machine, check the result, and write signed evidence. No real host is contacted.
 
-    Give a drill plan (default: drill.yaml), a snapshot file, STORE/NAME or STORE?latest=verified. A backup plan means
-    the latest data of its store, with the shipped log.
+    Give a drill plan (default: drill.yaml), a snapshot file, STORE/NAME or STORE?latest=verified. If you give a backup
+    plan, the drill restores the newest data in its store, including the shipped log.
 
-    Levels, each with the ones before it. data: a throwaway etcd serves the snapshot. api: a real kube-apiserver reads
-    every kind. cluster: the whole restore runs on a lab, and is killed and resumed once; needs root.
+    There are three levels, and each includes the levels before it. At the level `data`, a throwaway etcd serves the
+    snapshot. At `api`, a real kube-apiserver reads every kind of object. At `cluster`, the whole restore runs on a lab,
+    and is killed and resumed once. The level `cluster` needs root.
 
-    A game day needs root, and opens a shell in a lab. It writes no evidence. Exit code 7: the lab did not recover.
+    A game day is an exercise: runbook breaks a lab, and opens a shell in which you recover it. It needs root, and
+    writes no evidence. It ends with exit code 7 if the lab has not recovered.
 
-    Exit codes: 0 passed · 3 failed · 7 restored, but a target was missed · 8 a store or a program was not available.
+    Exit codes: 0 the drill passed · 3 it failed · 7 the snapshot was restored, but a target was missed · 8 a store or a
+    program was not available.
     """
     game_day = settings.pop("game_day")
     seed = settings.pop("seed")

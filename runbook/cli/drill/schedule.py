@@ -20,9 +20,9 @@ from runbook.view import units
 @click.option("--only", type=click.Choice(["cronjob", "rules"]), help="Print only the CronJob, or only the alerts.")
 @OUTPUT
 def schedule(plan: Path, systemd: bool, only: str | None, output: str) -> None:
-    """Print a CronJob with alerts for a drill plan, or a systemd timer. Connects to nothing.
+    """Print a CronJob and alerts for a drill plan, or a systemd timer. This command does not connect to any host.
 
-    The alerts of `--only rules` also cover a timer, if the plan has spec.metrics.
+    If the plan sets spec.metrics, the alerts that `--only rules` prints also work for the systemd timer.
     """
     if systemd and only:
         raise click.UsageError("--systemd and --only cannot be used together")

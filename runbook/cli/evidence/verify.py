@@ -1,4 +1,4 @@
-"""Verify the signed statements of drills."""
+"""Verify the signed evidence of drills."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from runbook.model.plan import StoreLocation
     default="168h",
     show_default=True,
     metavar="TIME",
-    help="Refuse older evidence.",
+    help="Refuse evidence that is older than this.",
 )
 @click.option("--level", type=click.Choice(LEVELS), default=LEVELS[0], help="Refuse drills below this level.")
 @ENDPOINT
@@ -39,9 +39,10 @@ def verify(
     region: str,
     output: str,
 ) -> None:
-    """Check that an allowed key signed each statement, and that its drill passed recently. Exit code 3 if not.
+    """Check that each evidence file is signed by an allowed key, and that its drill passed recently.
 
-    The signature is FILE.sig. A statement under another name than its own is refused as a replay.
+    The command ends with exit code 3 if a file fails this check. The signature must be in FILE.sig. A file that was
+    renamed is refused, because somebody may be passing an old drill off as a new one.
     """
     policy = AuditPolicy(allowed_signers, cluster, max_age, level)
     statements = []

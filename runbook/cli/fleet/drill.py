@@ -18,7 +18,7 @@ from runbook.cli.fleet.options import INDEX, INVENTORY, JOBS, PAGE_OUTPUT, SELEC
 def drill(**options: Any) -> None:
     """Run a drill for each cluster, and write signed evidence. A failure does not stop the other clusters.
 
-    Exit codes: 0 all passed · 3 a backup is bad · 7 a target was missed · 8 a store or a program was not available.
-    Of several failures, the lowest code counts.
+    Exit codes: 0 all clusters passed · 3 a backup is bad · 7 a target was missed · 8 a store or a program was not
+    available. If several clusters fail, the command ends with the lowest of their codes.
     """
     run_and_show("drill", **options)

@@ -18,10 +18,21 @@ from runbook.model.fleet_plan import Inventory
 from runbook.planfile.load import load_fleet
 
 INVENTORY = click.argument("inventory", type=click.Path(path_type=Path))
-INDEX = click.option("--index", type=int, metavar="N", help="Only the cluster at this position, counted from 0.")
-JOBS = click.option("--jobs", type=click.IntRange(min=1), metavar="K", help="Clusters at the same time. Default: 1.")
+INDEX = click.option(
+    "--index",
+    type=int,
+    metavar="N",
+    help="Use only the cluster at this position in the inventory. The first cluster has the position 0.",
+)
+JOBS = click.option(
+    "--jobs", type=click.IntRange(min=1), metavar="K", help="How many clusters to work on at the same time. Default: 1."
+)
 SELECTOR = click.option(
-    "--selector", "-l", multiple=True, metavar="KEY=VALUE", help="Only clusters with this label. Can be repeated."
+    "--selector",
+    "-l",
+    multiple=True,
+    metavar="KEY=VALUE",
+    help="Use only the clusters with this label. Can be repeated.",
 )
 PAGE_OUTPUT = click.option(
     "--output", type=click.Choice(["text", "json", "html"]), default="text", show_default=True, help="Output format."

@@ -24,9 +24,12 @@ from runbook.model.plan import StoreLocation
     "--max-age",
     callback=parse_age_option,
     metavar="TIME",
-    help="An older drill is overdue. Default: the inventory's, or 48h.",
+    help=(
+        "A cluster is overdue if its last drill is older than this. Default: the inventory's "
+        "spec.schedule.overdue, or else 48h."
+    ),
 )
-@click.option("--exit-code", is_flag=True, help="Exit with 3 unless every cluster is proven.")
+@click.option("--exit-code", is_flag=True, help="Exit with code 3 unless every cluster has a recent proven drill.")
 @SELECTOR
 @ENDPOINT
 @REGION
@@ -41,9 +44,10 @@ def report(
     region: str,
     output: str,
 ) -> None:
-    """Show each cluster's last proven drill, its RPO and RTO, their trend, and what is overdue.
+    """Show each cluster's last proven drill, its RPO and RTO, their trend, and which clusters are overdue.
 
-    Without --allowed-signers, nothing is proven. With an inventory, clusters without any evidence are listed too.
+    A drill counts as proven only if it passed and its signature is verified, which needs --allowed-signers. If you give
+    an inventory, the report also lists the clusters that have no evidence.
     """
     inventory = None if "://" in where or Path(where).is_dir() else load_inventory(Path(where), selector)
     if selector and not inventory:

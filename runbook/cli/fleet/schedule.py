@@ -1,4 +1,4 @@
-"""Print a CronJob with an Indexed Job."""
+"""Print a CronJob that drills all clusters."""
 
 from __future__ import annotations
 
@@ -17,6 +17,9 @@ from runbook.fleet.schedule import render
 @click.option("--verify", is_flag=True, help="Schedule `fleet verify` instead of `fleet drill`.")
 @OUTPUT
 def schedule(inventory: Path, verify: bool, output: str) -> None:
-    """Print a CronJob with one pod for each cluster, its NetworkPolicy and its ServiceAccount. Connects to nothing."""
+    """Print a CronJob that runs one pod for each cluster, with its NetworkPolicy and ServiceAccount.
+
+    This command does not connect to any cluster.
+    """
     text = render(load_inventory(inventory), "verify" if verify else "drill")
     show({"kind": "kubernetes", "text": text}, text.rstrip("\n"), output)

@@ -1,4 +1,4 @@
-"""Check each cluster's snapshot; no restore."""
+"""Check the snapshots without restoring them."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from runbook.cli.fleet.options import INDEX, INVENTORY, JOBS, PAGE_OUTPUT, SELEC
 @SELECTOR
 @PAGE_OUTPUT
 def verify(**options: Any) -> None:
-    """Download each cluster's snapshot and check it. Needs no etcd, and writes nothing to any store.
+    """Download each cluster's snapshot and check it. This command needs no etcd, and writes nothing to any store.
 
-    Exit codes: 0 all passed · 3 a backup is bad · 7 a target was missed · 8 a store or a program was not available.
-    Of several failures, the lowest code counts.
+    Exit codes: 0 all clusters passed · 3 a backup is bad · 7 a target was missed · 8 a store or a program was not
+    available. If several clusters fail, the command ends with the lowest of their codes.
     """
     run_and_show("verify", **options)

@@ -23,5 +23,6 @@ class _InterruptibleGroup(LazyGroup):
 def snapshot() -> None:
     """Take snapshots, verify them, store them and find them again.
 
-    Name a store by a backup plan (kind: EtcdBackup) or by its URL: s3://, gs://, az://, file:///DIRECTORY.
+    A store is a bucket or directory that contains backups. To name a store, give a backup plan (kind: EtcdBackup), or a
+    URL that begins with s3://, gs://, az:// or file:///.
     """

@@ -15,15 +15,17 @@ from runbook.view.objects import differences_as_json, format_differences
 @click.command(epilog="Example: runbook snapshot diff etcd.db plan.yaml --namespace shop")
 @click.argument("a")
 @click.argument("b")
-@click.option("--all", "everything", is_flag=True, help="Also Leases, events, status and managedFields.")
+@click.option("--all", "everything", is_flag=True, help="Also compare Leases, events, status and managedFields.")
 @shared_options
 @with_log_options
 def diff(a: str, b: str, everything: bool, **options: Any) -> None:
     """List the objects that were removed, added or changed from A to B. Differences do not affect the exit code.
 
-    A and B are each a file, STORE/NAME, STORE?latest=verified, or a plan (*.yaml) for its cluster's current data.
-    Each may also be member://freshest, and may end with ?until=REVISION, TIME or before-delete:OBJECT.
-    OBJECT is KIND/NAMESPACE/NAME, KIND/NAME with -n, a whole KIND, or /KEY. No cluster is changed.
+    A and B can each be a snapshot file, STORE/NAME, STORE?latest=verified or member://freshest. A plan (*.yaml) stands
+    for the current data of its cluster. To select a point in time, add ?until=REVISION, ?until=TIME or
+    ?until=before-delete:OBJECT.
+
+    OBJECT is KIND/NAMESPACE/NAME, KIND/NAME with -n, a whole KIND, or an etcd /KEY. No cluster is changed.
     """
     request = ObjectRequest(**options)
     with request.open_sources(a, b) as (before, after):

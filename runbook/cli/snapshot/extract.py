@@ -16,17 +16,24 @@ from runbook.view import objects as view
 
 @click.command(epilog="Example: runbook snapshot extract etcd.db deployment/shop/web -o web.yaml")
 @click.argument("source")
-@click.option("--raw", is_flag=True, help="Strip no field, and leave no object out.")
+@click.option(
+    "--raw",
+    is_flag=True,
+    help="Keep the fields and objects that are normally left out, such as UIDs, status and events.",
+)
 @click.option("--skip-unreadable", is_flag=True, help="Leave out objects that cannot be decrypted or decoded.")
 @shared_options
 @with_log_options
 def extract(source: str, raw: bool, skip_unreadable: bool, **options: Any) -> None:
     """Print objects of a snapshot as YAML for `kubectl apply --server-side`. No cluster is changed.
 
-    SOURCE is a file, STORE/NAME, STORE?latest=verified, a copy that `undelete` has saved (*.sealed),
-    or a plan (*.yaml) for its cluster's current data.
-    It may also be member://freshest, and may end with ?until=REVISION, TIME or before-delete:OBJECT; both need --plan.
-    OBJECT is KIND/NAMESPACE/NAME, KIND/NAME with -n, a whole KIND, or /KEY.
+    SOURCE is a snapshot file, STORE/NAME, STORE?latest=verified, or a copy that `undelete` has saved (*.sealed). A plan
+    (*.yaml) stands for the current data of its cluster.
+
+    With --plan, SOURCE can also be member://freshest, and you can select a point in time by adding ?until=REVISION,
+    ?until=TIME or ?until=before-delete:OBJECT.
+
+    OBJECT is KIND/NAMESPACE/NAME, KIND/NAME with -n, a whole KIND, or an etcd /KEY.
     """
     request = ObjectRequest(**options)
     if not (request.names or request.namespace):

@@ -37,8 +37,8 @@ def fetch(
 ) -> None:
     """Download a snapshot, decrypt it, verify it and write it to a plain file (0600).
 
-    The file has every Secret of the cluster. URL is STORE/NAME or STORE?latest=verified. A damaged snapshot is
-    marked in its metadata file.
+    URL is STORE/NAME or STORE?latest=verified. Protect the file, because it contains every Secret of the cluster. If
+    the snapshot is damaged, runbook records that in the snapshot's metadata file.
     """
     path, proof = fetch_snapshot(resolve_snapshot(url, plan, identity_file, endpoint, region), file, print_notice)
     show(proof.document() | {"file": str(path)}, f"{path}\n{proof.text()}", output)

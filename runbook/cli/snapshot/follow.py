@@ -30,9 +30,11 @@ UNCHANGED = "no host was changed, and the store keeps what was shipped"
 def follow(plan: str, once: bool, new_base: bool, output: str) -> None:
     """Take a snapshot, then ship the write-ahead log to the store every few seconds, encrypted.
 
-    Continues where the store ends, and writes nothing on any host. A restore plan reads the result as STORE?latest or
-    STORE?until=MOMENT. During a restore it waits, and then takes a new snapshot. A changed plan applies at once.
-    Exit code 8: the store or the cluster did not answer.
+    The command continues from the end of the log that is already in the store, and writes nothing on any host. To
+    restore the shipped log, use the source STORE?latest, or STORE?until= with a time or a revision.
+
+    During a restore, the command waits, and takes a new snapshot afterwards. If you edit the plan, the change applies
+    at once. Exit code 8 means that the store or the cluster did not answer.
     """
     backup = load_plan_argument(plan, "follow", print_notice)
     retry_command = snapshot_command("follow", plan)

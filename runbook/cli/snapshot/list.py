@@ -23,7 +23,10 @@ from runbook.drill.evidence.last_drill import find_last_drill
     "--max-age",
     callback=parse_age_option,
     metavar="DURATION",
-    help="End with 3 if the newest data that can be restored is older, if there is none, or if the last drill failed.",
+    help=(
+        "Exit with code 3 if the newest data that can be restored is older than this, if there is no such data, "
+        "or if the last drill failed."
+    ),
 )
 @click.option("--all", "wants_all", is_flag=True, help="Also read and show the older snapshots of a large store.")
 @ENDPOINT
@@ -31,9 +34,9 @@ from runbook.drill.evidence.last_drill import find_last_drill
 @OUTPUT
 @with_log_options
 def list_(plan_or_url: str, max_age: float | None, wants_all: bool, endpoint: str, region: str, output: str) -> None:
-    """Say to which moments a store can restore, and list its snapshots. Needs no key.
+    """Show the points in time that a store can restore, and list its snapshots. You need no decryption key.
 
-    PLAN is a backup plan or a restore plan. The newest good snapshot comes first, and + marks verified ones.
+    PLAN is a backup plan or a restore plan. The newest good snapshot comes first. A + marks a verified snapshot.
     """
     now = datetime.now(UTC)
     words = click.get_current_context().meta.get("words")

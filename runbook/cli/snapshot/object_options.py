@@ -38,14 +38,27 @@ _PIECES_PER_WRITE = 64
 _FILE = click.Path(path_type=Path)
 _OPTIONS = (
     click.argument("names", nargs=-1, metavar="[OBJECT]..."),
-    namespace_option("The namespace of the named objects. Alone: this namespace and its objects."),
+    namespace_option(
+        "The namespace of the objects that you name. If you name none, this selects the namespace and all objects "
+        "in it."
+    ),
     click.option(
-        "--encryption-config", type=_FILE, multiple=True, help="The API server's EncryptionConfiguration. Repeatable."
+        "--encryption-config",
+        type=_FILE,
+        multiple=True,
+        help="The API server's EncryptionConfiguration, for objects that are encrypted at rest. Can be repeated.",
     ),
     click.option("--show-secrets", is_flag=True, help="Do not mask the values of Secrets."),
-    click.option("-o", "file", type=_FILE, help="Write a new file (0600), with the values of Secrets."),
+    click.option(
+        "-o",
+        "file",
+        type=_FILE,
+        help="Write to this new file, with mode 0600. The values of Secrets are not masked in it.",
+    ),
     IDENTITY,
-    click.option("--plan", type=_FILE, help="Restore or backup plan with the hosts and the store's settings."),
+    click.option(
+        "--plan", type=_FILE, help="Take the hosts and the store's settings from this restore plan or backup plan."
+    ),
     ENDPOINT,
     REGION,
     OUTPUT,

@@ -1,4 +1,4 @@
-"""Delete snapshots that a plan does not keep."""
+"""Delete old snapshots from a store."""
 
 from __future__ import annotations
 
@@ -18,9 +18,10 @@ from runbook.cli.snapshot.output import print_notice, resolve_store, show
 @OUTPUT
 @with_log_options
 def prune(plan: str, dry_run: bool, yes: bool, output: str) -> None:
-    """Delete the snapshots and logs that spec.keep and spec.follow.keep do not keep.
+    """Delete the snapshots and shipped logs that are no longer needed, according to spec.keep and spec.follow.keep.
 
-    Never deletes the newest verified snapshot, or files that runbook did not write, or anything under a hold.
+    runbook never deletes the newest verified snapshot, or a file that it did not write. It deletes nothing while the
+    store has a hold, which is a marker that says that the members have different data.
     """
     location = resolve_store(plan)
     document, text = prune_store(

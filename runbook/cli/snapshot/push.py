@@ -24,7 +24,12 @@ from runbook.planfile.formats import check_plan_name
 @click.argument("file", type=click.Path(path_type=Path))
 @STORE
 @click.option("--name", "cluster", default="", help="Name of the cluster. Required with a URL.")
-@click.option("--recipient", "recipients", multiple=True, help="With a URL: public key to encrypt to (repeatable).")
+@click.option(
+    "--recipient",
+    "recipients",
+    multiple=True,
+    help="With a URL: encrypt the snapshot with this public key. Can be repeated.",
+)
 @click.option("--member", default="", metavar="NAME", help="The member that the snapshot is from.")
 @click.option("--etcd", default="", metavar="VERSION", help="The etcd version of that member.")
 @click.option(
@@ -38,8 +43,10 @@ from runbook.planfile.formats import check_plan_name
     "--fail-if-suspect",
     is_flag=True,
     envvar="RUNBOOK_FAIL_IF_SUSPECT",
-    help="Exit with 3 after storing a suspect snapshot, or with --member a stale one. "
-    "Also set by RUNBOOK_FAIL_IF_SUSPECT=1.",
+    help=(
+        "Exit with code 3 if the stored snapshot is suspect. With --member, also do so if its data had stopped "
+        "changing. RUNBOOK_FAIL_IF_SUSPECT=1 has the same effect."
+    ),
 )
 @ENDPOINT
 @REGION
@@ -59,9 +66,10 @@ def push(
     region: str,
     output: str,
 ) -> None:
-    """Verify a snapshot file on this machine, and store it as the plan or the options say.
+    """Verify a snapshot file on this machine, and upload it to a store.
 
-    A snapshot of an empty or foreign cluster is stored as suspect, and never becomes ?latest.
+    If the snapshot is of an empty cluster, or of a different cluster than the earlier snapshots in the store, it is
+    marked as suspect. ?latest never selects a suspect snapshot.
     """
     provenance = read_origin(member, etcd, pki, print_notice)
     location = resolve_store(plan_or_url, endpoint, region)

@@ -24,8 +24,11 @@ from runbook.view.progress import waiting
 def save(plan: str, new_cluster: bool, output: str) -> None:
     """Take a snapshot from a healthy member, verify, compress, encrypt and store it, then prune old ones.
 
-    Nothing is changed on any host, and no copy stays there. A second `save` at the same time ends with exit code 6.
-    A snapshot of an empty or foreign cluster is stored as suspect, and never becomes ?latest.
+    Nothing is changed on any host, and no copy of the snapshot stays there. If another `save` is already running, the
+    command ends with exit code 6.
+
+    If the snapshot is of an empty cluster, or of a different cluster than the earlier snapshots in the store, it is
+    marked as suspect. ?latest never selects a suspect snapshot.
     """
     backup = load_plan_argument(plan, "save", print_notice)
     with (

@@ -37,7 +37,12 @@ SHARED_CREDENTIALS_WARNING = (
 @click.option(
     "--only", type=click.Choice(["cronjob", "rules"]), help="Print only the CronJob, or only the PrometheusRule."
 )
-@click.option("--etcd-image", default="", metavar="IMAGE", help="Image of the cluster's etcd. Default: the plan's.")
+@click.option(
+    "--etcd-image",
+    default="",
+    metavar="IMAGE",
+    help="The container image of the cluster's etcd. Default: spec.schedule.etcdImage.",
+)
 @click.option(
     "-o",
     "out",
@@ -45,12 +50,14 @@ SHARED_CREDENTIALS_WARNING = (
     metavar="DIR",
     help="Write systemd's unit files into this directory, with a script that installs them.",
 )
-@click.option("--check", is_flag=True, help="Only check that no other plan has installed units of this name.")
+@click.option(
+    "--check", is_flag=True, help="Only check that no other plan has installed systemd units with the same names."
+)
 @OUTPUT
 def schedule(
     plan: str, systemd: bool, only: str | None, etcd_image: str, out: Path | None, check: bool, output: str
 ) -> None:
-    """Print a CronJob with alerts for a backup plan, or a systemd timer. Connects to nothing."""
+    """Print a CronJob and alerts for a backup plan, or a systemd timer. This command does not connect to any host."""
     if check:
         if out or only:
             raise click.UsageError("--check writes and prints nothing, so it takes neither -o nor --only")

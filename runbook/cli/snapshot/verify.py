@@ -1,4 +1,4 @@
-"""Read a snapshot to its end and check it."""
+"""Check that a snapshot is intact."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from runbook.etcd_files import server_token
 @click.option(
     "--token-file",
     type=click.Path(path_type=Path),
-    help="File with a server token of k3s or RKE2. Checks offline that the token fits the snapshot.",
+    help=("A file with a server token of k3s or RKE2. runbook checks offline that the token belongs to the snapshot."),
 )
 @IDENTITY
 @FROM_PLAN
@@ -38,11 +38,12 @@ def verify(
     region: str,
     output: str,
 ) -> None:
-    """Read a whole snapshot and check it: checksum, database, keys, metadata. Exit code 3: damaged.
+    """Read a whole snapshot, and check its checksum, database, keys and metadata. Exit code 3 means that it is damaged.
 
-    URL is STORE/NAME or STORE?latest=verified. FILE may be compressed, an archive, or a directory of backups.
-    PLAN is a backup plan, and means the latest data of its store, with the shipped log.
-    A snapshot's bundle is checked too; a fault of the bundle is only a warning.
+    URL is STORE/NAME or STORE?latest=verified. FILE can also be a compressed file, an archive, or a directory of
+    backups. If you give a backup plan, runbook checks the newest data in its store, including the shipped log.
+
+    If the snapshot has a bundle, runbook checks that too. A problem with the bundle is only a warning.
     """
     if not is_plan_file(file_or_url):
         source = resolve_snapshot(file_or_url, plan, identity_file, endpoint, region)
