@@ -1,7 +1,7 @@
 # Restores the newest snapshot of backup.yaml into a throwaway etcd and API server, and writes signed evidence.
 #
 #   runbook drill plans/drill.yaml
-#   runbook drill schedule plans/drill.yaml --systemd     # every night
+#   runbook drill schedule plans/drill.yaml --systemd     # prints a timer that runs the drill every night
 #   runbook drill plans/drill.yaml --game-day             # practise on a lab with this data
 apiVersion: runbook/v1
 kind: EtcdDrill
@@ -29,4 +29,4 @@ spec:
   metrics: /var/lib/node_exporter/textfile_collector     # a directory
   schedule:
     cron: "30 3 * * *"
-    overdue: 48h                  # alert if no drill has passed for so long
+    overdue: 48h                  # alert if no drill has passed for this long

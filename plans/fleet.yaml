@@ -5,7 +5,7 @@ kind: Fleet
 metadata:
   name: platform
 spec:
-  # As in a drill plan, for every cluster. A cluster can override each key.
+  # These keys mean the same as in a drill plan. They apply to every cluster, unless the cluster overrides them.
   store: {endpoint: "https://s3.internal:9000", region: eu-central-1}
   snapshot: {choose: latest-verified, identityFile: /etc/runbook/keys/age, require: "", signedBy: []}
   level: data
@@ -33,22 +33,22 @@ spec:
       store: {url: s3://backups/staging}
       snapshot: {choose: random, within: 168h}
 
-  timeout: 30m                    # for one cluster
-  metrics: ""                     # on a machine: the directory of the textfile collector
+  timeout: 30m                    # the time limit for one cluster
+  metrics: ""                     # the directory of Prometheus' textfile collector; a CronJob cannot use it
   evidence:
     url: s3://backups/evidence    # one store for all clusters
     sign: /etc/runbook/keys/sign
 
   schedule:
     cron: "30 3 * * *"
-    deadline: 6h                  # for the whole Job
-    overdue: 48h                  # for the report
+    deadline: 6h                  # the time limit for the whole Job
+    overdue: 48h                  # the report calls a cluster overdue if its last proven drill is older than this
     namespace: runbook
     image: registry.internal/runbook:0.9.0
-    secret: store-credentials     # becomes environment variables
-    keys: drill-keys              # mounted at /etc/runbook/keys
+    secret: store-credentials     # a Secret whose keys become environment variables
+    keys: drill-keys              # a Secret that is mounted at /etc/runbook/keys
     parallelism: 2
-    retries: 3                    # after a silent store; a bad backup is not retried
+    retries: 3                    # used if a store does not answer; a bad backup is not retried
     maxFailed: 10000              # stop the Job if more clusters than this have failed
     cpu: 500m
     memory: 2Gi

@@ -1,4 +1,4 @@
-# Builds a lost control plane on three new machines, from a snapshot and its bundle: docs/other-clusters.md.
+# Builds a lost control plane on three new machines, from a snapshot and its bundle. See docs/other-clusters.md.
 # `runbook init --fresh-hosts` writes such a plan, with the list of the bundle's files. plans/ha.yaml has the other keys.
 apiVersion: runbook/v1
 kind: EtcdRestore
@@ -16,11 +16,11 @@ spec:
     freshHosts:
       endpoint: api.internal:6443       # where kubelets and clients reach the API afterwards
       oldEndpoint: api.internal:6443    # where they reached it before
-      oldServers: ["10.0.1.10:6443", "10.0.1.11:6443", "10.0.1.12:6443"]    # none of them may answer
-      removeNodes: [cp1, cp2, cp3]      # deleted from the restored cluster
+      oldServers: ["10.0.1.10:6443", "10.0.1.11:6443", "10.0.1.12:6443"]    # the lost API servers; they must be down
+      removeNodes: [cp1, cp2, cp3]      # the lost Nodes, which the run deletes from the restored cluster
       taint: true                       # keep ordinary pods off the new Nodes
-      newManifests: [kube-apiserver]    # those that the backup lacks, so that kubeadm writes them; none for a bundle
-      fromMirrorPods:                   # only with newManifests: what the snapshot's mirror pods add, as `init` lists it
+      newManifests: [kube-apiserver]    # manifests that the backup lacks, which kubeadm writes; a bundle lacks none
+      fromMirrorPods:                   # with newManifests: the settings to take from the snapshot's mirror pods
         - manifest: /etc/kubernetes/manifests/kube-apiserver.yaml
           checksum: "0000000000000000000000000000000000000000000000000000000000000000"
           images: []

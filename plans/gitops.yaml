@@ -1,16 +1,18 @@
-# A restore that holds Argo CD and the cluster autoscaler until a person has corrected Git.
+# A restore that keeps Argo CD and the cluster autoscaler stopped until a person has corrected Git.
 # Adapt the workers' names, and the controllers' names, labels and replicas.
-# It follows Argo CD's source and its standard manifests, but has never run against a real Argo CD.
+# The plan is based on Argo CD's source code and its standard manifests, but has never run against a real Argo CD.
 #
-# Argo CD has two controllers to hold. The ApplicationSet controller reads Git by itself, and deletes the Applications
-# that it no longer generates. The application controller then deletes their resources, even if Git is right by then.
+# Two of Argo CD's controllers must stay stopped. The ApplicationSet controller reads Git by itself, and deletes the
+# Applications that it no longer generates. The application controller then deletes their resources, even if Git has
+# been corrected by then.
 #
 # Scaling them to 0 beforehand is not enough. The snapshot has their pods, and a kubelet starts those as soon as the
 # API answers, even while the scheduler and the controller-manager are stopped. So this plan keeps the workers'
 # kubelets stopped until it has removed those pods from the restored data. All other containers keep running.
 #
-# That holds a controller if it runs on the workers named here, both now and in the snapshot. It does not hold one on a
-# control plane, whose kubelet the restore needs: that one may act until the third step has ended.
+# This works for a controller that runs on the workers named here, both now and in the snapshot. It does not work for a
+# controller on a control plane, because the restore needs the kubelet there. Such a controller may act until the third
+# step has ended.
 # An Argo CD in another cluster has to be paused there, with a local step.
 apiVersion: runbook/v1
 kind: EtcdRestore
@@ -40,9 +42,9 @@ spec:
         kubectl -n argocd scale deployment argocd-applicationset-controller --replicas=1
         kubectl -n kube-system scale deployment cluster-autoscaler --replicas=1
 
-    # Put no pause between this step and the outage, and do not let a halt there last: a cluster that still serves
-    # evicts the pods of a node that has been silent for five minutes.
-    # It stops only containers. To stop a pod's sandbox, a network plugin such as Calico needs the API.
+    # Do not put a pause between this step and the outage. If the run halts there, deal with it quickly, because a
+    # working cluster evicts the pods of a node whose kubelet has been stopped for five minutes.
+    # This step stops only the containers, because a network plugin such as Calico needs the API to stop a pod sandbox.
     - name: stop the kubelets
       at: before-outage
       on: workers
@@ -57,7 +59,8 @@ spec:
         done
       undo: systemctl start kubelet
 
-    # No controller-manager runs yet, so scaling alone would remove no pod. A rollback discards this data: no undo.
+    # No controller-manager runs yet, so scaling alone would not remove any pod.
+    # This step needs no undo, because a rollback discards the restored data.
     - name: scale down in the restored data
       at: before-controllers
       on: any
@@ -83,8 +86,9 @@ spec:
         Revert the commit that caused the damage, and wait until Argo CD's cache of Git has expired, by default
         for 3 minutes. After this pause, Argo CD applies Git again.
 
-    # Nothing takes a deletion back, and the next step would finish it. To keep an Application's resources, remove its
-    # finalizers, and resume. The Application then goes alone, and its ApplicationSet generates it again:
+    # A deletion that has begun cannot be cancelled, and Argo CD would complete it after the next step. To keep an
+    # Application's resources, remove its finalizers with the command below, and resume the run. Only the Application
+    # itself is then deleted, and its ApplicationSet generates it again.
     #   kubectl -n NAMESPACE patch applications.argoproj.io NAME --type=merge -p '{"metadata":{"finalizers":null}}'
     - name: no Application is being deleted
       at: after-verify

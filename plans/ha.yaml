@@ -1,18 +1,18 @@
-# Restores etcd on three control planes. Each key has its default unless a comment says otherwise.
-# Required are only metadata.name, snapshot.from, and name, host and peerURLs of each node.
+# Restores etcd on three control planes. Each key shows its default value, unless a comment says otherwise.
+# Only these keys are required: metadata.name, snapshot.from, and the name, host and peerURLs of each node.
 #
 #   runbook validate plans/ha.yaml     checks the plan, without connecting
 #   runbook preview plans/ha.yaml      shows every step, without connecting; --commands adds the commands
 #   runbook run plans/ha.yaml
 #
-# Durations: 90s, 1h30m. Paths are on the hosts, absolute and without "..", unless a comment says otherwise.
+# Write durations like 90s or 1h30m. Unless a comment says otherwise, a path is an absolute path on the hosts.
 apiVersion: runbook/v1
 kind: EtcdRestore
 
 metadata:
-  name: prod-eu1                # for the run, its directories and its token: a-z, 0-9, -; at most 40 characters
+  name: prod-eu1                # used in the run's ID and directories; at most 40 characters of a-z, 0-9 and -
   ticket: INC-4711              # free text for the journal and the report; default: none
-  description: ""               # for readers and your own tools, like the next two
+  description: ""               # runbook does not use description, labels and annotations; they are for you
   labels: {}
   annotations: {}
 
@@ -22,25 +22,25 @@ spec:
     # In a store of `runbook snapshot save` (s3://, gs://, az://, file:///DIRECTORY, host://m1/DIRECTORY):
     #   from: "s3://example-backups/prod-eu1?latest"                       recommended: the newest data, with the log
     #   from: "s3://example-backups/prod-eu1?latest=verified"              only the newest snapshot, maybe hours older
-    #   from: "s3://example-backups/prod-eu1?at=2026-04-09T14:00:00Z"      the newest snapshot until then
-    #   from: s3://example-backups/prod-eu1/prod-eu1-20260409t140000z-3f2a.db.zst.age                      this one
+    #   from: "s3://example-backups/prod-eu1?at=2026-04-09T14:00:00Z"      the newest snapshot at that time
+    #   from: s3://example-backups/prod-eu1/prod-eu1-20260409t140000z-3f2a.db.zst.age                      one named snapshot
     #   from: member://freshest                                            a member's own data; see docs/reference/sources.md
     #   from: "etcd.db?until=before-delete:namespace/payments"             a point in time
     from: file:///srv/backups/etcd-20260409-140000.db
-    # As sha256sum prints it; verified on each machine that reads the file. Default: computed when it is first read.
+    # The file's checksum, which is verified on each machine that reads it. Default: computed when it is first read.
     sha256: 5b7c1f0e3a9d8c6b4f2e1d0c9b8a79685746352413021f0e9d8c7b6a59483726
-    require: ""                 # signed: only a snapshot from a store, signed by a key in signedBy
-    signedBy: []                # ssh-ed25519 …: the public key of the backup plan's spec.sign
+    require: ""                 # with "signed", the snapshot must come from a store, and be signed by a key in signedBy
+    signedBy: []                # the public key (ssh-ed25519 …) that matches spec.sign in the backup plan
     allowMissingTrailer: false  # true only for a raw copy of member/snap/db, which has no checksum at its end
-    store: {endpoint: "", region: ""}          # of an object store; default: from the environment
+    store: {endpoint: "", region: ""}          # the settings of an object store; default: from the environment
     identityFile: ""            # file on your machine that decrypts the snapshot: age identities, or an SSH private
                                 # key; RUNBOOK_AGE_IDENTITY overrides it; default: none
-    # Triage lists the copies with writes that this source lacks, and the run names them:
+    # If other copies have writes that this source lacks, triage lists them here, and the run warns you about them:
     # newerCopies: [{source: "host://m2/var/backups/etcd.db", revision: 4711, lastWrite: "2026-04-09T15:00:00Z", otherCluster: false}]
 
   cluster:
-    token: $RUN                 # the run ID: different for each run, so that old and new members never mix
-    # bumpRevision: 1000000000  # revisions to skip, so that no watch sees one twice; default: as many billions as needed
+    token: $RUN                 # $RUN is the run's ID, so the token is always new, and old and new members never mix
+    # bumpRevision: 1000000000  # added to the revision, so that clients notice; default: as many billions as needed
     markCompacted: true         # false only together with bumpRevision: 0
 
   nodes:                        # all control planes of the cluster
@@ -49,7 +49,7 @@ spec:
       peerURLs: ["https://10.0.1.10:2380"]
       clientURLs: ["https://10.0.1.10:2379"]   # the default: each peer host with port 2379
       apiServer:                # only if kube-apiserver.yaml differs from the defaults
-        bindAddress: ""         # its --bind-address; "": all addresses
+        bindAddress: ""         # its --bind-address; empty means all addresses
         securePort: 6443
     - name: m2
       host: cp2.internal
@@ -60,7 +60,8 @@ spec:
       ssh: {port: 2222, user: ops}             # overrides spec.ssh for this node, key by key
       paths: {dataDir: /data/etcd}             # overrides spec.paths for this node, key by key
 
-  workers:                      # their kubelets are restarted afterwards, against phantom pods; default: none
+  workers:                      # their kubelets are restarted afterwards, so that no stale pods keep running;
+                                # default: none
     - worker1.internal
     - host: worker2.internal
       ssh: {user: ops}
@@ -68,20 +69,20 @@ spec:
   ssh:
     user: root
     port: 22
-    identityFile: ~/.ssh/id_ed25519            # on your machine; default "": the agent and ~/.ssh/config
+    identityFile: ~/.ssh/id_ed25519            # on your machine; default: your SSH agent and ~/.ssh/config
     knownHostsFile: ~/.ssh/known_hosts         # on your machine; hosts that are not in it are refused
-    jump: ops@bastion.internal:22              # [user@]host[:port]; default "": as in ~/.ssh/config
+    jump: ops@bastion.internal:22              # [user@]host[:port]; default: as in ~/.ssh/config
     sudo: auto                  # auto (only if the login is not root) | always | never
     connectTimeout: 10s
-    transport: auto             # auto (Fabric, and your ssh for what Paramiko cannot do) | fabric | openssh
+    transport: auto             # auto (the built-in client, and your own ssh where it is needed) | fabric | openssh
     machineID: ""               # for a node with `transport: local`: its /etc/machine-id
 
   etcd: {runsAs: static-pod, unit: ""}              # or {runsAs: systemd, unit: etcd.service}
-  controlPlane: {runsAs: static-pod, hosts: []}     # or systemd; hosts: the API servers', if they are not the nodes
+  controlPlane: {runsAs: static-pod, hosts: []}     # or systemd; list hosts if the API servers are not on the nodes
 
   tools:
-    etcd: ""                    # the server for a rollback; "": a copy of the running one, made during preparation
-    etcdctl: etcdctl            # on the hosts: a name on PATH or an absolute path; else from etcd's image
+    etcd: ""                    # the etcd program that a rollback uses; if empty, runbook copies the running one
+    etcdctl: etcdctl            # a name on PATH or an absolute path; if it is missing, the one in etcd's image is used
     etcdutl: etcdutl
     upload: ""                  # a directory on your machine with etcdctl, etcdutl or crictl; default: none
 
@@ -93,12 +94,12 @@ spec:
     etcdCert: /etc/kubernetes/pki/etcd/server.crt
     etcdKey: /etc/kubernetes/pki/etcd/server.key
     kubeconfig: /etc/kubernetes/admin.conf
-    workspace: /var/lib/etcd-runbook           # directories of the runs; must survive a reboot
+    workspace: /var/lib/etcd-runbook           # where runs keep their files; it must survive a reboot
 
   restore:
-    strategy: swap              # by renaming, within the data directory; or new-directory
+    strategy: swap              # swap (rename directories inside the data directory) | new-directory
     owner: keep                 # keep (owner, mode and security label of the old directory) | user:group
-    startKubelet: false         # true: in a cluster that is down, start stopped kubelets with the restored data
+    startKubelet: false         # true starts stopped kubelets after the data is restored, if the cluster is down
 
   timeouts: {stop: 120s, quorum: 120s, apiServer: 180s, nodesReady: 300s, command: 60s, restore: 30m}
 
@@ -109,23 +110,23 @@ spec:
     rbac:                       # must exist afterwards; default: none
       - clusterrole/cluster-admin
       - role/kube-system/kube-proxy
-    checks:                     # your own; run is shell text; default: none
+    checks:                     # your own checks, each with a shell command in `run`; default: none
       - name: payments answers
         on: local               # local (your machine) | all | a node's name
         run: curl -fsS https://payments.internal/healthz
         within: 60s
 
-  steps: []                     # your own commands and pauses, as in gitops.yaml; for example:
+  steps: []                     # custom steps: your own commands and pauses, as in gitops.yaml; for example:
   # steps: [{name: hold, at: before-outage, run: ./hold.sh, undo: ./free.sh, timeout: 60s, onFailure: halt, pause: ""}]
 
-  directory: ""                 # where relative paths and local commands start; default: beside this file
+  directory: ""                 # where local commands run, and relative paths start; default: this file's directory
 
-  ignoreChecks: []              # checks that are wrong about this cluster, and shall only warn; for example:
+  ignoreChecks: []              # checks that are wrong about this cluster, and should only warn; for example:
   # ignoreChecks: [{check: disk-space, reason: the volume grows on demand}]
 
   notify:                       # webhooks that get the events of a run; default: none
-    - urlFrom: {env: SLACK_WEBHOOK, file: ""}  # where your machine has the URL: a variable or a file, never the plan
+    - urlFrom: {env: SLACK_WEBHOOK, file: ""}  # the environment variable or file that contains the secret URL
       on: [outage, halted, complete, unverified, rolled-back]
       as: slack                 # slack | pagerduty | generic (all fields as JSON, the default)
-      headersFrom: {env: "", file: ""}     # further HTTP headers, one a line; default: none
+      headersFrom: {env: "", file: ""}     # extra HTTP headers, one per line; default: none
       routingKeyFrom: {env: "", file: ""}  # only for pagerduty

@@ -1,4 +1,4 @@
-# Restores a lab of one control plane: the same steps as with three.
+# Restores a lab with one control plane. The steps are the same as with three.
 #
 #   runbook lab up --nodes 1
 #   runbook lab snapshot /run/runbook-lab/default/snapshot.db

@@ -5,9 +5,9 @@ kind: EtcdRepair
 metadata:
   name: prod-eu1
 spec:
-  repair:  # in this order; docs/repairs.md has the other entries
+  repair:  # the repairs run in this order; docs/repairs.md describes the other kinds
     - replace: m2
-  nodes:  # a newcomer must know every member
+  nodes:  # list every member, because the replaced member must know them all
     - {name: m1, host: cp1.internal, peerURLs: ["https://10.0.1.10:2380"]}
     - {name: m2, host: cp2.internal, peerURLs: ["https://10.0.1.11:2380"]}
     - {name: m3, host: cp3.internal, peerURLs: ["https://10.0.1.12:2380"]}

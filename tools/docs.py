@@ -37,51 +37,55 @@ from tools import event_reference, man_page, plan_reference, symptoms_page
 HEAD = """\
 # The checks
 
-Generated from the classes in `runbook/checks/` by `make docs`; a test keeps it in step.
+`make docs` generates this page from the classes in `runbook/checks/`.
 
-All checks are read-only. They query all hosts at once, and appear in the order of `runbook preview --check`.
-The result of a check, for each host or for the whole plan:
+A check is a read-only test of the hosts or of the source. The checks query all hosts at once. This page lists them in
+the same order as `runbook preview --check`. A check has one of three results, for each host or for the whole plan:
 
-- `✓` passed;
-- `!` a warning: the restore continues;
-- `✗` blocking: `run` ends with exit code 3 and changes nothing, or with 6 if another run has locked a host.
+- `✓` means that the check has passed.
+- `!` is a warning. The restore continues.
+- `✗` blocks the run. `run` changes nothing, and ends with exit code 3, or with 6 if another run has locked a host.
 
-Every warning and every blocking result shows what was found and what to do. A host that stops answering blocks, and so
-does a check that fails itself. The name in brackets is the check's reference; [errors.md](errors.md) lists all of them.
+Every warning and every blocking result shows what was found and what to do. The run is also blocked if a host stops
+answering, or if a check crashes. The name in brackets is the check's ID. [Errors](errors.md) lists all IDs.
 
 ## Ranks of warnings
 
-The prompt of `run`, the dry run, a refusal and the run's log list warnings in this order, so the gravest comes last.
-The prompt only counts the minor ones. `preview --check`, the run's log and its journal have them.
-JSON has every finding, and a warning's `rank`.
+runbook always lists warnings in the order of this table, so the most serious warning comes last. The confirmation
+prompt does not show minor warnings, and only says how many there are. You can read them in the dry run, the run's log
+and the journal. The JSON output contains every finding, and the `rank` of each warning.
 
-| rank | the warning says |
+| rank | what the warning is about |
 |---|---|
-| `minor` | nothing that could change your answer, such as an upgrade for later |
-| `unranked` | anything else |
-| `ignored` | that an ignored check would block |
-| `outside-plan` | that a host which is not in the plan may take part in the cluster |
-| `rollback` | that there may be no way back |
-| `data` | that data is lost, old or in doubt, or that the cluster is healthy |
-| `newer-data` | that newer data than the source's may exist |
-| `other-cluster` | that the source and the hosts may be of different clusters |
+| `minor` | Something that would not change your decision, such as an upgrade that you can do later. |
+| `unranked` | Anything that has no other rank. |
+| `ignored` | A check would block the run, but you have ignored it. |
+| `outside-plan` | A host that is not in the plan may be part of the cluster. |
+| `rollback` | A rollback may be impossible. |
+| `data` | You would lose data, the source is old or doubtful, or the cluster is healthy and may need no restore. |
+| `newer-data` | There may be newer data than the source contains. |
+| `other-cluster` | The source and the hosts may belong to different clusters. |
 
 ## Ignoring a check
 
-A check that *predicts* whether something will work can be wrong. Pass it with `--ignore-check ID` on `preview`, `run`,
-`resume` or `rollback`, once for each check. If it is always wrong about a cluster, say so in the restore or repair
-plan, as `spec.ignoreChecks: [{check: ID, reason: TEXT}]`. There is no `all`.
+Many checks *predict* whether a step will work, and a prediction can be wrong. To ignore such a check, add
+`--ignore-check ID` to `preview`, `run`, `resume` or `rollback`. Repeat the option for each check, because you cannot
+ignore all checks at once. If a check is always wrong about your cluster, list it in the restore plan or repair plan:
+`spec.ignoreChecks: [{check: ID, reason: TEXT}]`.
 
-- The check still runs. What would block becomes a warning that begins with `ignored`, at the prompt, in the journal,
-  the result and the report. In JSON, it has `ignored`, and a blocking finding has `ignorable`.
-- It holds for the rest of the run, also after `adopt`. The digest covers the IDs, but not the reasons.
-- The dry run warns of an entry that is no longer needed.
-- A check that *guards* data or exclusive access cannot be ignored. Naming it ends with exit code 2, like an unknown ID.
-  Its way out is under *If not*.
-- Of a check that does both, only the predictions are ignored. A refusal prints the command with `--ignore-check` if
-  that passes all its findings.
-- A check that has crashed can be ignored unless it guards. A silent host and a step's own proof never can.
-- Nor can the verification, which holds nothing up. If it is wrong, close the run with `runbook finish --accept`.
+- An ignored check still runs. A finding that would have blocked the run becomes a warning that begins with `ignored`.
+  You see it at the prompt, and in the journal, the result and the report.
+- In JSON, such a warning has the key `ignored`. A blocking finding has the key `ignorable`.
+- The check stays ignored for the rest of the run, even after `adopt`. The digest covers the IDs, but not the reasons.
+- The dry run warns you if the plan ignores a check that no longer needs to be ignored.
+- A *guard* is a check that protects data, or keeps two runs apart. You cannot ignore a guard. If you name a guard or an
+  unknown ID, the command ends with exit code 2. Follow the guard's advice on this page instead.
+- Some checks make predictions and also act as a guard. If you ignore such a check, only its predictions are ignored.
+- If all findings that block a run can be ignored, the error message prints the command with `--ignore-check` for you.
+- You can ignore a check that has crashed, unless it is a guard. You can never ignore a host that does not answer, or
+  the test with which a step confirms that it has worked.
+- You cannot ignore the final checks after a restore. They block nothing, because all steps have run by then. If one of
+  them is wrong, close the run with `runbook finish --accept`.
 """
 GROUPS = {
     "preflight": "Before the restore: in `preview --check`, and at the start of every `run`",
@@ -109,7 +113,7 @@ def page() -> str:
     for group, title in GROUPS.items():
         parts.append(f"\n## {title}\n")
         if repeated := [f"`{check.reference()}`" for check in all_checks(group) if check.id() in described]:
-            parts.append(f"As above: {', '.join(repeated)}.\n")
+            parts.append(f"These checks are described above, and run here too: {', '.join(repeated)}.\n")
         parts += [_section(check) for check in all_checks(group) if check.id() not in described]
         described |= {check.id() for check in all_checks(group)}
     return "\n".join(parts)
@@ -118,21 +122,22 @@ def page() -> str:
 def _section(check: Check) -> str:
     more = " ".join((inspect.getdoc(type(check)) or "").partition(PARAGRAPH)[2].split())
     purpose = f"- **{check.title()}** [`{check.reference()}`]: {SAYS[check.severity]}. {more}"
-    lines = [purpose.rstrip(), f"*If not:* {check.advice}"]
+    lines = [purpose.rstrip(), f"*What to do if it fails:* {check.advice}"]
     if check.if_ignored:
-        label = "Its predictions can be ignored" if check.guards else "Predicts, and can be ignored"
-        lines.append(f"*{label}:* If it is right, {check.if_ignored}.")
+        label = "You can ignore its predictions" if check.guards else "You can ignore this check"
+        lines.append(f"*{label}.* If the check is right, {check.if_ignored}.")
     if check.guards:
-        label = "Its guards cannot" if check.if_ignored else "Guards, and cannot be ignored"
-        lines.append(f"*{label}:* Without it, {check.guards}.")
+        label = "You cannot ignore its other findings" if check.if_ignored else "You cannot ignore this check"
+        lines.append(f"*{label}.* Without the check, {check.guards}.")
     return "\n  ".join(lines)
 
 
 ERRORS_HEAD = """\
 # Errors
 
-Generated by `make docs`; a test keeps it in step. Every error has one of these ids, in the
-line `Reference:` and as `reference` in JSON. The ids stay the same; the words of a message may change.
+Every error has an ID. You find it in the line `Reference:` of the error message, and under the key `reference` in
+JSON. Search this page for that ID. The IDs stay the same between releases, but the wording of a message may change.
+`make docs` generates this page.
 
 | reference | exit code | cause | what to do |
 |---|---|---|---|
@@ -157,8 +162,8 @@ def errors_page() -> str:
 CHECKS_HEAD = """
 ## Findings of checks
 
-Each finding of a check has one of these ids: in brackets in the table of `runbook preview --check`, and as `reference`
-in JSON. [checks.md](checks.md) describes the checks.
+Each finding of a check has one of these IDs. `runbook preview --check` shows the ID in brackets, and JSON has it under
+the key `reference`. [The checks](checks.md) describes each check in more detail.
 
 | reference | severity | what is checked | what to do |
 |---|---|---|---|
@@ -168,8 +173,9 @@ in JSON. [checks.md](checks.md) describes the checks.
 WEBHOOKS_HEAD = """
 ## Webhooks
 
-Why a webhook of `spec.notify` gets no event: in warnings of `runbook validate` and `runbook preview --check`, and as
-`reason` in the journal, in lines with the event `undelivered`.
+These IDs say why a webhook in `spec.notify` does not receive an event. They appear in the warnings of
+`runbook validate` and `runbook preview --check`. They also appear in the journal, as the `reason` of an `undelivered`
+event.
 
 | reference | cause | what to do |
 |---|---|---|

@@ -14,7 +14,7 @@ Part = dict[str, Any]
 HEAD = """\
 # Events for programs
 
-Generated from `schemas/events.schema.json` by `make docs`; a test keeps it in step.
+`make docs` generates this page from `schemas/events.schema.json`.
 
 With `--output json`, `run`, `resume`, `rollback`, `finish` and `drill` print one JSON object per line while they work:
 
@@ -24,12 +24,13 @@ $ runbook schema events > events.schema.json
 ```
 
 **The first line** is a [`format`](#format), with `"format": "runbook/events/v1"`. **The last line** is a
-[`result`](#result) with the exit code. If it is missing, the program was killed: `runbook status` shows where the
-run stopped. A wrong option gives these two lines, too.
+[`result`](#result) with the exit code. If the last line is missing, runbook was killed, and `runbook status` shows
+where the run stopped. You get these two lines even if the command has a wrong option.
 
-**What stays the same.** Within `v1`, fields and events are added. None is removed or renamed, and none changes its
-type. So ignore fields and events that you do not know. `message`, `why`, `said`, `saw` and `do` are for people, and
-their words may change: decide by the other fields. Anything that breaks this promise will be called `v2`.
+**What stays the same.** Later releases may add fields and events to `v1`, so ignore those that you do not know. No
+field or event is removed or renamed, and no field changes its type. A format that breaks this promise will be called
+`v2`. The fields `message`, `why`, `said`, `saw` and `do` are text for people, and their wording may change. Your
+program should use the other fields.
 
 **A slow reader** never stops a run. Events that were not read in time are replaced by [`dropped`](#dropped).
 """

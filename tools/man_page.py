@@ -21,9 +21,13 @@ runbook \\- restore etcd on self\\-managed Kubernetes control planes
 .RI [ ARGUMENTS ]
 .SH DESCRIPTION"""
 FILES = {
-    "~/.local/state/runbook/runs/": "The runs: journal, plan and debug log of each. RUNBOOK_STATE_DIR moves them.",
-    "~/.local/state/runbook/crash-*.log": "Reports about bugs of runbook, with secrets masked.",
-    "/var/lib/etcd-runbook/": "On the hosts: what a run needs, until `runbook finish`.",
+    "~/.local/state/runbook/runs/": (
+        "The journal, plan and debug log of each run. Set RUNBOOK_STATE_DIR to keep them elsewhere."
+    ),
+    "~/.local/state/runbook/crash-*.log": (
+        "The reports that runbook writes when it crashes. Secrets are masked in them."
+    ),
+    "/var/lib/etcd-runbook/": "The files of each run on the hosts. They stay until you type `runbook finish`.",
 }
 
 

@@ -13,8 +13,10 @@ from runbook.planfile.schema import KINDS, resolve_ref, schema
 HEAD = """\
 # All keys of a plan
 
-Generated from `schemas/` by `make docs`; a test keeps it in step. Begin with
-[the plan](../restore.md#write-the-plan).
+This page lists every key of every kind of plan. If you are writing your first plan, begin with
+[the guide](../restore.md#write-the-plan). `make docs` generates this page from the files in `schemas/`.
+
+Many keys take one of these values:
 
 {legend}"""
 LONG = {"duration-go": "duration", "host-path": "path on the hosts", "local-path": "path on your machine"}

@@ -7,11 +7,11 @@ from runbook.triage.decision import WAYS
 HEAD = """\
 # Symptoms and causes
 
-Generated from the catalogue in `runbook/survey/causes/` by `make docs`; a test keeps it in step.
+`make docs` generates this page from the catalogue in `runbook/survey/causes/`.
 
 Search this page for the message that you see. One message can have several causes:
 [`runbook triage`](../incident.md) finds out which one it is, and quotes the evidence. It names a cause by its ID.
-A restore cures only the causes that list `survivor`, `point-in-time` or `snapshot`.
+A restore fixes a cause only if its recovery options include `survivor`, `point-in-time` or `snapshot`.
 
 ## By message
 """
@@ -54,4 +54,4 @@ def _row(*cells):
 
 def _options():
     rows = (_row(f"`{way.id}`", way.open_if, way.lost) for way in WAYS.values())
-    return "\n".join(["| ID | possible if | lost |", "|---|---|---|", *rows])
+    return "\n".join(["| ID | when it is possible | what you lose |", "|---|---|---|", *rows])
