@@ -12,6 +12,7 @@ from typing import Any
 from runbook.backup import log_window
 from runbook.backup.arguments import StoreArgument, Tell, plan_needed_error, translate_errors
 from runbook.backup.removal import SIDECAR_CHANGED, Removal
+from runbook.base.layout import Screen
 from runbook.base.state_directory import state_path
 from runbook.base.text import columns, format_timestamp, plural, size, utc
 from runbook.base.waits import WAITS
@@ -365,7 +366,8 @@ def _format_question(decision: PruneDecision, cluster: str, store_url: str) -> s
         summary += f" and {len(decision.orphans)} metadata files without a snapshot"
     if decision.segments:
         summary += f" and {plural(len(decision.segments), 'log segment')}"
-    return "\n".join([*(f"  {name}" for name in names), f"Remove these ({summary}) from {store_url}?"])
+    question = Screen.current().wrap(f"Remove these ({summary}) from {store_url}?")
+    return "\n".join([*(f"  {name}" for name in names), *question])
 
 
 def _format_table(decision: PruneDecision, locked: Sequence[str], *, dry_run: bool) -> str:

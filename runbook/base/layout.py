@@ -101,10 +101,16 @@ class Screen:
         rows = [first]
         for number, (spaces, word) in enumerate(_WORD.findall(words)):
             if number and self.columns and len(rows[-1] + spaces + word) > min(self.columns, MAX_PROSE_WIDTH):
-                rows.append(rest + word)
+                rows.append(self._shorten_indent(rest, word) + word)
             else:
                 rows[-1] += spaces + word
         return [row.rstrip(" ") for row in rows]
+
+    def _shorten_indent(self, indent: str, word: str) -> str:
+        """Give up as much of a blank indent as keeps the terminal from breaking a long word, such as a URL."""
+        if indent.strip(" ") or len(word) > self.columns:
+            return indent
+        return indent[: self.columns - len(word)]
 
     def labelled(self, label: str, text: str, width: int = LABEL_WIDTH) -> list[str]:
         """Wrap a text in a column to the right of its label. An empty text has no rows."""

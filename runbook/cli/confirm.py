@@ -10,6 +10,7 @@ import click
 
 from runbook.base import process, terminal
 from runbook.base.errors import Interrupted, NextStep, TerminalClosed, UsageError
+from runbook.base.layout import Screen
 from runbook.base.text import visible
 from runbook.cli.colour import colourise
 
@@ -80,4 +81,9 @@ def build_optional_prompt() -> Callable[[str], bool] | None:
     """Return a function that asks about something optional; None without a terminal. No answer means no."""
     if not (sys.stdin.isatty() and terminal.has_keyboard()):
         return None
-    return lambda question: terminal.ask(f"{visible(question)} [y/N] ", 120.0).lower() in ("y", "yes")
+
+    def ask(question: str) -> bool:
+        rows = Screen.current().wrap(f"{question} [y/N]")
+        return terminal.ask(visible("\n".join(rows)) + " ", 120.0).lower() in ("y", "yes")
+
+    return ask

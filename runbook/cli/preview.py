@@ -9,6 +9,7 @@ from pathlib import Path
 
 import click
 
+from runbook.base.layout import Screen
 from runbook.base.text import as_json, visible
 from runbook.cli.colour import colourise
 from runbook.cli.log_options import with_log_options
@@ -88,7 +89,7 @@ def show_preview(
     """Load the plan, and print its preview. Raises the error of a check that blocks."""
     loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
     for warning in warnings:
-        click.echo(visible(str(warning)), err=True)
+        click.echo(visible("\n".join(Screen.current().wrap(str(warning)))), err=True)
     prepared = prepare_preview(loaded_plan, without, check=check, ignored_checks=ignored_checks)
     inputs = replace(prepared.inputs, skipped_steps=skipped_steps)
     procedure = prepared.procedure

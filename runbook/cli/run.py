@@ -110,7 +110,7 @@ def run_plan(
     with later_refusal.noting_refusal(plan):
         loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
         for warning in warnings:
-            click.echo(visible(str(warning)), err=True)
+            click.echo(visible("\n".join(Screen.current().wrap(str(warning)))), err=True)
         options.require_usable(loaded_plan, has_approved_digest=approve is not None)
         unattended = yes and approve is None
         prepared = prepare_run(loaded_plan, without, unattended=unattended, ignored_checks=ignored_checks)

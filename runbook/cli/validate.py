@@ -9,6 +9,7 @@ from typing import Any
 
 import click
 
+from runbook.base.layout import Screen
 from runbook.base.text import as_json, visible
 from runbook.cli.options import OUTPUT
 from runbook.planfile import load as planfile
@@ -55,7 +56,7 @@ def validate(plans: tuple[Path, ...], output: str) -> None:
         click.echo(as_json(document, 2))
     else:
         for problem in (*errors, *warnings):
-            click.echo(visible(str(problem)), err=True)
+            click.echo(visible("\n".join(Screen.current().wrap(str(problem)))), err=True)
         invalid_files = {error.file for error in errors}
         for plan in plans:
             if str(plan) not in invalid_files:

@@ -18,6 +18,7 @@ from runbook.etcd_files.wal.writes import printable_key
 from runbook.model.counted_loss import VERBS
 from runbook.model.kinds import inflect_kind
 from runbook.model.services import COMPONENTS
+from runbook.model.stakes import CHANGED_NODES
 
 EFFECTS = {"created": "gone afterwards", "changed": "changed back", "deleted": "back again"}
 """What the restore does to such an object."""
@@ -25,6 +26,7 @@ MAX_NAMES = 20
 """Names in a list of the summary, and kinds for each verb."""
 NAMES_PER_KIND = 3
 """Names for each kind."""
+NODES = b"/registry/minions/"
 JOBS, CRON_JOBS = b"/registry/jobs/", b"/registry/cronjobs/"
 _ACCESS_KINDS = ("serviceaccounts", "clusterrolebindings", "rolebindings", "secrets", "clusterroles", "roles")
 """Kinds that grant access, in the order in which they are named."""
@@ -95,7 +97,9 @@ class Changes:
 
         Each verb has its count. ``kinds`` has, by verb, the most frequent kinds, and Nodes last. ``named`` has the
         lists that a responder must see before a restore, each as :func:`count_and_name` returns it, if it is not empty.
+        Text for people is made from :func:`without_heartbeats`.
         """
+        changed_nodes = sum(key.startswith(NODES) for key in self.changed)
         lists = {
             "namespaces-gone": _summarize_kind(self.created, "namespaces"),
             "namespaces-back": _summarize_kind(self.deleted, "namespaces"),
@@ -107,6 +111,7 @@ class Changes:
         }
         return {
             **{verb: len(keys) for verb, keys in self.keys().items()},
+            **({CHANGED_NODES: changed_nodes} if changed_nodes else {}),
             "kinds": {verb: _summarize_by_kind(keys) for verb, keys in self.keys().items()},
             "named": {topic: listing for topic, listing in lists.items() if listing["count"]},
         }
@@ -134,6 +139,24 @@ class Changes:
         ]
 
 
+def without_heartbeats(summary: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return a summary without the changes to existing Nodes. Nodes that were created or deleted stay in it."""
+    if not summary.get(CHANGED_NODES):
+        return summary
+    changed_kinds = [kind for kind in summary["kinds"]["changed"] if kind["kind"] != "nodes"]
+    return {
+        **summary,
+        "changed": summary["changed"] - summary[CHANGED_NODES],
+        CHANGED_NODES: 0,
+        "kinds": {**summary["kinds"], "changed": changed_kinds},
+    }
+
+
+def select_counts(summary: Mapping[str, Any]) -> dict[str, Any]:
+    """Return only the numbers of a summary."""
+    return {key: summary[key] for key in (*VERBS, CHANGED_NODES) if key in summary}
+
+
 def counts_as_loss(key: bytes, known: Container[bytes]) -> bool:
     """Return False for what the control plane keeps by itself, which is no loss. ``known`` has the Nodes' keys."""
     return key not in _WRITTEN_BY_API_SERVERS and not (key.startswith(_MIRRORS) and mirroring_node(key) in known)
@@ -141,17 +164,17 @@ def counts_as_loss(key: bytes, known: Container[bytes]) -> bool:
 
 def is_written_by_cluster(key: bytes) -> bool:
     """Return True for a Node, a static pod of the control plane, and what API servers write by themselves."""
-    return key.startswith((b"/registry/minions/", *_MIRRORS)) or key in _WRITTEN_BY_API_SERVERS
+    return key.startswith((NODES, *_MIRRORS)) or key in _WRITTEN_BY_API_SERVERS
 
 
 def last_write(key: bytes, stamp: Stamp) -> int:
     """Return the revision of the object's last write that needs consent. Kubelets keep changing their Nodes."""
-    return stamp.created if key.startswith(b"/registry/minions/") else stamp.changed
+    return stamp.created if key.startswith(NODES) else stamp.changed
 
 
 def mirroring_node(key: bytes) -> bytes:
     """Return the key of the Node whose kubelet would give this key to a static pod of the control plane; or b""."""
-    return next((b"/registry/minions/" + key.removeprefix(start) for start in _MIRRORS if key.startswith(start)), b"")
+    return next((NODES + key.removeprefix(start) for start in _MIRRORS if key.startswith(start)), b"")
 
 
 def compare(
@@ -218,6 +241,7 @@ def format_names(listing: Mapping[str, Any], limit: int = MAX_NAMES) -> str:
 
 def describe_effects(summary: Mapping[str, Any]) -> str:
     """Return the totals, such as ``3 objects gone afterwards, 1 back again``; "" if all are 0."""
+    summary = without_heartbeats(summary)
     counts = [(summary[verb], EFFECTS[verb]) for verb in VERBS if summary.get(verb)]
     return listed(
         f"{count if index else plural(count, 'object')} {effect}" for index, (count, effect) in enumerate(counts)
@@ -226,6 +250,7 @@ def describe_effects(summary: Mapping[str, Any]) -> str:
 
 def first_names(summary: Mapping[str, Any]) -> str:
     """Name some objects of a summary: the first of each verb and kind, then the second, and so on."""
+    summary = without_heartbeats(summary)
     kinds = [kind for verb in VERBS for kind in summary["kinds"][verb]]
     prefixes = ["" if kind["kind"] == "other" else f"{kind['kind']}/" for kind in kinds]
     pairs = list(zip(prefixes, kinds, strict=True))
@@ -240,6 +265,7 @@ def first_names(summary: Mapping[str, Any]) -> str:
 
 def describe_by_kind(summary: Mapping[str, Any], limit: int = 10) -> str:
     """Count a summary's objects by verb and kind; "" if there are none."""
+    summary = without_heartbeats(summary)
     parts = []
     for verb in (verb for verb in VERBS if summary[verb]):
         kinds = summary["kinds"][verb][:limit]

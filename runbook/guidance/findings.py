@@ -56,9 +56,9 @@ class FindingGroup:
             return "".join(self.remedies)
         other_hosts = self.hosts[1:]
         other_hosts_text = (
-            f"the other {len(other_hosts)}" if len(other_hosts) > MAX_NAMED_HOSTS else ", ".join(other_hosts)
+            f"the other {len(other_hosts)} hosts" if len(other_hosts) > MAX_NAMED_HOSTS else ", ".join(other_hosts)
         )
-        return f"{self.remedies[0]} (likewise on {other_hosts_text})"
+        return f"{self.remedies[0]} (do the same on {other_hosts_text})"
 
 
 def _prefix_with_hosts(hosts: Iterable[str], observation: str) -> str:
@@ -121,9 +121,9 @@ def _unify_worker_warnings(findings: list[Finding]) -> list[Finding]:
         for finding in findings
         if finding.check == check_ids.WORKERS and finding.host and finding.has_mark(ADVICE_FOR_LATER)
     ]
-    for similar, predicate in ((dead_workers, "do not answer"), (manual_workers, "are left to you")):
+    for similar, predicate in ((dead_workers, "do not answer"), (manual_workers, "need work by hand")):
         if (count := len({finding.host for finding in similar})) > MAX_NAMED_HOSTS:
-            observation = f"these {count} workers {predicate}; the first: {similar[0].saw}"
+            observation = f"these {count} workers {predicate}; for example: {similar[0].saw}"
             findings = [replace(finding, saw=observation) if finding in similar else finding for finding in findings]
     return findings
 

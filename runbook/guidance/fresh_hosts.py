@@ -12,7 +12,7 @@ from runbook.procedures.registry import procedure_of_run
 from runbook.runs.run_history import RunHistory
 
 NEW_PLAN_NEEDED = (
-    "before another try, write a new plan with `runbook init`: clients have seen the revisions of this one"
+    "before you try again, write a new plan with `runbook init`, because clients have seen this run's revisions"
 )
 
 

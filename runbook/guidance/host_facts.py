@@ -37,7 +37,7 @@ UNTOUCHED = "untouched by this run"
 REMOVED = "no files of this run are left"
 NOT_FOUND = "`runbook finish` found no directory of this run at this host's address, and removed nothing"
 AS_BEFORE_THE_RUN = "data and services are as before the run"
-APART_FROM_OWN_STEPS = "apart from what your plan's own steps did"
+APART_FROM_OWN_STEPS = "apart from what your plan's custom steps did"
 NOT_SERVING = "did not serve the cluster when `runbook finish` checked ({why})"
 SERVED = "served the cluster when `runbook finish` checked"
 CLUSTER_UNVERIFIED = "{achieved}; no problem was found on this host, but the cluster is not verified"
@@ -183,7 +183,7 @@ class _FactCollector:
             # Catching up undoes every step but the first, which is a check.
             facts[entry.host].confirm(HostState("", AS_BEFORE_THE_RUN, ""))
         elif isinstance(entry, CheckResult) and entry.check == check_ids.WORKERS and entry.host in facts:
-            facts[entry.host] = HostFact("the kubelet was not restarted; that is work by hand")
+            facts[entry.host] = HostFact("the kubelet was not restarted; you must restart it by hand")
         elif isinstance(entry, Revival):
             for host, sign in entry.saw.items():
                 facts[host] = HostFact(sign, answered_at=entry.at)
@@ -337,7 +337,7 @@ def state_after_undo(
         return HostState("", f"{step_id} undone", "")
     index = ids.index(step_id)
     if host_steps[index].phase is Phase.REPAIR:
-        return HostState("", host_steps[index].state_when_undone or "the repair was taken back as far as possible", "")
+        return HostState("", host_steps[index].state_when_undone or "the repair was undone as far as possible", "")
     if Effect.MAKES_SNAPSHOT in host_steps[index].effects:
         text = fill_in_data_labels("the {kept} cluster is the same as before this rollback", generation)
         return HostState("", text, "")

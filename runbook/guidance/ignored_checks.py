@@ -40,7 +40,7 @@ def why_not_ignorable(reference: str) -> str | None:
     check = checks.get(reference)
     if check is None:
         if reference == "all":
-            hint = "name each check by itself"
+            hint = "name each check separately"
         elif suggestion := closest_word(reference, checks):
             hint = f"did you mean {suggestion}?"
         else:
@@ -92,4 +92,6 @@ def find_needless_entries(plan: Plan, inputs: RunInputs, findings: Sequence[Find
         is_used = any(finding.ignored and finding.answers_to(reference) for finding in findings)
         if not is_used and check_id not in later_ids:
             saw = f"{reference} does not block this plan, so ignoring it is no longer needed"
-            yield Finding(check_id, "", Severity.WARNS, saw, f"remove it from {place}, or it may hide a real fault")
+            yield Finding(
+                check_id, "", Severity.WARNS, saw, f"remove it from {place}, because it could hide a real fault later"
+            )

@@ -42,7 +42,7 @@ class NoWork(StrEnum):
     ENDED_ELSEWHERE = "this run was ended on another machine, and its files were removed from the hosts"
     COMPLETE = "this run is complete, with no pending steps"
     CLOSED = "this run is closed: there is nothing to resume"
-    REFUSED = "this run was refused, with nothing changed"
+    REFUSED = "this run was refused, and changed nothing"
     ALREADY_ROLLED_BACK = "this run has already been rolled back"
     ALREADY_RESTORED = "the run has already returned to the restored data"
     ALREADY_CLOSED = "this run has already been closed"
@@ -142,8 +142,8 @@ def _require_undo_exists(history: RunHistory, run_id: str, *, give_up: bool) -> 
         history.status == RunStatus.COMPLETE or not give_up
     ):
         raise UsageError(
-            f"{run_id} cannot be rolled back, because this has no undo: {'; '.join(irreversible_changes)}; "
-            "this command changed nothing",
+            f"{run_id} cannot be rolled back, because these changes cannot be undone: "
+            f"{'; '.join(irreversible_changes)}; this command changed nothing",
             reference="no-undo",
             **next_steps.describe_from_journal(history, run_id),
         )
@@ -156,7 +156,8 @@ def require_nodes_not_needed(history: RunHistory, run_id: str, names: Sequence[s
         require_all_fresh_hosts([name for name in names if name not in history.header.get("workers", ())])
     if goes_forward and history.repairs and repairs.needs_any_of(history, names):
         raise UsageError(
-            f"--without {', '.join(names)}: the repair has steps left that need this; this command changed nothing",
+            f"--without {', '.join(names)}: the remaining steps of the repair need a node that you left out; "
+            "this command changed nothing",
             reference="node-needed",
             **next_steps.describe_from_journal(history, run_id),
         )
@@ -190,7 +191,7 @@ def _require_return_allowed(history: RunHistory, run_id: str, *, discard: bool) 
     if not history.generation.is_rollback:
         sentences = next_steps.describe_from_journal(history, run_id)
         if history.is_on_fresh_hosts:
-            why = "on new machines, a rollback brings no old data back, and cannot be taken back"
+            why = "on new machines, a rollback brings no old data back, and cannot be undone"
         elif history.status == RunStatus.ROLLED_BACK:
             sentences["next"] = (NextStep(f"runbook run {plan_arguments(history)}", "restores the snapshot"),)
             why = "clients never used the restored data, so there is nothing to return to"

@@ -7,7 +7,7 @@ nothing.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
@@ -76,22 +76,42 @@ class OldData:
         return _rank(self.state) > _rank(earlier.state)
 
 
+CHANGED_NODES = "changed_nodes"
+"""The optional figure that says how many of the changed objects are Nodes."""
+
+
 @dataclass(frozen=True)
 class Loss:
     """The objects whose creation, change or deletion is undone, without Leases and events.
 
     These are the objects that a comparison has found. :mod:`runbook.model.loss_amount` says whether they are all.
+    Kubelets keep writing their Nodes, and a list of keys cannot tell a heartbeat from an edit. So existing Nodes are
+    counted in ``changed_nodes``, and not in ``changed``. Only the figures for programs add the two together.
     """
 
     created: int = 0
     changed: int = 0
     deleted: int = 0
+    changed_nodes: int = 0
 
     @classmethod
     def from_figures(cls, figures: Mapping[str, Any]) -> Loss | None:
         """Return the counts of a finding or a journal's line; None if it has none."""
         counts: list[Any] = [figures.get("created"), figures.get("changed", 0), figures.get("deleted", 0)]
-        return cls(*counts) if all(isinstance(count, int) for count in counts) else None
+        if not all(isinstance(count, int) for count in counts):
+            return None
+        created, changed, deleted = counts
+        nodes = figures.get(CHANGED_NODES)
+        if not (isinstance(nodes, int) and 0 < nodes <= changed):
+            nodes = 0
+        return cls(created, changed - nodes, deleted, nodes)
+
+    def to_figures(self) -> dict[str, int]:
+        """Return the counts for the journal and for programs, where ``changed`` includes the Nodes."""
+        figures = {"created": self.created, "changed": self.changed + self.changed_nodes, "deleted": self.deleted}
+        if self.changed_nodes:
+            figures[CHANGED_NODES] = self.changed_nodes
+        return figures
 
     @property
     def has_objects(self) -> bool:
@@ -201,7 +221,7 @@ class Stakes:
         """Return the writes since the accepted revision, and the newer copies that were not known."""
         worsenings = []
         if self._has_writes_since(accepted):
-            change = "You have not accepted the loss of what etcd has now."
+            change = "You have not yet agreed to lose the data that etcd has now."
             if accepted.revision and not accepted.checksums:
                 change = f"Objects may have changed since you accepted revision {accepted.revision}."
             elif accepted.revision:
@@ -247,7 +267,10 @@ class Stakes:
 
     def to_stored(self) -> dict[str, Any]:
         """Return the form for the journal and for programs."""
-        return dict(to_plain(self, forms=FORMS))
+        stored = dict(to_plain(self, forms=FORMS))
+        if self.loss:
+            stored["loss"] = self.loss.to_figures()
+        return stored
 
     @classmethod
     def from_stored(cls, stored: object) -> Stakes | None:
@@ -256,6 +279,8 @@ class Stakes:
             stakes: Stakes = from_plain(cls, stored, [], forms=FORMS)
         except ParseError:
             return None
+        if stakes.loss:  # as it is stored, ``changed`` includes the Nodes
+            return replace(stakes, loss=Loss.from_figures(asdict(stakes.loss)))
         return stakes
 
 
@@ -265,5 +290,5 @@ FORMS: Forms = {
         when_set="revision checksums revivals",
     ),
     OldData: Form("state directory", when_set="files written"),
-    Loss: Form("created changed deleted"),
+    Loss: Form("created changed deleted", when_set=CHANGED_NODES),
 }

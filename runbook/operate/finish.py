@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable
 
 from runbook.base.errors import UsageError
+from runbook.base.layout import Screen
 from runbook.base.text import visible
 from runbook.guidance import explanation, own_steps, preconditions, unaccepted_loss
 from runbook.guidance.approved_plan import load_plan_and_inputs
@@ -14,6 +15,7 @@ from runbook.model.command_lines import repeat_command
 from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.model.run_status import RunStatus
+from runbook.operate.consent.prompt import name_cluster_and_run
 from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
 from runbook.operate.session import Session, open_engine
@@ -25,7 +27,10 @@ from runbook.runs.journal import Journal
 from runbook.runs.run_history import RunHistory
 from runbook.view.progress.listener import ProgressView
 
-UNDO_FIRST = "To get back objects deleted before this run, undelete them first: that may need the run's files."
+UNDO_FIRST = (
+    "If you want to undelete objects that were deleted before this run, do that first, "
+    "because `runbook undelete` may need the run's files."
+)
 
 
 def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress: ProgressView) -> Outcome:
@@ -51,12 +56,12 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
 
     # The warnings are not part of the question, because --yes skips that.
     if steps_never_run := own_steps.describe_never_run(history):
-        print(steps_never_run, file=sys.stderr)
+        print(_wrap(steps_never_run), file=sys.stderr)
     if kept_snapshot := explanation.describe_kept_snapshot(history):
-        print(visible(f"warning: this removes what may be the only copy. {kept_snapshot}"), file=sys.stderr)
+        print(_wrap(f"warning: this removes what may be the only copy. {kept_snapshot}"), file=sys.stderr)
     for warning in unaccepted_loss.list_warnings(history):
-        print(warning, file=sys.stderr)
-    confirm(_format_question(plan, history))
+        print(_wrap(warning), file=sys.stderr)
+    confirm(_wrap(f"{name_cluster_and_run(history)}\n{_format_question(plan, history)}"))
 
     with run.locked() as journal:
         history = replay(journal.lines)
@@ -74,6 +79,10 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
     for note in deleted_copies.release_copies(plan, history):
         print(note, file=sys.stderr)
     return Finished(history)
+
+
+def _wrap(text: str) -> str:
+    return visible("\n".join(Screen.current().wrap(text)))
 
 
 def _record_acceptance(journal: Journal, history: RunHistory) -> None:
@@ -95,7 +104,7 @@ def _format_question(plan: Plan, history: RunHistory) -> str:
     if history.hosts_with_only_copy:
         lines.append(f"The old data on {', '.join(history.hosts_with_only_copy)} may be the only copy of some writes.")
     if plan.as_restore.snapshot.is_salvaged and history.status != RunStatus.ROLLED_BACK:
-        lines.append("The damaged files are the only trace of what the salvage could not read. Copy them first.")
+        lines.append("Only the damaged files still have what the salvage could not read. Copy them first.")
     if not plan.fresh_hosts:
         lines.append(UNDO_FIRST)
     question = f"Remove {_describe_kept_data(plan, history)}, the snapshot copies and the run's directory from {names}?"

@@ -8,6 +8,7 @@ from functools import partial
 
 from runbook.base import terminal
 from runbook.base.errors import NextStep, UsageError
+from runbook.base.layout import Screen
 from runbook.base.text import listed
 from runbook.base.untrusted import short_repr
 from runbook.checks.preflight import cluster_api
@@ -22,7 +23,7 @@ from runbook.model.generation import OLD_DATA, RESTORED_DATA, GenerationOptions
 from runbook.model.plan import Plan
 from runbook.operate.consent.assessment import ask_before_continuing, connect_and_assess
 from runbook.operate.consent.discarded_writes import assess_rollback
-from runbook.operate.consent.prompt import Consent
+from runbook.operate.consent.prompt import Consent, name_cluster_and_run
 from runbook.operate.nodes import changed_manifests
 from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
@@ -37,7 +38,8 @@ from runbook.stores.copying import shared_copy
 from runbook.view.progress.listener import ProgressView
 
 EMPTY_MACHINES_QUESTION = """End the restored cluster, and empty the new machines?
-There is no other control plane to go back to. Their pods are stopped, and their certificates removed.
+There is no other control plane to go back to.
+The pods on the new machines will be stopped, and their certificates will be removed.
 etcd's data is kept on each host until `runbook finish`."""
 
 
@@ -134,7 +136,7 @@ def _require_consent_after_revival(engine: Engine, options: RollbackOptions, con
         return
     with terminal.reserved_for_question():
         if history.is_on_fresh_hosts:
-            consent.ask(EMPTY_MACHINES_QUESTION)
+            consent.ask(_format_empty_machines_question(history))
         else:
             consent.request(assess_rollback(engine.approved_plan, engine.inputs, history, engine.hosts))
 
@@ -142,6 +144,7 @@ def _require_consent_after_revival(engine: Engine, options: RollbackOptions, con
 def _ask_or_warn(run: runs.Run, history: RunHistory, options: RollbackOptions, consent: Consent) -> None:
     """Ask if writes are discarded, and somebody can answer. The warnings are part of that question, or stand alone."""
     warnings = _list_warnings(run, history, options)
+    warning_rows = [row for warning in warnings for row in Screen.current().wrap(warning)]
     command = options.format_command(run.id)
     if options.approve_local:
         plan, _ = load_plan_and_inputs(run, history, command)
@@ -156,14 +159,18 @@ def _ask_or_warn(run: runs.Run, history: RunHistory, options: RollbackOptions, c
         plan, inputs = load_plan_and_inputs(run, history, command)
         assess = partial(connect_and_assess, assess_rollback, plan, inputs, history, options.without)
         assessment = assess()
-        consent.request(replace(assessment, question=lambda: "\n".join([assessment.question(), *warnings])))
+        consent.request(replace(assessment, question=lambda: "\n".join([assessment.question(), *warning_rows])))
         if not history.in_outage:
             consent.ask_until_covered(assess)
     elif consent.ask and history.is_on_fresh_hosts and history.may_have_served and not history.consented:
-        consent.ask("\n".join([EMPTY_MACHINES_QUESTION, *warnings]))
+        consent.ask("\n".join([_format_empty_machines_question(history), *warning_rows]))
     else:
         for warning in warnings:
             terminal.warn(warning)
+
+
+def _format_empty_machines_question(history: RunHistory) -> str:
+    return "\n".join(Screen.current().wrap(f"{name_cluster_and_run(history)}\n{EMPTY_MACHINES_QUESTION}"))
 
 
 def _list_warnings(run: runs.Run, history: RunHistory, options: RollbackOptions) -> list[str]:

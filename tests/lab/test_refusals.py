@@ -100,12 +100,11 @@ def test_all_hosts_are_reported_at_once(responder: LabResponder, good: bytes) ->
         lab.exec("m1", ["rm", "-f", "/etc/kubernetes/manifests/etcd-old.yaml"], check=True)
         lab.exec("m2", ["systemctl", "start", "kubelet"], check=True)
         lab.plug("m3")
-    verdict = check.stdout.partition("✗")[2]
-    for said in (done.stderr, verdict):
+    for said in (done.stderr, check.stderr.partition("✗")[2]):
         assert "etcd-old.yaml" in said
         assert "m2" in said
         assert "m3" in said
-    assert verdict.splitlines()[-1].startswith("digest: ")
+    assert check.stdout.splitlines()[-1].startswith("digest: ")
     assert next_steps(check.stderr)[0].startswith("runbook preview --check")
     assert "m1, m2, m3" in check.stderr
     for host in ("m1", "m2", "m3"):

@@ -226,7 +226,7 @@ def test_what_is_wrong_in_the_store_is_refused_before_a_run(responder: Keeper) -
     refused = responder.runbook("run", responder.plan, "--yes", "--output", "json", code=3)
     assert json.loads(refused.stdout.splitlines()[-1])["exit_code"] == 3
     assert f"{responder.store.url}/{name}: " in refused.stderr
-    told = responder.runbook("preview", "--check", responder.plan, code=3).stdout
+    told = responder.runbook("preview", "--check", responder.plan, code=3).stderr
     assert mentions(told, "✗", f"{responder.store.url}/{name}: ")
     assert responder.lines() == []
     responder.assert_nothing_left()

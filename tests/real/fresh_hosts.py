@@ -139,7 +139,8 @@ def test_snapshot_and_pki(responder: RealResponder) -> None:
     verdict = new.runbook("triage", *new.hosts(), "--snapshot", snapshot, "-o", responder.home / "plans").stdout
     (advice,) = [line for line in verdict.splitlines() if line.lstrip().startswith("runbook init --fresh-hosts")]
     new.paste(f"cd {responder.home} && {advice}")
-    preview = " ".join(new.runbook("preview", "--check", responder.home / "new-machines.yaml", code=3).stdout.split())
+    refused = new.runbook("preview", "--check", "--explain", responder.home / "new-machines.yaml", code=3)
+    preview = " ".join((refused.stdout + refused.stderr).split())
     for words in (encryption.FILE, "the static pod kube-vip is added", customs.SETTINGS):
         assert words in preview
     assert [sh(whole, host, FILES) for host in new.lab.nodes] == empty

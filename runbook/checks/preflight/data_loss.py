@@ -30,7 +30,7 @@ from runbook.model.counted_loss import SALVAGED, VERBS
 from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.recovery_report import Note, RecoveryReport
-from runbook.model.stakes import Stakes
+from runbook.model.stakes import CHANGED_NODES, Stakes
 from runbook.sources import newer_copies
 from runbook.sources.newer_places import rank_source_warning
 from runbook.stores.catalogue import CLOCK_TOLERANCE
@@ -228,7 +228,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
                 source = replace(source, compared_with=serving.node.name)
             summary = data_by_note.get("changes") or {**Changes().summary(), **report.lost}
             yield from self._report_counts(source, summary, uncounted, diverged, elsewhere)
-            if uncounted and not any(summary[verb] for verb in VERBS):
+            if uncounted and not changes.describe_effects(summary):
                 yield from self._warn_of_unfinished_jobs(content)
         yield from (self._warn_of_diverged_member(name, data) for name, data in apart.items())
         yield from (self._report_note(note) for note in notes if note["id"] not in ("changes", *VERBS))
@@ -314,14 +314,17 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         ``uncounted`` describes what the counts leave out, and is "" for nothing.
         """
         why = ", and ".join(filter(None, uncounted))
-        data = {**source.data(), **{key: summary[key] for key in (*VERBS, "kinds")}, "at_least": bool(why), "why": why}
+        data = {**source.data(), **changes.select_counts(summary), "kinds": summary["kinds"]}
+        data |= {"at_least": bool(why), "why": why}
         if counts := changes.describe_by_kind(summary):
             counts += f"; for example: {changes.first_names(summary)}"
-            lacking = f"Leases, events and {why}" if why else "Leases and events"
+            lacking = "Leases, events, changes to existing Nodes" + (f", and {why}" if why else "")
             saw = f"{source.description}; changes since then: {counts}; not counted: {lacking}"
             yield replace(self.warns("", saw, SAVE_FIRST, data), stakes=source.stakes)
         else:
             outcome = f"not counted: {why}" if why else "no object has changed since"
+            if summary.get(CHANGED_NODES):
+                outcome += "; changes to existing Nodes, such as heartbeats, are not counted"
             yield self.ok("", f"{source.description}; {outcome}", data)
         for topic, objects in summary["named"].items():
             saw, do = ADVICE_BY_TOPIC[topic]

@@ -162,9 +162,12 @@ def _note_diverged_writes(
         changes.count_and_name(own_writes),
         changes.count_and_name([key for key in restored_stamps if key not in diverged.stamps]),
     )
-    saw = f"the diverged data, on {listed(hosts)}, now has {plural(len(own_writes), 'object')} with writes of its own"
-    if own_writes:
-        saw += f", which are given up; the latest first: {changes.format_names(named)}"
+    counted = [key for key in own_writes if not (key.startswith(changes.NODES) and key in restored_stamps)]
+    saw = f"the diverged data, on {listed(hosts)}, now has {plural(len(counted), 'object')} with writes of its own"
+    if counted:
+        saw += f", which are given up; the latest first: {changes.format_names(changes.count_and_name(counted))}"
+    elif own_writes:
+        saw += ", apart from changes to existing Nodes, such as heartbeats"
     if lacks["count"]:
         saw += f"; it has deleted, or never had: {changes.format_names(lacks)}"
     do = (

@@ -186,9 +186,8 @@ def _note_moment(
 
 
 def _note_undone_changes(lost: Changes, report: RecoveryReport) -> None:
-    report.add_note(
-        "changes", changes.describe_effects(lost.summary()) or "the log has no later change", **lost.summary()
-    )
+    no_change = "later, the log only changes existing Nodes" if lost.changed else "the log has no later change"
+    report.add_note("changes", changes.describe_effects(lost.summary()) or no_change, **lost.summary())
     for verb, keys in lost.keys().items():
         message, report.lost[verb] = _LOST[verb], len(keys)
         if keys:

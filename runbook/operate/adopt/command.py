@@ -57,10 +57,13 @@ def _report(adopted: Takeover) -> tuple[dict[str, Any], str]:
     lines = [f"{adopted.run.id}: taken over, with the journal from {adopted.choice.source}"]
     lines += [f"not confirmed: {text}" for text in adopted.choice.unconfirmed]
     lines += [f"copies differ: {text}" for text in adopted.choice.differences]
-    lines += _describe_withheld_commands(adopted)
-    lines += _describe_step_directory(adopted)
-    lines += [f"not informed of the takeover: {name} ({reason})" for name, reason in adopted.uninformed_reasons.items()]
-    lines += takeover.describe_lockout(adopted)
+    lines = _wrap(lines)
+    withheld = _describe_withheld_commands(adopted)
+    lines += [*_wrap(withheld[:1]), *withheld[1:]]  # the commands themselves are never broken
+    lines += _wrap(_describe_step_directory(adopted))
+    uninformed = adopted.uninformed_reasons.items()
+    lines += _wrap([f"not informed of the takeover: {name} ({reason})" for name, reason in uninformed])
+    lines += _wrap(takeover.describe_lockout(adopted))
     if confirmed:
         lines += ["", *confirmed.lines(Screen.current()), ""]
     if pause := adopted.history.pause:
@@ -70,6 +73,10 @@ def _report(adopted: Takeover) -> tuple[dict[str, Any], str]:
     advice = _advise_each_direction(adopted.history)
     lines += format_closing("", explanation.describe_meaning(adopted.history), advice)
     return document | status.next_fields(advice), "\n".join(lines)
+
+
+def _wrap(sentences: Sequence[str]) -> list[str]:
+    return [row for sentence in sentences for row in Screen.current().wrap(sentence)]
 
 
 def _advise_each_direction(history: RunHistory) -> list[NextStep]:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from runbook.base.errors import RunbookError
+from runbook.base.layout import Screen
 from runbook.base.text import format_timestamp, plural
 from runbook.checks.preflight.running_keys import (
     find_writes_since,
@@ -20,7 +21,7 @@ from runbook.model.plan import Plan
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.operate.consent.prompt import Assessment
+from runbook.operate.consent.prompt import Assessment, name_cluster_and_run
 from runbook.procedures.kept_data import read_restored_revision
 from runbook.runs.run_history import RunHistory
 
@@ -37,7 +38,7 @@ class DiscardedWrites:
     @property
     def loss(self) -> Loss | None:
         """The counts. A list of keys does not show deletions."""
-        return Loss(len(self.objects.created), len(self.objects.changed)) if self.objects else None
+        return Loss.from_figures(self.objects.summary()) if self.objects else None
 
     def describe(self) -> str:
         """Return the sentences for the question."""
@@ -50,9 +51,8 @@ class DiscardedWrites:
             return f"{revisions_sentence} runbook could not count the objects."
         kinds = describe_by_kind(self.objects.summary())
         objects_sentence = f"Objects, by kind: {kinds}." if kinds else "No object was created or changed."
-        return (
-            f"{revisions_sentence} {objects_sentence}\nThat count of objects leaves out deletions, Leases and events."
-        )
+        not_counted = "That count of objects leaves out deletions, Leases, events and changes to existing Nodes."
+        return f"{revisions_sentence} {objects_sentence}\n{not_counted}"
 
 
 def assess_rollback(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> Assessment:
@@ -99,10 +99,12 @@ def _rollback_question(history: RunHistory, writes: DiscardedWrites) -> str:
     if history.outage_end and not history.was_revived:  # nobody knows when somebody else has started them
         since = format_timestamp(history.outage_end.isoformat())
     lines = [
+        name_cluster_and_run(history),
         f"{'Roll back' if data_label == OLD_DATA else 'Return'} to the {data_label} data?",
-        f"All writes to the cluster since {since} will be discarded, up to the outage.",
+        f"All writes to the cluster since {since} will be discarded. So will anything that is written between now "
+        "and when the API stops.",
         writes.describe(),
         "The API is down while the data is swapped.",
         f"The {history.generation.incoming_data} data is kept on each host until `runbook finish`.",
     ]
-    return "\n".join(lines)
+    return "\n".join(Screen.current().wrap("\n".join(lines)))

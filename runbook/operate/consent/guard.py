@@ -144,7 +144,7 @@ class Guard:
         except (UsageError, Interrupted) as error:
             if isinstance(error, UsageError) and self._checks.began_before_run:
                 self._consent.declined = error
-                return [WhatIsLost().blocks("", _describe(decision), "start a new run if you accept that")]
+                return [WhatIsLost().blocks("", _describe(decision), "if you accept this, start a new run")]
             halted = self._halt(decision)
             error.facts = halted.facts
             error.meaning = halted.meaning

@@ -67,7 +67,7 @@ def explain_halt(active_run: RunHandle, answers: HostAnswers) -> Halted | None:
 def _objection(later: LaterWrites) -> HostAnswer:
     if later.silent:
         return HostAnswer(ProbeVerdict.UNKNOWN, (Reason(NO_ANSWER, later.silent),))
-    first = f", first to {listed(later.names)}" if later.names else ""
+    first = f", for example to {listed(later.names)}" if later.names else ""
     text = f"etcd has taken {plural(later.writes, 'write')} since the snapshot was built{first}"
     return HostAnswer(ProbeVerdict.NO, (Reason(NEWER_WRITES, text),))
 

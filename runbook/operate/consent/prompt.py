@@ -13,10 +13,16 @@ from runbook.guidance.findings import blocking_groups
 from runbook.model.finding import Finding
 from runbook.model.stakes import Stakes, Worsening
 from runbook.operate.consent.rule import Action, Decision, Responder, decide
+from runbook.runs.run_history import RunHistory
 
 WAIT_SECONDS = 300
 """The answer to a prompt that has stood for so long follows a wait."""
 MORE_AT_STAKE = "More is at stake than you have accepted."
+
+
+def name_cluster_and_run(history: RunHistory) -> str:
+    """Return the line with which a question about an existing run says what it would change."""
+    return f"Cluster {history.header.get('plan', '')}, run {history.run_id}"
 
 
 @dataclass(frozen=True)

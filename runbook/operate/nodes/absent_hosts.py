@@ -31,7 +31,7 @@ def require_repair_nodes_present(plan: Plan, absent: tuple[str, ...]) -> None:
         if missing_subjects:
             reason = "the repair has steps on that node"
         else:
-            reason = "no member is left through which to talk to etcd"
+            reason = "runbook would have no member left through which it can reach etcd"
         raise UsageError(
             f"--without {(missing_subjects or absent)[0]}: {reason}",
             reference="node-needed",

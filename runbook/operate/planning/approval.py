@@ -87,7 +87,7 @@ def require_nothing_appeared(prepared: PreparedRun, stakes: Stakes) -> None:
             f"--approve {prepared.approved_digest}: more is at stake than in the preview. {changes}",
             reference="digest-differs",
             facts="nothing was changed",
-            meaning="the restore may not be needed any more, and would lose what is there now",
+            meaning="the restore may not be needed any more, and would discard the data that the cluster has now",
             next=(NextStep(f"runbook preview --check {prepared.arguments}", "shows what you would lose now"),),
         )
 
@@ -111,11 +111,12 @@ def require_approved_steps(prepared: PreparedRun, approved_digest: str) -> Prepa
     source = prepared.plan.snapshot if isinstance(prepared.plan, RestorePlan) else None
     if source and source.is_salvaged:
         raise UsageError(
-            f"--approve {approved_digest}: a digest cannot approve a salvage: it does not cover what the disk has lost",
+            f"--approve {approved_digest}: a digest cannot approve a salvage, "
+            "because the digest does not cover what the damaged disk has lost",
             reference="snapshot-not-pinned",
             facts="nothing was changed",
-            meaning="a person must read what is missing",
-            next=(NextStep(f"runbook run {prepared.arguments}", "shows that, and asks"),),
+            meaning="a person must read which objects are missing, and confirm the restore on a terminal",
+            next=(NextStep(f"runbook run {prepared.arguments}", "shows what is missing, and asks you to confirm"),),
         )
     offline_digest = prepared.digest
     is_content_uncovered = needs_connection(prepared.plan, prepared.inputs)
@@ -181,9 +182,9 @@ def _preview_advice(prepared: PreparedRun) -> NextStep:
 
 def _not_pinned_error(prepared: PreparedRun, source: Snapshot, approved_digest: str) -> UsageError:
     advice = [_preview_advice(prepared)]
-    reason = "the log may give another revision later"
+    reason = "the log may end at a different revision later"
     if not source.recovery:
-        reason = "spec.snapshot.from may select another later"
+        reason = "spec.snapshot.from may select a different snapshot later"
         pinning_note = f"after setting spec.snapshot.from to {source.display_name}, or spec.snapshot.sha256"
         advice.append(NextStep(f"runbook validate {shlex.quote(str(prepared.plan.file))}", pinning_note))
     return UsageError(
@@ -197,9 +198,9 @@ def _not_pinned_error(prepared: PreparedRun, source: Snapshot, approved_digest: 
 
 def _content_differs_error(prepared: PreparedRun, approved_digest: str) -> UsageError:
     return UsageError(
-        f"--approve {approved_digest}: the source has other content than in the preview",
+        f"--approve {approved_digest}: the source's content has changed since the preview",
         reference="digest-differs",
         facts="nothing was changed",
-        meaning="the plan and its steps are the approved ones, but the source was rewritten, or gives other data now",
+        meaning="the plan and its steps are as approved, but the source was rewritten, or now selects different data",
         next=(_preview_advice(prepared),),
     )

@@ -79,6 +79,11 @@ class PreflightResult:
         return f"on {source.node}" if source.node else f"at {source.display_name}" if source.needs_supply else ""
 
     @property
+    def is_blocked(self) -> bool:
+        """True if a finding blocks the run."""
+        return self.error is not None
+
+    @property
     def next_steps(self) -> tuple[NextStep, ...]:
         """The commands to type next."""
         return (
@@ -108,14 +113,14 @@ class PreflightResult:
             return []
         names = [target.name for target in _participating_targets(self.plan, self.inputs)]
         heading = "CHECKED JUST NOW, read-only" if self.were_hosts_asked else "NOT CHECKED: no host could be asked"
-        shown_in_stakes: list[Finding] = []
-        if not self.error:
-            stakes = self._summarize_stakes(Screen.current(), restore.MAX_KINDS)
-            shown_in_stakes = list(stakes.warnings)
+        if self.error:  # the error has the blocking findings
+            shown_elsewhere = [finding for finding in self.findings if finding.is_blocking]
+        else:
+            shown_elsewhere = list(self._summarize_stakes(Screen.current(), restore.MAX_KINDS).warnings)
         return [
             heading,
             *finding_text.format_table(
-                self.findings, names, self.unasked_hosts, include_passed=include_passed, shown_elsewhere=shown_in_stakes
+                self.findings, names, self.unasked_hosts, include_passed=include_passed, shown_elsewhere=shown_elsewhere
             ),
             "",
         ]

@@ -101,5 +101,8 @@ def prepare_preview(
 def _require_ignorable(plan: Plan, without: Sequence[str], ignored_checks: Sequence[str]) -> None:
     edit_step = NextStep(f"$EDITOR {shlex.quote(str(plan.file))}", "correct or remove that entry")
     require_ignorable((entry.check for entry in plan.ignore_checks), PLAN_KEY, edit_step)
-    dry_run = NextStep(check_command(plan, RunInputs(absent=tuple(without))), "shows what blocks, and the way out")
+    dry_run = NextStep(
+        check_command(plan, RunInputs(absent=tuple(without))),
+        "shows which checks block the run, and what to do about them",
+    )
     require_ignorable(ignored_checks, OPTION, dry_run)

@@ -75,5 +75,5 @@ def describe_copy(holder: Target) -> tuple[str, NextStep]:
     """Return the sentence that names this host's copy, and the command that saves it."""
     path = holder.inputs.generation.snapshot_path(holder.run_dir)
     save_command = f"(umask 077 && {ssh_command(holder.node, 'cat', str(path))} > {holder.inputs.run}.db)"
-    sentence = f"the run's copy may be the last one: {path} on {holder.name}"
-    return sentence, NextStep(save_command, "saves that copy, which has every Secret, for a new run")
+    sentence = f"the run may have the only remaining copy of the snapshot: {path} on {holder.name}"
+    return sentence, NextStep(save_command, "saves that copy for a new run; the file contains every Secret")

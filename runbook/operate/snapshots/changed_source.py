@@ -61,4 +61,4 @@ def _compare(plan: RestorePlan, location: StoreLocation, name: str, sha256: str,
     sizes = {entry.name: entry.size for entry in (store.tree() if "/" in name else store.entries())}
     if name not in sizes:
         return "is gone"
-    return "" if sizes[name] == selection.size else "has changed, and no longer fits its metadata file"
+    return "" if sizes[name] == selection.size else "has changed, and no longer matches its metadata file"

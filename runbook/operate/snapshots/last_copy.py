@@ -28,7 +28,9 @@ def require_snapshot_survives_undo(active_run: RunHandle, failure: str) -> None:
         return
     copy_note, save_step = approved_data.describe_copy(holders[0])
     source_name = plan.snapshot.display_name
-    halt_message = f"the preparation stays, because {source_name} does not give the approved snapshot now; {copy_note}"
+    halt_message = (
+        f"the preparation was not undone, because {source_name} does not provide the approved snapshot now; {copy_note}"
+    )
     steps = [save_step]
     if active_run.status is not RunStatus.STUCK:
         active_run.halt(LAST_COPY, halt_message)

@@ -43,8 +43,11 @@ def keep_snapshot(plan: RestorePlan, stream: TextIO) -> None:
         )
         waiting.say(stream, f"{message}. `runbook finish` of any run destroys it.")
     else:
-        message = f"warning: this moment cannot be kept in {shared_copy.copies_directory()}"
-        waiting.say(stream, f"{message}; if this command ends before a host has it, a compaction destroys it")
+        message = f"warning: a copy of this point in time cannot be kept in {shared_copy.copies_directory()}"
+        waiting.say(
+            stream,
+            f"{message}; if this command ends before a host has the snapshot, a compaction destroys that data",
+        )
 
 
 def hold_for_resume(plan: Plan, run_id: str) -> None:
@@ -67,7 +70,7 @@ def describe_kept_snapshots(plan: RestorePlan) -> Iterator[str]:
         return
     for revision in shared_copy.whole_files(cluster_key):
         if hosts := " or ".join(shared_copy.awaited_hosts(cluster_key, revision)):
-            yield f"this machine has kept revision {revision}, but needs its key from {hosts}, and has not got it"
+            yield f"this machine has kept revision {revision}, but could not get the key for that copy from {hosts}"
         with contextlib.suppress(SourceError):
             metadata = json.loads(next(shared_copy.read_whole(cluster_key, revision)))
             description = f"this machine has kept what {metadata['source']} gave at {metadata['built']}"
@@ -93,7 +96,7 @@ def reopen_snapshot(plan: RestorePlan, stack: contextlib.ExitStack, run_id: str 
             f"it was built from {metadata['source']} at {metadata['built']}, "
             "and the disks are described as they were then"
         )
-        report.add_note(BUILT_EARLIER, problem, "make sure that this is the moment that you mean")
+        report.add_note(BUILT_EARLIER, problem, "make sure that this is the point in time that you want")
         return replace(plan, snapshot=replace(plan.snapshot, path=path, recovery_report=report))
     return None
 

@@ -244,9 +244,12 @@ def _choose_bundle_for_end_of_log(
     if sidecar.sort_key >= candidates[0].sort_key:
         return bundle, ()
     problem = (
-        f"taking {bundle.name}: the newer one of {candidates[0].name} is unreadable, or does not fit data and plan"
+        f"using {bundle.name}, because the newer bundle of {candidates[0].name} is unreadable, "
+        f"or does not match the data and the plan"
     )
-    remedy = "if the control plane has changed between the two, verify that snapshot, and write the plan again"
+    remedy = (
+        "if the control plane changed between these two backups, verify the newer snapshot, and write the plan again"
+    )
     return bundle, (ChoiceWarning("newer-faulty", problem, remedy),)
 
 

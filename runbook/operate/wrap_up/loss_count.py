@@ -29,7 +29,7 @@ from runbook.members.recovery import at_the_stop
 from runbook.members.recovery.disks import HostDisk
 from runbook.members.salvage import notes
 from runbook.model import data_directories
-from runbook.model.counted_loss import SALVAGED, VERBS
+from runbook.model.counted_loss import SALVAGED
 from runbook.model.events import Event
 from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.plan import Plan, RestorePlan
@@ -102,7 +102,7 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
     if accepted and accepted.revision and accepted.loss:  # without a count, the revision may be another cluster's
         fields["unaccepted"] = changes.count_and_name(loss.written_after(accepted.revision))
     summary = loss.changes.summary()
-    counts = {key: summary[key] for key in (*VERBS, "named")}
+    counts = {**changes.select_counts(summary), "named": summary["named"]}
     return {**fields, **counts, "member": loss.member, "revision": loss.revision, "details": _describe_changes(summary)}
 
 
@@ -117,7 +117,8 @@ def _describe_uncounted(loss: at_the_stop.LossAtStop, history: RunHistory) -> st
     """Say what is not counted. A rollback expects data from a restore: this run's own."""
     if loss.changes is None:
         return f"{loss.why}; that leaves out the absent {listed(history.absent)}" if history.absent else loss.why
-    claims_nothing = not (loss.why or loss.changes.created or loss.changes.changed)
+    counted = changes.without_heartbeats(loss.changes.summary())
+    claims_nothing = not (loss.why or counted["created"] or counted["changed"])
     if claims_nothing and loss.was_restored and not history.generation.is_rollback:
         return f"the writes before an earlier restore, which had already replaced the data on {loss.member}"
     return loss.why

@@ -1,4 +1,7 @@
-"""The short form of `preview --check`: a line for each step, the warnings, the loss, and the verdict."""
+"""The short form of `preview --check`: a line for each step, the warnings, the loss, and the verdict.
+
+If a finding blocks, the steps are left out, and the error that follows has that finding.
+"""
 
 from __future__ import annotations
 
@@ -23,6 +26,15 @@ def render(plan: Plan, inputs: RunInputs, procedure: Procedure, checked: Preview
     """Return the preview; its last line is ``digest: <64 hex>``. ``estimate``: how long the run takes, if known."""
     outline = collect.outline_run(plan, inputs, procedure)
     screen = Screen.current()
+    digest = f"digest: {collect.digest(outline)}"
+    if checked.is_blocked:
+        lines = [
+            *checked.opening_lines(include_passed=False),
+            *screen.wrap(format_title(outline, checked)),
+            *screen.wrap("To see the steps and the checks that passed, use `preview --check --explain`."),
+            digest,
+        ]
+        return visible("\n".join(lines))
     start = [
         *checked.opening_lines(include_passed=False),
         *screen.wrap(format_title(outline, checked)),
@@ -31,7 +43,6 @@ def render(plan: Plan, inputs: RunInputs, procedure: Procedure, checked: Preview
         *screen.wrap("To see the checks that passed, use `preview --check --explain`."),
         "",
     ]
-    digest = f"digest: {collect.digest(outline)}"
     lines = [*start, *checked.closing_lines(), digest]
     if screen.count_rows(lines) > PAGE_ROWS:
         lines = [*start, *checked.closing_lines(max_kinds=1), digest]

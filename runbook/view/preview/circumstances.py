@@ -23,7 +23,11 @@ def list_deciding_rows(plan: Plan, inputs: RunInputs, findings: Sequence[Finding
         for finding in findings
         if finding.check == check_ids.WHAT_IS_LOST and finding.severity is Severity.OK and "note" in finding.data
     ]
-    absent = f"without {listed(inputs.absent)}: the steps run there when the node is back" if inputs.absent else ""
+    absent = ""
+    if inputs.absent:
+        absent = (
+            f"this run leaves out {listed(inputs.absent)}; `runbook resume` runs the steps there when the node is back"
+        )
     changes = [*addresses.describe_moves(plan), *(fresh_hosts.describe_changes(plan) if plan.fresh_hosts else ())]
     return [
         *(SummaryRow("Snapshot", note.saw) for note in notes if not _is_routine(plan, note)),

@@ -33,7 +33,7 @@ def list_closing_rows(
     if newer_warnings:
         newer_row = newer_data_row(newer_warnings, (locate_newer_data(warning.data) for warning in newer_warnings))
     else:
-        newer_row = SummaryRow("Newer data", _describe_newer_in_cluster(amount, figures.do if figures else ""))
+        newer_row = _newer_in_cluster_row(amount, figures.do if figures else "")
     return [
         SummaryRow("Age", _describe_age(data, find_revision(findings), now)),
         SummaryRow("You lose", _describe_whole_loss(at_stake, amount, data, newer_warnings)),
@@ -75,9 +75,9 @@ def _describe_whole_loss(
     separate_hosts += [warning.data["beside"] for warning in newer_warnings if "beside" in warning.data]
     loss = _describe_loss(amount)
     if data.get("salvaged"):
-        loss = "whatever is damaged on that disk, perhaps more than can be named"
+        loss = "whatever is damaged on that disk, which may be more than runbook can list"
     if at_stake.service in (ServiceLevel.ETCD, ServiceLevel.API):
-        loss += "; also all writes up to the outage"
+        loss += "; you also lose anything written between now and when the API stops"
     if hosts := listed(separate_hosts):
         return f"the writes on {hosts}; apart from those, {loss}"
     return loss
@@ -93,20 +93,22 @@ def _describe_loss(amount: LossAmount) -> str:
     elif objects.has_objects:
         text = str(gone) if gone.has_objects else "no object"
     else:
-        text = "no object so far (Leases and events are not counted)"
+        text = "no object so far (Leases, events and changes to existing Nodes are not counted)"
     if objects.deleted:
         text += f"; {plural(objects.deleted, 'deleted object comes', 'deleted objects come')} back"
     return text
 
 
-def _describe_newer_in_cluster(amount: LossAmount, advice: str) -> str:
+def _newer_in_cluster_row(amount: LossAmount, advice: str) -> SummaryRow:
     """Say whether there is newer data than the source's, if no warning names a newer copy."""
     if isinstance(amount, Uncounted):
-        return f"unknown; {advice}" if advice else "unknown: the source was not compared with the cluster's data"
-    objects = amount.objects if isinstance(amount, Counted) else amount.found
-    if objects.has_objects:
-        return "in the cluster: the changes that you lose"
-    return "none is known" if isinstance(amount, Counted) else "unknown: not all changes could be counted"
+        text = f"unknown; {advice}" if advice else "unknown: the source was not compared with the cluster's data"
+        return SummaryRow("Newer data", text)
+    if isinstance(amount, PartlyCounted):
+        return SummaryRow("Newer data", "unknown: not all changes could be counted")
+    if amount.objects.has_objects:
+        return SummaryRow("Newer data", "in the cluster: the changes that you lose", is_obvious=True)
+    return SummaryRow("Newer data", "none is known")
 
 
 def _describe_rollback(at_stake: Stakes, warnings: Sequence[Finding], *, on_fresh_hosts: bool) -> str:
@@ -126,9 +128,9 @@ def _describe_obstacles(warnings: Sequence[Finding]) -> str:
     hosts_by_obstacle: dict[str, list[str]] = {}
     for warning in warnings:
         if warning.check == check_ids.WAY_BACK:
-            hosts_by_obstacle.setdefault(warning.data.get(OBSTACLE, "unconfirmed requirements"), []).append(
-                warning.host
-            )
+            hosts_by_obstacle.setdefault(
+                warning.data.get(OBSTACLE, "runbook could not confirm the requirements for a rollback"), []
+            ).append(warning.host)
     return "; ".join(
         f"{obstacle} on {listed(dict.fromkeys(hosts))}" if all(hosts) else obstacle
         for obstacle, hosts in hosts_by_obstacle.items()

@@ -6,15 +6,11 @@ from collections.abc import Sequence
 
 from runbook.base.layout import Screen
 from runbook.base.text import visible
-from runbook.guidance.stakes import stakes_of_plan
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.stakes import ServiceLevel
 from runbook.model.step import RunInputs
 from runbook.view.preview import circumstances, estimate, restore
 from runbook.view.preview.stakes import SummaryRow, format_rows
-
-API_OUTAGE = "from when all hosts are prepared, until the API servers are ready"
 
 
 def render(
@@ -27,13 +23,11 @@ def render(
     screen = screen or Screen.current()
     everything = restore.summarize_stakes(plan, inputs, findings, screen)
     stakes = everything.without_minor_warnings()
-    is_down = stakes_of_plan(plan, inputs, findings).service is ServiceLevel.DOWN
     snapshot_rate = estimate.estimate_snapshot_rate(plan, findings, rate)
     counts = (f"{_count_passed_checks(findings)} passed", everything.describe_minor_warnings())
     rows = [
         *circumstances.list_deciding_rows(plan, inputs, findings),
         SummaryRow("Time", estimate.describe_slow_copy(estimate.snapshot_bytes(findings), snapshot_rate)),
-        SummaryRow("API outage", "" if is_down or plan.fresh_hosts else API_OUTAGE),
         SummaryRow("Checks", "; ".join(filter(None, counts))),
     ]
     lines = [

@@ -123,11 +123,11 @@ def describe_estimate(earlier: RunTimings | None, size_in_bytes: int | None) -> 
         return UNKNOWN
     outage = f"its outage took {duration(earlier.outage_seconds)}"
     if earlier.controllers_stopped_seconds is not None:
-        outage += f" (controllers stopped {duration(earlier.controllers_stopped_seconds)})"
+        outage += f" (the controllers were stopped for {duration(earlier.controllers_stopped_seconds)})"
     seconds = earlier.seconds_for(size_in_bytes)
     if seconds is None:
         took = f"{size(earlier.snapshot_bytes)} in {duration(earlier.prepare_seconds)}"
-        caveat = "no estimate for this size: " if size_in_bytes else ""
+        caveat = "there is no estimate for a snapshot of this size: " if size_in_bytes else ""
         return f"{caveat}an earlier run copied and restored {took}; {outage}"
     rate = size(round(earlier.snapshot_bytes / earlier.prepare_seconds))
     return f"about {duration(seconds)} to copy and restore, at the {rate}/s of an earlier run; {outage}"

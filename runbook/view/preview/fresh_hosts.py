@@ -13,10 +13,10 @@ from runbook.supervisors.kubeadm import new_machine, new_manifests
 
 PHASES = {
     Phase.PREPARE: "PREPARE: nothing is started yet",
-    Phase.OUTAGE: "START: a barrier after each step",
+    Phase.OUTAGE: "START: there is a barrier after each step",
     Phase.VERIFY: "VERIFY: the restored cluster serves",
 }
-KEPT = "A file that is in the way is kept until `runbook finish`."
+KEPT = "If runbook replaces a file, it keeps the original until `runbook finish`."
 
 
 def describe_changes(plan: Plan) -> list[tuple[str, str]]:

@@ -22,7 +22,7 @@ def format_briefly(plan: Plan) -> list[str]:
         undo = f"  (undo: {_shorten(entry.undo)})" if entry.undo else ""
         text = f"$ {_shorten(entry.run)}{undo}" if entry.run else f"a pause: {_shorten(entry.pause)}"
         lines.append(f"  {entry.name}, {entry.at}: {text}")
-    heading = "The plan's own steps are shell commands or pauses; --commands shows their whole texts:"
+    heading = "The plan's custom steps are shell commands or pauses; --commands shows them in full:"
     return ["", heading, *lines] if lines else []
 
 
@@ -45,7 +45,7 @@ def format_definitions(plan: Plan) -> list[str]:
                 lines.append(f"    {'' if number else key:7}{line}")
     if not lines:
         return []
-    heading = "The plan's own steps are shell commands, which run unchanged:"
+    heading = "The plan's custom steps are shell commands, which run unchanged:"
     return ["", heading, *lines, "  The digest covers these texts, but not the files that they call."]
 
 

@@ -19,7 +19,7 @@ from runbook.view.preview.stakes import StakesSummary, SummaryRow, cluster_row, 
 
 PHASES = {
     Phase.PREPARE: "PREPARE: nothing is stopped yet",
-    Phase.REPAIR: "REPAIR: one step after the other",
+    Phase.REPAIR: "REPAIR: the steps run one after the other",
     Phase.VERIFY: "VERIFY: the repaired hosts are checked",
 }
 
@@ -95,7 +95,7 @@ def summarize_stakes(
     other_data_dirs = listed(
         f"{repair.other_data_dir} on {repair.target}" for repair in plan.repair if repair.other_data_dir
     )
-    until = "a step without an undo begins" if without_undo_steps else "you type `runbook finish`"
+    until = "the first step that cannot be undone begins" if without_undo_steps else "you type `runbook finish`"
     source = (
         "; ".join(finding.saw for finding in sources)
         or other_data_dirs
@@ -121,7 +121,7 @@ def _describe_loss(plan: Plan, newer: Sequence[Finding]) -> str:
     if newer:
         lost.append(f"any write that only {listed(dict.fromkeys(finding.host for finding in newer))} has")
     elif leaving := listed(repair.target for repair in plan.repair if repair.removes_member):
-        lost.append(f"the copy of the data on {leaving}; the cluster keeps its own")
+        lost.append(f"the copy of the data on {leaving}; the other members keep their data")
     elif joining := listed(repair.target for repair in plan.repair if repair.adds_member):
         lost.append(f"none of the cluster's data; any old data on {joining} is set aside")
     if any(repair.defragments for repair in plan.repair):

@@ -12,7 +12,6 @@ from runbook.base.layout import Screen
 from runbook.base.text import listed
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.etcd_files import changes
-from runbook.etcd_files.changes import EFFECTS
 from runbook.guidance.stakes import find_loss_finding, stakes_of_plan
 from runbook.model.counted_loss import VERBS
 from runbook.model.finding import Finding
@@ -24,23 +23,25 @@ from runbook.sources.newer_places import locate_newer_data
 from runbook.view.preview.closing_rows import find_revision, list_closing_rows, list_warnings
 from runbook.view.preview.stakes import StakesSummary, SummaryRow, cluster_row, format_rows
 
-LABEL_WIDTH = 17
+LABEL_WIDTH = 18
 MAX_KINDS = 3
 """Rows for each effect."""
 MAX_NAMES = 4
 """Names in a row about Jobs, access, namespaces or volumes."""
+EFFECT_LABELS = {"created": "Will be deleted", "changed": "Will be reverted", "deleted": "Will come back"}
+"""What the restore does to the objects that were created, changed or deleted since the snapshot."""
 NAMED_OBJECT_ROWS = {
-    "namespaces-gone": ("Namespaces", "these will be gone: {}"),
+    "namespaces-gone": ("Namespaces", "these will be deleted: {}"),
     "namespaces-back": ("Namespaces", "these come back: {}"),
-    "volumes-gone": ("Volumes", "Kubernetes will forget these, but their data stays: {}"),
-    "volumes-back": ("Volumes", "these come back, but their data may be gone: {}"),
+    "volumes-gone": ("Volumes", "these PersistentVolumes will be deleted from Kubernetes, but their data stays: {}"),
+    "volumes-back": ("Volumes", "these PersistentVolumes come back, but their data may be gone: {}"),
     "jobs": ("May run again", "{}"),
-    "access-back": ("Valid again", "{}"),
-    "access-changed": ("Valid again", "the earlier content of {}"),
+    "access-back": ("Access", "these come back, and grant access again: {}"),
+    "access-changed": ("Access", "these get their earlier content back: {}"),
 }
 """Label and text for the findings that name objects."""
-OBJECTS_HEADING = "What the restore undoes:"
-UNNAMED = "any account, binding or Secret deleted since the snapshot"
+OBJECTS_HEADING = "What the restore does to your objects:"
+UNNAMED = "accounts, bindings and Secrets that were deleted since the snapshot become valid again"
 
 
 def summarize_stakes(
@@ -49,7 +50,7 @@ def summarize_stakes(
     """Sort the findings of the first checks. ``kinds``: the most rows for each effect in the table of objects."""
     loss_findings = [finding for finding in findings if finding.check == WhatIsLost.id()]
     figures = find_loss_finding(findings)
-    data = figures.data if figures else {}
+    data = changes.without_heartbeats(figures.data) if figures else {}
     amount = parse_amount(data)
     warnings = list_warnings(findings)
     other_warnings = [warning for warning in warnings if not locate_newer_data(warning.data)]
@@ -114,7 +115,7 @@ def _format_kind_table(screen: Screen, data: Mapping[str, Any], max_kinds: int) 
         if not data[verb]:
             continue
         for number, kind in enumerate(_count_by_kind(data[verb], data["kinds"][verb], max_kinds)):
-            rows.append(("" if number else EFFECTS[verb].capitalize(), kind))
+            rows.append(("" if number else EFFECT_LABELS[verb], kind))
     digits = max((len(str(kind.objects)) for _, kind in rows), default=0)
     width = min(24, max((len(kind.noun) for _, kind in rows), default=0))
     for label, kind in rows:
@@ -153,7 +154,7 @@ def _list_named_objects(loss_findings: Sequence[Finding], *, counted: bool) -> l
         label, template = NAMED_OBJECT_ROWS[subject]
         rows.append(SummaryRow(label, template.format(changes.format_names(data, MAX_NAMES))))
     if not counted and "access-back" not in by_subject:
-        rows.append(SummaryRow("Valid again", UNNAMED))
+        rows.append(SummaryRow("Access", UNNAMED))
     return rows
 
 
@@ -171,4 +172,6 @@ def _format_diff_command(screen: Screen, plan: Plan, loss_findings: Sequence[Fin
     words = ["runbook", "snapshot", "diff", source_argument, file]
     if "://" in source_argument:
         words += ["--plan", file]
-    return screen.commands([NextStep(shlex.join(words), "lists every object")])
+    return screen.commands(
+        [NextStep(shlex.join(words), "lists every object, and also edits to Nodes, which are not counted above")]
+    )

@@ -25,12 +25,14 @@ class SummaryRow:
     """One fact. ``short`` takes the place of ``text`` if the summary is too tall.
 
     ``warnings`` are the warnings that ``text`` contains. If the row is shortened, they stand above the summary.
+    A row that ``is_obvious`` from the other rows is only for programs.
     """
 
     label: str
     text: str
     short: str = ""
     warnings: Sequence[Finding] = ()
+    is_obvious: bool = False
 
 
 @dataclass(frozen=True)
@@ -86,6 +88,8 @@ def format_rows(screen: Screen, rows: Iterable[SummaryRow], width: int = LABEL_W
     lines = []
     previous_label = ""
     for row in rows:
+        if row.is_obvious:
+            continue
         lines += screen.labelled(row.label if row.label != previous_label else "", printable(row.text), width)
         previous_label = row.label
     return lines

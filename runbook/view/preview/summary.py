@@ -24,7 +24,7 @@ from runbook.view.preview.text import PreviewChecks, format_head, phase_headings
 
 PHASES = {
     Phase.PREPARE: "PREPARE: nothing is stopped yet",
-    Phase.OUTAGE: "OUTAGE: stop all, swap all, start all; a barrier after each step",
+    Phase.OUTAGE: "OUTAGE: the API is down; there is a barrier after each step",
     Phase.VERIFY: "VERIFY: the restored cluster serves",
 }
 BARRIER = "--- barrier: every host must be done first ---"

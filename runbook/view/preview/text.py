@@ -42,6 +42,10 @@ class PreviewChecks(Protocol):
         """True if any host was asked."""
 
     @property
+    def is_blocked(self) -> bool:
+        """True if a finding blocks the run."""
+
+    @property
     def findings(self) -> Sequence[Finding]:
         """All findings."""
 
@@ -54,7 +58,7 @@ class PreviewChecks(Protocol):
 
 PHASES = {
     Phase.PREPARE: "PREPARE: the old cluster is not changed, and keeps serving",
-    Phase.OUTAGE: "OUTAGE: stop all, swap all, start all",
+    Phase.OUTAGE: "OUTAGE: all hosts stop, swap their data, and start again",
     Phase.VERIFY: "VERIFY: the restored cluster serves, and is checked",
 }
 BARRIER = "═══ BARRIER ═══ no host continues until every host is done"
@@ -67,7 +71,7 @@ PAD = "    "
 
 
 PLACEHOLDER_LEGEND = (
-    "In the commands, $RUN is the run's ID, $HOLDER the user and machine that run it, and <NAME> a script."
+    "In the commands, $RUN is the run's ID, $HOLDER is the user and machine that run it, and <NAME> is a script."
 )
 
 
@@ -157,10 +161,12 @@ def _restore_rows(outline: RunOutline, note: str, checked: PreviewChecks | None)
     plan = outline.plan.as_restore
     cluster = outline.plan.as_restore.cluster
     checked_sha256 = checked.snapshot_sha256 if checked else ""
-    bump = f"every revision raised by {cluster.bump_revision}" if cluster.bump_revision else "revisions not raised"
+    bump = f"the revision is raised by {cluster.bump_revision}"
+    if not cluster.bump_revision:
+        bump = "the revision is not raised"
     if cluster.bump_may_grow:
         bump += " or more"
-    marked = "older revisions marked as compacted" if cluster.mark_compacted else "older revisions not marked"
+    marked = f"older revisions are {'' if cluster.mark_compacted else 'not '}marked as compacted"
     rows = [("snapshot", printable(plan.snapshot.source)), ("sha256", describe_checksum(outline, checked))]
     if note and not checked_sha256:
         rows.append(("", printable(note)))

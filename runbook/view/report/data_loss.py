@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from runbook.base.plain_data import to_plain
@@ -89,7 +89,7 @@ class RunLoss:
             "doubt": self.count.why_too_high,
             "dated": self.dated,
             "estimate": self.estimate,
-            "accepted": to_plain(self.accepted.loss),
+            "accepted": self.accepted.loss.to_figures() if self.accepted.loss else None,
         }
         document |= {key: value for key, value in optional.items() if value}
         if self.discarded:
@@ -102,7 +102,7 @@ class RunLoss:
 def _count_document(count: LossCount, *, final: bool) -> dict[str, Any]:
     objects = objects_found(count.amount)
     return {
-        **(asdict(objects) if objects else dict.fromkeys(VERBS)),
+        **(objects.to_figures() if objects else dict.fromkeys(VERBS)),
         "at": count.counted_at,
         "final": final,
         "at_least": isinstance(count.amount, PartlyCounted),

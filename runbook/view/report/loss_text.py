@@ -74,7 +74,7 @@ def describe_discarded_objects(lost: RunLoss) -> str:
     if isinstance(amount, Counted):
         if amount.objects.has_objects:
             return f", including {amount.objects}"
-        return " (runbook found no change, apart from Leases and events)"
+        return " (runbook found no change, apart from Leases, events and existing Nodes)"
     including = f", including {amount.found}" if amount.found.has_objects else ""
     return f"{including}; not counted: {amount.not_counted}"
 
@@ -129,5 +129,8 @@ def _describe_no_change(lost: RunLoss) -> str:
     if lost.newer_copies:
         return "changes that only another copy has"  # of another history, they may be older than the source
     if isinstance(lost.count.amount, Counted):
-        return f"nothing: no object was created or changed {_describe_since(lost)}"
+        nothing = f"nothing: no object was created or changed {_describe_since(lost)}"
+        if lost.count.amount.objects.changed_nodes:
+            return f"{nothing}; changes to existing Nodes, such as heartbeats, are not counted"
+        return nothing
     return f"unknown: objects may have been created or changed {_describe_since(lost)}"

@@ -233,7 +233,7 @@ def _format_confirmed(report: Mapping[str, Any]) -> list[str]:
     confirmed: ConfirmedSummary | None = report["confirmed"]
     if not confirmed:
         return []
-    rows = [f"- {row.label}: {escape(row.text)}" for row in confirmed.rows]
+    rows = [f"- {row.label}: {escape(row.text)}" for row in confirmed.rows if not row.is_obvious]
     return _section("What was confirmed", [escape(confirmed.introduction), "", *rows, ""])
 
 

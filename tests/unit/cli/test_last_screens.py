@@ -10,13 +10,18 @@ from pathlib import Path
 
 import pytest
 
+from runbook.base.errors import UsageError
 from runbook.base.layout import Screen
 from runbook.checks.facts.host import API_URLS_SCRIPT
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
 from runbook.checks.verify.endpoint import EndpointAnswers
+from runbook.cli.output import listener_for
 from runbook.model.finding import NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Rank, Severity
 from runbook.model.host_fault import MAKE_ROOM
 from runbook.model.step import Result
+from runbook.operate.consent.prompt import Consent
+from runbook.operate.finish import finish
+from runbook.operate.rollback import RollbackOptions, rollback
 from runbook.runs.directory import all_runs
 from runbook.view.preview import consent
 from tests.bench.cockpit import FULL, USUAL, dead
@@ -99,6 +104,35 @@ def test_a_preview_that_was_refused(you, more):
     assert f"Error: {1 + len(more)} " in screen
     assert f"✗ m3: {FULL.saw}\n" in screen
     assert screen.endswith("\n  runbook preview --check plan.yaml\n$")
+
+
+@pytest.mark.parametrize("you", [(0, 0)], ids=["pipe"], indirect=True)
+@pytest.mark.parametrize("option", ["", "--explain", "--commands", "--scripts"])
+def test_a_blocked_dry_run_prints_its_finding_once_and_the_steps_only_on_request(you, option):
+    you.responder.findings["preflight"] = [*USUAL, FULL, MANY[0]]
+    typed = you.responder.type("preview", "--check", *option.split(), "plan.yaml", code=3)
+    said = typed.out + typed.err
+    assert said.count(FULL.saw) == said.count(MANY[0].saw) == 1
+    assert ("Stop etcd" in said) == bool(option)
+    assert re.fullmatch("digest: [0-9a-f]{64}", typed.out.splitlines()[-1])
+
+
+@pytest.mark.parametrize("you", [(80, 24)], ids=["80x24"], indirect=True)
+def test_the_questions_of_rollback_and_finish_name_the_cluster_and_wrap_between_words(you):
+    you.responder.type("run", "plan.yaml", "--yes")
+    run = all_runs()[0]
+    questions = []
+
+    def decline(question):
+        questions.append(question)
+        raise UsageError("not confirmed", reference="not-confirmed")
+
+    with pytest.raises(UsageError):
+        rollback(run, RollbackOptions(discard_writes=True), listener_for("text"), Consent(decline))
+    with pytest.raises(UsageError):
+        finish(run, False, decline, listener_for("text"))
+    assert [question.splitlines()[0] for question in questions] == [f"Cluster fake, run {run.id}"] * 2
+    assert max(len(line) for question in questions for line in question.splitlines()) <= 80
 
 
 def test_a_run_refused_for_a_dead_host(you):

@@ -295,7 +295,7 @@ def test_a_busy_cluster_causes_one_question(responder, wait):
     cluster.give_a_terminal()
     responder.type(*command)
     assert (len(cluster.prompts), len(all_runs())) == (1, 1)
-    assert "up to the outage" in cluster.prompts[0]
+    assert "between now and when the API stops" in " ".join(cluster.prompts[0].split())
     assert wait is not prompt or sum("WhatIsLost" in checks for checks in cluster.passes) == 1
 
 

@@ -79,9 +79,20 @@ def test_the_last_twelve_lines_have_the_decision_and_no_warning_is_dropped(lengt
 
 def test_the_table_adds_up_to_the_verdict() -> None:
     lines = question(CASES["accident"])
-    rows = [int(found[1]) for line in lines if (found := re.match(r".{17} *(\d+) [a-z]+ .*  [a-z]", line))]
-    assert sum(rows) == 390 + 1 + 12
-    assert re.findall(r"\d+", " ".join(lines).partition("You lose")[2].partition("Newer data")[0]) == ["390", "1", "12"]
+    rows = [int(found[1]) for line in lines if (found := re.match(r".{18} *(\d+) [a-z]+ .*  [a-z]", line))]
+    assert sum(rows) == 390 + 12
+    assert re.findall(r"\d+", " ".join(lines).partition("You lose")[2].partition("Rollback")[0]) == ["390", "12"]
+
+
+def test_the_prompt_leaves_out_heartbeats_and_rows_that_say_nothing_but_keeps_what_is_unknown() -> None:
+    counted = "\n".join(question(CASES["accident"]))
+    assert not re.search("1 node|API outage|Newer data", counted)
+    assert any(line.startswith("Newer data  unknown") for line in question(CASES["dead"]))
+
+
+def test_a_long_url_gives_up_its_indent_instead_of_being_broken_by_the_terminal() -> None:
+    url = "file:///" + "x" * 70
+    assert SCREEN.labelled("Newer data", f"in {url} too", 12) == ["Newer data  in", f"  {url}", f"{'':12}too"]
 
 
 def test_a_narrow_terminal_never_breaks_the_command() -> None:

@@ -15,14 +15,17 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.running_keys import KEY_LISTING, KeyListing
 from runbook.checks.preflight.snapshot_content import read_snapshot_content
 from runbook.checks.surveyed import SurveyAnswers
-from runbook.etcd_files.changes import Changes, Stamp, compare
+from runbook.etcd_files.changes import NODES, Changes, Stamp, compare, describe_by_kind
 from runbook.guidance.stakes import stakes_of_plan
 from runbook.model.plan import NewerCopy, Snapshot
+from runbook.model.stakes import Loss, Stakes
 from runbook.model.step import Result
 from runbook.procedures.replay import replay
 from runbook.view.preview import consent, restore
 from runbook.view.report import aftercare, data_loss, document, html, loss_text, markdown
 from runbook.view.report.confirmed import find_confirmed_summary
+from runbook.view.report.data_loss import find_run_loss
+from runbook.view.report.loss_text import describe_loss
 from runbook.view.status_page.content import build_content
 from tests.support.golden import golden
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS
@@ -129,6 +132,27 @@ def test_a_lease_from_the_future_does_not_date_the_snapshot(tmp_path):
 
 def test_the_first_count_is_an_estimate_everywhere(plan):
     golden(stated(run(checked(plan, serving(LATE, 40)), None, "verifying")))
+
+
+def test_changes_to_existing_nodes_are_counted_only_for_programs():
+    beating, joined, left, replaced = (NODES + name for name in (b"m1", b"w1", b"w2", b"w3"))
+    prices = b"/registry/configmaps/shop/prices"
+    before = dict.fromkeys((beating, left, replaced, prices), Stamp(2, 2))
+    after = {beating: Stamp(9, 2), prices: Stamp(9, 2), joined: Stamp(8, 8), replaced: Stamp(7, 7)}
+    summary = compare(before, after, bool).summary()
+    assert describe_by_kind(summary) == "2 created (2 nodes); 1 changed (1 configmap); 2 deleted (2 nodes)"
+    loss = Loss.from_figures(summary)
+    assert loss == Loss(created=2, changed=1, deleted=2, changed_nodes=1)
+    stored = Stakes(loss=loss).to_stored()
+    assert summary["changed"] == stored["loss"]["changed"] == 2
+    assert Stakes.from_stored(stored).loss == loss
+
+
+def test_a_result_with_only_heartbeats_says_that_they_are_not_counted(plan):
+    history = run(checked(plan, CLOSED), {**UNCHANGED, "changed": 3, "changed_nodes": 3})
+    lost = find_run_loss(history)
+    assert re.fullmatch("nothing: .*; changes to existing Nodes, .* are not counted", describe_loss(lost))
+    assert lost.document()["changed"] == 3
 
 
 def test_what_the_control_plane_keeps_itself_is_no_loss():
