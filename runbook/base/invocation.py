@@ -40,7 +40,10 @@ def record() -> None:
 
 
 def always_repeat() -> None:
-    """Repeat the start for scripts too. On a control plane, runbook is rarely on ``PATH``."""
+    """Make printed commands begin as this process was started, even if their reader is a script.
+
+    On a control plane, runbook is rarely on ``PATH``.
+    """
     global _is_repeated
     _is_repeated = True
 
@@ -57,7 +60,7 @@ def sudo_user() -> str:
 
 
 def without_sudo(command: str) -> str:
-    """Return a `runbook` command for that user.
+    """Return a `runbook` command for the user who has become root with sudo, to be typed without sudo.
 
     It has the program's path, so :func:`command_to_type` leaves it alone.
     """
@@ -83,7 +86,10 @@ def command_to_type(command: str) -> str:
 
 
 def adapt_commands_in_prose(text: str) -> str:
-    """Do the same for the commands within a sentence: in backticks, or after a colon."""
+    """Return the text with its commands as this user has to type them.
+
+    Commands are recognised in backticks, and after a colon.
+    """
     return _IN_PROSE.sub(lambda _: _start, text) if _is_repeated else text
 
 

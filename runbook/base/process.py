@@ -159,7 +159,10 @@ def exit_now(exit_argument: object) -> NoReturn:
 
 
 def _warn_of_unreported_error(stream: _RawStream) -> None:
-    """Say so if a slow write has failed later. The exit code stays that of the run, as it does for a quick failure."""
+    """Print a warning if a slow write has failed after its caller stopped waiting.
+
+    The exit code stays that of the run, as it does for a quick failure.
+    """
     if error := stream.unreported_error:
         sys.stderr.write(f"warning: some output could not be written: {error.strerror}\n")
 

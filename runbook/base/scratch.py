@@ -151,7 +151,10 @@ def create_in_memory(size: int) -> IO[bytes] | None:
 
 
 def _create_memory_file() -> int:
-    """Return its descriptor. conda-forge's Python has no ``os.memfd_create``, but libc has. Raises OSError."""
+    """Create a file in memory, and return its descriptor.
+
+    Raises OSError. If Python has no ``os.memfd_create``, as in conda-forge's build, the function of libc is called.
+    """
     if hasattr(os, "memfd_create"):
         return os.memfd_create("runbook")
     import ctypes  # noqa: PLC0415 # slow to import

@@ -74,7 +74,10 @@ class Stream:
 
 class _Entry(tarfile.TarInfo):
     def _proc_member(self, archive: tarfile.TarFile) -> Any:
-        """Check before each header. The source of tarfile offers this method to subclasses."""
+        """Process the next header, or raise ReadError if the archive's global headers have become too long.
+
+        The source of tarfile offers this method to subclasses.
+        """
         if sum(len(key) + len(value) for key, value in archive.pax_headers.items()) > _MAX_GLOBAL_HEADER_CHARACTERS:
             raise tarfile.ReadError("its global headers are too long")
         return super()._proc_member(archive)  # type: ignore[misc]

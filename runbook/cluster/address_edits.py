@@ -50,7 +50,7 @@ class AddressChange:
         return self.repeatable().edit_text(text)
 
     def edit_kubeconfig(self, text: str, host_address: str = "") -> str:
-        """Edit the servers.
+        """Return the kubeconfig with the address change applied to its servers. Raises ParseError.
 
         The endpoint replaces neither a local proxy, nor the server at the address ``host_address``.
         """

@@ -81,7 +81,10 @@ def with_kubeconfig(path: str, seconds: float, *flags: str) -> tuple[str, ...]:
 
 
 def kubectl_at_endpoint(target: Target, *args: str) -> Command:
-    """Return the one exception: a question to the server that the kubeconfig names, to see whether that answers."""
+    """Return a read-only kubectl command for the server that the kubeconfig names, to see whether that server answers.
+
+    This is an exception: the other commands ask the host's own API server.
+    """
     return Command((*with_kubeconfig(target.node.paths.kubeconfig, 10.0), *args), 10.0, changes=False)
 
 

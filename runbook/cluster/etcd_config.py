@@ -60,7 +60,10 @@ def describe_mending(members: str) -> str:
 
 
 def needs_no_edit(text: str, members: str) -> bool:
-    """Return True if that is plain without parsing, so that a broken file does not stop a rollback."""
+    """Return True if it is clear without parsing that :func:`mend` has nothing to change in the file.
+
+    The file is not parsed, so that a broken file does not stop a rollback.
+    """
     return not members and FORCE_NEW_CLUSTER not in text.lower().replace("_", "-")
 
 

@@ -51,7 +51,7 @@ class SettingPlace:
         return f"{self.spelling} in {listed(self.files)}"
 
     def advise_removal(self) -> str:
-        """Return the work of removing it."""
+        """Return the advice to remove the setting from its files."""
         return f"remove {self.spelling} from {listed(self.files)}"
 
 

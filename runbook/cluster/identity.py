@@ -166,7 +166,10 @@ class ClusterProfile:
 
     @property
     def stage(self) -> SetupStage | None:
-        """A cluster whose kubeadm-config was deleted, or that kubeadm did not make, is set up if it has workloads."""
+        """How much of a cluster the data has; None if that is unknown.
+
+        A cluster whose kubeadm-config was deleted, or that kubeadm did not make, is set up if it has workloads.
+        """
         identity = self.identity or Identity()
         if identity.kubeadm_config or any((self.kinds or {}).get(kind) for kind in _INSTALLED_KINDS):
             return SetupStage.SET_UP

@@ -53,7 +53,7 @@ def heartbeats_question(target: Target, timeout: float) -> Command:
 
 
 def all_heartbeats_question(target: Target) -> Command:
-    """Return that question for a cluster that is known to be large."""
+    """Return the question for all pages of the Nodes' Leases, for a cluster that is known to be large."""
     return _all_pages(
         target, "leases.coordination.k8s.io", "--namespace=kube-node-lease", f"--output=go-template={_LEASES_TEMPLATE}"
     )

@@ -28,7 +28,7 @@ def members_to_join(plan: Plan, index: int) -> str:
 
 
 def members_joined_by(plan: Plan, name: str) -> str:
-    """Return the same for a node, whichever of its repairs makes it join."""
+    """Return the members that a node joins, whichever of its repairs makes it join; "" if none does."""
     for index, repair in enumerate(plan.repair):
         if repair.target == name and (members := members_to_join(plan, index)):
             return members
@@ -67,7 +67,11 @@ def certificate_directories(node: Node) -> tuple[str, str, str]:
 
 
 def renewal_directories(target: Target) -> tuple[str, str, str]:
-    """Return the same three on any layout. Another installer keeps etcd's certificates apart from kubeadm's."""
+    """Return the directories of etcd's certificates, of Kubernetes' certificates, and of the kubeconfigs.
+
+    Unlike :func:`certificate_directories`, this fits any layout. Another installer keeps etcd's certificates apart from
+    kubeadm's.
+    """
     if target.plan.is_stacked:
         etcd_pki, pki, _ = certificate_directories(target.node)
         return etcd_pki, pki, kubeconfig_directory(target.node, pki)

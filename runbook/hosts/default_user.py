@@ -96,7 +96,7 @@ def _find_login(link: Link, configured_user: str, choice: _Choice) -> Login:
 
 
 def _next_attempt(login: Login, earlier_failure: FailedLogin | None) -> Login | None:
-    """Return None if the login would only repeat its user's failure."""
+    """Return the login to try, given its user's earlier failure; None if it would only repeat that failure."""
     if earlier_failure is None:
         return login
     if login.keys_only or not earlier_failure.password_may_help:

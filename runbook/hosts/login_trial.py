@@ -33,7 +33,7 @@ class FailedLogin:
 
 
 def try_login(link: Link, login: Login) -> FailedLogin | None:
-    """Return None if the login works. The link then has its connection."""
+    """Try a login, and return why it failed; None if it works, in which case the link has its connection."""
     link.log_in_as(replace(link.address, user=login.user, keys_only=login.keys_only), prefers_ssh=login.prefers_ssh)
     try:
         link.ensure_connected()
@@ -63,7 +63,10 @@ def _concerns_user(error: Unreachable) -> bool:
 
 
 def _ask_user_id(link: Link) -> str | None:
-    """Return None if sudo refuses, or if the host starts ``nologin`` or a forced command. Raises Unreachable."""
+    """Return the user ID under which commands run on the host.
+
+    Raises Unreachable. Return None if sudo refuses, or if the host starts ``nologin`` or a forced command.
+    """
     channel = link.start(remote_script.shell_command(link.address.uses_sudo))
     deadline = time.monotonic() + WAITS.shell_start + _FORCED_COMMAND_SECONDS
     link.deadline = deadline + 1

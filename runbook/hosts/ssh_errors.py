@@ -23,7 +23,7 @@ _ERRNO_BY_MESSAGE = {os.strerror(number): number for number in errno.errorcode}
 
 
 def parse_login_failure(hop: Hop, jump_host: str, log: bytes, proxy_log: bytes) -> Unreachable:
-    """Return the error.
+    """Return the error that explains why ``ssh`` could not log in to this hop.
 
     ``log`` is what ``ssh`` wrote, b"" if it was too slow; ``proxy_log`` is what its proxy wrote.
     """

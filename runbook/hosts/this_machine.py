@@ -70,7 +70,11 @@ def has_name_or_address(host: str) -> bool:
 
 
 def _has_address(address: str) -> bool:
-    """Ask the routing table; nothing is sent. `bind` would prove nothing, because keepalived sets ip_nonlocal_bind."""
+    """Return True if this IP address is one of this machine's.
+
+    Only the routing table is asked, and nothing is sent. `bind` would prove nothing, because keepalived sets
+    ip_nonlocal_bind.
+    """
     try:
         with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as sock:
             sock.connect((address, 9))

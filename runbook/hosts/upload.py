@@ -341,7 +341,7 @@ class _Sender:
             session.close_input()
 
     def _send_chunks(self, session: Session, chunks: Iterator[bytes], decompressor: str) -> bool:
-        """Return False if the script has ended early. Its answer has the reason."""
+        """Send the chunks to the host. Return False if the script has ended early; its answer has the reason."""
         for size, data in compression.compress_chunks(chunks, decompressor):
             for offset in range(0, len(data), session.packet_size):
                 self.link.deadline = time.monotonic() + 3 * WAITS.stalled_upload

@@ -44,7 +44,7 @@ def write_first_objects(lab: LabHandle) -> None:
 
 
 def base_objects(*, by_kubeadm: bool = True) -> Iterator[tuple[str, Json]]:
-    """Yield path and object."""
+    """Yield the API path and the content of each object that a new cluster gets."""
     for name in NAMESPACES:
         yield f"/api/v1/namespaces/{name}", {"metadata": {"name": name}, "status": {"phase": "Active"}}
     yield "/api/v1/namespaces/default/secrets/known", {"type": "Opaque", "data": {"word": "a25vd24="}}

@@ -11,7 +11,7 @@ from runbook.model.webhook import SecretFrom, Webhook
 
 
 def make_portable(plan: Plan, *, content_known: bool) -> Plan:
-    """Return a plan that is only good for a digest.
+    """Return the plan without what differs between responders' machines. The result is only good for a digest.
 
     ``content_known``: the digest has the snapshot's SHA-256, so that not even the name of a local file matters.
     """

@@ -24,7 +24,10 @@ _ALLOWED_VALUES = {
 
 
 def parse_recovery(text: str) -> Recovery | None:
-    """Return None for an ordinary snapshot. Raises ValueError; its message continues a sentence after the URL."""
+    """Parse a source that must be recovered from a member's data or a log; return None for an ordinary snapshot.
+
+    Raises ValueError, whose message continues a sentence after the URL.
+    """
     location, _, query = text.partition("?")
     options, other_options = _split_options(query)
     member = location.removeprefix("member://") if location.startswith("member://") else None

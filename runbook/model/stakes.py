@@ -274,7 +274,10 @@ class Stakes:
 
     @classmethod
     def from_stored(cls, stored: object) -> Stakes | None:
-        """Return None for what cannot be read: an adopted journal is from a host."""
+        """Parse the form that :meth:`to_stored` writes; return None if it is invalid.
+
+        It may be invalid because an adopted journal comes from a host.
+        """
         try:
             stakes: Stakes = from_plain(cls, stored, [], forms=FORMS)
         except ParseError:

@@ -51,7 +51,10 @@ class LocalStore(Store):
         self.url = f"file://{quote(str(path))}"
 
     def require_writable(self) -> None:
-        """Do all that a write does, under names that no list shows. For root, a check of permissions is not enough."""
+        """Check that the store can be written to, with a trial write under names that no list shows.
+
+        For root, a check of permissions is not enough.
+        """
         self._remove_leftovers()
         with self._translating_errors("write into"):
             part, fd = self._create_temporary("trial")

@@ -82,7 +82,7 @@ class HostStore(Store):
         self._mutex = threading.Lock()
 
     def require_writable(self) -> None:
-        """Do all that a write does, under names that no list shows."""
+        """Check that the store can be written to, with a trial write under names that no list shows."""
         self._run_or_raise("write into", TRIAL, new_nonce())
 
     def entries(self) -> list[StoreEntry]:

@@ -127,7 +127,7 @@ def parse_access(config: ServiceConfig | None, answer: Result | None) -> Access 
 
 
 def _lasting_denials(denials: list[Denial], account: Account, uid: int) -> tuple[Denial, ...]:
-    """Leave out what the supervisor corrects at each start."""
+    """Return the denials that remain after a start, without those that the supervisor corrects at each start."""
     corrected = list(account.chowned_paths)
     for denial in denials:
         for directory in account.managed:

@@ -51,7 +51,7 @@ def _files_to_correct(member: MemberConfig, error: str) -> tuple[str, ...]:
 
 
 def with_answer(service: Service, member: MemberConfig, answer: Result) -> Service:
-    """Add etcd's refusal, or the table's doubts about the flags that etcd has not judged."""
+    """Return the service with etcd's refusal of its flags, or with the table's doubts about the untried flags."""
     verdict, _, error = answer.out.strip().partition("\n")
     if verdict == "refused" and error:
         last_line = redact(error).splitlines()[-1]

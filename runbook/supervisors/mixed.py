@@ -61,7 +61,7 @@ class MixedSupervisor(Supervisor):
         return supervisor
 
     def read_config(self) -> Command:
-        """Read both configurations."""
+        """Return the command that prints the configuration of etcd's unit and of the pods."""
         pods = self.clients.read_config()
         return replace(in_turn(self.etcd.read_config(), pods), sequel=_Sequel(pods))
 
@@ -75,7 +75,7 @@ class MixedSupervisor(Supervisor):
         return replace(pods, member=units.member, fenced=pods.fenced or units.fenced)
 
     def observe(self, config: HostConfig, failing: Collection[str] = ()) -> Observing[Observation]:
-        """Look at etcd, and then at the pods."""
+        """Find out the state of etcd's unit, and then that of the pods."""
         units = yield from self.etcd.observe(config, failing)
         pods = yield from self.clients.observe(config, failing)
         return replace(pods, services=(*units.services, *pods.services))
@@ -86,47 +86,47 @@ class MixedSupervisor(Supervisor):
         return [*first_questions.values(), *self.clients.follow_up_questions()]
 
     def show_log(self, name: str) -> tuple[str, ...]:
-        """Ask the service's."""
+        """Return the command with which a person reads the service's log, from the supervisor that runs the service."""
         return self._supervisor_of(name).show_log(name)
 
     def config_files(self, *services: str) -> tuple[str, ...]:
-        """Return those of both."""
+        """Return the names of the services' configuration files, from both supervisors."""
         return (*self.etcd.config_files(*services), *self.clients.config_files(*services))
 
     def save_config(self) -> Command:
-        """Save both."""
+        """Return the command that saves copies of both supervisors' configuration files."""
         return in_turn(self.etcd.save_config(), self.clients.save_config())
 
     def unsave_config(self) -> Command:
-        """Remove the copies of both."""
+        """Return the command that removes the copies of both supervisors' configuration files."""
         return in_turn(self.etcd.unsave_config(), self.clients.unsave_config())
 
     def config_unchanged(self) -> Probe:
-        """Ask both."""
+        """Return a probe that passes if neither the unit's files nor the manifests differ from their saved copies."""
         return self.etcd.config_unchanged() & self.clients.config_unchanged()
 
     def config_present(self) -> Probe:
-        """Ask both."""
+        """Return a probe that passes if both supervisors have their configuration in place, and unchanged."""
         return self.etcd.config_present() & self.clients.config_present()
 
     def read_config_and_copies(self) -> Command:
-        """Print both."""
+        """Return the command that prints both supervisors' configuration files, in place and as saved."""
         return in_turn(self.etcd.read_config_and_copies(), self.clients.read_config_and_copies())
 
     def accept_config(self, name: str, sha256: str) -> Command:
-        """Ask the one that has the file."""
+        """Return the command that makes the file in place the run's copy, from the supervisor that has the file."""
         return self._supervisor_of_file(name).accept_config(name, sha256)
 
     def retry_with_config(self, name: str) -> list[Command]:
-        """Ask the one that has the file."""
+        """Return the commands that let a failing service try this edited file, from the supervisor that has it."""
         return self._supervisor_of_file(name).retry_with_config(name)
 
     def stop(self, *services: str) -> Sequence[Command]:
-        """Stop etcd last."""
+        """Return the commands that stop the services, with etcd last."""
         return [command for supervisor, names in self._by_supervisor(services) for command in supervisor.stop(*names)]
 
     def stopped(self, *services: str) -> Probe:
-        """Ask each for its own services."""
+        """Return a probe that passes if each supervisor's share of the services is stopped."""
         return _combine_probes([supervisor.stopped(*names) for supervisor, names in self._by_supervisor(services)])
 
     def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
@@ -142,39 +142,39 @@ class MixedSupervisor(Supervisor):
         return self._supervisor_of(*services).undo_stop(*services)
 
     def enabled(self, *services: str) -> Probe:
-        """Ask each for its own services."""
+        """Return a probe that passes if each supervisor's share of the services is meant to run."""
         return _combine_probes([supervisor.enabled(*names) for supervisor, names in self._by_supervisor(services)])
 
     def running(self, *services: str) -> Probe:
-        """Ask each for its own services."""
+        """Return a probe that passes if each supervisor's share of the services runs."""
         return _combine_probes([supervisor.running(*names) for supervisor, names in self._by_supervisor(services)])
 
     def etcd_serves_peers(self) -> Probe:
-        """Ask etcd's."""
+        """Return a probe that passes once etcd's unit answers its peers."""
         return self.etcd.etcd_serves_peers()
 
     def running_log(self, name: str, lines: int) -> Command:
-        """Ask the service's."""
+        """Return the command that prints a running service's last log lines, from the supervisor that runs it."""
         return self._supervisor_of(name).running_log(name, lines)
 
     def log_tail(self, name: str) -> Probe:
-        """Ask the service's."""
+        """Return a probe that reports the end of an ended service's log, from the supervisor that runs the service."""
         return self._supervisor_of(name).log_tail(name)
 
     def keep_etcd_server(self, destination: str, series: str) -> Command:
-        """Ask etcd's."""
+        """Return the command that copies an etcd server to this path, from the supervisor of etcd."""
         return self.etcd.keep_etcd_server(destination, series)
 
     def stop_by_hand(self) -> Sequence[str]:
-        """Stop etcd last."""
+        """Return lines for a root shell that stop the API server, and then etcd."""
         return [*self.clients.stop_by_hand(), *self.etcd.stop_by_hand()]
 
     def start_by_hand(self) -> Sequence[str]:
-        """Start etcd first."""
+        """Return lines for a root shell that start etcd, and then the pods."""
         return [*self.etcd.start_by_hand(), *self.clients.start_by_hand()]
 
     def restore_config_by_hand(self, files: Sequence[str]) -> Sequence[str]:
-        """Ask each for its own files."""
+        """Return lines for a root shell that replace these files by their copies, from each file's supervisor."""
         lines: list[str] = []
         for supervisor in (self.etcd, self.clients):
             names = [name for name in files if name in supervisor.config_files()]

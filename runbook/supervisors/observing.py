@@ -106,7 +106,7 @@ def files_question(files: Sequence[MissingFile]) -> Command:
 
 
 def parse_file_kinds(files: Sequence[MissingFile], answer: Result) -> dict[str, str]:
-    """Parse its answer, by path. Raises ParseError."""
+    """Return the kind of each file by its path, from the answer to :func:`files_question`. Raises ParseError."""
     if not answer.ok:
         raise ParseError(f"cannot look for the services' files: {replace(answer, out='').tail(1) or 'no answer'}")
     return dict(zip((file.path for file in files), answer.out.split(), strict=False))

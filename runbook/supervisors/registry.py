@@ -42,17 +42,20 @@ def _with_only(target: Target, services: tuple[str, ...]) -> Target:
 
 
 def editor(target: Target) -> EditingSupervisor:
-    """Return that of etcd, or the only one of a host without etcd."""
+    """Return the supervisor through which a repair edits etcd; on a host without etcd, its only supervisor."""
     return editors(target)[0]
 
 
 def api_editor(target: Target) -> EditingSupervisor:
-    """Return that of the API server, or the only one of a host without an API server."""
+    """Return the supervisor through which a repair edits the API server; on a host without one, its only supervisor."""
     return editors(target)[-1]
 
 
 def mover(target: Target) -> DataMovingSupervisor:
-    """Return the same for ``new-directory``, which ``runbook.planfile.layout`` refuses for a unit."""
+    """Return etcd's supervisor as one that can move the data, for ``strategy: new-directory``.
+
+    Raises TypeError for a unit, for which ``runbook.planfile.layout`` refuses that strategy.
+    """
     supervisor = editor(target)
     if not isinstance(supervisor, DataMovingSupervisor):
         raise TypeError(f"the data directory of etcd on {target.name} cannot be changed")

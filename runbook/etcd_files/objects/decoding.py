@@ -36,7 +36,7 @@ class Decoded:
 
 @functools.cache
 def load_table() -> Json:
-    """Return the generated table."""
+    """Return the generated table of Kubernetes' kinds and their protobuf messages."""
     return dict(json.loads(gzip.decompress(TABLE.read_bytes())))
 
 

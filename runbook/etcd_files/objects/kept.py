@@ -43,7 +43,7 @@ def members_named_in(content: Content, like: Node) -> list[KnownMember]:
 
 
 def _find_control_planes(content: Content) -> Iterator[tuple[str, str, str]]:
-    """Yield the name and the address of each, and where the snapshot has them."""
+    """Yield the name and the address of each control-plane host, and where the snapshot has them."""
     for item in kept_objects(content, "Node"):
         with contextlib.suppress(ParseError):
             node = kubernetes.parse_node(item)

@@ -67,7 +67,7 @@ def _read_custom_names(index: Index) -> Iterator[tuple[str, str, str]]:
 
 
 def _make_hint(name: ObjectName, indexes: Sequence[Index]) -> tuple[str, list[str]]:
-    """Return the end of the message, and the nearest names."""
+    """Return a hint for the end of the message that a name was not found, and the most similar names."""
     revisions = [revision for key, revision in indexes[-1].live.deletions() if matches(name, key)]
     if revisions and name.is_single:
         return f": it was deleted at revision {max(revisions)}", []

@@ -189,7 +189,11 @@ class Client:
             raise
 
     def _connect(self) -> socket.socket:
-        """Wrap first: Python 3.11's ``wrap_socket`` leaks a connected socket that the server has just reset."""
+        """Return a socket that is connected to the server, with TLS if the client has a context.
+
+        The socket is wrapped before it connects, because Python 3.11's ``wrap_socket`` leaks a connected socket that
+        the server has just reset.
+        """
         plain = socket.socket(socket.AF_INET6 if ":" in self.host else socket.AF_INET)
         plain.settimeout(self.timeout)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

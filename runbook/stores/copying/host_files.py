@@ -93,7 +93,10 @@ class HostFiles:
         return results[-1]
 
     def measure(self, paths: Sequence[str], packed: int = 0) -> list[HostFile]:
-        """Look at these files. They are compressed on trial until that has given ``packed`` bytes in all."""
+        """Return the size and the used bytes of each of these files on the host.
+
+        The files are compressed on trial until that has given ``packed`` bytes in all.
+        """
         arguments = [f"{self._used.get(path, 0)}:{path}" for path in paths]
         result = self.ask(script(MEASURE_SCRIPT, str(packed), *arguments, timeout=120, changes=False))
         with contextlib.suppress(ValueError, TypeError):

@@ -66,7 +66,11 @@ class KeepingCommand:
         self.failure = ""
 
     def make_spare_keys(self) -> None:
-        """Ask the hosts, if a copy has no spare key yet. For the only copy, their secrets must be today's."""
+        """Encrypt each copy's key with secrets from the hosts, if a copy has no spare key yet.
+
+        If this command has the only copy of the data, the spare keys are always made anew, from the hosts' present
+        secrets.
+        """
         if not self.hosts or (all(map(spare_keys.holders, self.used_directories)) and not self.has_the_only_copy):
             return
         host_secrets = dict(spare_keys.fetch_secrets(self.hosts))
@@ -174,7 +178,7 @@ def note_database(host: str) -> None:
 
 
 def has_database(host: str) -> bool:
-    """Return True if that was noted."""
+    """Return True if :func:`note_database` has noted that this host's copy has its database."""
     return any(os.path.exists(directory / "database") for directory in _directories(host) if _read_key(directory))
 
 
@@ -246,7 +250,7 @@ def download_once(
 
 
 def whole_files(cluster: str) -> list[str]:
-    """Return the names of those files."""
+    """Return the names of the files that are kept whole for this cluster; see :func:`keep_whole`."""
     return sorted({file.stem for directory in _directories(cluster) for file in directory.glob(f"*{_ORDER_SUFFIX}")})
 
 

@@ -81,7 +81,11 @@ def _ask(link: Link, node: Node) -> Result:
 
 
 def _parse_secret(result: Result, *, is_local: bool) -> bytes:
-    """Return b"" if there is none, or if SSH has led to this very machine, on whose disk the secret then lies."""
+    """Return the secret in a host's answer; b"" if there is none.
+
+    The result is also b"" if SSH has led to this very machine, because the secret then lies on the same disk as the
+    copy.
+    """
     match = re.match(r"boot:(\S*)\n([0-9a-f]{64})\b", result.out)
     if not (result.ok and match):
         return b""

@@ -52,7 +52,7 @@ def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
 
 
 def _read_credentials_type(file: str) -> str:
-    """Return "" for a missing or invalid file, which the library reports."""
+    """Return the ``type`` in a file of credentials; "" if the file is missing or invalid, which the library reports."""
     try:
         return str(json.loads(Path(file).read_bytes())["type"])
     except (OSError, ValueError, LookupError, TypeError):

@@ -79,7 +79,7 @@ def files_around(ca_path: str, files: Sequence[File]) -> list[File]:
 
 
 def _with_place(copy_of_kubernetes: str) -> tuple[str, str]:
-    """Return the directory at which such a copy begins, and what that was on the host: "" for its root."""
+    """Return the directory at which a copy of /etc/kubernetes begins, and its path on the host: "" for the root."""
     if copy_of_kubernetes.endswith(KUBEADM_DIRECTORY):
         return copy_of_kubernetes.removesuffix(KUBEADM_DIRECTORY), ""
     return copy_of_kubernetes, KUBEADM_DIRECTORY

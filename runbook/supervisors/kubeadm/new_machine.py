@@ -192,7 +192,7 @@ def empty_kubelet(target: Target) -> Command:
 
 
 def start_other_pods(target: Target) -> Command:
-    """Return the command that starts the static pods outside the control plane, by putting their manifests in place."""
+    """Return the command that starts the static pods besides kubeadm's four, by putting their manifests in place."""
     return script(
         pods.START,
         *_manifest_directories(target),
@@ -205,7 +205,7 @@ def start_other_pods(target: Target) -> Command:
 
 
 def other_pods_enabled(target: Target) -> Probe:
-    """Return a probe that passes if the manifests of the static pods outside the control plane are in place."""
+    """Return a probe that passes if the manifests of the static pods besides kubeadm's four are in place."""
     files = _manifest_names(target)[len(COMPONENTS) :]
     description = f"{', '.join(files)} in the kubelet's directory"
     return script_probe(
@@ -214,7 +214,10 @@ def other_pods_enabled(target: Target) -> Probe:
 
 
 def remove_other_pods(target: Target) -> Command:
-    """Remove their manifests. :func:`empty_kubelet` ends the pods."""
+    """Return the command that removes the manifests of the static pods besides kubeadm's four.
+
+    :func:`empty_kubelet` ends the pods.
+    """
     return script(
         pods.PARK, *_manifest_directories(target), "", *other_pods(target.plan), timeout=target.plan.timeouts.command
     )

@@ -27,22 +27,22 @@ def _find_holders(files: Mapping[str, manifest_files.ManifestFile]) -> list[tupl
 
 
 def manifests(text: str) -> list[str]:
-    """Return the names of their files."""
+    """Return the names of the manifests whose pods hold a virtual IP."""
     return [name for name, _ in _find_holders(manifest_files.parse_files(text))]
 
 
 def containers(text: str) -> list[str]:
-    """Return the names of their containers."""
+    """Return the names of the containers that hold a virtual IP."""
     return [container.name for _, container in _find_holders(manifest_files.parse_files(text))]
 
 
 def addresses(text: str) -> list[str]:
-    """Return the addresses that they name. keepalived has its own in a configuration file."""
+    """Return the virtual IPs that the manifests name. Those of keepalived are in a configuration file instead."""
     return addresses_in(manifest_files.parse_files(text))
 
 
 def addresses_in(files: Mapping[str, manifest_files.ManifestFile]) -> list[str]:
-    """Return the same for manifests that are parsed already."""
+    """Return the virtual IPs that these parsed manifests name."""
     values = []
     for _, container in _find_holders(files):
         words = [part for word in container.command for part in word.split("=", 1)]
@@ -52,7 +52,10 @@ def addresses_in(files: Mapping[str, manifest_files.ManifestFile]) -> list[str]:
 
 
 def write_list(target: Target, path: str, find: Callable[[str], list[str]]) -> Upload:
-    """Return the action that writes the result of one of these functions to the host, one entry on each line."""
+    """Return the action that writes a list to ``path`` on the host, one entry on each line.
+
+    ``find`` makes the list, and is :func:`manifests`, :func:`containers` or :func:`addresses`.
+    """
 
     def format_lines(text: str) -> str:
         return "".join(f"{entry}\n" for entry in find(text))

@@ -250,7 +250,7 @@ class StaticPods(DataMovingSupervisor):
         return probe(description, with_crictl(self.target, command), judge, extra_wait=_boot_seconds_left)
 
     def running_log(self, name: str, lines: int) -> Command:
-        """Ask the container runtime."""
+        """Return the command that asks the container runtime for the last log lines of the running container."""
         command = script(scripts.RUNNING_LOG, name, str(lines), timeout=self._timeout, changes=False)
         return with_crictl(self.target, command)
 
@@ -444,7 +444,10 @@ class StaticPods(DataMovingSupervisor):
         )
 
     def restart_mounting(self, changed: str, *spared: str) -> list[Action]:
-        """End the containers of those static pods, which the kubelet starts again."""
+        """Return the actions that end the containers of the static pods which mount a changed file.
+
+        The kubelet starts them again. The ``spared`` services are left alone.
+        """
         return mounting_pods.restart(self.target, changed, spared)
 
     def undo_wake(self) -> list[Command]:

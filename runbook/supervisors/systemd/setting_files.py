@@ -30,7 +30,7 @@ def files_with(unit: Unit, spelling: str) -> tuple[str, ...]:
 
 
 def _find_variables_in_effect(unit: Unit) -> Iterator[tuple[str, str, str]]:
-    """Yield the file, the name and the value of each."""
+    """Yield the file, the name and the value of each variable whose value takes effect at the unit's next start."""
     in_effect = {name: value.text for name, value in unit.start.variables.items()}
     for path, variables in _variables_by_file(unit).items():
         yield from ((path, name, value) for name, value in variables.items() if in_effect.get(name) == value)

@@ -209,7 +209,7 @@ class Units(EditingSupervisor):
         )
 
     def running_log(self, name: str, lines: int) -> Command:
-        """Read the journal."""
+        """Return the command that prints the running process's last lines from the unit's journal."""
         return self._script(scripts.RUNNING_LOG, *self._unit_names([name]), str(lines), changes=False)
 
     def log_tail(self, name: str) -> Probe:
@@ -341,7 +341,10 @@ class Units(EditingSupervisor):
         return [self.fence_units(grace, *units) for group, grace in GRACE_SECONDS if (units := self._unit_names(group))]
 
     def fence_units(self, grace: float, *units: str) -> Command:
-        """Do that for those of these units that the host has. ``grace`` is the seconds until SIGKILL."""
+        """Return the command that fences those of these units that the host has, as :meth:`fence` describes.
+
+        ``grace`` is the seconds until SIGKILL.
+        """
         limit = self.target.plan.timeouts.stop
         words = (repair_files.fenced_by_run(self.target), str(int(min(grace, limit / 2))), str(int(limit)), *units)
         return self._script(scripts.FENCE, *words, timeout=limit + self.target.plan.timeouts.command)

@@ -52,7 +52,7 @@ def read(*units: str) -> Command:
 
 
 def read_as_repaired(unit: str, members: str) -> Command:
-    """Return the same for etcd's unit as a repair would edit it, to join these members if there are any."""
+    """Return the question for etcd's unit as a repair would edit it, to join these members if there are any."""
     return script(scripts.AS_REPAIRED, DIRECTORY, members, unit, timeout=READ_TIMEOUT, changes=False)
 
 

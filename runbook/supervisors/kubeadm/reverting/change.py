@@ -42,7 +42,10 @@ class Manifest:
         return self._parsed if isinstance(self._parsed, str) else ""
 
     def words_after(self, label: str) -> list[str]:
-        """Search the text, without its comments. One wrong line must not hide what the others say."""
+        """Return the word that follows ``label`` on each line of the manifest, outside comments.
+
+        The text is searched without parsing it, so that one invalid line does not hide what the other lines say.
+        """
         return re.findall(rf"""(?m)^[^#\n]*?{label}[ "']*([^\s"']+)""", self.text)
 
     def flag(self, name: str) -> str:

@@ -147,11 +147,11 @@ class ManifestHost:
         return manifests
 
     def read(self, pairs: Sequence[tuple[str, str]]) -> list[FileText | None]:
-        """Return the files; see :func:`read_files`."""
+        """Read files from the host, with None for a missing one. They are named as for :func:`read_files`."""
         return parse_files(self._ask(read_files(pairs)), len(pairs))
 
     def kind_of(self, path: str) -> str:
-        """Return directory, file, empty, other or none."""
+        """Return what the host has at this path: "directory", "file", "empty", "other" or "none"."""
         return self._ask(read_only_script(observing.FILE_KINDS, path)).out.strip()
 
     def former_manifest(self, name: str, text: str) -> Manifest:
@@ -192,7 +192,7 @@ class ManifestHost:
         return address in host_addresses
 
     def has_image(self, image: str) -> bool | None:
-        """Return None if the container runtime does not say."""
+        """Return whether the host has this image; None if the container runtime does not say."""
         if not image[:1].isalnum():
             return False
         answer = self._ask(observer.image_question(image))

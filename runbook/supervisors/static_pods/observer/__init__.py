@@ -40,7 +40,7 @@ _PAUSE = read_only_command("sleep", str(_SETTLE_SECONDS))
 
 
 def observe(target: Target, config: HostConfig, failing: Collection[str]) -> Observing[Observation]:
-    """Look twice if the kubelet may be about to start something."""
+    """Find out the state of the static pods. Look a second time if the kubelet may be about to start something."""
     observation = yield from _observe_once(target, config, failing)
     if any(map(_is_unsettled, observation.services)):
         yield {"pause": _PAUSE}
