@@ -42,10 +42,12 @@ def with_longer_timeout(command: Command) -> Command:
     timeout = command.timeout * RETRY_TIMEOUT_FACTOR
     if command.retry_variant:
         timeout += CLIENT_START_SECONDS
+    variant = command.retry_variant or command
     return replace(
-        command.retry_variant or command,
+        variant,
         timeout=timeout,
         large_output=command.large_output,
+        sequel=variant.sequel or command.sequel,
         retry_variant=None,
         needs_patience=False,
     )

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from runbook.checks.static_pods import listeners
+from runbook.cluster import below_prefix
 from runbook.model.finding import Finding
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.systemd import scripts
@@ -23,6 +24,7 @@ def bad_findings(
     edit: Edit = lambda same: same,
     holder: str = "etcd.service",
     absent: tuple[str, ...] = (),
+    changes: tuple[healthy.Change, ...] = (),
 ) -> list[Finding]:
     """What the checks object to, if the unit of m2 is edited. `holder` has etcd's ports there."""
     usual = healthy.healthy_answer
@@ -49,7 +51,7 @@ def bad_findings(
         )
 
     patch.setattr(healthy, "healthy_answer", answer)
-    return healthy.not_ok(healthy.findings(plan=PLAN, inputs=replace(healthy.RUN_INPUTS, absent=absent)))
+    return healthy.not_ok(healthy.findings(*changes, plan=PLAN, inputs=replace(healthy.RUN_INPUTS, absent=absent)))
 
 
 def objections(*arguments, **options) -> dict[str, str]:
@@ -90,3 +92,19 @@ def test_a_host_whose_api_server_runs_is_not_left_out(monkeypatch: pytest.Monkey
 
 def test_another_unit_that_listens_on_the_ports_of_etcd_blocks(monkeypatch: pytest.MonkeyPatch) -> None:
     assert objections(monkeypatch, holder="etcd-events.service") == {"Listeners": "blocks"}
+
+
+def test_an_api_server_outside_the_plan_is_found_below_another_prefix(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The question for the leases gets its longer time limit at once, and must still look beyond /registry."""
+
+    def other_prefix(target: Target, command: Command, result: Result) -> Result:
+        words = healthy.plain_argv(command)
+        if "/registry/masterleases/" in words:
+            return Result(0)
+        if below_prefix.GET_SCRIPT in words and any("masterleases" in word for word in words):
+            return Result(0, "/own/masterleases/192.0.2.77\n")
+        return result
+
+    (finding,) = [one for one in bad_findings(monkeypatch, changes=(other_prefix,)) if one.check == "ApiServersListed"]
+    assert finding.is_blocking
+    assert "192.0.2.77" in finding.saw
