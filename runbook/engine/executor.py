@@ -461,6 +461,8 @@ class Executor:
             fields["answering"] = answering
         if self.inputs.returning_node:
             fields["joining"] = self.inputs.returning_node
+        elif dest is StepState.ACTING:
+            fields |= self.operation.describe_start(step)
         elif dest in FINISHED:
             fields |= self.operation.describe_outcome(step)
         self.journal.append(Event.STEP, {**fields, **self.generation_field()}, step=step.id())

@@ -57,6 +57,9 @@ class Operation(Protocol):
     def require_swap_completable(self) -> None:
         """Before a rollback completes a swap whose data was served, raise Halted if a host cannot take part."""
 
+    def describe_start(self, step: Step) -> Mapping[str, object]:
+        """Return further fields for the line that announces this step."""
+
     def describe_outcome(self, step: Step) -> Mapping[str, object]:
         """Return further fields for the line that records this step as done on all hosts."""
 

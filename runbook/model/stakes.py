@@ -192,7 +192,7 @@ class Stakes:
             if self.service is not ServiceLevel.API:
                 text = (
                     "Somebody else has started the cluster since this run stopped it, or a member that was behind has "
-                    "caught up. The run replaces that data."
+                    "caught up. The cluster may also have recovered by itself for a while. The run replaces that data."
                 )
             worsenings.append(Worsening("revived", text))
         elif proven_service and accepted.service and _rank(proven_service) > _rank(accepted.service):

@@ -77,6 +77,11 @@ class EtcdOperation(Operation):
     def require_swap_completable(self) -> None:
         revival.require_swap_completable(self.active_run)
 
+    def describe_start(self, step: Step) -> Mapping[str, object]:
+        if Effect.BEGINS_OUTAGE not in step.effects or not revival.was_accepted_as_down(self.active_run.history):
+            return {}
+        return {"log_positions": revival.read_log_positions(self.active_run, revival.POSITION_BEFORE_STOP_SECONDS)}
+
     def describe_outcome(self, step: Step) -> Mapping[str, object]:
         if Effect.BEGINS_OUTAGE not in step.effects:
             return {}

@@ -70,7 +70,7 @@ class StepChange(Entry):
     returning_node: str = ""
     generation: int = 0
     log_positions: dict[str, str] = field(default_factory=dict)
-    """Once the API servers are stopped: where each member's log ended then."""
+    """Where each member's log ended once the API servers were stopped; for a cluster that was down, also before."""
     answering: list[str] = field(default_factory=list)
     """The hosts that answer, although their answer in ``saw`` is unknown: the end of a command was lost."""
 

@@ -3,21 +3,24 @@
 A journal says that the run has stopped the API servers. A colleague, or configuration management, may have started them
 since, and even stopped them again. So there are two signs: an API server whose stop was proven is enabled or runs, or a
 member's log has a client's write after the position that was noted with that proof. Only a yes counts: a silent host, a
-failed question and an unfinished stop are no sign.
+failed question and an unfinished stop are no sign. For a cluster that was down, the position is also noted when the
+stop begins, because that cluster may recover and fail again before the stop is proven.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from runbook.base.errors import Halted
 from runbook.base.text import listed
 from runbook.cluster.commands import path_in_run_dir
 from runbook.engine.probing import ask_once
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance import run_commands
+from runbook.guidance import run_commands, stakes
+from runbook.model import check_ids
 from runbook.model.services import API_SERVER, ETCD
+from runbook.model.stakes import ServiceLevel
 from runbook.model.states import FINISHED, ProbeVerdict, StepState
 from runbook.model.step import Command, Effect, Probe, Target, probe
 from runbook.runs.entries import HostCommand, StepChange
@@ -29,6 +32,8 @@ STOPS = (Effect.BEGINS_OUTAGE, Effect.STOPS_ETCD)
 API_STARTED = "somebody else has started the API server"
 ETCD_STARTED = "somebody else has started etcd"
 CLIENTS_WROTE = "clients have written to etcd during the outage, or this member was behind and has caught up"
+POSITION_BEFORE_STOP_SECONDS = 5.0
+"""The limit for reading a log's position before the stop, so that a hung disk hardly delays the restore."""
 MAX_LOG_FILES = 100
 """The newest files of a member's log that the journal notes. etcd keeps five, and more only until its next snapshot."""
 
@@ -51,12 +56,28 @@ class Signs:
         }
 
 
-def read_log_positions(run: RunHandle) -> dict[str, str]:
-    """Return where each member's log ends now, for the line that proves the stop of the API servers."""
-    questions = run.procedure.outage_questions
-    commands = {target.name: [questions.log_position_command(target)] for target in run.executor.members}
+def read_log_positions(run: RunHandle, timeout: float | None = None) -> dict[str, str]:
+    """Return where each member's log ends now, for a journal line about the stop of the API servers."""
+    commands = {}
+    for target in run.executor.members:
+        command = run.procedure.outage_questions.log_position_command(target)
+        commands[target.name] = [replace(command, timeout=timeout or command.timeout)]
     answers = run.hosts.ask(commands)
     return {host: " ".join(answer.out.split()[-MAX_LOG_FILES:]) for host, (answer,) in answers.items() if answer.ok}
+
+
+def was_accepted_as_down(history: RunHistory) -> bool:
+    """Return True if a restore was accepted for a cluster to which no client could write.
+
+    A cluster that has started again empty also counts as down, but its API servers write all the time.
+    """
+    if history.generation.is_rollback or history.repairs or history.is_on_fresh_hosts:
+        return False
+    accepted = stakes.accepted_stakes(history)
+    has_other_data = any(
+        finding.check == check_ids.RESTORE_NEEDED and "hosts" in finding.data for finding in history.findings
+    )
+    return accepted is not None and accepted.service is ServiceLevel.DOWN and not has_other_data
 
 
 def find_revival(run: RunHandle) -> dict[str, object] | None:
@@ -137,7 +158,7 @@ def _ask_for_signs(run: RunHandle) -> Signs:
         etcd_started = _find_started(run, members, ETCD)
 
     proof = _find_proof_of_stop(history)
-    positions = proof.log_positions if proof else {}
+    positions = proof.log_positions if proof else _find_positions_before_stop(run)
     # Restored data begins a new log, so every write in it counts.
     comparable = [target for target in members if target.name in swapped or target.name in positions]
 
@@ -146,6 +167,20 @@ def _ask_for_signs(run: RunHandle) -> Signs:
 
     written = _find_confirming(run, comparable, probe_clients_wrote)
     return Signs(_find_started(run, _find_proven_stops(run), API_SERVER), etcd_started, written, swapped)
+
+
+def _find_positions_before_stop(run: RunHandle) -> dict[str, str]:
+    """Return where the logs of a cluster that was down ended when its stop began. One that serves now is no revival."""
+    history = run.history
+    if not was_accepted_as_down(history):
+        return {}
+    step_id = history.step_with_effect(Effect.BEGINS_OUTAGE)
+    since = _last_revival_seq(history)
+    positions: dict[str, str] = {}
+    for change in history.entries(StepChange):
+        if change.step == step_id and change.to == StepState.ACTING and change.seq > since:
+            positions = change.log_positions | positions
+    return {} if positions and find_ready_despite_unfinished_stop(run) else positions
 
 
 def _find_proof_of_stop(history: RunHistory) -> StepChange | None:

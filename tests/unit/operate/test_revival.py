@@ -16,6 +16,7 @@ from runbook.guidance.next_steps import SILENT_NOW_TEXT
 from runbook.hosts.remote_command import REBOOTED_MESSAGE
 from runbook.model.states import answer_for_failure
 from runbook.model.step import Result
+from runbook.operate.consent import revival
 from runbook.procedures.replay import replay, replay_run
 from runbook.view.report.aftercare import list_verified
 from tests.fake.machine import MANIFEST
@@ -132,6 +133,23 @@ def test_a_dead_cluster_that_recovers_during_an_unfinished_stop_needs_consent(cl
     assert "kube-apiserver" in responder.world.hosts["m3"].containers
     assert "last seen ready on m3 only" in str(result)
     responder.type(*result["next"][1].split()[1:])
+    assert (kinds_of_data(responder.world), responder.world.violations) == ({"the plan's snapshot"}, [])
+
+
+@pytest.mark.parametrize(("has_served", "code"), [(True, 4), (False, 0)])
+def test_a_dead_cluster_that_served_and_died_again_during_an_unfinished_stop_needs_consent(cluster, has_served, code):
+    responder = cluster.responder
+    cluster.serves = False
+    with stop_only(["m1", "m2"]):
+        responder.type("run", str(responder.plan_path), "--yes", code=130)
+    if has_served:
+        write(responder.world)
+    with mock.patch.object(revival, "find_ready_despite_unfinished_stop", return_value=[]):
+        for _ in range(2):
+            (result,) = responder.results(responder.type("resume", "--output=json", code=code))
+        if has_served:
+            assert (result["reference"], kinds_of_data(responder.world)) == ("more-at-stake", {"old"})
+            responder.type(*result["next"][1].split()[1:])
     assert (kinds_of_data(responder.world), responder.world.violations) == ({"the plan's snapshot"}, [])
 
 
