@@ -37,6 +37,8 @@ spec:
                                 # key; RUNBOOK_AGE_IDENTITY overrides it; default: none
     # If other copies have writes that this source lacks, triage lists them here, and the run warns you about them:
     # newerCopies: [{source: "host://m2/var/backups/etcd.db", revision: 4711, lastWrite: "2026-04-09T15:00:00Z", otherCluster: false}]
+    # It lists the copies of another history that ended earlier in the same way:
+    # olderCopies: [{source: "host://m3/var/backups/etcd.db", revision: 815, lastWrite: "2026-03-01T09:00:00Z", otherCluster: false}]
 
   cluster:
     token: $RUN                 # $RUN is the run's ID, so the token is always new, and old and new members never mix

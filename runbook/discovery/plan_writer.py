@@ -279,6 +279,7 @@ def _render_snapshot(
         "allowMissingTrailer": Commented(source.is_database, raw),
         **({"store": store_settings(store)} if store_settings(store) else {}),
         **({"newerCopies": _render_newer_copies(source.newer_copies)} if source.newer_copies else {}),
+        **({"olderCopies": _render_newer_copies(source.older_copies)} if source.older_copies else {}),
     }
 
 

@@ -58,11 +58,12 @@ def choose_bump(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     )
     snapshot = draft.source.revision
     reached = snapshot or draft.source.least_revision
+    newer = [copy.revision for copy in draft.source.newer_copies]
+    highest_copy = max([*newer, *draft.source.other_revisions], default=0)
     if last_revision is None or last_revision < (snapshot or 0):
         clock = unreachable_revision(time.time())
         restored = [restore.revision for restore in list_earlier_restores(draft.name, draft.nodes)]
-        newer = [copy.revision for copy in draft.source.newer_copies]
-        highest = max([reached, *restored, *newer, *draft.source.other_revisions])
+        highest = max([reached, *restored, highest_copy])
         if last_revision is None:
             why = "no etcd reported its revision"
         else:
@@ -74,6 +75,10 @@ def choose_bump(draft: Draft, hosts: Sequence[HostFacts]) -> None:
             draft.bump = sufficient_bump(highest, reached)
             below = f"the highest known one, {highest}"
         draft.note("bump", f"{why}; with this bump, the restored revision is above {below}")
+        return
+    if highest_copy > last_revision and reached + draft.bump <= highest_copy + BUMP_MARGIN:
+        draft.bump = sufficient_bump(highest_copy, reached)
+        draft.note("bump", f"another copy of the data has revision {highest_copy}; the restored revision is higher")
         return
     if reached + draft.bump <= last_revision + BUMP_MARGIN:
         draft.bump = sufficient_bump(last_revision, reached)

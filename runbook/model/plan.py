@@ -636,6 +636,7 @@ class RestorePlan(Plan):
     start_kubelet: bool = field(default=False, metadata=key("spec.restore.startKubelet"))
     fresh_hosts: FreshHosts | None = field(default=None, metadata=key("spec.restore.freshHosts"))
     newer_copies: tuple[NewerCopy, ...] = field(default=(), metadata=key("spec.snapshot.newerCopies"))
+    older_copies: tuple[NewerCopy, ...] = field(default=(), metadata=key("spec.snapshot.olderCopies"))
     readdress: tuple[Move, ...] = field(default=(), metadata=key("spec.restore.readdress"))
     steps: tuple[OwnStep, ...] = ()
     endpoint: str = ""

@@ -24,7 +24,9 @@ def make_portable(plan: Plan, *, content_known: bool) -> Plan:
     )
     if isinstance(plan, RestorePlan):
         newer_copies = tuple(replace(copy, source=without_directory(copy.source)) for copy in plan.newer_copies)
-        return replace(plan, snapshot=_portable_snapshot(plan.snapshot, content_known), newer_copies=newer_copies)
+        older_copies = tuple(replace(copy, source=without_directory(copy.source)) for copy in plan.older_copies)
+        snapshot = _portable_snapshot(plan.snapshot, content_known)
+        return replace(plan, snapshot=snapshot, newer_copies=newer_copies, older_copies=older_copies)
     if isinstance(plan, RepairPlan):
         return replace(plan, repair=tuple(repair.with_local_files(without_directory) for repair in plan.repair))
     return plan

@@ -116,12 +116,14 @@ def _build_restore_plan(cluster_plan: Plan, spec: Values, base: Path) -> Restore
     moves = restore_fields.pop("readdress", ())
     snapshot_values = dict(spec["snapshot"])
     newer_copies = snapshot_values.pop("newerCopies", ())
+    older_copies = snapshot_values.pop("olderCopies", ())
     restore_fields |= {
         "cluster": Cluster(**cluster_fields, bump_may_grow="bump_revision" not in cluster_fields),
         "readdress": tuple(Move(**values_by_field(Move, move)) for move in moves),
         "endpoint": spec.get("endpoint", ""),
         "steps": tuple(_build_own_step(values) for values in spec.get("steps", ())),
         "newer_copies": tuple(NewerCopy(**values_by_field(NewerCopy, copy)) for copy in newer_copies),
+        "older_copies": tuple(NewerCopy(**values_by_field(NewerCopy, copy)) for copy in older_copies),
         "snapshot": build_plan_snapshot(snapshot_values, base),
     }
     return RestorePlan(**cluster_plan.common_fields(), **restore_fields)

@@ -18,6 +18,11 @@ def list_for_plan(plan: RestorePlan) -> list[dict[str, Any]]:
     return [asdict(copy) for copy in plan.newer_copies if copy.source != plan.snapshot.source]
 
 
+def list_older_for_plan(plan: RestorePlan) -> list[dict[str, Any]]:
+    """Return the same for the plan's ``olderCopies``."""
+    return [asdict(copy) for copy in plan.older_copies if copy.source != plan.snapshot.source]
+
+
 def name_copy(source: str, *, other_cluster: bool) -> str:
     """Name one copy."""
     return f"{source} ({_DOUBT})" if other_cluster else source

@@ -113,7 +113,7 @@ FORMS: Forms = {
     services.LoggedError: Form("service line goes_on"),
     snapshot.SnapshotCandidate: Form(
         "url sha256 revision raw members damage hints marked_empty unread absent searched store size recipients",
-        when_set="newer_copies cluster shared is_database least_revision other_revisions unreadable",
+        when_set="newer_copies cluster shared is_database least_revision other_revisions unreadable older_copies",
     ),
     plan.NewerCopy: Form("source revision last_write", when_set="other_cluster"),
     snapshot.StoreState: Form("url newest trouble failed listed option"),

@@ -153,6 +153,9 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         if copies:
             saw = f"the restored data lacks writes that are in {newer_copies.describe(copies)}"
             yield self.warns("", saw, newer_copies.advise(copies), {"newer_copies": copies}, rank=Rank.NEWER_DATA)
+        if older := newer_copies.list_older_for_plan(plan.as_restore):
+            saw = f"the restored data lacks the writes of an older history, which are in {newer_copies.describe(older)}"
+            yield self.warns("", saw, "keep that copy if you may need those writes", {"older_copies": older})
 
     def _judge_snapshot_file(
         self, plan: Plan, content: Content, running: RunningMembers, source: _RestoredData, silence: str, elsewhere: str

@@ -29,7 +29,7 @@ from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import NO_ACTION, REVISION_UNKNOWN, Finding, Rank
 from runbook.model.generation import MAX_REVISION, round_up_bump
-from runbook.model.plan import Cluster, Plan
+from runbook.model.plan import Cluster, NewerCopy, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer
@@ -190,12 +190,16 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         restored = snapshot + bump
         on_disks = _highest_revision_on_disks(plan)
         current = max(revisions.values(), default=None)
+        copies = (*plan.as_restore.newer_copies, *plan.as_restore.older_copies)
+        furthest_copy = max(copies, key=lambda copy: copy.revision, default=None)
         if bump == 0:
             do = "set spec.cluster.bumpRevision: 1000000000 in the plan"
             saw = "the plan has no revision bump: existing watches and informers will not notice the restore"
             yield self.warns("", saw, do)
         elif only_a_journal_knows and highest < restored <= reached.revision + HEADROOM:
             yield self._judge_overtaken_bump(snapshot, restored, reached, is_total_loss=highest < snapshot)
+        elif furthest_copy and (current or 0) < restored <= furthest_copy.revision:
+            yield self._judge_bump_below_copy(snapshot, restored, furthest_copy)
         elif on_disks and restored >= max(snapshot, on_disks, *revisions.values()) + MARGIN // 2:
             yield self.ok("", f"the restored revision will be {restored}, far above the data on the members' disks")
         elif current is None or current < snapshot:
@@ -234,12 +238,22 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         report = self.blocks if is_total_loss and reached.is_exact else self.warns
         return report("", saw, do)
 
+    def _judge_bump_below_copy(self, snapshot: int, restored: int, copy: NewerCopy) -> Finding:
+        """Judge a bump that does not clear the revision of a copy which the plan names."""
+        saw = (
+            f"{copy.source} has reached revision {copy.revision}; if clients have seen its data, the restored "
+            f"revision {restored} is too low, and their watches stay silent"
+        )
+        do = f"in the plan, set spec.cluster.bumpRevision: {sufficient_bump(copy.revision, snapshot)}"
+        return self.warns("", saw, do)
+
     def _judge_bump_from_clock(self, plan: Plan, snapshot: int) -> Finding:
         """Judge a bump that only another restore of this kind can have overtaken."""
         bump = plan.as_restore.cluster.bump_revision
         restored = snapshot + bump
         clock = unreachable_revision(time.time())
-        known = max([snapshot, *(copy.revision for copy in plan.as_restore.newer_copies)])
+        copies = (*plan.as_restore.newer_copies, *plan.as_restore.older_copies)
+        known = max([snapshot, *(copy.revision for copy in copies)])
         if known >= clock:
             return self._judge_cluster_ahead_of_clock(snapshot, restored, known)
         if restored > clock + _REVISIONS_PER_DAY:
@@ -247,7 +261,7 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
                 f"the restored revision {restored} is far above the one that runbook derives from the clock, "
                 "so the bump that runbook chooses after a future loss of all etcd data could be too small"
             )
-            do = "unless clients have seen such revisions, set spec.cluster.bumpRevision: "
+            do = "unless clients have seen such revisions, or triage chose this bump, set spec.cluster.bumpRevision: "
             return self.warns("", saw, f"{do}{round_up_bump(clock - snapshot)}")
         saw = f"the restored revision {restored} is above any that the cluster can have reached"
         return self.ok("", f"{saw}, unless an earlier restore has used this bump or a higher one")

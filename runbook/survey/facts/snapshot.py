@@ -79,6 +79,8 @@ class SnapshotCandidate:
     """Whether it is the database of a data directory that triage has verified. No such file has a checksum."""
     least_revision: int = 0
     """A revision that it has reached, if only the run can tell its last one."""
+    older_copies: tuple[NewerCopy, ...] = ()
+    """The copies of other histories that have ended earlier, unless a restore has given them up."""
     other_revisions: tuple[int, ...] = ()
     """The revisions of all copies with writes that it lacks, also older ones. Clients may have seen them."""
     unreadable: UnreadSource | None = None

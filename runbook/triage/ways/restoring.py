@@ -12,6 +12,7 @@ from runbook.guidance import measured_outage
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.plan import NewerCopy
 from runbook.model.repairs import PrepareRestore
+from runbook.sources.copies.timing import Timing
 from runbook.stores.copying import progress
 from runbook.supervisors.systemd.unit import hold_path
 from runbook.survey.cause import NEEDS_TO_GET_NEW_DATA, NEEDS_TO_RUN_API, Cure, Problem
@@ -139,13 +140,23 @@ def find_source(cluster: ClusterFacts, way: Way) -> SnapshotCandidate:
     source = next(
         (candidate for candidate in known if candidate and candidate.url == way.source), SnapshotCandidate(way.source)
     )
-    newer = []
-    for other in cluster.copies_newer_than(way.source):
-        is_stranger = cluster.may_be_of_other_cluster(other, way.source)
-        newer.append(NewerCopy(other.source, other.revision or 0, rfc3339(other.last_write), is_stranger))
     revisions = tuple(other.revision for other in cluster.copies_lacked_by(way.source) if other.revision is not None)
     least_revision = (copy and copy.revision) or 0
-    return replace(source, newer_copies=tuple(newer), least_revision=least_revision, other_revisions=revisions)
+    return replace(
+        source,
+        newer_copies=_list_lacked_copies(cluster, way.source, Timing.NEWER),
+        older_copies=_list_lacked_copies(cluster, way.source, Timing.OLDER),
+        least_revision=least_revision,
+        other_revisions=revisions,
+    )
+
+
+def _list_lacked_copies(cluster: ClusterFacts, source: str, timing: Timing) -> tuple[NewerCopy, ...]:
+    copies = []
+    for other in cluster.copies_lacked_by(source, timing):
+        is_stranger = cluster.may_be_of_other_cluster(other, source)
+        copies.append(NewerCopy(other.source, other.revision or 0, rfc3339(other.last_write), is_stranger))
+    return tuple(copies)
 
 
 def find_hosts_to_restore(situation: Situation) -> list[MemberFacts]:

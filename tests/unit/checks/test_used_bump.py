@@ -4,10 +4,12 @@ import shutil
 import time
 from dataclasses import replace
 from pathlib import Path
+from unittest import mock
 
 import pytest
 import yaml
 
+from runbook.base.layout import UNLIMITED
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.earlier_restores import CLUSTER_UID, SNAPSHOT_REVISION, list_earlier_restores
 from runbook.checks.preflight.revision_bump import read_local_revision, unreachable_revision
@@ -21,6 +23,7 @@ from runbook.model.plan import Cluster, NewerCopy, Ssh
 from runbook.runs import directory as runs
 from runbook.runs.grown_bump import GROWN
 from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.view.preview import consent
 from tests.support.broken_clusters import no_etcd
 from tests.support.healthy_cluster import PLAN, RUN, RUN_INPUTS, findings, with_bump
 
@@ -252,3 +255,27 @@ def test_the_clock_proves_nothing_about_a_cluster_that_is_ahead_of_it():
 def test_a_bump_that_a_dead_cluster_may_well_have_passed_stands_at_the_prompt(bump, rank):
     finding = judged(bump)
     assert (finding.severity, finding.rank) == (Severity.WARNS, rank)
+
+
+@pytest.mark.parametrize("copies", ["newer_copies", "older_copies"])
+def test_a_bump_below_the_revision_of_another_copy_stands_at_the_prompt(copies):
+    plan = replace(PLAN, **{copies: (NewerCopy("etcd.db", 3 * BILLION),)})
+    too_low = judged(BILLION, plan)
+    assert (too_low.severity, too_low.rank) == (Severity.WARNS, Rank.UNRANKED)
+    assert "etcd.db" in too_low.saw
+    assert SNAPSHOT + int(too_low.do.split()[-1]) > 3 * BILLION
+
+
+def test_a_new_plan_clears_the_other_copies_also_if_the_members_show_a_revision():
+    host = mock.Mock(statuses=(), roster=mock.Mock(all_statuses=()), registered=mock.Mock(nodes=()))
+    host.data.revision = 60
+    draft = Draft(ssh=Ssh(), source=SnapshotCandidate("member://m1", revision=50, other_revisions=(3 * BILLION,)))
+    settings.choose_bump(draft, [host])
+    assert 50 + draft.bump > 3 * BILLION
+
+
+def test_the_prompt_names_an_older_history_without_calling_it_newer():
+    plan = replace(PLAN, older_copies=(NewerCopy("fork.db", 7),))
+    prompt = consent.render(plan, RUN_INPUTS, findings(no_etcd(), plan=plan), screen=UNLIMITED)
+    (line,) = [line for line in prompt.splitlines() if "fork.db" in line]
+    assert ("older history" in line, "ewer" in line) == (True, False)

@@ -85,6 +85,7 @@ def test_the_examples_show_every_key() -> None:
     example = example.replace("# steps:", "steps:")  # a copied plan must not run such commands
     example = example.replace("# bumpRevision:", "bumpRevision:")  # a number never grows
     example = example.replace("# ignoreChecks:", "ignoreChecks:")  # a copied plan must ignore nothing
+    example = example.replace("# olderCopies:", "olderCopies:")
     visit(yaml.compose(example.replace("# newerCopies:", "newerCopies:")))  # a copied plan must not claim such data
     assert {
         key for key, where, _ in every_key() if ".freshHosts" not in where and "readdress" not in where + key

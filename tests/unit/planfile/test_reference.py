@@ -74,6 +74,7 @@ def test_every_key_is_there_once(kind: str) -> None:
 
 
 NEWER = "spec.snapshot.newerCopies[]"
+OLDER = "spec.snapshot.olderCopies[]"
 STEP = "spec.steps[]"
 
 
@@ -91,6 +92,8 @@ def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None, withi
         plan["spec"]["restore"]["freshHosts"] |= {"newManifests": ["etcd"], "fromMirrorPods": [entry]}
     if NEWER in key + within:
         plan["spec"]["snapshot"] = {**plan["spec"]["snapshot"], "newerCopies": [{"source": "host://m1/etcd.db"}]}
+    if OLDER in key + within:
+        plan["spec"]["snapshot"] = {**plan["spec"]["snapshot"], "olderCopies": [{"source": "host://m1/etcd.db"}]}
     if STEP in key + within:
         content = {"pause": "ask"} if (key or within) == f"{STEP}.run" else {"run": "true"}
         plan["spec"]["steps"] = [{"name": "tell", "at": "before-outage", **content}]
@@ -119,7 +122,7 @@ def test_the_defaults_are_those_of_the_program(kind: str, tmp_path: Path) -> Non
     plain = loaded(tmp_path, kind)
 
     def without(key: Key) -> object:
-        has_parent = any(parent in key.path for parent in (API_HOST, FRESH, NEWER, STEP))
+        has_parent = any(parent in key.path for parent in (API_HOST, FRESH, NEWER, OLDER, STEP))
         return loaded(tmp_path, kind, within=key.path) if has_parent else plain
 
     def default(key: Key) -> object:
