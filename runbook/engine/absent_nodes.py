@@ -110,7 +110,7 @@ class CatchUp:
         self._record_present()
 
     def _require_cluster_to_join(self) -> None:
-        """Raises Halted if a later run has replaced the others' data."""
+        """Raise Halted if a later run has replaced the data of the other members."""
         others = [target for target in self.run.executor.members if target.name != self.name]
         probes = {target.name: self.run.procedure.probe_data_is_from_this_run(target) for target in others}
         answers = ask_once(self.run.hosts, probes)
@@ -139,7 +139,7 @@ class CatchUp:
         self._require_nothing_blocks(findings, headline)
 
     def _require_last_checks_pass(self) -> None:
-        """The node stays absent until they pass. Raises Halted."""
+        """Run the last checks, and raise Halted if one blocks. The node counts as absent until they pass."""
         if self.run.plan.repair:  # it has only released its lock
             return
         targets = list(self.executor.nodes)
@@ -165,7 +165,7 @@ class CatchUp:
         return self.run.operation.checks.run_for_absent_node(checks, self.plan_for_steps, self.inputs, targets)
 
     def _list_present_nodes(self) -> list[Target]:
-        """This node is among them."""
+        """Return the nodes that are not absent, and the node that is catching up."""
         nodes = [node for node in self.run.plan.nodes if node.name not in self._other_absent_nodes]
         return [Target(self.run.plan, self.inputs, node) for node in nodes]
 

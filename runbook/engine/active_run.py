@@ -153,7 +153,7 @@ class ActiveRun:
         self._require_run_open(self.lock.nodes_without_run_dir)
 
     def _require_run_open(self, nodes_without_run_dir: Sequence[Target]) -> None:
-        """Raises HostLocked if the run was ended without this journal, Halted if only its directory is gone.
+        """Raise HostLocked if the run was ended without this journal, or Halted if only its directory is gone.
 
         `finish` on another machine removes everything that would show that to this engine. On hosts without the run's
         directory, steps that this journal has as done are not done.

@@ -111,7 +111,7 @@ def _record_reopened(run: ActiveRun, steps: Sequence[StepRun], answers: HostAnsw
 
 
 def _record_status(run: ActiveRun, status: RunStatus) -> None:
-    """This corrects the journal, so it is no transition of the table."""
+    """Write the run's status to the journal. This corrects the journal, so it bypasses the table of transitions."""
     run.journal.append(Event.STATE, {"from": run.status, "to": status, "why": HOSTS_DISAGREE})
 
 
@@ -120,7 +120,10 @@ def _record_answers(run: ActiveRun, answers: HostAnswers) -> None:
 
 
 def _ask_every_host(run: ActiveRun, step: Step, build_probe: Callable[[Target], Probe]) -> HostAnswers:
-    """Raises Halted if one of the step's hosts does not answer: silence proves nothing."""
+    """Ask each of the step's hosts the probe, and return the answers.
+
+    Raises Halted if a host does not answer, because silence proves nothing.
+    """
     answers = ask_once(run.hosts, {target.name: build_probe(target) for target in run.executor.targets_of(step)})
     silent_hosts = answers_with(answers, ProbeVerdict.UNKNOWN)
     if silent_hosts:

@@ -195,7 +195,10 @@ class Engine(ActiveRun):
         raise Halted("\n".join([message, *output_hints]), reference="own-step-failed", **self.describe_situation())
 
     def _raise_step_failure(self, current: StepRun) -> NoReturn:
-        """A failed preparation is undone, a failed verification ends the run, and all else halts it."""
+        """Handle a step that did not finish, and raise the error that describes it.
+
+        A failed preparation is undone, and a failed verification ends the run. Any other failure halts the run.
+        """
         step = current.step
         if step.phase is Phase.PREPARE and any(answer.is_no for answer in current.answers.values()):
             if self.generation.is_rollback:
@@ -318,7 +321,10 @@ class Engine(ActiveRun):
             self.undo_steps(why)
 
     def _complete_swap(self) -> None:
-        """Only a restore can replace data that clients have used, and that needs the data in place on all hosts."""
+        """Run the remaining steps up to and including the swap of the data.
+
+        Only a restore can replace data that clients have used, and that restore needs the data in place on all hosts.
+        """
         self.lock.require_no_foreign_lock()
         self.claim_hosts(is_rollback=True)
         self.operation.require_manifests_unchanged(self.executor.nodes, is_rollback=True)
@@ -387,7 +393,7 @@ class Engine(ActiveRun):
             raise Halted(message, reference="rollback-undone", **self.describe_situation())
 
     def _require_never_served(self) -> None:
-        """Raises Halted if clients may have seen the data in place: a swap back is then unsafe.
+        """Raise Halted if clients may have seen the data in place, because a swap back is then unsafe.
 
         The hosts may show this only now. A copied journal may end before an API server was started, on a host that did
         not answer until now.
@@ -401,10 +407,10 @@ class Engine(ActiveRun):
             )
 
     def _remove_run_if_nothing_was_stopped(self) -> None:
-        """Such a run has no data to keep, so it is closed at once.
+        """Close the run at once if it has stopped no service, because such a run has no data to keep.
 
-        It stays while an absent node may still have something of it: releasing that node's lock needs this journal.
-        So does another attempt at a failed undo, and the removal of a kept snapshot.
+        The run stays open while an absent node may still have something of it, because releasing that node's lock needs
+        this journal. Retrying a failed undo and removing a kept snapshot need the journal too.
         """
         history = self.history
         has_stopped_services = any(

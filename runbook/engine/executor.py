@@ -342,7 +342,7 @@ class Executor:
         return results
 
     def _require_readable_format(self, results: Mapping[str, Result]) -> None:
-        """Raises UsageError if a later release has written the run's directory on a host."""
+        """Raise UsageError if a later release has written the run's directory on a host."""
         if refusals := {host: result.tail() for host, result in results.items() if result.code == LATER_FORMAT}:
             raise UsageError(
                 "; ".join(group_hosts_by_message(refusals.items())),
@@ -375,7 +375,7 @@ class Executor:
         raise Halted("; ".join(evidence.messages()), reference="run-continued-elsewhere", **sentences)
 
     def _require_not_superseded(self, results: Mapping[str, Result]) -> None:
-        """Raises HostLocked if a newer engine has the run: what this engine knows of the hosts is then outdated."""
+        """Raise HostLocked if a newer engine has the run. What this engine knows of the hosts is then outdated."""
         refusals = {host: result.tail() for host, result in results.items() if result.code == SUPERSEDED}
         if not refusals:
             return
@@ -397,7 +397,7 @@ class Executor:
         return [NextStep(f"runbook resume {self.inputs.run} {names}", why)]
 
     def _require_complete_journal(self) -> None:
-        """Raises Halted if a host's copy of the journal has lines that this machine's journal has lost."""
+        """Raise Halted if a host's copy of the journal has lines that this machine's journal has lost."""
         if not self.copies.hosts_with_longer_journal:
             return
         run_id = self.inputs.run

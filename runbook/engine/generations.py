@@ -89,7 +89,7 @@ def _return_to_previous_generation(run: ActiveRun, why: str) -> None:
 
 
 def _require_own_data_in_place(run: ActiveRun) -> None:
-    """Raises Refused if data or manifests in place are not this run's, Halted if a host does not answer."""
+    """Raise Refused if the data or manifests in place are not this run's, or Halted if a host does not answer."""
     probes = {target.name: run.procedure.probe_may_begin_generation(target) for target in run.executor.nodes}
     answers = ask_once(run.hosts, probes)
     refusing = answers_with(answers, ProbeVerdict.NO)

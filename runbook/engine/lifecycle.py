@@ -256,23 +256,23 @@ class StepRun:
         return all(answer.verdict in allowed for answer in self.answers.values())
 
     def done_everywhere(self, _: EventData) -> bool:
-        """Every host confirms the postcondition; being ready is not enough."""
+        """True if every host confirms the postcondition. It is not enough that a host is ready."""
         return self._all_verdicts_are(ProbeVerdict.YES)
 
     def every_host_ready_or_done(self, _: EventData) -> bool:
-        """Every host may start the step, or has done it."""
+        """True if every host may start the step, or has done it."""
         return self._all_verdicts_are(ProbeVerdict.YES, ProbeVerdict.READY)
 
     def is_for_workers(self, _: EventData) -> bool:
-        """Workers have no barrier: none waits for another."""
+        """True if the step acts on workers. Workers have no barrier, so no worker waits for another."""
         return self.step.on is Scope.WORKERS
 
     def undone_everywhere(self, _: EventData) -> bool:
-        """Nothing of the step remains on any host."""
+        """True if nothing of the step remains on any host."""
         return self._all_verdicts_are(ProbeVerdict.YES)
 
     def a_host_says_no(self, _: EventData) -> bool:
-        """A host answered, and the condition does not hold there."""
+        """True if a host has answered that the condition does not hold there."""
         return any(answer.is_no for answer in self.answers.values())
 
 
@@ -330,41 +330,41 @@ class RunMachine:
     # Guards.
 
     def prepared_everywhere(self, _: EventData) -> bool:
-        """The barrier before the outage."""
+        """True if every prepare step is done on every host. This is the barrier before the outage."""
         return self.recorder.prepared_everywhere()
 
     def in_a_generation(self, _: EventData) -> bool:
-        """The newest generation is a rollback by restore."""
+        """True if the newest generation is a rollback by restore."""
         return self.recorder.generation.is_rollback
 
     def brings_restored_data(self, _: EventData) -> bool:
-        """The generation restores the data that came from the plan's snapshot."""
+        """True if the generation restores the data that came from the plan's snapshot."""
         return self.recorder.generation.data_to_restore == RESTORED_DATA
 
     def was_complete(self, _: EventData) -> bool:
-        """The run was complete before the generation began."""
+        """True if the run was complete before the generation began."""
         return self.recorder.generation.previous_status == RunStatus.COMPLETE
 
     def was_unverified(self, _: EventData) -> bool:
-        """The run was unverified before the generation began."""
+        """True if the run was unverified before the generation began."""
         return self.recorder.generation.previous_status == RunStatus.UNVERIFIED
 
     def was_rolled_back(self, _: EventData) -> bool:
-        """The run was rolled back before the generation began."""
+        """True if the run was rolled back before the generation began."""
         return self.recorder.generation.previous_status == RunStatus.ROLLED_BACK
 
     def was_on_its_way_back(self, _: EventData) -> bool:
-        """An earlier generation was unfinished."""
+        """True if an earlier rollback was unfinished when the generation began."""
         return self.recorder.generation.previous_status in UNFINISHED_ROLLBACK
 
     def halted_while_preparing(self, _: EventData) -> bool:
-        """Nothing had been stopped yet."""
+        """True if the run was halted before anything was stopped."""
         return self.halted_from in (RunStatus.PLANNED, RunStatus.PREPARING)
 
     def halted_in_outage(self, _: EventData) -> bool:
-        """The run was halted during the outage."""
+        """True if the run was halted during the outage."""
         return self.halted_from == RunStatus.OUTAGE
 
     def halted_while_repairing(self, _: EventData) -> bool:
-        """A repair was halted after it had begun to change the cluster."""
+        """True if a repair was halted after it had begun to change the cluster."""
         return self.halted_from == RunStatus.REPAIRING

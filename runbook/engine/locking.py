@@ -58,7 +58,7 @@ class RunLock:
             raise self.foreign_lock_error(foreign_locks)
 
     def require_no_foreign_lock(self) -> None:
-        """Raises HostLocked if another run has locked a host. For use before the run's state changes."""
+        """Raise HostLocked if another run has locked a host. Call this before the run's state changes."""
         was_ever_locked = self.step_run.is_finished or self.step_run.state is StepState.UNDONE
         if not was_ever_locked:
             return

@@ -87,14 +87,14 @@ def find_objection(run: ActiveRun, guards: Sequence[UndoGuard], may_be_silent: C
 
 
 def require_outage_undoable(run: ActiveRun, steps: Sequence[StepRun]) -> None:
-    """Raises Refused or Halted if these steps must not be undone; only steps of the outage need the check."""
+    """Raise Refused or Halted if these steps must not be undone. Only steps of the outage need this check."""
     outage_steps = [step_run for step_run in steps if step_run.step.phase is Phase.OUTAGE]
     if any(step_run.has_begun and step_run.state is not StepState.UNDONE for step_run in outage_steps):
         require_safe_to_swap_back(run, run.executor.nodes)
 
 
 def require_safe_to_swap_back(run: ActiveRun, nodes: Sequence[Target]) -> None:
-    """Raises Refused if a host's data is not as this run left it, Halted if a host does not answer.
+    """Raise Refused if a host's data is not as this run left it, or Halted if a host does not answer.
 
     A silent host may have a later run's data, so nothing is undone on a guess. If the only problem is old data that was
     moved, a person can fix that: raises Halted, with the commands to type.

@@ -37,7 +37,11 @@ class PlanStep(Step, base=True):
     state_when_done = ""  # only its author knows what it does to a host
 
     def __init__(self, listed: ListedStep, only_on: Collection[str] | None = None, *, has_moved: bool = False) -> None:
-        """``only_on`` limits the step to these hosts. ``has_moved``: it began on another node, which is absent."""
+        """Make a step from a custom step that the plan lists.
+
+        ``only_on`` limits the step to these hosts. ``has_moved`` says that the step began on another node, which is now
+        absent.
+        """
         self.only_on = only_on
         self.has_moved = has_moved
         self.listed = listed

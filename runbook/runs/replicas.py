@@ -32,7 +32,10 @@ class HostCopies:
         *,
         compare_first: bool = True,
     ) -> None:
-        """``compare_first``: False if all copies have just been read and the best one was chosen."""
+        """Set up the copying of the journal to these hosts.
+
+        Pass ``compare_first=False`` if all copies have just been read and the best one was chosen.
+        """
         self.hosts = hosts
         self.host_names = tuple(host_names)
         self.journal = journal

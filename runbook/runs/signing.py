@@ -47,7 +47,7 @@ class SigningKey:
     """The signing key of one engine."""
 
     def __init__(self, private_key: bytes) -> None:
-        """``private_key``: the 32 bytes of an Ed25519 private key. Raises ValueError if they are invalid."""
+        """Load an Ed25519 private key from its 32 bytes. Raises ValueError if they are invalid."""
         from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
         self._key: Ed25519PrivateKey = Ed25519PrivateKey.from_private_bytes(private_key)

@@ -113,7 +113,7 @@ def _discarded_db_path(target: Target) -> str:
 
 
 def probe_api_ready(target: Target) -> Probe:
-    """This host's API server reports that it is ready."""
+    """Return a probe that passes if this host's API server reports that it is ready."""
 
     def judge(result: Result) -> str:
         if result.ok:
@@ -129,7 +129,10 @@ def probe_api_ready(target: Target) -> Probe:
 
 
 def probe_secrets_readable(target: Target) -> Probe:
-    """The plan's Secrets can be read through this host's API server; their values never leave the host."""
+    """Return a probe that passes if the plan's Secrets can be read through this host's API server.
+
+    Their values never leave the host.
+    """
     combined = Probe()
     for name in target.plan.verify.secrets:
         namespace, secret = name.split("/", 1)
@@ -160,7 +163,7 @@ def start_kubelet_beside_units(target: Target) -> list[Command]:
 
 
 def _needs_kubelet(target: Target) -> bool:
-    """A control plane of units may have none."""
+    """True if the host must run a kubelet. A control plane that runs as systemd units may have no kubelet."""
     return not isinstance(target.host, Node) or bool(target.plan.pod_services(target.host))
 
 
@@ -179,7 +182,10 @@ def wake_kubelet(target: Target) -> Command:
 
 
 def probe_kubelet_restarted(target: Target) -> Probe:
-    """The kubelet was restarted by this run and is active."""
+    """Return a probe that passes if this run has restarted the kubelet.
+
+    If the host needs a kubelet, the kubelet must also be active.
+    """
     test_marker = Command(
         ("test", "-e", path_in_generation_dir(target, "kubelet-restarted")), target.plan.timeouts.command
     )
@@ -192,7 +198,7 @@ def probe_kubelet_restarted(target: Target) -> Probe:
 
 
 def probe_kubelet_active(target: Target) -> Probe:
-    """The kubelet is active."""
+    """Return a probe that passes if the kubelet is active."""
     query = Command(("systemctl", "is-active", "kubelet"), target.plan.timeouts.command)
     return probe(
         "the kubelet is active",

@@ -46,7 +46,7 @@ def save_snapshot_stats(target: Target) -> Command:
 
 
 def probe_snapshot_has_keys(target: Target) -> Probe:
-    """The snapshot's figures exist, and it is not empty."""
+    """Return a probe that passes if the snapshot's status was recorded, and shows at least one key."""
 
     def judge(result: Result) -> str:
         if not result.ok:
@@ -87,13 +87,13 @@ def restore(target: Target) -> Command:
 
 
 def probe_restored(target: Target) -> Probe:
-    """The restored data is complete, as its marker says."""
+    """Return a probe that passes if the marker file says that the restored data is complete."""
     args = (*restore_words(target), target.inputs.sha256)
     return script_probe("the restored data is complete", scripts.RESTORED, *args, timeout=target.plan.timeouts.command)
 
 
 def probe_swapped(target: Target) -> Probe:
-    """The restored data is in the place that etcd reads."""
+    """Return a probe that passes if the restored data is in the place that etcd reads."""
     return script_probe(
         "etcd's data directory has the restored data",
         scripts.SWAPPED,
@@ -108,7 +108,7 @@ def remove_restored(target: Target) -> Command:
 
 
 def probe_restored_removed(target: Target) -> Probe:
-    """No restored data is left next to the data in place."""
+    """Return a probe that passes if no restored data is left next to the data in place."""
     data_dir, wal_dir, tag = data_words(target)
     kinds = (HiddenDirectory.RESTORED, HiddenDirectory.RESTORING)
     hidden_dirs = [kind.path_in(directory, tag) for directory in (data_dir, wal_dir) if directory for kind in kinds]
@@ -144,7 +144,7 @@ def change_owner(target: Target, *, undo: bool = False) -> list[Command]:
 
 
 def probe_owners_reverted(target: Target) -> Probe:
-    """Etcd's directories have their former owners."""
+    """Return a probe that passes if etcd's directories have their former owners."""
     if not (records := _owner_records(target)):
         return EMPTY_PROBE
     description = "etcd's directories have their former owners"
@@ -162,7 +162,7 @@ def swap_back(target: Target) -> Command:
 
 
 def probe_swapped_back(target: Target) -> Probe:
-    """The old data is in the place that etcd reads."""
+    """Return a probe that passes if the old data is in the place that etcd reads."""
     return script_probe(
         "etcd's data directory has the old data",
         scripts.UNSWAPPED,
@@ -172,14 +172,17 @@ def probe_swapped_back(target: Target) -> Probe:
 
 
 def probe_not_replaced_since_swap(target: Target) -> Probe:
-    """The data in place does not come from a later run."""
+    """Return a probe that passes if the data in place does not come from a later run."""
     return _probe_no_later_run(
         target, data_directories.data_dir_after_swap(target), target.data_tag, target.generation_dir
     )
 
 
 def probe_not_replaced_before_swap(target: Target) -> Probe:
-    """The same for a generation that has not swapped yet: the data that this run put in place before is still there."""
+    """Return a probe that passes if the data that this run put in place earlier is still there.
+
+    It is for a generation that has not swapped yet.
+    """
     data_dir = data_directories.data_dir_before_swap(target)
     return _probe_no_later_run(target, data_dir, target.previous_data_tag, target.previous_generation_dir)
 
@@ -194,7 +197,7 @@ def _probe_no_later_run(target: Target, data_dir: str, tag: str, directory: str)
 
 
 def probe_old_data_kept(target: Target) -> Probe:
-    """The old data is still in the directory to which this run moved it."""
+    """Return a probe that passes if the old data is still in the directory to which this run moved it."""
     return script_probe(
         "the old data is still on the host",
         scripts.KEPT,
@@ -205,7 +208,7 @@ def probe_old_data_kept(target: Target) -> Probe:
 
 
 def probe_has_restored_data(target: Target) -> Probe:
-    """The data in place is the directory that this run put there."""
+    """Return a probe that passes if the data in place is the directory that this run put there."""
     return script_probe(
         "etcd's data directory has this run's data",
         scripts.DATA_IS_RESTORED,
@@ -215,7 +218,7 @@ def probe_has_restored_data(target: Target) -> Probe:
 
 
 def probe_has_old_data(target: Target) -> Probe:
-    """The data in place is older than the run."""
+    """Return a probe that passes if the data in place is older than the run."""
     description = "etcd's data directory has the data from before the run"
     return script_probe(
         description,
@@ -226,12 +229,15 @@ def probe_has_old_data(target: Target) -> Probe:
 
 
 def probe_no_run_files(target: Target) -> Probe:
-    """Nothing of the run is left on the host: no run directory, no hidden data directory."""
+    """Return a probe that passes if the run's directory and its hidden data directories are gone from the host."""
     return _probe_cleaned(target, "no files of the run are left", target.run_dir)
 
 
 def probe_no_data_copies(target: Target) -> Probe:
-    """The run has no copy of the data left on the host; its directory may still exist."""
+    """Return a probe that passes if the run has no copy of the data on the host.
+
+    The run's directory may still exist.
+    """
     return _probe_cleaned(target, "no copy of the data is left", "")
 
 

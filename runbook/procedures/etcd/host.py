@@ -26,7 +26,7 @@ def make_generation_dir(target: Target) -> Command:
 
 
 def probe_generation_dir(target: Target) -> Probe:
-    """This generation's directory exists."""
+    """Return a probe that passes if this generation's directory exists."""
     query = Command(("test", "-d", target.generation_dir), target.plan.timeouts.command)
     description = "the directory for the rollback's files exists"
     return probe(description, query, lambda result: "" if result.ok else f"{target.generation_dir} is missing")
@@ -51,7 +51,7 @@ def unlock(target: Target) -> Command:
 
 
 def probe_locked(target: Target) -> Probe:
-    """The lock names this run."""
+    """Return a probe that passes if the host's lock names this run."""
 
     def judge(result: Result) -> str | Reason:
         if f'"run": "{target.inputs.run}"' in result.out:
@@ -65,7 +65,7 @@ def probe_locked(target: Target) -> Probe:
 
 
 def probe_unlocked(target: Target) -> Probe:
-    """The host is not locked, or locked by another run."""
+    """Return a probe that passes if the host is not locked, or is locked by another run."""
 
     def judge(result: Result) -> str:
         return f"{HOST_LOCK_PATH} still names this run" if f'"run": "{target.inputs.run}"' in result.out else ""
@@ -76,14 +76,15 @@ def probe_unlocked(target: Target) -> Probe:
 
 
 def probe_small_file(target: Target, name: str, sha256: str) -> Probe:
-    """A small file of the run has this SHA-256."""
+    """Return a probe that passes if a small file of the run has this SHA-256."""
     return _probe_sha256(target, sha256, scripts.DIGEST, path_in_run_dir(target, name))
 
 
 def probe_large_file(target: Target, name: str, sha256: str) -> Probe:
-    """A large file has this SHA-256. It is read only if it was touched, or the host was down, since the upload.
+    """Return a probe that passes if a large file has this SHA-256.
 
-    It is always read if it has no checksum that the restore itself would verify.
+    The file is read only if it was touched, or the host was down, since the upload. It is always read if it has no
+    checksum that the restore itself would verify.
     """
     if target.plan.as_restore.snapshot.allow_missing_trailer:
         return _probe_sha256(target, sha256, scripts.DIGEST, path_in_generation_dir(target, name), slow=True)
@@ -103,14 +104,14 @@ def _probe_sha256(target: Target, sha256: str, script_text: str, path: str, *arg
 
 
 def probe_files_absent(target: Target, *names: str) -> Probe:
-    """None of these files is in this generation's directory."""
+    """Return a probe that passes if none of these files is in this generation's directory."""
     return probe_paths_absent(
         target, f"{', '.join(names)} removed", *(path_in_generation_dir(target, name) for name in names)
     )
 
 
 def probe_paths_absent(target: Target, description: str, *paths: str) -> Probe:
-    """None of these files exists."""
+    """Return a probe that passes if none of these files exists."""
     return script_probe(description, scripts.ABSENT, *paths, timeout=target.plan.timeouts.command)
 
 
@@ -125,7 +126,7 @@ def create_marker(target: Target, step_id: str) -> Command:
 
 
 def probe_marker(target: Target, step_id: str, *, exists: bool = True) -> Probe:
-    """That file exists, or does not."""
+    """Return a probe that passes if the step's marker file exists or, with ``exists=False``, if it does not."""
     query = Command(
         ("test", *(() if exists else ("!",)), "-e", marker_path(target, step_id)), target.plan.timeouts.command
     )

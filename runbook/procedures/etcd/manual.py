@@ -47,7 +47,10 @@ def manual_rollback_lines(target: Target) -> Sequence[str]:
 
 
 def _move_directory_back_lines(target: Target) -> Sequence[str]:
-    """The undo's own scripts: the directories have too many states for a few lines."""
+    """Return shell lines that move the directories back by running the undo's own scripts.
+
+    The directories can be in too many states for a few plain commands.
+    """
     undo_commands = (
         *new_directory.move_directories_back(target, swap_back(target)),
         new_directory.remove_markers(target),
@@ -68,7 +71,10 @@ def _move_directory_back_lines(target: Target) -> Sequence[str]:
 
 
 def _swap_back_lines(target: Target) -> Sequence[str]:
-    """Like ``scripts.SWAP_BACK``: move the new data away once, and only if the old data is there."""
+    """Return shell lines that put the old data back, as ``scripts.SWAP_BACK`` does.
+
+    They move the new data away only once, and only if the old data is there.
+    """
     paths = target.node.paths
     tag = target.data_tag
     data_dir = shlex.quote(paths.data_dir)

@@ -81,7 +81,10 @@ def _all_hashes_command(target: Target) -> Command:
 
 
 def probe_planned_members(target: Target) -> Probe:
-    """This host's member is in the restored cluster. Unlike the hashes, that can be asked after a compaction too."""
+    """Return a probe that passes if this host's member is in the restored cluster, with the planned members.
+
+    Unlike the comparison of hashes, this probe also works after a compaction.
+    """
     list_command = etcdctl(target, "member", "list", "-w", "json", timeout=REQUEST_TIMEOUT)
     return probe(
         "the restored cluster has the planned members",
@@ -92,7 +95,10 @@ def probe_planned_members(target: Target) -> Probe:
 
 
 def probe_same_data_everywhere(target: Target, *, brief: bool = False) -> Probe:
-    """The cross-member proof from this host's view; ``brief``: only what may have changed since the full proof."""
+    """Return a probe that passes if, seen from this host, all members have the same data.
+
+    With ``brief``, it asks only about what may have changed since the full probe passed.
+    """
     etcdctl_command = partial(etcdctl, target, timeout=REQUEST_TIMEOUT)
     status_command = etcdctl_command("endpoint", "status", "-w", "json", everyone=True)
     proof = probe_planned_members(target)

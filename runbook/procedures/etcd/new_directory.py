@@ -25,7 +25,10 @@ def wrap_unrestore(target: Target, unrestore: Command) -> Sequence[Command]:
 
 
 def wrap_swap(target: Target, swap: Command) -> Sequence[Action]:
-    """Retire the old directory first, so that the old database is never in place together with a new WAL."""
+    """Return the swap, with the actions that move etcd to a new data directory if the plan uses one.
+
+    The old directory is retired first, so that the old database is never in place together with a new WAL.
+    """
     if not target.plan.uses_new_directory:
         return [swap]
     return [
@@ -54,7 +57,7 @@ def remove_markers(target: Target) -> Command:
 
 
 def probe_moved(target: Target) -> Probe:
-    """The data is in its directory, and etcd's saved configuration names that directory."""
+    """Return a probe that passes if the data is in its directory, and etcd's saved configuration points there."""
     if not target.plan.uses_new_directory:
         return EMPTY_PROBE
     config_probe = mover(target).has_data_in(data_directories.data_dir_after_swap(target))
@@ -62,17 +65,17 @@ def probe_moved(target: Target) -> Probe:
 
 
 def probe_moved_back(target: Target) -> Probe:
-    """The directories and etcd's saved configuration are as before the swap."""
+    """Return a probe that passes if the directories and etcd's saved configuration are as before the swap."""
     return host.probe_files_absent(target, *MARKERS) if target.plan.uses_new_directory else EMPTY_PROBE
 
 
 def probe_no_staging_dir(target: Target) -> Probe:
-    """No empty staging directory is left."""
+    """Return a probe that passes if no empty staging directory is left."""
     return _probe_directory(target, "unstaged", "no staging directory is left")
 
 
 def probe_old_directory_kept(target: Target) -> Probe:
-    """The retired directory still has its data."""
+    """Return a probe that passes if the retired directory still has its data."""
     return _probe_directory(target, "kept", "the old directory is still on the host")
 
 

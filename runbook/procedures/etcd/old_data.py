@@ -32,7 +32,7 @@ def make_snapshot(target: Target) -> Sequence[Action]:
 
 
 def probe_snapshot_made(target: Target) -> Probe:
-    """The snapshot exists and is complete."""
+    """Return a probe that passes if the snapshot exists and is complete on the host that makes it."""
     if not _is_source_host(target):
         return EMPTY_PROBE
     return source_snapshot.probe_snapshot_taken(target, build_source(target))
@@ -44,7 +44,7 @@ def remove_snapshot(target: Target) -> Sequence[Action]:
 
 
 def probe_snapshot_removed(target: Target) -> Probe:
-    """No temporary etcd runs, and nothing of the snapshot is left."""
+    """Return a probe that passes if no temporary etcd runs, and nothing of the snapshot is left."""
     if not _is_source_host(target):
         return EMPTY_PROBE
     return source_snapshot.probe_snapshot_removed(target, build_source(target))

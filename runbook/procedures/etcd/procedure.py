@@ -32,21 +32,26 @@ probe_not_replaced, _probe_old_data_kept = (
 
 
 def probe_may_roll_back(target: Target) -> Probe:
-    """Since this run, no other data was put in place, no old data removed, and no manifest changed.
+    """Return a probe that passes if the host is still as this run left it, so that a rollback is safe.
 
-    Otherwise a rollback would discard a later run's data, or get stuck half-way: at a changed manifest, or at one host
-    without its old data while the others have theirs in place.
+    Since this run, no other data must have been put in place, no old data removed, and no manifest changed. Otherwise a
+    rollback would discard a later run's data, or get stuck half-way: at a changed manifest, or at one host without its
+    old data while the others have theirs in place.
     """
     return probe_not_replaced(target) & _probe_old_data_kept(target) & supervisor(target).config_unchanged()
 
 
 def probe_may_restore_old_data(target: Target) -> Probe:
-    """The same for a rollback by restore. It takes the old data from any host that has it, so one host may lack it."""
+    """Return a probe that passes if no other data was put in place, and no manifest was changed, since this run.
+
+    It is for a rollback by restore. Such a rollback takes the old data from any host that has it, so this host may lack
+    the old data.
+    """
     return probe_not_replaced(target) & supervisor(target).config_unchanged()
 
 
 def probe_snapshot_staged(target: Target) -> Probe:
-    """The host has the run's snapshot, with the approved checksum."""
+    """Return a probe that passes if the host has the run's snapshot, with the approved checksum."""
     return probe_large_file(target, "snapshot.db", target.inputs.sha256)
 
 

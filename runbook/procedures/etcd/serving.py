@@ -21,7 +21,11 @@ RETRY_SECONDS = 5.0
 
 
 def probe_serves_restored(target: Target) -> Probe:
-    """The manifests are as saved, this run's data is in place, etcd answers, and the API server is ready."""
+    """Return a probe that passes if the host serves the restored cluster.
+
+    The manifests must be as saved, this run's data must be in place, etcd must answer, and the API server must be
+    ready.
+    """
     query = etcdctl(target, "endpoint", "status", "-w", "json", timeout=REQUEST_TIMEOUT, early=True)
     member_probe = probe(
         "etcd serves the restored cluster", query, bind_judge(_judge_restored_member, target), slow=True
@@ -32,7 +36,10 @@ def probe_serves_restored(target: Target) -> Probe:
 
 
 def probe_serves_old(target: Target) -> Probe:
-    """After a rollback: the manifests and the old data are in place, and the old cluster answers."""
+    """Return a probe that passes if, after a rollback, the host serves the old cluster.
+
+    The manifests and the old data must be in place, and the old cluster must answer.
+    """
     query = etcdctl(target, "member", "list", "-w", "json", timeout=REQUEST_TIMEOUT, early=True)
     member_probe = probe("etcd serves the old cluster", query, bind_judge(_judge_old_cluster, target), slow=True)
     return _combine_host_probes(

@@ -36,7 +36,7 @@ def take_snapshot(target: Target, source: ReplaySource) -> Command:
 
 
 def probe_snapshot_taken(target: Target, source: ReplaySource) -> Probe:
-    """The snapshot of the old data exists, without leftovers."""
+    """Return a probe that passes if the snapshot of the old data exists, and no temporary files are left."""
     args = (source.work, source.out)
     return script_probe(
         "the snapshot of the old data exists", scripts.TAKEN, *args, timeout=target.plan.timeouts.command
@@ -49,7 +49,7 @@ def remove_snapshot(target: Target, source: ReplaySource) -> Command:
 
 
 def probe_snapshot_removed(target: Target, source: ReplaySource) -> Probe:
-    """No snapshot of the old data is left, and no leftovers."""
+    """Return a probe that passes if the snapshot of the old data and its temporary files are gone."""
     args = (source.work, source.out)
     return script_probe(
         "no snapshot of the old data is left", scripts.UNTAKEN, *args, timeout=target.plan.timeouts.command
@@ -57,7 +57,10 @@ def probe_snapshot_removed(target: Target, source: ReplaySource) -> Probe:
 
 
 def snapshot_stats_command(target: Target, source: ReplaySource) -> Command:
-    """Read-only: the snapshot's SHA-256, size and revision; see ``kept_data.parse_snapshot_stats``."""
+    """Return a read-only command that prints the snapshot's SHA-256, size and revision.
+
+    ``kept_data.parse_snapshot_stats`` reads its output.
+    """
     return script(
         scripts.SOURCE_FIGURES, etcdutl_path(target), source.out, timeout=target.plan.timeouts.restore, changes=False
     )

@@ -17,7 +17,10 @@ from runbook.procedures.etcd.member_probes import REQUEST_TIMEOUT
 
 
 def probe_within_quota(target: Target) -> Probe:
-    """Object if etcd has the alarm NOSPACE. If etcd does not answer, the step's other questions report that."""
+    """Return a probe that fails if etcd has the alarm NOSPACE.
+
+    If etcd does not answer, the step's other questions report that.
+    """
 
     def judge(result: Result) -> str | Reason:
         with contextlib.suppress(ParseError):
@@ -29,7 +32,7 @@ def probe_within_quota(target: Target) -> Probe:
 
 
 def _describe_alarm(target: Target) -> str:
-    """All hosts give the same text, so that it is shown once."""
+    """Describe the alarm NOSPACE and how to clear it. The text is the same for all hosts, so that it is shown once."""
     nodes = target.plan.nodes
     disarm = etcdctl_by_hand(replace(target, host=nodes[0]), "alarm", "disarm")
     accept = shlex.join(accept_arguments([node.name for node in nodes]))

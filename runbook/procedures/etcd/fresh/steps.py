@@ -177,7 +177,10 @@ class _MarkerStep(Step, base=True):
     any_host_can_veto = True
 
     def probe_other_hosts_ready(self, target: Target) -> Probe:
-        """Changes through the API have no undo, and a member may have lost its data during a halt."""
+        """Return a probe that, during the outage, passes if the restored cluster has the planned members.
+
+        Changes through the API have no undo, and a member may have lost its data while the run was halted.
+        """
         return (
             probe_planned_members(target).within(target.plan.timeouts.quorum) if self.phase is Phase.OUTAGE else Probe()
         )

@@ -84,7 +84,10 @@ def _apply_edit(edit: Edit, change: AddressChange, text: str, original: str) -> 
 
 
 def _revert_edit(edit: Edit, change: AddressChange, text: str, original: str) -> str:
-    """What somebody has changed since the run, by an upgrade for example, stays."""
+    """Return the text with the change of address reverted.
+
+    Anything that somebody has changed since the run, by an upgrade for example, is kept.
+    """
     if original in ("", text):
         return text
     return original if text == edit(change, original) else edit(change.reversed(), text)

@@ -75,7 +75,11 @@ class WriteAddresses(Step, id="WriteAddresses"):
 
 
 def _stop_and_edit(target: Target, *, undo: bool) -> list[Action]:
-    """Somebody may have put a manifest back during a halt, which would then differ from its saved copy."""
+    """Return the actions that stop the control plane, edit the host's files, and reload the kubelet.
+
+    The stop comes first because somebody may have put a manifest back while the run was halted. That manifest would
+    then differ from its saved copy.
+    """
     return [
         *supervisor(target).stop(*COMPONENTS),
         *actions.edit_host_files(target, stopped=True, undo=undo),

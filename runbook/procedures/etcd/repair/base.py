@@ -64,7 +64,10 @@ class RepairStep(Step, base=True):
         return safety_probe
 
     def done(self, target: Target) -> Probe:
-        """Unless a step knows a better sign, its ``do`` must end with :meth:`create_marker`."""
+        """Return a probe that passes if the step's marker file exists.
+
+        Unless a step overrides this with a better test, its ``do`` must end with :meth:`create_marker`.
+        """
         return self.probe_marker(target)
 
     def marker_path(self, target: Target) -> str:
@@ -76,7 +79,7 @@ class RepairStep(Step, base=True):
         return host.create_marker(target, self.id())
 
     def probe_marker(self, target: Target, *, exists: bool = True) -> Probe:
-        """That file exists, or does not."""
+        """Return a probe that passes if the step's marker file exists or, with ``exists=False``, if it does not."""
         return host.probe_marker(target, self.id(), exists=exists)
 
 

@@ -58,7 +58,10 @@ def _probe_etcdctl(target: Target, description: str, args: Sequence[str], judge:
 
 
 def probe_member_role(target: Target, repair: Repair, description: str, *allowed_roles: str) -> Probe:
-    """The repair's member has one of these roles: ``voter``, ``learner``, or :data:`NO_MEMBER`."""
+    """Return a probe that passes if the repair's member has one of the allowed roles.
+
+    The roles are ``voter``, ``learner`` and :data:`NO_MEMBER`.
+    """
 
     def judge(text: str) -> str:
         matches = membership.find_matching(etcd.parse_member_list(text).members, target.plan, repair.target)
@@ -71,7 +74,7 @@ def probe_member_role(target: Target, repair: Repair, description: str, *allowed
 
 
 def probe_member_urls(target: Target, node: Node) -> Probe:
-    """The member list has the node's member at its peer URLs."""
+    """Return a probe that passes if the member list has the node's member at its peer URLs."""
 
     def judge(text: str) -> str:
         return membership.describe_difference(
@@ -82,7 +85,7 @@ def probe_member_urls(target: Target, node: Node) -> Probe:
 
 
 def probe_member_list(target: Target, nodes: Sequence[Node]) -> Probe:
-    """The member list has exactly these nodes."""
+    """Return a probe that passes if the member list has exactly these nodes."""
 
     def judge(text: str) -> str:
         return membership.describe_difference(etcd.parse_member_list(text).members, nodes)
@@ -101,9 +104,10 @@ def _members_and_status_command(target: Target, via_node: str, *status_flags: st
 
 
 def probe_keeps_quorum(target: Target, repair: Repair, *, member_votes: bool) -> Probe:
-    """Most voters serve, once the repair's member ``member_votes``, or once it is gone.
+    """Return a probe that passes if a majority of the voters would still serve after the change of membership.
 
-    etcd checks that itself only for a removal, and only with ``strict-reconfig-check``.
+    With ``member_votes``, the repair's member counts as a voter; without it, the member counts as removed. etcd checks
+    this itself only for a removal, and only with ``strict-reconfig-check``.
     """
 
     def judge(result: Result) -> str:
@@ -156,9 +160,10 @@ def why_needed_for_quorum(target: Target, answer: str, names: Collection[str]) -
 
 
 def probe_has_joined(target: Target, witness: str) -> Probe:
-    """The host's own etcd is in the witness's member list, and knows a leader. A learner gives no list itself.
+    """Return a probe that passes if the host's own etcd is in the witness's member list, and knows a leader.
 
-    An etcd that has started a cluster of its own has a leader too, and may have the same cluster ID.
+    The list comes from the witness, because a learner gives no list itself. An etcd that has started a cluster of its
+    own has a leader too, and may have the same cluster ID.
     """
 
     def judge(result: Result) -> str:
@@ -185,7 +190,7 @@ def probe_has_joined(target: Target, witness: str) -> Probe:
 
 
 def probe_has_leader(target: Target) -> Probe:
-    """The host's own member answers, and knows a leader."""
+    """Return a probe that passes if the host's own member answers, and knows a leader."""
 
     def judge(text: str) -> str:
         return "" if any(status.leader for status in etcd.parse_endpoint_status(text)) else "etcd has no leader"
@@ -194,7 +199,7 @@ def probe_has_leader(target: Target) -> Probe:
 
 
 def probe_no_alarm(target: Target, kind: str) -> Probe:
-    """No member has this alarm."""
+    """Return a probe that passes if no member has this alarm."""
 
     def judge(text: str) -> str:
         return f"the alarm {kind} is on" if any(alarm.kind == kind for alarm in etcd.parse_alarms(text)) else ""
@@ -203,7 +208,7 @@ def probe_no_alarm(target: Target, kind: str) -> Probe:
 
 
 def probe_same_hashes(target: Target) -> Probe:
-    """All members have the same hash at the current revision."""
+    """Return a probe that passes if all members have the same hash at the current revision."""
     query = script(
         clients.HASHES_SCRIPT,
         "--cluster",

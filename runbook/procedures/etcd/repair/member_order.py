@@ -32,7 +32,10 @@ def build_replace_steps(group: RepairGroup) -> Iterator[Step]:
 
 
 def build_add_steps(group: RepairGroup) -> Iterator[Step]:
-    """All newcomers are prepared first: two voters survive no failure, so that time must be short."""
+    """Yield the steps that prepare all new members, and then the steps that let each of them join.
+
+    A cluster of two voters survives no failure, so the time between the joins must be short.
+    """
     for entry in group.entries:
         yield group.bring_forward(members.StopClients(*entry))
         yield group.bring_forward(members.StopMember(*entry))

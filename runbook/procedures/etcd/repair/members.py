@@ -270,7 +270,10 @@ class Promote(RepairStep, id="Promote"):
         ).within(target.plan.timeouts.quorum)
 
     def _probe_learner_agrees(self, target: Target) -> Probe:
-        """A young leader sends its log instead of its database, and that log may lack writes."""
+        """Return a probe that passes if the learner has the cluster's revision and keys.
+
+        The leader of a young cluster sends its log instead of its database, and that log may lack writes.
+        """
         name = self.repair.target
 
         def judge(result: Result) -> str | Reason:

@@ -60,7 +60,7 @@ class _MarkerStep(RepairStep, base=True):
         return remove_files(target, f"{self.id()}.done", backup_dir)
 
     def probe_marker_and_backup_gone(self, target: Target, backup_dir: str) -> Probe:
-        """Both are gone."""
+        """Return a probe that passes if the step's marker file and the backup directory are both gone."""
         return self.probe_marker(target, exists=False) & probe_files_absent(target, backup_dir)
 
 
@@ -182,7 +182,10 @@ class WriteAddress(_MarkerStep, id="WriteAddress"):
         return super().probe_other_hosts_ready(target) & quorum_probe
 
     def may_undo(self, target: Target) -> Probe:
-        """A rollback stops no working member for good, and leaves no worse failure than the run began with."""
+        """Return a probe that passes if the host can safely go back to its old address.
+
+        A rollback must not stop a working member for good, or leave a worse failure than the run began with.
+        """
 
         def judge(result: Result) -> str:
             address_line, _, etcd_output = result.out.partition("\n")

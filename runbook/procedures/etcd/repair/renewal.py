@@ -101,11 +101,17 @@ class RenewCertificates(RepairStep, id="RenewCertificates"):
     doing_text = "runbook was renewing the certificates"
 
     def do(self, target: Target) -> Sequence[Action]:
-        """An API server that is ready with the old files must become ready with the new ones."""
+        """Return the actions that record whether the API server is ready, and then renew the files.
+
+        An API server that is ready with the old files must become ready with the new ones.
+        """
         return [*record_api_readiness(target), *_renew_files(target), self.create_marker(target)]
 
     def undo(self, target: Target) -> Sequence[Action]:
-        """An API server that stays down does not hold the rollback up: it may have been down before the repair."""
+        """Return the actions that put the old certificates back, and restart the pods that use them.
+
+        An API server that stays down does not delay the rollback, because it may have been down before the repair.
+        """
         unrenew = script(
             repair_files.UNRENEW_SCRIPT,
             path_in_run_dir(target, OLD_CERTIFICATES_DIR),

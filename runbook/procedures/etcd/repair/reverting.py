@@ -87,7 +87,10 @@ class StopForRevert(_ManifestExchangeStep, id="StopForRevert"):
         return self.with_markers(target, [*_record_health(target), *exchange.stop(target, exchange.REPLACED)])
 
     def undo(self, target: Target) -> Sequence[Action]:
-        """A host that worked gets time to do so again before the next one is stopped."""
+        """Return the actions that start the control plane again with the manifests that the repair was to replace.
+
+        If the host served before, it gets time to serve again before the next host is stopped.
+        """
         await_serving = guarded(
             replace(_await_control_plane(target, _SERVED_MARKER), optional=True),
             scripts.IF_FILE,
@@ -107,7 +110,10 @@ class StartFormer(_ManifestExchangeStep, id="StartFormer"):
     doing_text = "runbook was putting the former manifests in place"
 
     def do(self, target: Target) -> Sequence[Action]:
-        """The host must serve before the next one is stopped, unless it needs that one for a quorum."""
+        """Return the actions that start the control plane with the former manifests.
+
+        The host must serve before the next host is stopped, unless it needs the next host for a quorum.
+        """
         await_serving = [] if _is_last_host(target) else [_await_control_plane(target, _HAD_QUORUM_MARKER)]
         return self.with_markers(target, [*exchange.start_former(target), *await_serving])
 
@@ -119,7 +125,10 @@ class StartFormer(_ManifestExchangeStep, id="StartFormer"):
 
 
 def _probe_restart_keeps_quorum(target: Target) -> Probe:
-    """If etcd restarts here, the others keep the quorum. One of them may have failed since the checks."""
+    """Return a probe that passes if the other members keep the quorum while etcd restarts on this host.
+
+    One of them may have failed since the checks ran.
+    """
     from runbook.checks.facts.cluster import parse_cluster_view
     from runbook.checks.repair.former_manifests import find_restart_objections
 
@@ -142,7 +151,10 @@ def _probe_restart_keeps_quorum(target: Target) -> Probe:
 
 
 def _is_last_host(target: Target) -> bool:
-    """The final checks wait for the last host, so that its failure leaves no lock."""
+    """True if this is the last host that the repair needs.
+
+    The final checks, and not a step, wait for the last host, so that its failure leaves no lock.
+    """
     return target.name == repair_order.required_nodes(target.plan.repair)[-1]
 
 

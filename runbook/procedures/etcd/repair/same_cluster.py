@@ -34,7 +34,7 @@ class _ClusterIdentity:
 
     @classmethod
     def parse(cls, line: str) -> _ClusterIdentity:
-        """Raises ParseError."""
+        """Parse etcd's answer for the namespace kube-system. Raises ParseError if the answer cannot be read."""
         try:
             answer = untrusted.load(line)
             key_value = answer.get("kvs", [{}])[0]
@@ -48,7 +48,11 @@ class _ClusterIdentity:
             raise untrusted.ParseError("etcd's answer for the namespace kube-system cannot be read") from None
 
     def is_same_cluster_as(self, earlier: _ClusterIdentity) -> bool:
-        """An encrypted namespace shows no UID. It is the same if it is unchanged, or the same key written again."""
+        """True if this identity and the earlier one belong to the same cluster.
+
+        An encrypted namespace shows no UID. It counts as the same if its value is unchanged, or if the same key was
+        written again.
+        """
         (uid, _) = parse_uid_and_creation(self.value)
         (earlier_uid, _) = parse_uid_and_creation(earlier.value)
         if uid and earlier_uid:
@@ -72,9 +76,9 @@ def record_identity(target: Target) -> Command:
 
 
 def probe_same_cluster(target: Target, fallback_file: str = SNAPSHOT_FILE) -> Probe:
-    """The host's own member has the noted cluster, and has not gone back in time.
+    """Return a probe that passes if the host's own member has the recorded cluster, and has not gone back in time.
 
-    Without a note, ``fallback_file`` tells.
+    If no identity was recorded, the member is compared with ``fallback_file``.
     """
 
     def judge(result: Result) -> str:
@@ -101,7 +105,10 @@ def probe_same_cluster(target: Target, fallback_file: str = SNAPSHOT_FILE) -> Pr
 
 
 def probe_not_behind_snapshot(target: Target) -> Probe:
-    """The member is at least at the revision of the repair's snapshot, if this host keeps it."""
+    """Return a probe that passes if the member is at least at the revision of the repair's snapshot.
+
+    It also passes if etcd answers and this host does not keep the snapshot.
+    """
 
     def judge(result: Result) -> str:
         if not result.ok:

@@ -221,7 +221,10 @@ def _untrusted_newcomers(target: Target) -> set[str]:
 
 
 def _probe_serves(target: Target) -> Probe:
-    """Before `finish` removes old data and the snapshot, each witness that stays must serve the repaired cluster."""
+    """Return a probe that passes if the host serves the repaired cluster.
+
+    Each witness that stays a member must pass it before `finish` removes the old data and the snapshot.
+    """
     if not _is_member_after_repair(target):
         return EMPTY_PROBE
     if target.name not in repair_order.witnesses(target.plan, target.inputs.absent):
@@ -235,7 +238,10 @@ def _probe_serves(target: Target) -> Probe:
 
 
 def _build_repair_steps(repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:
-    """Neighbouring entries with the same verb are one group. A snapshot precedes the first step without an undo."""
+    """Yield the steps for the plan's repair entries, in order.
+
+    Neighbouring entries with the same verb form one group. A snapshot is taken before the first step that has no undo.
+    """
     has_snapshot_step = has_issue_steps = False
     for repair_class, neighbours in groupby(enumerate(repairs), lambda entry: type(entry[1])):
         entries = list(neighbours)
