@@ -86,7 +86,8 @@ def translate_errors(next_steps: Sequence[str], meaning: str = "the stored snaps
         ) from error
     except Locked as error:
         give_key = NextStep(
-            f"export {IDENTITY_VARIABLE}=FILE", "FILE has an age identity or SSH key; --identity-file overrides it"
+            f"export {IDENTITY_VARIABLE}=FILE",
+            "FILE contains an age identity or an SSH key; --identity-file overrides it",
         )
         raise Refused(
             str(error), reference="snapshot-locked", facts=facts, meaning=meaning, next=(give_key, *next_steps)

@@ -76,8 +76,8 @@ def assemble(target: Target, answers: Mapping[str, Result], etcd_answers: Sequen
     bundles.sort(key=lambda candidate: not needs.has_components(candidate))
     if differences := "; ".join(comparison.describe_differences(bundles)):
         warnings.append(
-            f"the hosts differ, so the bundle has the files of {bundles[0].host} and what only others have: "
-            f"{differences}"
+            f"the hosts have different files, so the bundle contains the files of {bundles[0].host}, and also those "
+            f"that exist only on other hosts: {differences}"
         )
     bundle = capture.within_limit(reduce(comparison.unite, bundles))
     if etcd_answers:

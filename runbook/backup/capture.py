@@ -236,7 +236,9 @@ class Capture:
             facts="no snapshot was taken, and nothing was changed",
             meaning="existing snapshots are unchanged",
             next=(
-                NextStep(f"runbook snapshot save {self._plan_argument}", "again, once the other snapshot is complete"),
+                NextStep(
+                    f"runbook snapshot save {self._plan_argument}", "try again once the other snapshot is complete"
+                ),
             ),
         )
 

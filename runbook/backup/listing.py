@@ -157,22 +157,27 @@ def _build_table(
     if not contents.items:
         notes = [
             f"{store_argument.store.url} has no snapshot. "
-            "Check the prefix: snapshots of runbook in its folders do not count."
+            "Check the path: runbook does not look for its own snapshots in subfolders."
         ]
         if not store_argument.store.machine:
             notes.append(
-                "A bucket with versions or Object Lock may still have deleted ones: see docs/reference/stores.md."
+                "A bucket with versions or Object Lock may still contain deleted snapshots: see "
+                "docs/reference/stores.md."
             )
         return [], notes
     rows = [("", "AGE", "REVISION", "STORED", "NAME"), *(_format_row(item, now) for item in contents.items)]
     notes = [f"{item.name}: {item.why or 'never verified'}" for item in contents.items if not item.is_good]
     usable = {item.name for item in contents.items if item.is_good}
-    notes += [f"the log of {base} is of no use without that snapshot" for base in contents.logs if base not in usable]
+    notes += [
+        f"the shipped log that follows {base} cannot be restored without that snapshot"
+        for base in contents.logs
+        if base not in usable
+    ]
     if plain := sum(not item.sidecar.stored.recipients for item in contents.items if item.sidecar):
         notes.append(f"snapshots that are not encrypted: {plain} of {len(contents.items)}")
     notes += _notes_about_bundles(contents)
     if contents.unread:
-        notes.append(f"not read: {plural(contents.unread, 'older snapshot')}; --all shows every one")
+        notes.append(f"not read: {plural(contents.unread, 'older snapshot')}; add --all to list every snapshot")
     return rows, notes
 
 
@@ -195,11 +200,11 @@ def _notes_about_bundles(contents: catalogue.Catalogue) -> Iterator[str]:
         elif not bundle.external_ca:
             usable.append(bundle)
     if bundles:
-        yield f"snapshots with a bundle for new machines: {len(usable)} of {len(contents.items)}"
+        yield (f"snapshots with a bundle for restoring on new machines: {len(usable)} of {len(contents.items)}")
     if external := sum(bundle.external_ca for bundle in bundles.values()):
         yield f"bundles that cannot build new machines, because the cluster has an external CA: {external}"
     if unknown := [bundle for bundle in usable if bundle.complete is None]:
-        yield f"bundles of 0.3.0 that `snapshot verify` has not checked yet: {len(unknown)}"
+        yield f"bundles from runbook 0.3.0 that `snapshot verify` has not checked yet: {len(unknown)}"
 
 
 def _warnings(
@@ -228,7 +233,7 @@ def _warnings_about_newest(
     if suspects := contents.suspects(newest.cluster, newest.taken_at):
         yield str(warning_about_newer_suspects(suspects))
     if unreadable := contents.unreadable(newest.cluster, newest.taken_at):
-        yield f"?latest fails, because the metadata file of the newer {unreadable[0].name} cannot be read"
+        yield f"?latest fails, because the metadata file of the newer snapshot {unreadable[0].name} is unreadable"
     if not store_argument.backup:
         return
     if store_argument.backup.bundle and (not newest.bundle or newest.bundle.is_incomplete):

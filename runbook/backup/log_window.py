@@ -27,7 +27,9 @@ def decide(backup: Backup, contents: Catalogue, now: datetime, *, is_clock_confi
     """A plan without ``spec.follow`` may be a partial copy, as in a CronJob that 0.5.0 has rendered."""
     seconds = backup.follow.keep if backup.follow.wanted else recorded_keep(contents, backup.name)
     if not seconds:
-        return LogWindow(_FOR_EVER, "this plan has no spec.follow.keep; set it, and apply a CronJob again")
+        return LogWindow(
+            _FOR_EVER, "this plan has no spec.follow.keep; set it, and if you use a CronJob, apply the CronJob again"
+        )
     written = [item.entry.modified_at for item in contents.items] + [
         log[-1].modified_at for log in contents.logs.values()
     ]
@@ -53,8 +55,9 @@ def warn_if_shortened(backup: Backup, contents: Catalogue) -> str:
     if not backup.follow.wanted or seconds < backup.follow.keep + 1:
         return ""
     return (
-        f"this plan keeps the log for {format_duration(backup.follow.keep)}, but the follower's plan had "
-        f"{format_duration(seconds)} at its last base; give all plans and CronJobs the same spec.follow.keep"
+        f"this plan keeps the log for {format_duration(backup.follow.keep)}, but log shipping was set to keep it for "
+        f"{format_duration(seconds)} when it took its last base snapshot; give all plans and CronJobs the same "
+        "spec.follow.keep"
     )
 
 

@@ -179,7 +179,7 @@ def _warnings_about_choice(
         differs = "differs" if difference.is_confirmed else "may differ, and not all have answered a second time"
         yield (
             f"the members' data {differs}: {difference.evidence}. {best.target.name} is chosen for the snapshot, and "
-            "no old one is removed until they agree. Run `runbook triage` with all hosts"
+            "no old snapshot is removed until the members agree. Run `runbook triage` with all hosts"
         )
     elif any(host.accused for host in reports):
         yield (
@@ -192,8 +192,8 @@ def _warnings_about_choice(
         yield f"the clock of {best.target.name} is {abs(skew):.0f} s {direction} this machine's clock"
     if unplanned:
         yield (
-            f"the plan lacks the members {', '.join(unplanned)}, so their data is neither compared nor saved if the "
-            "others fail: add them to spec.nodes"
+            f"the plan lacks the members {', '.join(unplanned)}, so runbook does not compare their data, and cannot "
+            "take a snapshot from them if the other members fail: add them to spec.nodes"
         )
 
 
@@ -222,7 +222,7 @@ def _ask_all(hosts: Hosts, all_targets: Sequence[Target]) -> list[_HostReport]:
             if len(serving_unlocked) <= len(reports) // 2:
                 raise
             host.status = None  # it may have the data from before that run
-            host.why = f"it is passed over, because {error.message}"
+            host.why = f"it is skipped, because {error.message}"
             host.do = "see `runbook status` on the machine where that run began"
     return reports
 
@@ -382,9 +382,11 @@ def _check_etcd(report: _HostReport, state: MemberState, tried: Sequence[client_
         report.why = "etcd has the alarm CORRUPT, and nothing shows which member's data is damaged"
         report.do = "run `runbook triage --deep` with all hosts"
     elif not report.is_current:
-        report.warnings.append(f"etcd follows no leader, so its data may be old; to look at it: {inspect_command}")
+        report.warnings.append(f"etcd has no leader, so its data may be old; to examine it: {inspect_command}")
     elif state.lacks_space:
-        report.warnings.append("etcd has the alarm NOSPACE, and takes no writes; `runbook triage` plans the repair")
+        report.warnings.append(
+            "etcd has the alarm NOSPACE, and refuses writes; `runbook triage` writes a plan for the repair"
+        )
     else:
         report.warnings += [f"etcd says: {error}" for error in report.status.errors]
 

@@ -162,7 +162,7 @@ def build_table(
     if any(summary and summary.encrypted for summary in summaries.values()):
         notes.append("Encrypted files are unchecked. Decrypt such a file yourself before you restore from it.")
     if None in summaries.values():
-        notes.append(f"Those with ? are unchecked. To read one: {verify_command}")
+        notes.append(f"Files marked with ? are unchecked. To read one: {verify_command}")
     return rows, notes
 
 

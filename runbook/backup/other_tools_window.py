@@ -118,19 +118,24 @@ def _name_faulty_files(window: RecoveryWindow, summaries: Summaries) -> Recovery
         return window
     if not window.period:
         return replace(window, obstacle=f"{window.obstacle}: {list_first_few(faults, _MAX_NAMED)}")
-    return replace(window, doubts=[*window.doubts, f"newer files do not count: {list_first_few(faults, _MAX_NAMED)}"])
+    return replace(
+        window, doubts=[*window.doubts, f"these newer files do not count: {list_first_few(faults, _MAX_NAMED)}"]
+    )
 
 
 def _list_doubts(newest: Backup, files: StoreFiles, summaries: Summaries) -> Iterator[str]:
     summary = summaries[newest]
     if summary is None:
-        yield "that file is unchecked: it was not read, and may be no snapshot; --max-age reads it"
+        yield "that file is unchecked: it was not read, and may not be a snapshot; add --max-age to read it"
     elif summary.encrypted:
-        yield "that file is unchecked: runbook cannot decrypt it, so it counts by its name, size and date"
+        yield "that file is unchecked: runbook cannot decrypt it, so it is judged only by its name, size and date"
     if not (summary and summary.last_write) and not names.parse_date(newest.entry.name):
-        yield "that is the file's time, which a copy renews; its name gives no date"
+        yield (
+            "its name has no date, so this age comes from the file's modification time. Copying a file resets that "
+            "time, so the data may be older"
+        )
     if newest not in files.top_level_backups and summaries.keys() - files.backups_near(newest.entry.name):
-        yield "several folders have backups; if they are of several clusters, list only this cluster's folder"
+        yield "several folders have backups; if they are from different clusters, list only this cluster's folder"
 
 
 def _group_by_preference(own: RecoveryWindow, files: StoreFiles, backups: Sequence[Backup]) -> list[list[Backup]]:

@@ -105,14 +105,17 @@ class Pruner:
         held = hold.describe(self._store, backup.name) or describe_clock_doubt(self._store, contents, backup.name, now)
         if hosts_time:
             if not held and now - hosts_time > MAX_CLOCK_JUMP:
-                held = f"this machine's clock says {utc(now)}, and the hosts' {utc(hosts_time)}; correct the wrong one"
+                held = (
+                    f"this machine's clock says {utc(now)}, but the hosts' clocks say {utc(hosts_time)}; correct the "
+                    "clock that is wrong"
+                )
             now = min(now, hosts_time + log_window.MAX_CLOCK_LEAD)
         window = log_window.decide(backup, contents, now, is_clock_confirmed=bool(hosts_time))
         decision = decide(contents, backup.name, backup.keep, now, window.seconds, held)
         if window.doubt and contents.logs:
             as_planned = decide(contents, backup.name, backup.keep, now, backup.follow.keep, held)
             if len(as_planned.segments) > len(decision.segments):
-                return replace(decision, log_warning=f"old logs stay, because {window.doubt}")
+                return replace(decision, log_warning=f"old shipped logs are not pruned, because {window.doubt}")
         return replace(
             decision, log_warning=log_window.warn_if_shortened(backup, contents) if decision.segments else ""
         )
@@ -180,8 +183,8 @@ def _warnings(decision: PruneDecision, contents: Catalogue, cluster: str) -> Ite
     for item in contents.items:
         if item.is_misdated and cluster_of(item.name) == cluster:
             yield (
-                f"{item.name} is {item.why}; check `date -u` on this machine, and only if that is right, remove that "
-                "file from the store, or it looks newest when its date comes"
+                f"{item.name} is {item.why}; check `date -u` on this machine. Only if this clock is right, remove "
+                "that file from the store, because it will look like the newest snapshot when its date comes"
             )
 
 
@@ -282,7 +285,7 @@ def carry_out(
 def _require_unchanged(store: Store, sidecar: Sidecar, tell: Callable[[str], None]) -> None:
     """Read the stored file, which needs no key. If it has changed, mark it as damaged and raise StoreTrouble."""
     total = size(sidecar.stored.size)
-    tell(f"reading {sidecar.name} ({total}), to see that it is intact before others are removed")
+    tell(f"reading {sidecar.name} ({total}), to check that it is intact before other snapshots are removed")
     stored = HashedStream(store.read(sidecar.name))
     reported_at = time.monotonic()
     for _ in stored:

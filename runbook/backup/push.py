@@ -145,8 +145,9 @@ def describe_staleness(content: Content, size_bytes: int, schedule: Schedule, no
     if was_renewed_until_saved and now - content.renewed <= MAX_LEASE_AGE + schedule.deadline:
         return ""
     return (
-        f"the snapshot's newest Lease is {duration(now - content.renewed)} old, and the snapshot gets that date: the "
-        "file is an old one, or its member has lost its peers, or the cluster takes no writes"
+        f"the snapshot's newest Lease is {duration(now - content.renewed)} old, so the snapshot is stored with that "
+        "date. Either the file is old, or its member has lost contact with the other members, or the cluster is not "
+        "accepting writes"
     )
 
 

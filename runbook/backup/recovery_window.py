@@ -99,7 +99,7 @@ def find_own_window(argument: StoreArgument, contents: Catalogue, files: StoreFi
 
 def _choose_own_data(argument: StoreArgument, contents: Catalogue, now: datetime) -> RecoveryWindow:
     if not contents.items:
-        return RecoveryWindow(obstacle="the store has no snapshot of runbook")
+        return RecoveryWindow(obstacle="the store has no snapshot that runbook has saved")
     store = argument.store
     read_back = ReadBack(store, argument.signed_by, FEW_SEGMENTS)
     try:
@@ -136,10 +136,13 @@ def _measure_window(
     elif point.at:
         end = datetime.fromtimestamp(point.at, UTC)
     else:
-        obstacle = f"{base.sidecar.name} is of a member without a leader, so its data may be of any age"
+        obstacle = f"{base.sidecar.name} was taken from a member that had no leader, so its data may be of any age"
         return replace(window, obstacle=obstacle)
     if end > now + CLOCK_TOLERANCE:
-        window = replace(window, doubts=[f"the log is dated {utc(end)}, in the future, so only its snapshot counts"])
+        window = replace(
+            window,
+            doubts=[f"the log is dated {utc(end)}, which is in the future, so the date shown is that of its snapshot"],
+        )
         end = base.sidecar.taken_at
     window = replace(window, doubts=[*window.doubts, *_doubt_base(base)])
     logs = list(_measure_older_logs(base, good, contents, end))
@@ -156,12 +159,18 @@ def _measure_window(
 def _doubt_base(base: BaseSnapshot) -> Iterator[str]:
     sidecar = base.sidecar
     if sidecar.leaderless and not base.segments:
-        yield f"{sidecar.name} is of a member without a leader, so the snapshot before it gives the date"
+        yield (
+            f"{sidecar.name} was taken from a member that had no leader, so the date shown is that of an earlier "
+            "snapshot"
+        )
     is_pushed = not sidecar.cluster_id
     if is_pushed and sidecar.kinds and not sidecar.kinds.get("leases"):
-        yield f"{sidecar.name} has no Leases, so it has the time of the pushed file, which a copy renews"
+        yield (
+            f"{sidecar.name} contains no Leases, so its date is the modification time of the file that was pushed. "
+            "Copying a file resets that time, so the data may be older"
+        )
     if profile_of(sidecar).stage is SetupStage.EMPTY:  # a store's first snapshot is never suspect
-        yield f"{sidecar.name} is of an empty cluster"
+        yield f"{sidecar.name} is a snapshot of an empty cluster"
 
 
 def _find_intact_end(base: BaseSnapshot, signers: Sequence[str]) -> tuple[datetime, bool]:

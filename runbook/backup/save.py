@@ -205,7 +205,7 @@ class _Saving:
         if chosen.members_differ:
             self._hold("the members had different data")
         elif not chosen.members_agree and hold.is_marked_here(self.store, self.backup.name):
-            self._hold("an earlier doubt about the members' data was still open")
+            self._hold("an earlier doubt about the members' data was not yet resolved")
         return chosen
 
     def _hold(self, reason: str) -> None:
@@ -214,7 +214,10 @@ class _Saving:
             hold.place(self.store, self.backup.name, reason, datetime.now(UTC))
         except StoreTrouble as error:
             self._may_prune = False
-            self.warnings.append(f"the store did not take the hold, so stop all other commands that prune it: {error}")
+            self.warnings.append(
+                "the hold that stops pruning could not be written to the store, so stop all other commands that "
+                f"prune this store: {error}"
+            )
 
     def _release_if_agreed(self, chosen: ChosenMember) -> None:
         if not chosen.members_agree:
@@ -222,7 +225,7 @@ class _Saving:
         try:
             hold.release(self.store, self.backup.name)
         except StoreTrouble as error:
-            self.warnings.append(f"the members agree, but a hold could not be ended: {error}")
+            self.warnings.append(f"the members agree, but the hold that stops pruning could not be removed: {error}")
 
     def _make_room(self) -> bool:
         if not self._may_prune:
@@ -259,7 +262,7 @@ def _find_shortfall(backup: Backup, sidecar: Sidecar, bundle_failure: str) -> Re
         bundle_failure,
         reference="bundle-not-stored",
         facts=f"the snapshot was stored as {sidecar.name}, {how}",
-        meaning="new machines get what is missing only if another snapshot's bundle has it",
+        meaning="a restore on new machines gets the missing files only if another snapshot's bundle has them",
         next=tuple(steps),
     )
 
@@ -282,10 +285,10 @@ def _require_new_data(
 
 def _no_leader_error(backup: Backup, member: str, facts: str) -> Refused:
     return Refused(
-        f"no member of {backup.name} can provide a current snapshot: {member} answers, but follows no leader",
+        f"no member of {backup.name} can provide a current snapshot: {member} answers, but has no leader",
         reference="no-member-fit",
         facts=facts,
-        meaning="the cluster has lost its quorum, or goes on without this member; other members may have later writes",
+        meaning="the cluster has lost its quorum, or runs without this member; other members may have later writes",
         next=(
             NextStep("runbook triage --help", "triage finds out which it is"),
             NextStep(snapshot_command("save", backup), "once a member has a leader"),

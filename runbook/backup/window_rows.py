@@ -70,7 +70,7 @@ def _describe_newest(window: RecoveryWindow, end: datetime, now: datetime) -> It
     if window.is_foreign:
         place = f"another tool's file {window.source}"
     elif window.snapshot and window.snapshot.taken_at < end:
-        place = f"the log of {window.source}"
+        place = f"the shipped log that follows {window.source}"
     else:
         place = window.source
     yield f"{_format_age(end, now)} old, in {place}"
@@ -81,7 +81,7 @@ def _describe_newest(window: RecoveryWindow, end: datetime, now: datetime) -> It
 
 def _describe_freeze(window: RecoveryWindow, now: datetime) -> str:
     since = window.unchanged_since or now
-    freeze = f"no backup has had a new write for {_format_age(since, now)}, since {utc(since)}"
+    freeze = f"the data in the backups has not changed for {_format_age(since, now)}, since {utc(since)}"
     if not window.changed_after:
         return f"{freeze}; the data may be of any age"
     if window.changed_after < since:
@@ -91,9 +91,9 @@ def _describe_freeze(window: RecoveryWindow, now: datetime) -> str:
 
 def _describe_log(window: RecoveryWindow) -> Iterator[str]:
     if not window.logged:
-        yield "none: only the moments of the snapshots can be restored"
+        yield "none, so you can restore only to the times of the snapshots"
     elif window.period and window.period.start + FIRST_MOMENT_DELAY < window.logged[0].start:
-        yield f"only snapshots before {utc(window.logged[0].start)}"
+        yield f"before {utc(window.logged[0].start)}, only the times of the snapshots"
     gaps = {gap.start: gap for gap in window.gaps}
     for log in window.logged:
         yield f"any moment from {_format_period(log)}"
@@ -103,17 +103,17 @@ def _describe_log(window: RecoveryWindow) -> Iterator[str]:
         yield f"{window.log_fault}; {formats.UPGRADE}"
     elif window.log_fault:
         yield f"BROKEN: {window.log_fault}"
-        yield "?latest is refused; its error gives the ?until= that still works"
+        yield "a restore with ?latest is refused; its error message gives you a source with ?until= that still works"
 
 
 def _describe_drill(drill: LastDrill | None, now: datetime) -> str:
     if not drill:
-        return "none that this store knows of"
+        return "none is recorded in this store"
     if "finished" not in drill:
         return f"unknown: {drill['verdict']}"
     age = _format_age(datetime.fromisoformat(drill["finished"]), now)
     when = f"{age} ago ({format_timestamp(drill['finished'])})"
-    text = f"{drill['verdict']}, {when}, level {drill['level']}; signature not verified"
+    text = f"{drill['verdict']}, {when}, at level {drill['level']}; the signature of its report was not checked"
     if earlier := drill.get("earlier"):
         text += f"\nthe last drill that could run: {_describe_drill(earlier, now)}"
     return text
@@ -124,10 +124,10 @@ def _describe_unchecked(window: RecoveryWindow) -> str:
         return ""
     if window.is_foreign:
         return (
-            "another tool's files are unchecked unless marked with +, and dated by their names or file times; "
-            "only a drill proves that they restore"
+            "another tool's files are unchecked unless they are marked with +. Their dates may come only from their "
+            "names or file times. Only a drill proves that a file can be restored"
         )
-    return "all this is from metadata: no data was decrypted or restored"
+    return "this answer comes from metadata; no backup was decrypted or restored"
 
 
 def find_refusal(
@@ -135,7 +135,10 @@ def find_refusal(
 ) -> Refused | None:
     """Return the error unless ``?latest`` gives data of at most ``max_age`` seconds, and no drill speaks against it."""
     plan = argument.argument if argument.backup else "BACKUP-PLAN"
-    save = NextStep(snapshot_command("save", plan), "where backups run: takes one now, or says why it cannot")
+    save = NextStep(
+        snapshot_command("save", plan),
+        "on the machine that takes your backups: takes a snapshot now, or says why it cannot",
+    )
     facts = "nothing was changed"
     if window.has_later_format:
         meaning = f"this release cannot tell how old the data is: {formats.UPGRADE}"
@@ -145,7 +148,7 @@ def find_refusal(
         return Refused(message, reference="backup-too-old", facts=facts, meaning=meaning, next=(save,))
     if window.log_fault:
         message = f"the newest log is broken: {window.log_fault}"
-        meaning = "?latest is refused until the store has the whole log, or a newer snapshot"
+        meaning = "a restore with ?latest is refused until the store has either the complete log or a newer snapshot"
         return Refused(message, reference="followed-log-broken", facts=facts, meaning=meaning, next=(save,))
     return _refuse_after_drill(drill["earlier"] if drill and drill.get("could_not_run") else drill, plan)
 
@@ -177,6 +180,9 @@ def _describe_excess_age(window: RecoveryWindow, max_age: float, now: datetime) 
         return f"the newest data is {_format_age(end, now)} old ({utc(end)}), and {limit}", meaning
     last_write = window.changed_after if window.is_frozen else window.unchanged_since or end
     if not last_write or (now - last_write).total_seconds() > max_age:
-        meaning = "backups arrive, but of an etcd without writes; check that the cluster works, and uses this etcd"
+        meaning = (
+            "new backups arrive, but nothing is being written to the etcd that they come from; check that the "
+            "cluster works, and that it uses this etcd"
+        )
         return f"{_describe_freeze(window, now)}, and {limit}", meaning
     return None

@@ -174,7 +174,7 @@ def _find_before_all_own(
 def describe_other_cluster(sidecar: Sidecar, content: Content) -> str:
     """Return why a backup is not of the cluster of a snapshot of runbook; "" if nothing shows that."""
     uid = sidecar.identity.uid if sidecar.identity else ""
-    return f"it is of another cluster than {sidecar.name}" if uid and content.identity.uid != uid else ""
+    return f"it is from a different cluster than {sidecar.name}" if uid and content.identity.uid != uid else ""
 
 
 def only_others_count(store_files: StoreFiles, listed: catalogue.Catalogue) -> bool:
@@ -208,7 +208,10 @@ def rank_with_own(
     )
     newest = log or newest
     older = [copy for copy in older if lineage.have_one_uid(copy, newest)]
-    why = "it has a higher revision, but was taken earlier: before a restore, or from a member that was further"
+    why = (
+        "it has a higher revision, but was taken earlier, either before a restore or from a member that was further "
+        "ahead"
+    )
     known = [newest, *(replace(copy, withheld=why) for copy in older if copy.is_ahead_of(newest))]
 
     def objection(content: Content) -> str:
@@ -217,7 +220,7 @@ def rank_with_own(
     def doubt(content: Content) -> str:
         return f"it may have writes after {utc(until)}" if until and not content.renewed else ""
 
-    withheld = "" if newest.uid else f"nothing shows that it is of the same cluster as {good[0].name}"
+    withheld = "" if newest.uid else f"nothing shows that it is from the same cluster as {good[0].name}"
     reading = BackupReader(objection, doubt=doubt, wanted=store_files.wanted)
     store_files = store_files.up_to(until)
     store_files.read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
@@ -306,7 +309,7 @@ def choose_foreign_backup(
     warnings = _warn_of_store(store_files, best, until)
     if faulty:
         do = f"look at `{store.command_line('list')}`: newer data may still be usable"
-        warnings += (ChoiceWarning("newer-faulty", f"passing over the snapshots of runbook: {faulty}", do),)
+        warnings += (ChoiceWarning("newer-faulty", f"skipping runbook's own snapshots: {faulty}", do),)
     return best, replace(choice, store_warnings=warnings)
 
 

@@ -152,7 +152,7 @@ class Backups:
             if is_restore_due and not (self.reading.copies or self._runbook_offers):
                 shelf.read(self.reading)  # dates alone must not let another copy win over a named source
             saw = [plural(len(shelf.backups), "file of another tool", "files of other tools")]
-            saw += [f"snapshots of runbook in {folder or '.'}/" for folder in shelf.runbook_folders]
+            saw += [f"runbook's snapshots in {folder or '.'}/" for folder in shelf.runbook_folders]
             unsearched = shelf.find_unsearched()
             missing_disks = in_store.warnings_about_missing_disks(store)
             limits = (*in_store.warnings_about_unsearched(unsearched), *missing_disks)
@@ -299,7 +299,9 @@ class Backups:
         yield from map(CopyOffer, (*self.reading.continued(), *self.reading.unread()))
 
     def _find_doubts(self, url: str, content: Content) -> list[str]:
-        return [] if self.wanted.is_certain(content) else [f"nothing proves that {url} is of this cluster: {UNPROVEN}"]
+        return (
+            [] if self.wanted.is_certain(content) else [f"nothing proves that {url} is from this cluster: {UNPROVEN}"]
+        )
 
     def describe_passed_over(self, named: Sequence[Copy]) -> Iterator[str]:
         """Yield the warnings about files that are passed over, unless the verdict has ``named`` them as newer."""

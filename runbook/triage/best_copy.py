@@ -23,9 +23,9 @@ from runbook.triage.deletions import find_deletions, select_deletions_to_undo
 from runbook.triage.disk_copies import CopyOffer, SetAsideDirectory
 from runbook.triage.unread_source import find_unread_source
 
-_NEW_CA = "it does not know the hosts' CA, so it is of another cluster, or from before a new CA"
+_NEW_CA = "it does not contain the hosts' CA, so it is from another cluster, or from before the CA was replaced"
 _HELD_BACK = "it is the best copy that could be read, but the source that you named may be newer"
-_UNDECIDED = "nothing shows which history the cluster ran last, so a person must choose"
+_UNDECIDED = "nothing shows which history the cluster ran last, so you must choose"
 
 
 @dataclass(frozen=True)

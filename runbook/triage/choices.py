@@ -99,12 +99,15 @@ def _judge_restore(situation: Situation, history: CompetingHistory, why: str) ->
         return FromSurvivor().rule_out(f"a restored member would fail too: {join_evidence(faults)}")
     member = history.read_from or history.hosts[0]
     others = _other_hosts(situation.cluster, history.hosts)
-    why = f"this puts the data of {member} on all hosts; the others cannot simply join it, because {why}"
+    why = (
+        f"this restores the data of {member} on all hosts; the other members cannot simply join its cluster, because "
+        f"{why}"
+    )
     loses = f"what is only in the data of {listed(others)}"
     source = f"member://{member}?force=true"
     losses = [LostWrites("other-cluster", others)]
     if history.longer_logs:
-        loses += f"; the writes after revision {history.revision}, which {listed(history.longer_logs)} had"
+        loses += f"; also the writes after revision {history.revision}, which {listed(history.longer_logs)} had"
         losses += losses_after(history.revision)
     way = FromSurvivor().offer_restore(situation.cluster, Rank.OFFER, why, source, loses, losses)
     return with_last_writes(
@@ -206,4 +209,4 @@ def _describe_work_afterwards(disputed: ClusterFacts, cluster: ClusterFacts) -> 
     unread = {*disputed.silent_hosts, *(unnamed.host for unnamed in disputed.unnamed)}
     unread |= {member.node.host for member in disputed.members if member.is_silent}
     if outside := unread - {member.node.host for member in (*cluster.members, *cluster.clients)}:
-        yield f"power off {listed(sorted(outside))}, or stop etcd and the API server there: the plan leaves that out"
+        yield f"power off {listed(sorted(outside))}, or stop etcd and the API server there: the plan does not do that"

@@ -92,9 +92,9 @@ def _judge_way(rule: WayRule, situation: Situation) -> Way:
     if situation.cluster.no_plan and rule.needs_members:
         return rule.rule_out("etcd's members and their data could not be examined")
     if situation.cluster.last_history and rule.chooses_data:
-        return rule.rule_out("all members must first get the one history that can be restored")
+        return rule.rule_out("only one history can be restored, and all members must get it first")
     if situation.cluster.dispute and rule.chooses_data:
-        return rule.rule_out("a person must first choose a side of the split brain")
+        return rule.rule_out("you must first choose a side of the split brain")
     return with_proven_loss(rule.judge(situation), situation)
 
 

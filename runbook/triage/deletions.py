@@ -175,5 +175,8 @@ def _read_if_suspect(disk: HostDisk, since: float) -> bool:
 def _describe_search_gap(disk: Disk, why: str) -> NotChecked:
     first = next((event.time for event in read_events(disk) if event.time), 0)
     reach = rfc3339(first) or f"entry {disk.entries.first}"
-    text = f"deletions before {reach} may be missed, because {disk.name} cannot search its log fully ({why})"
+    text = (
+        f"triage may have missed deletions before {reach}, because it could not search the whole log on {disk.name} "
+        f"({why})"
+    )
     return NotChecked("deletions", disk.name, f"{text}; --deep reads all of it")

@@ -30,11 +30,11 @@ from runbook.triage.run_records import SwapRecord
 MAX_VERIFIED = 9
 """The most directories that are copied and verified, those with the highest revisions."""
 TOO_MANY_DIRECTORIES = f"only the {MAX_VERIFIED} directories with the highest revisions are verified"
-DISPUTED = "histories compete, so a person must choose"
+DISPUTED = "the members have different histories, so you must choose"
 _ON_PURPOSE = "somebody has restored the members' data on purpose"
 _RECENT_RUNS = 10
 """How many of this machine's newest runs are asked for their workspace."""
-HOST_NOT_IN_PLAN = "its host has no settings of etcd, so it must be fetched first"
+HOST_NOT_IN_PLAN = "etcd is not configured on its host, so you must first fetch it from there"
 
 
 @dataclass(frozen=True)
@@ -136,7 +136,11 @@ def offer_set_aside_data(
         others = [offer.copy for other, offer in offers.items() if other.directory != set_aside.directory]
         later = None if known is None or left_behind else _find_continuing_copy(copy, [*known, *others])
         if later:
-            copy = replace(copy, state=CopyState.UNREAD, unusable=f"by its position, {later.source} continues it")
+            copy = replace(
+                copy,
+                state=CopyState.UNREAD,
+                unusable=f"judging by the positions in their logs, {later.source} is a later state of the same data",
+            )
         elif verified == MAX_VERIFIED:
             copy = replace(copy, state=CopyState.UNREAD, unusable=TOO_MANY_DIRECTORIES)
         else:
@@ -199,17 +203,17 @@ def _judge_disk(disk: Disk, wanted: WantedCluster, *, is_named: bool = False) ->
         peer.name == node.name or peer.peer_urls & set(node.peer_urls) for peer in peers for node in wanted.members
     )
     if not (lists_a_member or is_named):
-        return CopyState.UNREAD, "it is of another cluster"
+        return CopyState.UNREAD, "it is from another cluster"
     disk.read_log()
     if started_empty(disk.candidate()) and not (disk.cluster_identity and disk.cluster_identity.workloads):
-        return CopyState.VERIFIED, "it is of a cluster that started empty"
+        return CopyState.VERIFIED, "it is from a cluster that started empty"
     verdict = disk.verify()
     if verdict.state is verdicts.DiskState.UNKNOWN:
         return CopyState.UNREAD, verdict.why
     if verdict.fault_id == "database-damaged":
         return CopyState.DAMAGED, verdict.why
     if not disk.log and disk.cluster_identity and disk.cluster_identity.uid and not disk.cluster_identity.real_uid:
-        return CopyState.VERIFIED, "it is of a cluster that started empty"
+        return CopyState.VERIFIED, "it is from a cluster that started empty"
     return CopyState.VERIFIED, wanted.find_objection_to_disk(disk.cluster_identity) if disk.cluster_identity else ""
 
 
@@ -220,7 +224,7 @@ def _why_withheld(set_aside: SetAsideDirectory, survivor: Disk | None) -> str:
     related = relate_logs(set_aside.disk.candidate(), survivor.candidate())
     if survivor.log.restored and related is not LogRelation.SAME:
         return _ON_PURPOSE
-    return "its log is of another history than the members'" if related is LogRelation.DIFFERENT else ""
+    return "its log belongs to a different history than the members' logs" if related is LogRelation.DIFFERENT else ""
 
 
 def _make_other_source(set_aside: SetAsideDirectory, copy: Copy) -> OtherSource:

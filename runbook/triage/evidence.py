@@ -78,7 +78,7 @@ def describe_set_aside(cluster: ClusterFacts) -> list[str]:
 def format_copies(cluster: ClusterFacts, screen: Screen) -> Iterator[str]:
     """Yield the ranking, and the places of the search."""
     if cluster.copies:
-        yield from ("", "Copies, the best first:")
+        yield from ("", "Copies of the data, with the best one first:")
     for copy in cluster.copies:
         more = f", and {copy.count - 1} more" if copy.count > 1 else ""
         yield from screen.wrap(printable(f"{copy}{more}: {copy.state}; {copy.reason}"), "  ", "    ")
@@ -130,7 +130,7 @@ def _describe_details(situation: Situation, facts_file: str) -> Iterator[str]:
     if workers := [host.name for host in situation.facts.hosts if situation.facts.is_worker(host.name)]:
         yield f"examined as workers: {listed(workers)}"
     if facts_file:
-        yield f"the facts are in {facts_file}"
+        yield f"what triage has read is saved in {facts_file}"
 
 
 def _format_problems(analysis: Analysis, screen: Screen) -> Iterator[str]:
@@ -198,7 +198,7 @@ def _history_lines(cluster: ClusterFacts, history: CompetingHistory) -> dict[str
     if history.only:
         lines["Only:"] = _describe_objects(history.only, "that no other side has")
     if history.different and history.different.count:
-        lines["Differs:"] = _describe_objects(history.different, "with another content in the others")
+        lines["Differs:"] = _describe_objects(history.different, "with different content on the other sides")
     if unread := [name for rival in cluster.rivals if rival.unread for name in rival.hosts]:
         lines["Unknown:"] = f"it was not compared with the data of {listed(unread)}"
     return lines
@@ -206,8 +206,8 @@ def _history_lines(cluster: ClusterFacts, history: CompetingHistory) -> dict[str
 
 def summarize_history(history: CompetingHistory) -> str:
     """Return one line for the verdict."""
-    only = f"has {plural(history.only.count, 'object')} that the others lack" if history.only else "not compared"
-    return f"{listed(history.hosts)}: {_describe_age(history)}; {only}"
+    only = f"it has {plural(history.only.count, 'object')} that the others lack" if history.only else "not compared"
+    return f"{listed(history.hosts)} ({_describe_age(history)}; {only})"
 
 
 def _describe_age(history: CompetingHistory) -> str:
@@ -222,5 +222,5 @@ def _describe_objects(objects: ObjectSample, qualifier: str) -> str:
     text = f"{plural(objects.count, 'object')} {qualifier}"
     if objects.count > _MAX_NAMES:
         kinds = listed(f"{kind} {count}" for kind, count in objects.kinds[:_MAX_NAMES])
-        return f"{text} ({kinds}), such as {listed(objects.names[:_MAX_NAMES])}; --output json names more"
+        return f"{text} ({kinds}), such as {listed(objects.names[:_MAX_NAMES])}; --output json lists more"
     return f"{text}: {listed(objects.names)}" if objects.count else text

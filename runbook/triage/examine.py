@@ -63,7 +63,7 @@ def require_unlocked(seen: Sequence[HostFacts], given_plan: Plan | None = None) 
             f"an unfinished run has locked {listed(host.setup.name or host.name for host in hosts)}: "
             f"{describe_lock_holder(holder)}",
             reference="run-locked",
-            facts="no host is changed, and no plan was written",
+            facts="no host was changed, and no plan was written",
             meaning="that run may have stopped the cluster: resume it or roll it back before you repair anything",
             next=foreign_lock.advice_for_holder(
                 holder, [replace(target, plan=given_plan or target.plan) for target in targets]

@@ -76,7 +76,7 @@ class FormerManifestSearch:
         if not targets:
             return situation
         statuses = [host.member.status for host in situation.facts.hosts if host.member and host.member.status]
-        tell("former manifests")
+        tell("earlier versions of the manifests")
         with contextlib.closing(connect(list(targets.values()), READ_ONLY_CLAIM)) as hosts:
             all_facts = []
             for host_facts in situation.facts.hosts:
@@ -152,7 +152,9 @@ class FormerManifestSearch:
                     )
                     by_host.setdefault(bundle.host, []).extend(manifests)
         except UNAVAILABLE as error:
-            self._unread.append(redact(f"a bundle was not read ({age_keys.IDENTITY_VARIABLE} names its key): {error}"))
+            self._unread.append(
+                redact(f"a bundle could not be read (its key is taken from {age_keys.IDENTITY_VARIABLE}): {error}")
+            )
         return by_host
 
     def with_plan(self, way: Way, writer: PlanWriter) -> Way:

@@ -67,7 +67,7 @@ def describe_evidence(finding: ProblemGroup, *, all_figures: bool = True) -> lis
             for text in _describe_similar(similar, "likewise")
         ]
     groups = group_by(finding, _without_figures)
-    return [text for similar in groups for text in _describe_similar(similar, "with other figures also")]
+    return [text for similar in groups for text in _describe_similar(similar, "also, with different numbers,")]
 
 
 def _statement_key(problem: Problem) -> Hashable:

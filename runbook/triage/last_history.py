@@ -87,5 +87,5 @@ def _describe_lost_disk(disk: Disk) -> str:
 
 def _update_after_choice(copy: FoundCopy, url: str) -> FoundCopy:
     if copy.source == url:
-        return replace(copy, chosen=True, reason="it is of the only history that can be restored")
+        return replace(copy, chosen=True, reason="it belongs to the only history that can be restored")
     return replace(copy, reason=f"it has no write that {url} lacks") if copy.reason == DISPUTED else copy

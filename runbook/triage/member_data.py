@@ -33,7 +33,9 @@ from runbook.survey.facts.etcd import (
 from runbook.triage import hashes, young_log
 from runbook.triage.deletions import with_deletions
 
-LOSS_WITHOUT_LOG = "the writes after revision {}, which only the log had; a running etcd saves them within 0.1 s"
+LOSS_WITHOUT_LOG = (
+    "the writes after revision {}, which were only in the log; a running etcd saves writes to its database within 0.1 s"
+)
 
 
 @dataclass(frozen=True)
@@ -303,12 +305,12 @@ def _mark_emptied(member: MemberFacts) -> MemberFacts:
 
 
 def _mark_mismatched(member: MemberFacts) -> MemberFacts:
-    why = "its log and its database name different members, as after a restore with etcdctl 3.4"
+    why = "its log and its database list different members, as happens after a restore with etcdctl 3.4"
     return replace(member, data=MemberDataState.DAMAGED, fault="members-mismatch", why=why)
 
 
 def _mark_copied(member: MemberFacts, source: str) -> MemberFacts:
-    why = f"its data is that of the member at {printable(source)}"
+    why = f"its data belongs to the member at {printable(source)}"
     return replace(
         member, data=MemberDataState.DAMAGED, fault=COPIED, why=why, id=0, serves=False, unread=False, unverified=False
     )

@@ -51,8 +51,11 @@ def why_restore_is_needed(cluster: ClusterFacts, member: Copy, ranking: Ranking)
     if sum(not (member.is_silent or member.is_broken) for member in cluster.voting_members) < cluster.majority:
         return ""
     if ranking.chosen and ranking.chosen != member:
-        return f"the members' data has gone back in time: {ranking.chosen.source} continues it"
+        return f"the members' data has gone back in time: {ranking.chosen.source} has a later state of it"
     replaced = (copy for copy in ranking.lacked if lineage.have_one_uid(copy, member) and not copy.misfits)
     if member.obeyed and any(copy.is_ahead_of(member) for copy in replaced):
-        return "the members' data was restored by hand, and a start would serve lower revisions than clients have seen"
+        return (
+            "the members' data was restored by hand, so etcd would start with lower revisions than its clients have "
+            "already seen"
+        )
     return ""

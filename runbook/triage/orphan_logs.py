@@ -70,7 +70,10 @@ def describe_unused_logs(logs: Sequence[Disk], chosen: Copy | None) -> Iterator[
             if not is_of_its_log or goes_further:
                 ahead.append(disk.name)
     if ahead:
-        saw = f"the log of {listed(ahead)} may have newer writes, but it continues no copy that may be chosen"
+        saw = (
+            f"the log of {listed(ahead)} may have newer writes, but triage has no usable copy of the data on top of "
+            "which it can be replayed"
+        )
         yield f"{saw}: keep that log, and name a later backup with --snapshot if there is one"
 
 
@@ -106,9 +109,9 @@ def _continue_with_log(base: CopyOffer, logs: Sequence[Disk], disks: Sequence[Di
             if copy:
                 url = with_option(snapshot.url, f"until={copy.revision}")
                 origin = "the database that was set aside" if base.copy.kind is CopyKind.SET_ASIDE else "the snapshot"
-                what = f"the log of {disk.name} continues {origin} up to revision {copy.revision}"
+                what = f"the log of {disk.name} brings {origin} forward to revision {copy.revision}"
                 loses = f"only writes that the log of {disk.name} lacks; "
-                loses += "none if that member was up to date, and its log is whole"
+                loses += "there are none if that member was up to date and its log is complete"
                 copy = replace(copy, source=url, kind=CopyKind.BACKUP, by_clock=False, presence=Presence.MEMBER)
                 return CopyOffer(copy, snapshot, OtherSource(url, copy.revision, what, loses))
     return None

@@ -21,7 +21,7 @@ from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.view.preview.quoting import group_by_line
 
-CLONE_WARNING = "In a copy of a cluster, Nodes and stored data name the hosts of the original."
+CLONE_WARNING = "If this cluster is a clone, its Nodes and its data still name the hosts of the original cluster."
 
 
 @dataclass(frozen=True)
@@ -176,7 +176,7 @@ class HostFinder:
     def notes(self) -> Iterator[tuple[str, str]]:
         """Yield the report's sentences on where the other hosts were found, each with its ID."""
         if self._visited:
-            yield "hosts-discovered", f"triage also visited {_describe_by_source(self._visited)}"
+            yield "hosts-discovered", f"triage also logged in to {_describe_by_source(self._visited)}"
         if self._not_visited:
             covered = all(lead.is_current for lead in self._not_visited)
             how = "add --discover" if covered else "if they belong to this cluster, name them with --host"
@@ -211,4 +211,4 @@ def _format_prompt(host_arguments: dict[HostLead, str]) -> str:
     lines = ["Triage has learned of other hosts:", *(f"  {row}" for row in columns(rows))]
     if not all(lead.is_current for lead in host_arguments):
         lines.append(CLONE_WARNING)
-    return "\n".join([*lines, "Log in and read them too? Nothing is changed there."])
+    return "\n".join([*lines, "Log in to these hosts and examine them too? Nothing will be changed on them."])

@@ -36,7 +36,7 @@ SMALL_SNAPSHOT_BYTES = 16 << 20
 """Bytes of a snapshot that is read in any case: its metadata file does not show a restore without a bump."""
 _NEWEST_SIDECARS = 100
 """So many metadata files are read. Among older ones, only the last restore is sought."""
-_OTHER_CA = "its metadata file names another CA than the hosts have"
+_OTHER_CA = "its metadata file names a different CA than the hosts have"
 
 
 @dataclass(frozen=True)
@@ -116,7 +116,7 @@ class RunbookStore:
             why = item.why or "it is not verified"
             yield CopyOffer(Copy(f"{self.store.url}/{item.name}", state=state, unusable=why, remark=remark))
         if older := [sidecar for sidecar in series.good if sidecar.name not in series.offers]:
-            why = "a later snapshot in its store continues it"
+            why = "its store has a later snapshot of the same history"
             yield CopyOffer(replace(copy_from_sidecar(self._url(older[0]), older[0]), unusable=why, count=len(older)))
 
     def _url(self, sidecar: Sidecar) -> str:
@@ -149,7 +149,7 @@ class RunbookStore:
         if sidecar.suspect:
             copy = replace(
                 copy,
-                remark="it is marked as suspect: its store's good snapshots are of another cluster",
+                remark="it is marked as suspect: the good snapshots in its store are from a different cluster",
             )
         if self.given:  # the hosts may have been built anew for this store's cluster
             copy = replace(copy, doubt=objection or doubt)
@@ -187,7 +187,7 @@ class RunbookStore:
         withheld = newest.copy.withheld or ("" if self.with_log else f"?{LATEST} leaves the shipped log out")
         copy = replace(end.copy, source=url, evidence=newest.copy.evidence, withheld=withheld, doubt=newest.copy.doubt)
         copy = replace(with_misfits(copy, self.wanted), unusable=newest.copy.unusable)
-        what = f"the shipped log continues the snapshot up to revision {copy.revision}"
+        what = f"the shipped log brings the snapshot forward to revision {copy.revision}"
         yield CopyOffer(copy, newest.snapshot, OtherSource(copy.source, copy.revision, what, loses))
 
     def _find_log_end(self, base: restoring.BaseSnapshot, known: Sequence[Copy]) -> IntactLog:

@@ -42,8 +42,8 @@ _BRIEF_CHECKS = (DiskSpace, RepairRoom, EtcdVersion, ControlPlaneNodes)
 _ALSO_OF_HOSTS = (Peers, ApiServersListed, Encryption)
 """These read the snapshot, but can block without it."""
 _ADVICE_IN_DOUBT = (
-    "replace and restore nothing until that is explained; if this triage lacked a control plane or --deep, add it; "
-    "otherwise compare etcd's log and `etcdctl endpoint status` on all members"
+    "do not replace or restore anything until you know why. If you ran triage without one of the control planes, or "
+    "without --deep, add it. Otherwise, compare etcd's log and `etcdctl endpoint status` on all members"
 )
 
 
@@ -109,7 +109,7 @@ def with_blockers(way: Way, situation: Situation, name: str) -> Way:
     if doubts := merge_sentences(
         (blocker.host, str(blocker)) for blocker in blockers if not (blocker.do or blocker.if_ignored)
     ):
-        return Way(way.id, False, f"its checks refuse it: {'; '.join(doubts)}", blocked_by=blockers)
+        return Way(way.id, False, f"a check blocks its plan: {'; '.join(doubts)}", blocked_by=blockers)
     return replace(way, steps=(*_steps_to_unblock(blockers), *way.steps), blocked_by=blockers)
 
 
@@ -137,7 +137,7 @@ def order_after_checks(ways: Sequence[Way], situation: Situation) -> list[Way]:
     first, *others = (with_blockers(way, situation, way.id) for way in ways)
     ordered = [first, *others]
     if not first.open:
-        why = f"the facts suggest to {WAYS[first.id].title}, but {first.why}"
+        why = f"triage would recommend that you {WAYS[first.id].title}, but {first.why}"
         instead = replace(
             Investigate().as_last_answer(situation), why=why, why_not="", remark=why, steps=(by_hand(_ADVICE_IN_DOUBT),)
         )

@@ -94,11 +94,11 @@ def _describe_search(cluster: ClusterFacts) -> str:
     if not cluster.searched:
         return f"; files on the hosts: {listed(cluster.found)}" if cluster.found else ""
     saw = list_first_few([f"{searched.place} ({searched.saw})" for searched in cluster.searched if searched.saw], 3)
-    text = f" or --snapshot host://{cluster.members[0].name}/PATH; it has searched {search.SEARCHED_PLACES}"
+    text = f" or --snapshot host://{cluster.members[0].name}/PATH. Triage has searched {search.SEARCHED_PLACES}"
     result = f"only {saw}" if saw else "nothing"
     if any(searched.limit for searched in cluster.searched):
         result += ", but the search was incomplete"
-    return f"{text}, and saw {result}"
+    return f"{text}, and found {result}"
 
 
 def with_key_to_compare(newer_copy: NewerOption) -> NewerOption:
@@ -126,7 +126,7 @@ def with_plan_for_newer(
         return replace(newer_copy, way=replace(newer_copy.way, steps=(move,)))
     file = (writer.out or Path()).absolute() / f"{plan_name}-{newer_copy.copy.snapshot.sha256[:8]}.db"
     command = f"(umask 077; {ssh_command(host.place, 'cat', path)} > {shlex.quote(str(file))})"
-    fetch = NextStep(command, "fetches it; the file has every Secret, so delete it afterwards")
+    fetch = NextStep(command, "downloads that copy; the file contains every Secret, so delete it afterwards")
     local_copy = replace(
         newer_copy.copy, source=file.as_uri(), snapshot=replace(newer_copy.copy.snapshot, url=file.as_uri())
     )
@@ -327,11 +327,13 @@ def _with_extract(way: Way, cluster: ClusterFacts, plan: _DraftedPlan) -> Way:
 def _steps_before_run(situation: Situation, hosts: _RestoreHosts, generated: GeneratedPlan) -> Iterator[NextStep]:
     silent = list_names(hosts.silent)
     if hosts.leaves_silent_out:
-        yield by_hand(f"keep {silent} powered off until reinstalled: the old etcd must never start again")
+        yield by_hand(f"keep {silent} powered off until reinstalled, because the old etcd must never start again")
     if hosts.shrinks and not situation.cluster.stacked:
         yield by_hand("remove the members that the plan leaves out from --etcd-servers of each API server")
     if hosts.silent and not hosts.leaves_silent_out:
-        yield by_hand(f"bring {silent} back if you can, and run triage again; the run below goes on without it")
+        yield by_hand(
+            f"bring {silent} back if you can, and run triage again; otherwise, the run below continues without it"
+        )
     for key in ("upload", "name", BY_HAND):
         yield from (by_hand(note) for note in generated.draft.notes(key) if note in generated.warnings)
     if generated.draft.workers or generated.draft.notes("workers"):  # a note says that they are unknown
@@ -344,11 +346,14 @@ def _steps_to_run(way: Way, situation: Situation, plan: _DraftedPlan, setting: _
         at_once |= situation.facts.largest_database >= early_copy.LARGE_BYTES  # etcd could compact during a preview
     name = shlex.quote(str(plan.file))
     if not at_once:
-        yield NextStep(preview_command(plan.made.draft, plan.hosts, name), "shows what is lost; changes nothing")
-    asks = "checks the hosts, shows what is lost, and asks before it changes anything"
+        yield NextStep(
+            preview_command(plan.made.draft, plan.hosts, name),
+            "a dry run: shows what you would lose, and changes nothing",
+        )
+    asks = "checks the hosts, shows what you would lose, and asks before it changes anything"
     notes = [asks] if at_once else []
     if plan.init.origin and plan.made.draft.kept["steps"]:
-        notes.append(f"with the steps of {plan.init.origin.plan.file.name}")
+        notes.append(f"includes the custom steps of {plan.init.origin.plan.file.name}")
     yield NextStep(run_command(plan.made.draft, plan.hosts, name), "; ".join(notes))
 
 
@@ -362,7 +367,7 @@ def _steps_after_run(situation: Situation, hosts: _RestoreHosts) -> Iterator[Nex
         member.node.host for member in situation.cluster.members if situation.process(member).was_reset
     }:
         yield by_hand(f"{listed(sorted(unfit))} can only join again after {RESET_ADVICE}")
-    yield by_hand("to add members again, run the repair plan that the restore names, or triage again")
+    yield by_hand("to add members again, run the repair plan that the restore prints at its end, or run triage again")
 
 
 def _step_to_fetch_key(snapshot: SnapshotCandidate, way: Way, then: str = "writes the plan") -> NextStep | None:
@@ -392,8 +397,9 @@ def _shield_workers(situation: Situation) -> Iterator[NextStep]:
     if any(member.data is MemberDataState.MISSING for member in without_data):
         hosts = list_names(without_data) if situation.cluster.stacked else "all API servers"
         yield by_hand(
-            f"if the run must wait, take {hosts} out of the load balancer, or type `systemctl stop kubelet` on the "
-            "workers, until it begins: an empty etcd may start, and kubelets would delete their pods"
+            "an empty etcd may start, and kubelets would then delete their pods. If you cannot restore right now, "
+            f"take {hosts} out of the load balancer, or type `systemctl stop kubelet` on the workers, until the "
+            "restore begins"
         )
 
 

@@ -199,14 +199,14 @@ def _suggest_extracts(ways: Sequence[Way]) -> Iterator[tuple[str, str]]:
     for way in ways:
         if way.extract:
             commands = ", and then ".join(f"`{command}`" for command in (way.before_extract, way.extract) if command)
-            yield "extract-instead", f"to save a deleted namespace without a restore, type {commands}"
+            yield "extract-instead", f"to save a deleted namespace to a file without a restore, type {commands}"
 
 
 def replay(facts: Facts, file: Path) -> TriageReport:
     """Decide from saved facts. No plan is written, because the hosts may have changed since."""
     situation = Situation.from_facts(facts)
     if facts.blockers is None and decide(situation)[0].id not in (Cure.NOTHING, Cure.INVESTIGATE):
-        gap = NotChecked("plan-checks", "", "whether the plan's checks accept it: these facts do not say")
+        gap = NotChecked("plan-checks", "", "the plan's checks: the saved facts do not show whether they would pass")
         situation = Situation.from_facts(replace(facts, not_checked=(*facts.not_checked, gap)))
     live_triage = by_hand("for a plan, run triage with --host instead of --facts")
 
@@ -296,10 +296,16 @@ def _find_warnings(cluster: ClusterFacts, draft: Draft, seen: Sequence[HostFacts
     """Yield the warnings that only the hosts' first answers show."""
     unknown_hosts = _find_unknown_hosts(cluster, seen)
     for host in unknown_hosts:
-        why = "it has no etcd that may start, and was examined as a worker; a repair plan with `add` would let it join"
-        yield "host-ignored", f"{host.name} is no known member: {host.why_silent or why}"
+        why = (
+            "it has no etcd that can start, so triage examined it as a worker. To make it a member, use a repair "
+            "plan with `add`"
+        )
+        yield "host-ignored", f"{host.name} is not a known member: {host.why_silent or why}"
     if membership.lacks_nodes(seen) and not all(host.why_silent for host in unknown_hosts):
-        yield "nodes-unread", "no API server listed the Nodes, which show whether that host should join again"
+        yield (
+            "nodes-unread",
+            "triage cannot tell whether that host should join again, because no API server listed the Nodes",
+        )
     yield from (("virtual-ip", host.setup.virtual_login) for host in seen if host.setup.virtual_login)
     yield from (("api-host-missing", text) for text in draft.notes("api hosts"))
     etcd_versions = [host.setup.member.version for host in seen if host.setup.member]
@@ -333,7 +339,7 @@ def _add_investigation_steps(way: Way, writer: PlanWriter, next_triage: NextStep
         way,
         list_restarts_afterwards(situation),
         "after-investigation",
-        "after that: starts the pods without the back-off",
+        "afterwards: starts the pods without waiting for the kubelet's back-off",
     )
     return replace(way, plan="", steps=(*way.steps, next_triage))
 

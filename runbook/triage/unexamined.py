@@ -89,7 +89,8 @@ def _advise_on_unmounted(member: MemberFacts, process: EtcdProcess, location: Da
 def _advise_on_off_volume(member: MemberFacts, process: EtcdProcess, location: DataLocation) -> Advice:
     flag = location.off_volume.partition("=")[0]
     says = (
-        f"etcd on {member.name} has {location.off_volume}, which is on no volume of the host, so it always starts empty"
+        f"etcd on {member.name} has {location.off_volume}, which is not on a volume from the host, so etcd always "
+        "starts empty"
     )
     files = listed(process.place_of("data-dir").files)
     remedy = (
@@ -111,7 +112,8 @@ def _add_save_command(advice: Advice, member: MemberFacts, process: EtcdProcess,
     copy = f"install -D -m 600 /proc/self/fd/3 {shlex.quote(f'{directory}/snap/db')}"
     command = _format_ssh_command(member, f"exec 3< {database.link}", copy, *process.stop_commands, copy)
     does = (
-        f"stops etcd on {member.name}, and saves its database in {directory}; it has every Secret, so remove it later"
+        f"stops etcd on {member.name}, and saves its database in {directory}; that copy contains every Secret, so "
+        "remove it later"
     )
     return replace(advice, command=command, does=does)
 

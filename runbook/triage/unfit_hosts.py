@@ -52,7 +52,7 @@ def with_blocked_restores(
         if way.id is first.id:
             first = replace(blocked, why_not="")
         else:
-            by_id[way.id] = replace(blocked, why_not="its checks refuse it for now")
+            by_id[way.id] = replace(blocked, why_not="a check blocks its plan for now")
     by_name = {choice.plan_name: choice for choice in histories}
     for choice in list_choices(if_fit):
         if blocked := offer(choice.way, choice.plan_name):

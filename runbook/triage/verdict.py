@@ -35,13 +35,14 @@ _ROWS_IF_HEALTHY = 12
 _NOTES = ("hosts-not-visited", "host-ignored", "nodes-unread", "newer-versions", "facts-not-saved")
 """The warnings that do not concern the data. They stand above the verdict, and all others end the screen."""
 _IN_THE_TABLE = "hosts-discovered"
+_NO_KUBECONFIG = "own-kubeconfig"
 _USUAL_GAPS = {
-    "requests": "a test write, Nodes",
+    "requests": "a test write, the Nodes",
     "endpoint": "the API's endpoint",
-    "own-kubeconfig": "~/.kube/config (missing)",
+    _NO_KUBECONFIG: "~/.kube/config (missing on the hosts)",
     "etcd-metrics": "etcd's metrics",
     "kernel-log": "the kernel's log",
-    "recent-writes": "values since the last compaction",
+    "recent-writes": "values written since the last compaction",
     "plan-checks": "the plan's checks",
     "large-disk": "large disks (--deep reads them)",
 }
@@ -161,7 +162,7 @@ class VerdictScreen:
         is_no_cure = is_restore_needless(self.situation)
         cluster = self.situation.cluster
         if self.ways[0].id is Cure.NOTHING and cluster.unexplained:
-            return f"{title} yet; the cluster works, but a copy has writes that it lacks"
+            return f"{title} yet; the cluster works, but it lacks writes that another copy has"
         if self.ways[0].id is Cure.NOTHING and cluster.log_lacks_writes:
             return f"{title} now; the cluster works, but no host may join it"
         if is_no_cure and cluster.log_lacks_writes:
@@ -199,6 +200,8 @@ class VerdictScreen:
 
     def _format_gaps(self) -> Iterator[str]:
         gaps = [gap for gap in self.situation.analysis.not_checked if gap.id != REFUSED_WRITE]
+        if self.situation.faults:  # a missing kubeconfig explains a failing kubectl only if nothing else does
+            gaps = [gap for gap in gaps if gap.id != _NO_KUBECONFIG]
         parts = merge_sentences((gap.host, gap.why) for gap in gaps if gap.id not in _USUAL_GAPS)
         backups = [copy for copy in self.situation.cluster.copies if copy.kind is CopyKind.BACKUP]
         if unread := sum(copy.count for copy in backups if copy.state is CopyState.UNREAD):
@@ -330,10 +333,14 @@ class VerdictScreen:
             return
         best, *others = options
         plan = f". Its plan is {best.way.plan}" if best.way and best.way.plan else ""
-        unread = " could not be compared with the cluster without the age key; so far," if best.awaits_key else ":"
+        unread = (
+            " could not be compared with the cluster, because the age key is missing. So far,"
+            if best.awaits_key
+            else ":"
+        )
         finding = f"{best.copy}{unread} {best.copy.reason}"
         if best.way and plan and self._omits_plan(best.way):
-            yield from self._format_labelled(label, f"{finding}; --explain has its steps")
+            yield from self._format_labelled(label, f"{finding}. To see how to restore it, add --explain")
             yield from self._format_labelled(label, listed(map(_name_copy, others)))
             return
         yield from self._format_labelled(label, f"{finding}{plan}")
@@ -367,8 +374,10 @@ class VerdictScreen:
         else:
             first = _steps_before_plan(way)
             names_plan = way.plan and not (first and self.brevity >= Brevity.OTHER_PLANS)
-            plan = f"Its plan is {way.plan}; " if names_plan else ""
-            yield from self._format_labelled(label, f"{what}. That loses {way.loses}. {plan}--explain has its steps")
+            plan = f"Its plan is {way.plan}. " if names_plan else ""
+            yield from self._format_labelled(
+                label, f"{what}. That loses {way.loses}. {plan}To see its steps, add --explain"
+            )
             if names_plan:
                 yield from self._format_commands(first)
 
@@ -443,11 +452,13 @@ def _describe_remedy(problem: Problem, way: Way) -> str:
         if way.source and way.id in problem.cured_by:
             return ""
         if way.plan and problem.is_only_retried:
-            return f"{problem.remedy}, unless that is done; the plan does not do that"
+            return f"{problem.remedy}, if you have not yet done so; the plan does not do that"
         if way.plan:  # by hand, it would lack a plan's checks
-            return problem.remedy + ("; the plan does that" if way.id in problem.cured_by else "; first run the plan")
+            return problem.remedy + (
+                "; the plan below does that" if way.id in problem.cured_by else "; but first run the plan below"
+            )
     if way.plan and way.id is Cure.REVERT and problem.is_fault and problem.service in COMPONENTS:
-        return f"{problem.remedy}; or run the plan"
+        return f"{problem.remedy}; or run the plan below"
     return problem.remedy
 
 
@@ -474,4 +485,4 @@ def _describe_lost_quorum(cluster: ClusterFacts) -> str:
         return ""
     if not cluster.roster:  # a manifest names only the members that joined before its own
         return "no quorum was seen, and etcd's member list could not be read"
-    return f"the cluster has no quorum, which needs {cluster.majority} of its {cluster.voters} members"
+    return f"the cluster has no quorum: it needs {cluster.majority} of its {cluster.voters} members to work"

@@ -40,7 +40,10 @@ def find_warnings(situation: Situation) -> Iterator[tuple[str, str]]:
     if empty:
         yield "empty-cluster", _describe_empty_cluster(situation, empty)
     if snapshot := cluster.empty_snapshot:
-        yield "snapshot-empty", f"{snapshot} is of an empty cluster, so no plan uses it: name an older snapshot"
+        yield (
+            "snapshot-empty",
+            f"{snapshot} is a snapshot of an empty cluster, so no plan uses it: name an older snapshot",
+        )
     for unnamed in cluster.unnamed:
         if unnamed not in cluster.unnamed_running_members:
             advice = "name it too" if unnamed.shares_cluster else "the named hosts are not in its cluster"
@@ -48,11 +51,17 @@ def find_warnings(situation: Situation) -> Iterator[tuple[str, str]]:
     if cluster.unconfigured:
         yield "no-kubeadm-config", _describe_missing_config(cluster)
     if cluster.is_viable and (passed_over := cluster.passed_over.names):
-        text = f"the data of {listed(passed_over)} may have writes of its own, as after --force-new-cluster"
+        text = (
+            f"the data of {listed(passed_over)} may contain writes that the other members lack, for example after "
+            "--force-new-cluster"
+        )
         yield "passed-over", f"{text}: copy that data directory before the member is replaced"
     if cluster.kept:
-        text = f"a run has kept a snapshot of revision {cluster.kept.revision}, {cluster.kept.url}"
-        yield "run-kept-snapshot", f"{text}; do not `finish` that run yet, and give any newer backup with --snapshot"
+        text = f"an open run has kept a snapshot of revision {cluster.kept.revision} in {cluster.kept.url}"
+        yield (
+            "run-kept-snapshot",
+            f"{text}; do not `finish` that run yet, and if you have a newer backup, name it with --snapshot",
+        )
     if not cluster.copies:
         yield from _warn_by_revisions(cluster)
     yield from _warn_of_deletions(situation)
@@ -60,9 +69,12 @@ def find_warnings(situation: Situation) -> Iterator[tuple[str, str]]:
 
 def _describe_empty_cluster(situation: Situation, empty: list[MemberFacts]) -> str:
     if FenceEmpty().judge(situation).open:
-        danger = "kubelets that read from it may delete their pods: take the recommended steps now, which stop it"
+        danger = "kubelets that read from it may delete their pods: follow the steps above now to stop it"
     elif situation.cluster.stacked:
-        danger = "kubelets that reach its API server may delete their pods: take it out of the load balancer now"
+        danger = (
+            "kubelets that reach its API server may delete their pods: take that API server out of the load balancer "
+            "now"
+        )
     else:
         danger = "every API server may read from it, and kubelets then delete their pods: stop that etcd now"
     state = "can look healthy" if any(member.answers for member in empty) else "does not answer now, but may later"
@@ -100,19 +112,28 @@ def _warn_of_deletions(situation: Situation) -> Iterator[tuple[str, str]]:
     if is_undo_window_closing(cluster) and not all(
         does_snapshot_reach(cluster, deletion) for deletion in select_deletions_to_undo(cluster.deletions)
     ):
-        text = "after the next compaction, within minutes, undoing the deletion needs a snapshot"
+        text = (
+            "etcd forgets the deleted objects at its next compaction, within minutes. After that, they can come only "
+            "from a snapshot"
+        )
         if not choose_history_keeper(situation):
-            text += "; no host has both verified data and room for a copy of it, so a restart or renewal keeps none"
+            text += (
+                ". A restart or a certificate renewal cannot save a copy of them first, because no host has both "
+                "verified data and enough free space"
+            )
         elif situation.faults:
-            text += ", or what a repair or restore from here keeps on the hosts; `runbook finish` removes that"
+            text += ", or from the copy that triage's repair or restore keeps on the hosts until `runbook finish`"
         yield "window-closes", text
     elif not is_undo_window_closing(cluster) and _has_repair_kept_history(cluster):
-        text = "etcd has compacted, but a repair has kept what undoes the deletion until `runbook finish`"
+        text = (
+            "etcd has forgotten the deleted objects, but a repair has kept a copy of them. `runbook finish` deletes "
+            "that copy"
+        )
         yield "window-closes", text
     undone = select_deletions_to_undo(cluster.deletions)
     if earlier := [deletion for deletion in cluster.deletions if deletion.revision < undone[0].revision]:
         text = listed(
             f"{deletion.target} at {deletion.time or f'revision {deletion.revision}'}" for deletion in earlier[-5:]
         )
-        advice = "to get one back too, name it after before-delete: in the plan"
-        yield "more-deletions", f"earlier deletions ({len(earlier)}) stay as they are, most recently {text}; {advice}"
+        advice = "to undo one of them too, write its name after `before-delete:` in the plan"
+        yield "more-deletions", f"earlier deletions ({len(earlier)}) are not undone. The most recent: {text}; {advice}"

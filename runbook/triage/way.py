@@ -160,7 +160,7 @@ def with_proven_loss(way: Way, situation: Situation) -> Way:
     )
     if starts and (writes := describe_lacked_writes(cluster, cluster.survivor)):
         edits = "; also the later edits of these manifests" if way.loses == ONLY_EDITS else ""
-        return replace(way, loses=f"{writes}: they stay there, but etcd starts without them{edits}")
+        return replace(way, loses=f"{writes}: those writes stay in that copy, but etcd starts without them{edits}")
     if way.loses == WayRule.lost and (members := find_unverified_starters(way, situation)):
         hint = "; --deep checks that" if any(member.unread for member in members) else ""
         return replace(way, loses=f"nothing, if the data of {list_names(members)} is intact{hint}")

@@ -12,7 +12,8 @@ from runbook.members.recovery.rebuild import open_database
 _SNAPSHOT_IN_MEMORY = 100
 """Entries after which etcd 3.6 and later take a Raft snapshot that the log does not show (``memorySnapshotCount``)."""
 LACKS_WRITES = (
-    "a new member would get a log that lacks writes of the database, as after --force-new-cluster or a lost log"
+    "a new member would miss writes that are in the database but not in etcd's log, as happens after "
+    "--force-new-cluster or a lost log"
 )
 
 

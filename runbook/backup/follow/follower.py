@@ -53,7 +53,7 @@ def translating_to_unavailable() -> Iterator[None]:
     except StoreTrouble as error:
         raise Unavailable(str(error), reference="store-failed") from error
     except (Unreadable, SourceError, NotBolt, NotASnapshot, OSError) as error:
-        raise Unavailable(f"cannot follow the cluster: {error}", reference="follow-unavailable") from error
+        raise Unavailable(f"cannot ship the cluster's log: {error}", reference="follow-unavailable") from error
 
 
 class Follower:
@@ -273,13 +273,15 @@ class Follower:
         if suspect := Baseline.read(self._store, self._backup.name).mark_if_suspect(metadata).suspect:
             raise SuspectData(f"{metadata.member} holds {identity.describe_mismatch(suspect)}")
         if needs_proof and not (self.chain and identity.is_same_cluster(metadata.identity, self.chain.base.identity)):
-            raise SuspectData(f"nothing shows that {metadata.member} holds the cluster that was followed")
+            raise SuspectData(f"nothing shows that {metadata.member} holds the cluster whose log is in the store")
 
     def _continue(self, chain: Chain, tail: Tail, status: MemberStatus) -> None:
         is_behind = status.applied < chain.head.last or status.revision < chain.head.revision
         if is_behind or status.cluster_id != chain.base.cluster_id:
             present = f"cluster {status.cluster_id} is at revision {status.revision}"
-            raise OtherHistory(f"{present}, and the stored log of {chain.base.cluster_id} at {chain.head.revision}")
+            raise OtherHistory(
+                f"{present}, and the stored log of cluster {chain.base.cluster_id} is at revision {chain.head.revision}"
+            )
         self._ship(chain, tail, status)
         if time.time() < max(self._next_base_attempt, chain.base.taken_at.timestamp() + self._backup.follow.base):
             return
@@ -288,7 +290,7 @@ class Follower:
                 new_chain = self._take_base(tail, status, "spec.follow.base has passed")
         except (RunbookError, SuspectData) as error:
             self._next_base_attempt = time.time() + BASE_RETRY_SECONDS
-            self._tell(f"warning: no new base, so the previous log continues: {error}")
+            self._tell(f"warning: no new base snapshot was taken, so the previous log continues: {error}")
             return
         status = tail.member.status()
         self._ship(chain, tail, status)  # the logs overlap, so that every revision can be restored

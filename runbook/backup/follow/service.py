@@ -67,7 +67,7 @@ def follow(backup: Backup, tell: Tell, *, once: bool, new_base: bool) -> Chain:
                 enter_lab(backup.hosts)
                 return service.loop(once=once)
             except PlanChanged:
-                tell(f"{backup.file} has changed: going on with the new plan")
+                tell(f"{backup.file} has changed: continuing with the new plan")
                 new_base = new_base and not follower.chain
                 _forget_metrics(backup, plan.backup)
             except BaseException:
@@ -151,7 +151,9 @@ class Service:
     def _refresh(self) -> None:
         self._plan.refresh()
         if self._plan.fault and self._plan.fault != self._told_fault:
-            meaning = "the changed plan is unusable, so the previous one ships, and nothing is pruned"
+            meaning = (
+                "the changed plan is unusable, so log shipping continues with the previous plan, and nothing is pruned"
+            )
             self._tell(f"warning: {meaning}: {self._plan.fault}")
         self._told_fault = self._plan.fault
 

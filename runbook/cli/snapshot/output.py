@@ -50,4 +50,4 @@ def describe_suspicion(sidecar: Sidecar) -> str:
     """Return a last line for the result if the snapshot is suspect."""
     if not sidecar.suspect:
         return ""
-    return f"\nSUSPECT: this is a snapshot of {describe_mismatch(sidecar.suspect)}; ?latest ignores it"
+    return f"\nSUSPECT: this is a snapshot of {describe_mismatch(sidecar.suspect)}; a restore with ?latest ignores it"

@@ -294,7 +294,7 @@ class Database:
         if magic != MAGIC:
             if int.from_bytes(raw[:4], "big") == MAGIC:
                 raise NotBolt("was written on a big-endian machine, which runbook does not support")
-            raise NotBolt("has no bbolt magic number")
+            raise NotBolt("has an invalid header")
         if version != VERSION:
             raise NotBolt(f"has version {version} of bbolt's format, not {VERSION}")
         if checksum != fnv1a(raw[:-8]):

@@ -44,7 +44,7 @@ class FileKind:
 
 NOT_BOLT = FileKind(
     "not-bolt",
-    "not an etcd snapshot: bbolt's magic number is missing",
+    "not an etcd snapshot: it has an invalid header",
     "Another program wrote the file, or it is damaged. Use an etcd snapshot.",
 )
 

@@ -37,7 +37,7 @@ class VerifyingStream:
             if not begun and len(held) >= 20:
                 begun = True
                 if int.from_bytes(held[16:20], "little") != MAGIC:
-                    raise NotASnapshot("this is not an etcd snapshot: bbolt's magic number is missing")
+                    raise NotASnapshot("this is not an etcd snapshot: it has an invalid header")
             if len(held) > TRAILER:
                 out, held = held[:-TRAILER], held[-TRAILER:]
                 self._hash.update(out)

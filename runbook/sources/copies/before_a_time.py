@@ -74,8 +74,8 @@ def warnings_about_unfetched(files: Sequence[str]) -> Iterator[ChoiceWarning]:
     """Yield a warning if files were left out by their dates alone."""
     if files:
         saw = (
-            "only its date says that such a backup is too late, "
-            f"because it cannot be fetched: {list_first_few(files, 2)}"
+            "these backups cannot be fetched, so only their dates show that they are from after the time that you "
+            f"asked for: {list_first_few(files, 2)}"
         )
         yield ChoiceWarning("backups-unread", saw, "if the dates are not in UTC, name the file that you mean")
 
@@ -85,7 +85,9 @@ def warnings_about_later_date(chosen: ReadBackup, until: datetime | None) -> Ite
     if until and chosen.backup.taken > until:
         saw = f"{chosen.backup.entry.name} is dated after {utc(until)}, but its Leases were last renewed before that"
         yield ChoiceWarning(
-            "dated-later", saw, "if no API server ran then, it may have later writes: name an older file"
+            "dated-later",
+            saw,
+            "if no API server was running at that time, the file may contain later writes: name an older file",
         )
 
 

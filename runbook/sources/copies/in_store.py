@@ -26,7 +26,10 @@ from runbook.stores.sidecar import is_name
 
 OLDER_HISTORY = "older-history"
 STRANGE_OWNER = "strange-owner"
-NAME_ONE = "if one has this cluster's backups, name it instead; for a link, name its target, and mount that if need be"
+NAME_ONE = (
+    "if one of them contains this cluster's backups, name it as the source. For a link, name its target, and mount "
+    "the target if necessary"
+)
 
 
 @dataclass(frozen=True)
@@ -142,14 +145,16 @@ def _judge_in_folder(
 ) -> Copy:
     """Judge a backup in a folder. A cluster that was built from a snapshot has its UID, but other members."""
     if not lineage.have_one_uid(copy, top_level_best) and copy.evidence <= top_level_best.evidence:
-        why = f"it is of another cluster than {top_level_best.source}"
+        why = f"it is from a different cluster than {top_level_best.source}"
         may_be_rebuilt = knows_hosts and not copy.misfits
         return replace(copy, withheld=why) if may_be_rebuilt else replace(copy, unusable=why)
     peer_urls = (
         {url for member in file.opened.content.members for url in member.peer_urls} if file and file.opened else None
     )
     if peer_urls and peer_urls.isdisjoint(url for member in content.members for url in member.peer_urls):
-        return replace(copy, withheld=f"it has other members than {top_level_best.source}, so it may be of a clone")
+        return replace(
+            copy, withheld=f"it has different members than {top_level_best.source}, so it may be from a cloned cluster"
+        )
     return copy
 
 
@@ -223,7 +228,9 @@ def warnings_about_newer(newer: Sequence[Copy], ranking: Ranking) -> Iterator[Ch
             f"{describe_copy(copy.source, copy.revision, copy.last_write)}: {ranking.explain(copy)}" for copy in newer
         ]
         yield ChoiceWarning(
-            "newer-copy", f"newer writes may be in {list_first_few(named, 3)}", "to use such a file, name it"
+            "newer-copy",
+            f"newer writes may be in {list_first_few(named, 3)}",
+            "to use such a file, name it as the source",
         )
 
 
@@ -232,7 +239,7 @@ def warnings_about_older_histories(ranking: Ranking) -> Iterator[ChoiceWarning]:
     if ends := find_history_ends(ranking.lacked_with(Timing.OLDER)):
         named = list_first_few([describe_copy(copy.source, copy.revision, copy.last_write) for copy in ends], 3)
         saw = f"the chosen data may lack the writes of an older history, which are in {named}"
-        yield ChoiceWarning(OLDER_HISTORY, saw, "to use such a file, name it")
+        yield ChoiceWarning(OLDER_HISTORY, saw, "to use such a file, name it as the source")
 
 
 def warnings_about_clones(ranking: Ranking) -> Iterator[ChoiceWarning]:
@@ -241,8 +248,8 @@ def warnings_about_clones(ranking: Ranking) -> Iterator[ChoiceWarning]:
     others = [rival.source for rival in ranking.rivals if chosen and lineage.may_be_two_clusters(rival, chosen)]
     if chosen and others:
         saw = (
-            f"{chosen.source} was chosen only by its date, "
-            f"and may be of another cluster than {list_first_few(others, 3)}"
+            f"{chosen.source} was chosen only by its date, and may be from a different cluster than "
+            f"{list_first_few(others, 3)}"
         )
         yield ChoiceWarning("several-clusters", saw, "name this cluster's file or folder")
 

@@ -65,5 +65,8 @@ def warn_of_late_copies(late: Sequence[Copy], chosen_name: str) -> Iterator[Choi
     if late:
         named = list_first_few([describe_copy(copy.source, copy.revision, 0) for copy in late])
         saw = f"newer writes may be in {named}: it was stored after {chosen_name}, and nothing proves that the chosen "
-        saw += "data continues it; a snapshot from just after a restore has the date of that restore's source"
+        saw += (
+            "data contains its writes. A snapshot that was taken just after a restore can look as old as that "
+            "restore's source"
+        )
         yield ChoiceWarning("newer-copy", saw, "if the cluster was restored before that file was saved, name the file")

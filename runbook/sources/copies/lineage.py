@@ -36,7 +36,7 @@ class Lineage:
     evidence: str
 
 
-_REVISION_UNKNOWN = Lineage(Relation.UNKNOWN, "the revision of one of them could not be read")
+_REVISION_UNKNOWN = Lineage(Relation.UNKNOWN, "the revision of one of the two copies could not be read")
 
 
 def relate(first: Copy, second: Copy) -> Lineage:
@@ -47,7 +47,10 @@ def relate(first: Copy, second: Copy) -> Lineage:
         return Lineage(Relation.OTHER_CLUSTER, difference)
     lineage = _relate_by_content(first, second)
     if lineage.relation in (Relation.CONTINUES, Relation.PRECEDES) and _ran_apart(first, second):
-        return Lineage(Relation.UNKNOWN, "they have other members at other addresses, so one may be of a clone")
+        return Lineage(
+            Relation.UNKNOWN,
+            "the two copies have different members at different addresses, so one may be from a cloned cluster",
+        )
     return lineage
 
 
@@ -142,7 +145,7 @@ def _relate_within_election(first: Copy, second: Copy) -> Lineage:
 
 def _describe_cluster_difference(first: Copy, second: Copy) -> str:
     if not have_one_uid(first, second):
-        return "their namespaces kube-system have different UIDs"
+        return "their kube-system namespaces have different UIDs"
     if _share_nothing(first.authorities, second.authorities) and _have_other_members(first, second):
         return "they share no CA and no member"
     return ""
@@ -189,11 +192,14 @@ def _relate_in_order(later: Copy, earlier: Copy, later_end: int, end: int) -> Li
     if not fit_one_log(later, earlier):
         if _was_restored_from(later, earlier, later_end, end):
             return Lineage(Relation.CONTINUES, "one was restored from a state with all writes of the other")
-        return Lineage(Relation.UNKNOWN, "they are of different Raft logs, as before and after a restore")
+        return Lineage(
+            Relation.UNKNOWN,
+            "the two copies come from different Raft logs, which happens if the cluster was restored between them",
+        )
     if later_end == end:
         return Lineage(Relation.SAME, f"both end at revision {end}")
     if _may_reuse_revisions(later, earlier):
-        return Lineage(Relation.UNKNOWN, "a restore without a bump may have used the same revisions again")
+        return Lineage(Relation.UNKNOWN, "a restore without a revision bump may have used the same revisions again")
     return Lineage(Relation.CONTINUES, "their positions fit one Raft log, and no write contradicts that")
 
 

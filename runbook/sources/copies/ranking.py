@@ -15,14 +15,17 @@ from runbook.sources.copies.copy import Copy, Presence, SetupEvidence
 from runbook.sources.copies.lineage import Relation
 from runbook.sources.copies.timing import Timing, has_replaced, judge_timing
 
-EMPTY = "it is of an empty cluster"
-_GIVEN_UP = "a restore gave up its history, and it has no write from after the chosen copy's last one"
-_SEEMS_CONTINUED = "the chosen copy seems to continue it by its revision, but their objects were not compared"
-_NOT_SET_UP = "it seems to be of an empty cluster: it has workloads, but a new UID and no kubeadm-config"
+EMPTY = "it is from an empty cluster"
+_GIVEN_UP = "a restore gave up its history, and none of its writes is newer than the chosen copy's last write"
+_SEEMS_CONTINUED = (
+    "judging by the revisions, the chosen copy seems to be a later state of the same data, but their objects were "
+    "not compared"
+)
+_NOT_SET_UP = "it seems to be from an empty cluster: it has workloads, but a new UID and no kubeadm-config"
 _WHY_UNRELATED = {
-    Relation.FORKED: "it is of another history than the chosen copy",
-    Relation.OTHER_CLUSTER: "it is of another cluster than the chosen copy",
-    Relation.UNKNOWN: "nothing proves that the chosen copy continues it",
+    Relation.FORKED: "it belongs to a different history than the chosen copy",
+    Relation.OTHER_CLUSTER: "it is from a different cluster than the chosen copy",
+    Relation.UNKNOWN: "it may contain writes that the chosen copy lacks",
 }
 
 
@@ -82,7 +85,7 @@ class Ranking:
     def explain(self, copy: Copy) -> str:
         """Say why a copy was chosen, or why not."""
         if copy == self.chosen:
-            return copy.obeyed or "it is the latest copy of the present history that may be chosen"
+            return copy.obeyed or "it is the newest eligible copy of the history that the cluster ran last"
         if copy.unusable or not self.chosen:
             return copy.unusable or copy.withheld
         if not self._has_more(copy, self.chosen):
@@ -94,9 +97,15 @@ class Ranking:
             return copy.withheld
         related = lineage.relate(copy, self.chosen)
         if related.relation is not Relation.OTHER_CLUSTER and lineage.have_other_addresses(copy, self.chosen):
-            return "its members have other addresses than those of the chosen copy, so one may be of a clone"
+            return (
+                "its members have different addresses than the chosen copy's members, so one of the two copies may "
+                "be from a cloned cluster"
+            )
         if related.relation is Relation.CONTINUES:
-            return f"it continues the chosen copy, but {self.chosen.obeyed or 'not in the present history'}"
+            return (
+                "it has later writes than the chosen copy, but "
+                f"{self.chosen.obeyed or 'the cluster did not run that history last'}"
+            )
         return f"{_WHY_UNRELATED[related.relation]}: {related.evidence}"
 
 

@@ -369,7 +369,7 @@ class BackupReader:
         """Yield one entry for the unread files of each series."""
         for series in self._series.values():
             if unread_leads := series.unread:
-                why = "it is older by its name or time, and no content contradicts that"
+                why = "its name or file time shows that it is older, and nothing that was read contradicts that"
                 if series.is_cut:
                     why = f"at most {MAX_FILES_READ} files of one series are read"
                 elif not unread_leads[0].likely:
@@ -379,14 +379,20 @@ class BackupReader:
     def continued(self) -> Iterator[Copy]:
         """Yield one entry for the older files of each series that were read in vain."""
         for files in (series.continued for series in self._series.values() if series.continued):
-            yield replace(files[0].copy, unusable="a later file of its series continues it", count=len(files))
+            yield replace(
+                files[0].copy,
+                unusable="a later file in the same series has a later state of its data",
+                count=len(files),
+            )
 
     def describe_limits(self) -> Iterator[str]:
         """Yield a warning for each series whose unread files may be newer."""
         for series in (series for series in self._series.values() if series.is_cut):
             places = [lead.backup.place for lead in series.unread]
             files = plural(len(places), "file")
-            yield f"{files} like {places[0]} stay unread, and may be newer: their dates show no order"
+            yield (
+                f"{files} like {places[0]} were not read, and may be newer, because their dates do not show their order"
+            )
 
     def _series_of(self, lead: BackupLead) -> _Series:
         scheme, _, rest = lead.backup.place.partition("://")

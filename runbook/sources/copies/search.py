@@ -126,14 +126,14 @@ class Listing:
         advice = f"if backups are there, name their directory with --snapshot host://{host}/DIRECTORY"
         yield from (mounts.describe_hidden_backups(mount, host) for mount in self.unmounted)
         if links := [f"host://{host}{path}" for path in self.broken_links]:
-            yield f"these links lead to nothing; if backups belong there, mount their disk: {list_first_few(links)}"
+            yield f"these symbolic links are broken; if backups belong there, mount their disk: {list_first_few(links)}"
         if (slow := [hit.path for hit in self.hits_of_kind("slow")]) or not self.finished:
             where = f" in {list_first_few(slow)}" if slow else ""
             yield f"the search on {host} did not finish{where}, perhaps because a mount hangs: {advice}"
         if deep := [hit.path for hit in self.hits_of_kind("deep")]:
             yield (
-                f"the search on {host} ends {SEARCH_DEPTH} folders deep, "
-                f"so {list_first_few(deep, 1)} was not searched: {advice}"
+                f"the search on {host} goes only {SEARCH_DEPTH} folders deep, so {list_first_few(deep, 1)} was not "
+                f"searched: {advice}"
             )
         if crowded := sorted((hit.path for hit in self.hits_of_kind("more")), key=names.suggests_cluster, reverse=True):
             yield (

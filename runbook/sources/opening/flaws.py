@@ -105,7 +105,7 @@ def find_file_flaws(facts: SnapshotFacts) -> Iterator[Flaw]:
         do = "a restore needs spec.paths.etcdCert to be the certificate of a user with the role root"
         yield Flaw("auth", "it has etcd authentication enabled", do)
     if facts.has_alarms:
-        do = "a restore clears it in the outage; for NOSPACE, it compacts and defragments etcd first"
+        do = "a restore clears the alarm during the outage; for NOSPACE, it compacts and defragments etcd first"
         yield Flaw(ALARM, "it has an active alarm", do)
 
 
@@ -120,7 +120,10 @@ def find_content_flaws(content: Content, *, is_raw: bool) -> Iterator[Flaw]:
             do = "use a snapshot of another member, if you can"
             yield Flaw(GAP, f"{saw}: its member was damaged", do, Use.TRUST)
     if CORRUPT in content.alarms:
-        saw = "it was taken under the alarm CORRUPT: the members had different data, and this member's may be wrong"
+        saw = (
+            "it was taken while etcd had the alarm CORRUPT: the members had different data, and this member's data "
+            "may be wrong"
+        )
         yield Flaw("corrupt-alarm", saw, "prefer a snapshot from before the alarm")
     if not content.keys:
         yield Flaw(NO_KEYS, "it contains no keys, so there is nothing to restore", "use another snapshot", Use.RESTORE)
@@ -132,7 +135,7 @@ def find_content_flaws(content: Content, *, is_raw: bool) -> Iterator[Flaw]:
     elif is_empty(content):
         yield Flaw(
             EMPTY_CLUSTER,
-            "it is of an empty cluster, without kubeadm's ConfigMap, a Secret or a workload",
+            "it is from an empty cluster, without kubeadm's ConfigMap, a Secret or a workload",
             USE_OLDER_SNAPSHOT,
         )
 

@@ -127,7 +127,7 @@ def _stat_snapshot(link: Link, path: Path) -> tuple[tuple[int, ...], int]:
         raise OSError(f"{link.address.label}: {why}")
     touched, mode, magic = _parse_stat(result.out)
     if magic != MAGIC.to_bytes(4, "little").hex():
-        raise SnapshotDamaged(path, "not-bolt", "not an etcd snapshot: bbolt's magic number is missing", "")
+        raise SnapshotDamaged(path, "not-bolt", "not an etcd snapshot: it has an invalid header", "")
     return touched, mode
 
 

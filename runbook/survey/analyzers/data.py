@@ -66,7 +66,7 @@ def _explain_unusable(member: MemberFacts, process: EtcdProcess) -> tuple[Cause,
         return causes.HOST_RESET, f"{member.name} answers, but has lost {lost} and its data"
     if member.fault == COPIED:
         return causes.COPY, f"etcd on {member.name} can only start under another member's ID: {member.why}"
-    cause, state = _STATES.get(member.data, (causes.DIFFERS, "has other data than the majority"))
+    cause, state = _STATES.get(member.data, (causes.DIFFERS, "has different data than the majority"))
     if member.fault == EMPTIED:
         state += ": its database is empty"
     elif member.data is MemberDataState.DAMAGED and member.why:
@@ -133,7 +133,10 @@ def lacking_writes(facts: Facts) -> Iterator[Problem]:
             "", f"the members lack writes that are in {list_first_few(cluster.unexplained, 1)}"
         )
     if cluster.log_lacks_writes and cluster.healthy_voters and not cluster.cannot_replace_member:
-        saw = "etcd's log lacks writes of its database, as after --force-new-cluster, so a new member would lack them"
+        saw = (
+            "a new member would miss writes that are in etcd's database but not in its log, as happens after "
+            "--force-new-cluster"
+        )
         yield causes.LOG_LACKS_WRITES.report("", saw)
 
 

@@ -43,7 +43,7 @@ def silent_hosts(facts: Facts) -> Iterator[Problem | NotChecked]:
                 "host", member.name, f"the host of {member.name}: {why}" + (f"; {remedy}" if login else "")
             )
         elif login:
-            evidence = f"triage could not log in to {member.name}, where etcd and its data may be well: {why}"
+            evidence = f"triage could not log in to {member.name}, where etcd and its data may be fine: {why}"
             steps = (InspectionStep(login.command, login.does),) if login.command else ()
             yield causes.LOGIN_REFUSED.report(member.name, evidence, remedy=remedy, steps=steps)
         else:
@@ -133,7 +133,7 @@ def quorum(facts: Facts) -> Iterator[Problem]:
     elif not cluster.has_quorum:
         yield causes.NO_QUORUM.report("", f"no member serves; a quorum needs {cluster.majority} of {cluster.voters}")
     elif cluster.voters == 2:
-        yield causes.TWO_VOTERS.report("", "the cluster has two voters, and stops if either fails")
+        yield causes.TWO_VOTERS.report("", "the cluster has two voting members, and stops if either fails")
 
 
 @Analyzer
@@ -168,7 +168,8 @@ def destructive_settings(facts: Facts) -> Iterator[Problem]:
             dangers = dangers[1:]  # that flag comes first
             yield causes.FORCES_NEW_CLUSTER.report(
                 member.name,
-                f"etcd on {member.name} has {process.place_of(FORCE_NEW_CLUSTER)}, so its next start drops all others",
+                f"etcd on {member.name} has {process.place_of(FORCE_NEW_CLUSTER)}, so its next start removes all "
+                "other members",
                 remedy=process.advise_against_force(member.name),
                 severity=ProblemSeverity.FAULT if member.serves and not member.is_broken else ProblemSeverity.RISK,
             )

@@ -27,11 +27,11 @@ class ClearAlarms(WayRule):
         ):
             return self.rule_out("the members have different data; clearing the alarm would hide that")
         if not cluster.serves_its_data:
-            return self.rule_out("that needs a quorum of members with intact data")
+            return self.rule_out("this option needs a quorum of members with intact data")
         return self.offer(
             Rank.NEEDED_FIRST,
             f"etcd refuses writes because of the alarm {' and '.join(cluster.alarms)}",
-            loses="no object, but the old revisions: after `runbook finish`, going back in time needs a snapshot",
+            loses="no objects, only their old revisions. After `runbook finish`, going back in time needs a snapshot",
             outage="writes fail until the last step; each member pauses while it defragments",
         )
 

@@ -26,9 +26,9 @@ class FenceEmpty(WayRule):
         where = locate_real_data(situation)
         if not where:
             return self.rule_out("nothing that was read shows where the real data is")
-        danger = "takes writes that will be lost"
+        danger = "is accepting writes that will be lost"
         if not any(_has_leader(situation, member) for member in serving):
-            danger = "serves nobody now, but any write that it takes later is lost"
+            danger = "serves nobody now, but any write that it accepts later will be lost"
         why = f"an empty cluster on {list_names(serving)} {danger}; the real data is {where}"
         down = "no API server answers until the real cluster is back"
         outage = "none for the real cluster" if situation.cluster.has_quorum else down

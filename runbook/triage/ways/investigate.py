@@ -32,7 +32,7 @@ class Investigate(WayRule):
         cluster = situation.cluster
         problems = find_manual_problems(situation)
         if not problems:
-            return self.rule_out("no fault was found that the other options leave open")
+            return self.rule_out("no fault was found that only a person can fix")
         if cluster.hashes_disagree:
             return self._offer_with_outage(cluster, Rank.NEEDED_FIRST, join_evidence(problems))
         rank = Rank.REPAIR if any(_comes_first(situation, problem) for problem in problems) else Rank.OTHERWISE
@@ -40,12 +40,14 @@ class Investigate(WayRule):
 
     def as_last_answer(self, situation: Situation) -> Way:
         """Return the way for a cluster for which no other one can be recommended."""
-        remark = "the evidence supports no repair and no restore"
+        remark = "nothing that triage has found justifies a repair or a restore"
         unverified_data = describe_unverified_data(situation.cluster)
         if is_salvage_the_only_option(situation) and not unverified_data:
-            remark = "only damaged data is known"
+            remark = "all data that triage has found is damaged"
         if situation.cluster.undecided:
-            remark = "the copies are of several histories, and nothing shows which one the cluster ran last"
+            remark = (
+                "the copies of the data belong to different histories, and nothing shows which one the cluster ran last"
+            )
         reason = unverified_data or join_evidence(situation.faults) or describe_blind_spot(situation)
         why = f"{remark}: {reason}"
         return replace(
@@ -109,13 +111,15 @@ def list_investigation_steps(situation: Situation) -> Iterator[NextStep]:
     if cluster.undecided:
         yield by_hand("preview the plans of the copies below, and run one of them")
     elif is_salvage_the_only_option(situation):
-        yield by_hand("if there is a backup or another control plane, run triage with --snapshot or its --host")
+        yield by_hand(
+            "if there is a backup or another control plane, run triage again, and name it with --snapshot or --host"
+        )
         yield by_hand(f"if there is none, {SalvageDisk.title}")
     serving_sides = sum(
         any(member.serves and member.name in history for member in cluster.members) for history in cluster.histories
     )
     if serving_sides > 1:
-        yield by_hand("several sides serve now, and only one can keep its writes: choose soon")
+        yield by_hand("choose soon: several sides are accepting writes, and only one side can keep them")
     if cluster.histories and not cluster.last_history:
         yield by_hand("compare the sides with --explain, and keep one of them")
     if cluster.dispute:
@@ -124,7 +128,9 @@ def list_investigation_steps(situation: Situation) -> Iterator[NextStep]:
         if member.unexamined:
             continue
         cause = f" ({member.why})" if member.why else ""
-        yield by_hand(f"before you restore other data, find out why that of {member.name} could not be verified{cause}")
+        yield by_hand(
+            f"before you restore other data, find out why the data of {member.name} could not be verified{cause}"
+        )
 
 
 def list_restarts_afterwards(situation: Situation) -> list[Repair]:

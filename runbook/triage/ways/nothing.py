@@ -38,7 +38,7 @@ def describe_blind_spot(situation: Situation) -> str:
     if failed := [gap.why for gap in situation.analysis.not_checked if _may_hide_fault(gap)]:
         return f"a fault may have been missed: {failed[0]}"
     if not situation.cluster.has_quorum:
-        return "no member of etcd was seen to serve"
+        return "triage did not find any etcd member that serves requests"
     if not any(host.api for host in situation.facts.hosts):
         return "no API server could be asked"
     return ""

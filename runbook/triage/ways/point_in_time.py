@@ -32,16 +32,18 @@ class PointInTime(RestoreRule):
         deletion = next((deletion for deletion in burst if find_source_before(cluster, deletion)), burst[0])
         base = find_source_before(cluster, deletion)
         if not base and snapshot_revision and snapshot_revision < deletion.revision:
-            return self.rule_out(f"{why}, but etcd has compacted, and its log begins after the snapshot")
+            return self.rule_out(
+                f"{why}, but etcd has compacted those revisions, and its log does not reach back to the snapshot"
+            )
         if gone := burst[: burst.index(deletion)]:
             why += f"; {listed(deletion.target for deletion in gone)} can only come back from an older snapshot"
         why += (
-            "; the control plane needs that"
+            "; the control plane needs what was deleted"
             if cluster.lacks_needed_object
             else "; restore only if that was an accident"
         )
         source = base and with_option(base, f"until=before-delete:{deletion.target}")
-        loses = f"every change since then, in all namespaces; writes to objects so far: {deletion.later}"
+        loses = f"every change since the deletion, in all namespaces (writes to objects so far: {deletion.later})"
         why_not = _why_not(cluster, source)
         rank = Rank.OFFER if why_not else Rank.BEST_RESTORE  # without a quorum, one restore cures both faults
         way = self.offer_restore(cluster, rank, why, source, loses, losses_after(deletion.revision - 1), why_not)

@@ -18,7 +18,7 @@ from runbook.triage.way import Rank, Way, WayRule, Work, join_evidence
 from runbook.triage.ways.snapshot import FromSnapshot
 from runbook.triage.ways.survivor import FromSurvivor
 
-_WHY_NOT = "if the old address can come back, that is the better cure"
+_WHY_NOT = "it is better to give the host its old address back, if you can"
 
 
 class MoveToNewAddress(WayRule):
@@ -26,7 +26,7 @@ class MoveToNewAddress(WayRule):
 
     id = Cure.READDRESS
     title = "move to the new address"
-    open_if = "a control plane of kubeadm has another address than its settings or the member list"
+    open_if = "a control plane of kubeadm has a different address than its settings or the member list"
     lost = "nothing; if the move needs a restore, as with `survivor` or `snapshot`"
     needs = NEEDS_TO_RUN_ETCD | NEEDS_TO_RUN_API | {Need.SIGN, Need.STOP_SERVICES, Need.RESTART_KUBELET}
 
@@ -36,7 +36,7 @@ class MoveToNewAddress(WayRule):
         if not moved:
             return self.rule_out("no control plane has a new address")
         if not cluster.stacked or cluster.setup != BY_KUBEADM:
-            return self.rule_out("runbook moves only kubeadm's stacked control plane")
+            return self.rule_out("runbook can change the address only of a kubeadm control plane with stacked etcd")
         why = listed(f"{host.name} has {host.new} instead of {host.old}" for host in moved)
         situation = situation_after_move(situation)
         if reason := _reason_to_restore(situation):
@@ -62,7 +62,9 @@ class MoveToNewAddress(WayRule):
         staying = [member for member in situation.cluster.voting_members if member.name not in moved]
         if staying and not any(member in situation.cluster.healthy_voters for member in staying):
             return Work(
-                by_hand=[f"first let {list_names(staying)} serve, and name them with --host: the repair needs them"]
+                by_hand=[
+                    (f"the repair needs {list_names(staying)}: get etcd working there, and name each host with --host")
+                ]
             )
         for member in _find_moved_members(situation):
             process = situation.process(member)

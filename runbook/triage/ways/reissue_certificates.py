@@ -21,7 +21,7 @@ class ReissueCertificatesRule(WayRule):
     def judge(self, situation: Situation) -> Way:
         hosts = _find_hosts_to_reissue(situation)
         if not hosts:
-            return self.rule_out("no certificate was found that runbook should issue anew")
+            return self.rule_out("no certificate was found that needs to be issued again")
         if blockers := [
             problem
             for member in hosts

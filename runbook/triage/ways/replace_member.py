@@ -58,7 +58,9 @@ class ReplaceMembers(WayRule):
             if not member.is_broken and (member.serves or member in situation.held_back)
         ]
         if not cluster.has_quorum or len(cluster.voting_members) - len(staying) > spare:
-            return self.rule_out(f"that needs {cluster.majority} serving of {cluster.voters} members, with intact data")
+            return self.rule_out(
+                f"this option needs {cluster.majority} of the {cluster.voters} members to be serving, with intact data"
+            )
         if blockers := [
             problem for member in members for problem in situation.blockers(member, self._needs(situation, member))
         ]:
@@ -78,10 +80,15 @@ class ReplaceMembers(WayRule):
         if cluster.broken_members and (
             down := [member for member in members if not (member.is_broken or member.serves)]
         ):
-            why_not = f"etcd adds no member while {list_names(down)} is down, so this plan removes that too"
+            why_not = (
+                f"etcd cannot add a member while {list_names(down)} is down, so this plan also removes "
+                f"{list_names(down)}"
+            )
         outage = "until the alarm is cleared" if cluster.alarms else "none, if no other member fails meanwhile"
         if situation.held_back:
-            outage = f"from the stop of {list_names(members)} until {list_names(situation.held_back)} runs again"
+            outage = (
+                f"from when the plan stops {list_names(members)} until {list_names(situation.held_back)} runs again"
+            )
         way = self.offer(
             _rank(situation, members), why, outage=outage, loses=_describe_loss(members, staying), why_not=why_not
         )
@@ -176,7 +183,7 @@ def _describe_proof(cluster: ClusterFacts, staying: list[MemberFacts]) -> str:
         return "which is verified"
     if all(member.hash is not None for member in staying):
         return "which is verified, and equal on these members"
-    return "which is verified, but could not be compared"
+    return "which is verified, but could not be compared between these members"
 
 
 def _describe_loss(members: list[MemberFacts], staying: list[MemberFacts]) -> str:
@@ -230,5 +237,5 @@ def _advise_on_successor(situation: Situation, member: MemberFacts) -> str:
     if not situation.cluster.stacked:
         return f"install etcd and its certificates on a host in the place of {host}, and write a repair with `add`"
     if situation.process(member).lacks_settings or not member.started:
-        return f"triage or {JOIN_COMMAND} can make {host} a control plane again after {RESET_ADVICE}"
+        return f"to make {host} a control plane again, use triage or {JOIN_COMMAND}, but only after {RESET_ADVICE}"
     return f"type `kubectl delete node {shlex.quote(member.name)}`, and add a new host with {JOIN_COMMAND}"

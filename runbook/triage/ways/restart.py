@@ -18,13 +18,15 @@ class RestartStopped(WayRule):
 
     id = Cure.RESTART
     title = "restart what is stopped"
-    open_if = "a start cures a root cause, such as a stopped kubelet, and a quorum can form"
+    open_if = "starting something fixes a root cause, such as a stopped kubelet, and a quorum can form"
     needs = NEEDS_TO_RUN_ETCD | NEEDS_TO_RUN_API | {Need.STOP_SERVICES}
 
     def judge(self, situation: Situation) -> Way:
         cluster = situation.cluster
         if cluster.unnamed_running_members:
-            return self.rule_out("members that run were not named, so it is unknown what the cluster needs")
+            return self.rule_out(
+                "some running members were not named with --host, so triage cannot tell what the cluster needs"
+            )
         if unread := _find_members_to_read(situation):
             why = f"a restore is needed, but {list_names(unread)} could not be read, and may have the newest data"
             return self.offer(Rank.REPAIR, why, outage="until the restore", remark=why)

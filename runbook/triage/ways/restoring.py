@@ -48,7 +48,7 @@ class RestoreRule(WayRule):
         if why := why_no_restore(situation.cluster):
             return self.rule_out(why)
         if situation.cluster.undecided:
-            return self.rule_out("a person must first choose among the histories of the copies")
+            return self.rule_out("the copies of the data belong to different histories, and you must choose one first")
         way = self.judge_source(situation)
         if way.outage != RESTORE_OUTAGE:
             return way
@@ -85,7 +85,7 @@ class RestoreRule(WayRule):
         if writes := describe_lacked_writes(cluster, source):
             loses += f"; also {writes}"
         if separate := [member for member in cluster.members if member.has_own_cluster]:
-            loses += f"; what was written to the separate cluster on {list_names(separate)} is lost"
+            loses += f"; also everything that was written to the separate cluster on {list_names(separate)}"
         way = self.offer(rank, why, outage=RESTORE_OUTAGE, loses=loses, why_not=why_not)
         return replace(way, source=source, losses=(*losses, *list_separate_cluster_losses(separate)))
 
@@ -102,7 +102,7 @@ def why_no_restore(cluster: ClusterFacts) -> str:
         hosts = listed(unnamed.host for unnamed in cluster.unnamed_running_members)
         return f"etcd runs on {hosts}: a restore would leave two clusters"
     if unexamined := [member for member in cluster.members if member.unexamined]:
-        return f"the data of {list_names(unexamined)} may be elsewhere than etcd looks for it"
+        return f"the data of {list_names(unexamined)} may not be in the directory where etcd looks for it"
     return ""
 
 

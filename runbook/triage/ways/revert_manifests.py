@@ -31,8 +31,8 @@ class RevertToFormer(WayRule):
     """Put back the last manifests that can have worked. ``triage/former_manifests.py`` finds them."""
 
     id = Cure.REVERT
-    title = "put the former manifests back"
-    open_if = "a static pod fails after an edit, or an upgrade is half done, and a former manifest fits the host"
+    title = "put the earlier manifests back"
+    open_if = "a static pod fails after an edit, or an upgrade is half done, and an earlier manifest fits the host"
     needs_members = False
 
     def judge(self, situation: Situation) -> Way:
@@ -40,9 +40,12 @@ class RevertToFormer(WayRule):
         if not revertible:
             searched = [(host.name, host.former) for host in situation.facts.hosts if host.former]
             if not searched:
-                return self.rule_out("nothing shows that a change of a manifest has failed")
+                return self.rule_out("nothing shows that a changed manifest has caused a failure")
             refused = "; ".join(f"on {name}, {why}" for name, former in searched for why in former.refused)
-            return self.rule_out(refused or "no former manifest was found; with --snapshot, a bundle is searched too")
+            return self.rule_out(
+                refused
+                or "no earlier version of the manifest was found; add --snapshot to search a backup's bundle too"
+            )
         why = "; ".join(
             f"{host.name} can go back to {listed(map(_describe_manifest, former.chosen))}"
             for host, former in revertible
@@ -54,7 +57,7 @@ class RevertToFormer(WayRule):
             f"on {host.name}, {former.other_data}" for host, former in revertible if former.other_data
         ):
             loses = "the writes that only the other directory has"
-            why_not = "a person must choose between the two"
+            why_not = "you must choose between the two directories"
             return self.offer(Rank.BEST_OFFER, choice, outage=outage, loses=loses, why_not=why_not)
         if doubt := situation.cluster.needs_restore or next(_find_doubts(situation, revertible), ""):
             return self.offer(Rank.BEST_OFFER, why, outage=outage, why_not=doubt)

@@ -25,7 +25,7 @@ class SalvageDisk(RestoreRule):
         # With this fault the database is verified, and `survivor` restores all that there is.
         damaged = [member for member in damaged if member.fault != "old-log-damaged"]
         if not damaged or (cluster.survivor and cluster.complete):
-            return self.rule_out("no damaged disk has more to give")
+            return self.rule_out("no damaged disk has any further data that could be salvaged")
         if faults := find_restore_blockers(situation):
             return self.rule_out(f"a restored member would fail too: {join_evidence(faults)}")
         best = max(damaged, key=lambda member: (member.revision, member.has_database, member.name))
@@ -36,9 +36,12 @@ class SalvageDisk(RestoreRule):
         ):
             source = with_option(source, "force=true")
         why = f"the data of {best.name} is damaged, but parts of it may be readable"
-        loses = "what cannot be read; the preview lists what is missing or may be stale, and what cannot be known"
+        loses = (
+            "whatever cannot be read. The dry run lists the objects that are missing or may be outdated, and says "
+            "what it cannot determine"
+        )
         return self.offer_restore(
-            cluster, Rank.OFFER, why, source, loses, (), "only a person can accept an unknown loss"
+            cluster, Rank.OFFER, why, source, loses, (), "the loss is unknown, so only you can decide to accept it"
         )
 
 

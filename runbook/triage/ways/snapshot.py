@@ -73,7 +73,7 @@ def _describe_found_source(cluster: ClusterFacts) -> str:
     if not (cluster.snapshot.searched and cluster.snapshot.url):
         return ""
     if cluster.copies_newer_than(cluster.snapshot.url):
-        return "the best backup that triage may choose by itself"
+        return "the best backup that triage is allowed to choose without asking you"
     has_unread = any(copy.in_doubt for copy in cluster.copies) or any(place.limit for place in cluster.searched)
     if has_unread or cluster.silent_hosts:
         return "the newest good backup that triage could read"
@@ -106,7 +106,7 @@ def _describe_loss(cluster: ClusterFacts) -> str:
     if cluster.other_source and cluster.other_source.revision is not None:
         newest = max(newest, cluster.other_source.revision)
     if newest >= snapshot_revision > 0 and not cluster.copies:
-        loses += f": it has revision {snapshot_revision}, and the members have {newest}"
+        loses += f": the snapshot has revision {snapshot_revision}, and the members have {newest}"
     return loses
 
 

@@ -50,7 +50,7 @@ class FromSurvivor(RestoreRule):
             why_not = describe_unverified_data(cluster)
         else:
             source = cluster.survivor
-            what = "the freshest disk that is left"
+            what = "the newest data that is left on a member's disk"
             loses, losses = _describe_loss(cluster)
             why_not = ""
         if cluster.has_quorum and source.startswith("member://"):
@@ -74,13 +74,13 @@ class FromSurvivor(RestoreRule):
         if situation.is_deadlocked:
             return f"{evidence}, and keeps {list_names(situation.held_back)} from starting", ""
         if cluster.serves_its_data and not cluster.cannot_replace_member:
-            return LACKS_WRITES, "it is needed only before a host joins"
+            return LACKS_WRITES, "needed only before you add a host"
         if cluster.needs_restore:
             return cluster.needs_restore, ""
         if cluster.serves_its_data:
             return f"{list_names(cluster.broken_members)} cannot join: {LACKS_WRITES}", ""
         if cluster.is_viable and not situation.needs_new_member_list:
-            return "the cluster has no quorum", "it is needed only if no majority can come back"
+            return "the cluster has no quorum", "needed only if you cannot bring a majority of the members back"
         return evidence, ""
 
 
@@ -101,13 +101,13 @@ def _describe_loss(cluster: ClusterFacts) -> tuple[str, tuple[LostWrites, ...]]:
     if cluster.complete and cluster.passed_over.names:
         return "no write that a majority has acknowledged", ()
     if cluster.complete:
-        return "no acknowledged write: a majority of the logs is intact", ()
+        return "no acknowledged write, because a majority of the members have intact logs", ()
     if len(started) < len(cluster.voting_members) and all(member.data is MemberDataState.INTACT for member in started):
-        return "no acknowledged write: the log of every member that has ever run is intact", ()
+        return "no acknowledged write, because the log of every member that has ever run is intact", ()
     if with_damaged_log := [member for member in cluster.members if member.fault == "log-damaged"]:
         loses = (
             f"writes after the damage in the log of {list_names(with_damaged_log)}, "
             "unless another member's log has them"
         )
         return loses, (LostWrites("after-log-damage", tuple(member.name for member in with_damaged_log)),)
-    return "writes that only the lost members had; none if the survivor was up to date", ()
+    return "any writes that only the lost members had (none, if the survivor was up to date)", ()

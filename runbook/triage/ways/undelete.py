@@ -29,21 +29,23 @@ class UndeleteObjects(WayRule):
         why = describe_deletions(burst)
         gone = [deletion.target for deletion in burst if not _make_undelete(cluster, deletion, "")]
         if cluster.alarms or not cluster.serves_its_data or not _find_working_host(situation):
-            return self.rule_out(f"{why}, but an API server must take writes first")
+            return self.rule_out(f"{why}, but this option needs an API server that accepts writes")
         if any(deletion.in_wide_range for deletion in burst):
             return self.rule_out(f"{why} with a whole range of etcd's keys, so any other object may be gone too")
         if len(burst) > MAX_REPAIRS:
             return self.rule_out(f"{why}, but one `runbook undelete` takes at most {MAX_REPAIRS}")
         if burst[-1].target in gone:
-            return self.rule_out(f"{why}, but etcd has compacted: name an older snapshot with --snapshot")
+            return self.rule_out(
+                f"{why}, but etcd has compacted those revisions: name an older snapshot with --snapshot"
+            )
         if gone:
             why += f"; {listed(gone)} can only come back from an older snapshot"
-        loses = "no other write; deleted volumes and old tokens do not come back"
+        loses = "no other changes. Deleted volumes and old tokens do not come back"
         if any(not find_source_before(cluster, deletion) for deletion in burst if deletion.target not in gone):
             loses = f"the changes to these objects since the snapshot, but {loses}"
         if cluster.lacks_needed_object:
             remark = why if gone else ""
-            why += "; the control plane needs that"
+            why += "; the control plane needs what was deleted"
             return self.offer(Rank.REPAIR, why, outage="none", loses=loses, remark=remark)
         why_not = "only you know whether the deletion was intended"
         return self.offer(Rank.OFFER, why, outage="none", loses=loses, why_not=why_not)

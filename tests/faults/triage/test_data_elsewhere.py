@@ -77,5 +77,5 @@ def test_the_old_data_that_a_restore_kept_is_offered_as_a_source(up: Up, wal_dir
     on(responder, f"rm -rf /var/lib/etcd/member {WAL_DIR}/*")
     found = follow(responder, "survivor")
     assert found["ways"]["snapshot"]["source"].endswith("/snapshot.db")
-    assert "only the log had" not in found["ways"]["survivor"]["loses"], "its log was found too"
+    assert "were only in the log" not in found["ways"]["survivor"]["loses"], "its log was found too"
     responder.assert_whole()

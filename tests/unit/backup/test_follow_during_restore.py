@@ -126,7 +126,7 @@ def test_a_closed_port_is_said_in_plain_words(tmp_path: Path) -> None:
         paths = {"etcdCA": str(certificate), "etcdCert": str(certificate), "etcdKey": str(key)}
         plan = make_backup_plan(tmp_path, nodes=[node | {"clientURLs": [f"https://{address}"]}], paths=paths)
         members = [LocalMember(plan, tmp_path / name) for name in ("m1", "m2", "m3")]
-        with pytest.raises(Unavailable, match=r"(?m)^cannot follow the cluster: m1, m2, m3: etcd is down$"):
+        with pytest.raises(Unavailable, match=r"(?m)^cannot ship the cluster's log: m1, m2, m3: etcd is down$"):
             Follower(plan, MemoryStore(), members, print).run_round()
         key.unlink()
         with pytest.raises(Unreadable, match=r"tls\.key") as raised:

@@ -363,7 +363,7 @@ def test_the_leftover_of_a_failed_save_does_not_count_as_a_backup_without_being_
 
 
 @pytest.mark.parametrize(
-    ("files", "doubt"), [(["etcd.db"], "a copy renews"), (["a/etcd-{}.db", "b/etcd-{}.db"], "several folders")]
+    ("files", "doubt"), [(["etcd.db"], "Copying a file resets that time"), (["a/etcd-{}.db", "b/etcd-{}.db"], "several folders")]
 )
 def test_a_guess_about_another_tools_file_is_named(history, monkeypatch, files, doubt):
     monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
@@ -567,7 +567,7 @@ def test_a_large_store_costs_no_more_than_latest_but_for_the_ends_of_older_logs(
         mock.requests.clear()
         text = history.list(plan, "--max-age=2h").stdout
         assert len(mock.requests) <= for_latest + extra
-        assert "--all shows" in text
+        assert "add --all to list" in text
         assert text.count("GAP") == older_logs
         assert len(history.json(plan)["snapshots"]) == history.list(plan, "--all").stdout.count("\n+ ") == 200
 

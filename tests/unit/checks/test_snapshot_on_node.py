@@ -144,7 +144,7 @@ def test_a_fetched_copy_whose_checksum_differs_from_the_file_on_the_host_blocks(
 def test_a_damaged_database_blocks_even_if_its_checksum_on_the_host_is_right() -> None:
     """Its database may be, which a host without etcdutl cannot tell."""
     damage = Flawed(
-        "/opt/etcd.db", Flaw("trailer", "its database is damaged: it has no bbolt magic number. Use another snapshot.")
+        "/opt/etcd.db", Flaw("trailer", "its database is damaged: it has an invalid header. Use another snapshot.")
     )
     reported_findings = findings(NO_ETCDUTL, plan=THERE, fetching=Fetching(fails=damage))
     assert of(reported_findings, "SnapshotWhole", "SnapshotContent") == [("SnapshotWhole", "m2", BLOCKS)]

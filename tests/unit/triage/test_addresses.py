@@ -64,7 +64,7 @@ def test_a_majority_cannot_move_without_data_to_restore() -> None:
 def test_only_kubeadms_stacked_control_plane_is_moved(etcd) -> None:
     _, way, _ = judged("readdress", {"m1": at("10.0.2.10")}, etcd=etcd)
     assert not way.open
-    assert "only kubeadm's stacked" in way.why
+    assert "only of a kubeadm control plane with stacked etcd" in way.why
 
 
 def test_a_host_that_would_still_fail_is_not_moved() -> None:

@@ -63,7 +63,7 @@ def test_no_salvage_onto_a_host_where_etcd_cannot_start():
 @pytest.mark.parametrize(
     ("c", "why"),
     [
-        (first_is_damaged("wiped"), "only damaged data is known"),
+        (first_is_damaged("wiped"), "all data that triage has found is damaged"),
         (changed(first_is_damaged("wiped wiped silent"), 2, unverified=True), "the data of m3 was not verified"),
     ],
 )
