@@ -84,7 +84,9 @@ def find_unsupported_parts(protection: Protection, draft: Draft, hosts: Sequence
     """Return why this setup cannot have a part, by the part's key in the plan."""
     reasons = {}
     if not is_stacked(hosts):
-        reasons["bundle"] = "only kubeadm's stacked control plane has one, so back up the CAs yourself"
+        reasons["bundle"] = (
+            "runbook can make a bundle only for a kubeadm control plane with stacked etcd, so back up the CAs yourself"
+        )
     if not all(node.has_tls for node in draft.nodes):
         reasons["follow"] = "log shipping needs an etcd with TLS"
     if not protection.key:
@@ -101,7 +103,7 @@ def _complete_settings(protection: Protection, draft: Draft, hosts: Sequence[Hos
         "compress": True,
         "encrypt": {"recipients": Commented(list(protection.recipients), [protection.key_advice()])},
         "bundle": Commented(True, behind=BUNDLE_COMMENT),
-        "follow": {"every": Commented("5s", behind="how often the later writes are shipped")},
+        "follow": {"every": Commented("5s", behind="how often new writes are copied to the store")},
         "drill": {"identityFile": str(protection.key)},
         "metrics": Commented(str(protection.metrics), ["node_exporter's --collector.textfile.directory"]),
     }
@@ -114,7 +116,7 @@ def _placeholder_settings(hosts: Sequence[HostFacts]) -> dict[str, Any]:
             "url": Commented(
                 PLACEHOLDER_STORE,
                 [
-                    "REPLACE this directory on your machine by the store: s3://BUCKET/PREFIX, gs://, az://, or",
+                    "REPLACE this directory on your machine with your store: s3://BUCKET/PREFIX, gs://, az://, or",
                     "host://NODE/DIRECTORY. Credentials come from the environment.",
                 ],
             )

@@ -171,7 +171,9 @@ def run_command(draft: Draft, hosts: Sequence[HostFacts], file: str) -> str:
     spare = _find_dispensable_nodes(draft, hosts)
     silent = {host.place.host for host in hosts if host.why_silent}
     if not spare and any(node.host in silent for node in draft.nodes):
-        return NextStep(f"runbook run {file}", "only once most hosts answer; otherwise the preview says how to recover")
+        return NextStep(
+            f"runbook run {file}", "works only once most hosts answer; until then, the dry run says how to recover"
+        )
     return NextStep(f"runbook run {file}{_without_options(spare)}", f"if {listed(spare)} stays down" if spare else "")
 
 
@@ -436,7 +438,11 @@ def _note_unknown_workers(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     )
     why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons) or "no host could ask one"
     draft.note("workers", f"unknown: no API server answered ({why})")
-    draft.note("workers", "the restore works without workers; add them to remove their phantom pods sooner")
+    draft.note(
+        "workers",
+        "the restore works without workers; if you add them, pods that no longer exist after the restore are stopped "
+        "sooner",
+    )
 
 
 def _add_worker(draft: Draft, node: kubernetes.KubeNode, origin: str, has_host_key: Mapping[str, bool]) -> None:

@@ -34,11 +34,13 @@ def leading_to_fresh_hosts(hosts: Sequence[HostFacts], make_step: Callable[[], N
         silent = [host.name for host in hosts if host.why_silent]
         first = f"first try to reach {listed(silent)}, which" if silent else "name any other control plane first: it"
         raise HostsEmpty(
-            f"{listed(host.name for host in answering)}: no manifests, no CA and no settings of a kubelet, "
-            "as after `kubeadm reset` or on a new machine",
+            f"{listed((host.name for host in answering))}: no manifests, no CA and no kubelet settings, as after "
+            "`kubeadm reset` or on a new machine",
             reference=error.reference,
             facts=NO_PLAN,
-            meaning=f"{first} may have newer data; otherwise a snapshot and a copy of /etc/kubernetes/pki, or a "
-            "bundle, bring the cluster back",
+            meaning=(
+                f"{first} may have newer data; otherwise, to bring the cluster back, you need a snapshot, and either "
+                "its bundle or a copy of /etc/kubernetes/pki"
+            ),
             next=(make_step(),),
         ) from error

@@ -44,12 +44,20 @@ def advise_on_login(host: HostFacts) -> Advice | None:
     reference = trouble.cause.reference
     message = printable(trouble.text)
     if lacks_users_keys(host):
-        return Advice(reference, message, "leave out sudo, under which SSH has root's keys; runbook calls sudo itself")
+        return Advice(
+            reference,
+            message,
+            "run the command without sudo, because under sudo SSH uses root's keys; runbook calls sudo itself",
+        )
     if trouble.cause is HostFailureCause.LOGIN_REFUSED:
         remedy = "name the right user with --host USER@HOST, or the right key with --identity-file"
         return Advice(reference, message, remedy, ssh_command(host.node, "true"), "tries the same login")
     if trouble.cause is HostFailureCause.KEY_UNKNOWN:
-        return Advice(reference, message, "run triage on a terminal, which shows each host's fingerprint, and asks")
+        return Advice(
+            reference,
+            message,
+            "run triage on a terminal, which shows each host's fingerprint, and asks whether to trust it",
+        )
     return Advice(reference, host.why_silent, MEANINGS[trouble.cause].advice)
 
 
@@ -85,7 +93,7 @@ def _list_next_steps(hosts: Sequence[HostFacts], cause: HostFailureCause, typed_
         yield step_without_sudo(typed_command)
     untrusted = [host.setup.trouble for host in hosts if host.setup.trouble and host.setup.trouble.compare]
     if cause is HostFailureCause.KEY_UNKNOWN:
-        yield RepeatCommand(typed_command, "on a terminal, this shows each fingerprint, and asks")
+        yield RepeatCommand(typed_command, "on a terminal, this shows each fingerprint, and asks whether to trust it")
     if untrusted:
         yield NextStep(FINGERPRINTS_COMMAND, "on the host's console: shows its real fingerprints")
     for trouble in untrusted:

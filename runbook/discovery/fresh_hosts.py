@@ -132,7 +132,10 @@ def _parse_movable(bundle: Bundle) -> ControlPlane:
     """Raises ParseError, also if the manifests are bound to their host."""
     plane = control_plane.parse_control_plane(bundle)
     if obstacles := "; ".join(plane.obstacles()):
-        do = "kubeadm writes new ones if the snapshot is in a directory with only a copy of /etc/kubernetes/pki"
+        do = (
+            "to let kubeadm write new manifests, put the snapshot into a directory that contains only a copy of "
+            "/etc/kubernetes/pki"
+        )
         if bundle.new_manifests:
             do = BY_HAND
         raise ParseError(f"the manifests in {bundle.name} do not work on other machines: {obstacles}; {do}")
@@ -196,7 +199,8 @@ def make_draft(backup: LostCluster, hosts: Sequence[HostFacts], source: Snapshot
     new_addresses = {host_of(node.peer_urls[0]) for node in draft.nodes}
     if stale := _find_stale_files(plane, {*lost} - new_addresses):
         draft.warn(
-            "files", f"{listed(stale)}: the address of a lost machine stays in there; correct it on the new ones"
+            "files",
+            f"{listed(stale)}: this still contains the address of a lost machine; correct it on the new machines",
         )
     for note in plane.bundle.search_notes:
         draft.warn("files", note)
@@ -247,7 +251,7 @@ def _require_fresh_hosts(old_address: str, hosts: Sequence[HostFacts], typed_com
                 f"{host.name} cannot be used as a new machine: {why}",
                 reference="host-not-fresh",
                 facts=NO_PLAN,
-                meaning="every host must answer, and have nothing of a cluster",
+                meaning="every host must answer, and must not be set up as part of a cluster",
                 next=(NextStep(typed_command, "after fixing the problem"),),
             )
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 _GIT_TIMEOUT = 20.0
 _IF_COMMITTED = (
-    "if it was committed, Git's history can decrypt the stored snapshots: add a new key to the file with "
-    "`age-keygen >> FILE`, and make that one the plan's recipient"
+    "if it was committed, anybody who has Git's history can decrypt the stored snapshots: add a new key to the file "
+    "with `age-keygen >> FILE`, and make that one the plan's recipient"
 )
 _SPECIAL_IN_PATTERNS = re.compile(rb"[\\*?\[ ]")
 
@@ -47,7 +47,7 @@ def _add_to_ignore_file(key: Path, ignore_file: Path) -> str:
         if not key.exists():
             raise
         return f"Git does not ignore the private key {key}, and {ignore_file} cannot be written: {error.strerror}"
-    return f"added {key.name} to {ignore_file}, so that Git does not take the private key"
+    return f"added {key.name} to {ignore_file}, so that the private key is not committed"
 
 
 def _is_ignored(key: Path, ignore_file: Path) -> bool:

@@ -375,13 +375,13 @@ def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: S
         draft = make_draft(hosts, snapshot, resolved, logins, stored, request.tools, retype, restores=request.restores)
     draft.workers = worker_logins.with_configured_logins(draft.workers, hosts, request.hosts)
     for problem in surveying.find_lasting_problems(hosts):
-        draft.warn("top", f"{problem.evidence}; a restore does not cure that: {problem.remedy}")
+        draft.warn("top", f"{problem.evidence}; a restore does not fix that: {problem.remedy}")
     draft.move(request.moved_hosts)
     draft.start_kubelet = request.start_kubelet
     if is_salvage(snapshot.url):
         draft.rbac = []
         draft.secrets = []
-        draft.note("rbac", "a salvage may lack any object, so none is required")
+        draft.note("rbac", "salvaged data may lack any object, so the plan requires none")
     if request.may_follow_restore and draft.bump != Cluster.bump_revision:  # the default grows by itself
         draft.note("bump", f"{draft.bump} is doubled, so that this plan also works after another restore")
         draft.bump *= 2
@@ -433,8 +433,8 @@ def _takes_origins_backups(request: InitRequest, origin: Origin) -> bool:
 def _describe_origin_on_fresh_hosts(request: InitRequest, origin: Origin) -> str:
     file = origin.plan.file
     if _takes_origins_backups(request, origin):
-        return f"with --snapshot {file}, the new plan keeps your steps, checks and webhooks"
-    return f"the new plan lacks the steps, checks and webhooks of {file}: copy them into it before the run"
+        return f"with --snapshot {file}, the new plan keeps your custom steps, checks and webhooks"
+    return f"the new plan lacks the custom steps, checks and webhooks of {file}: copy them into it before the run"
 
 
 @contextlib.contextmanager

@@ -138,8 +138,9 @@ class Origin:
             without_log = shlex.quote(f"{self.backups}?{LATEST}")
             draft.warn(
                 "snapshot",
-                f"{self.plan.file.name} restores only the newest snapshot, but this plan also replays the shipped log, "
-                f"with any accident in it; to leave the log out, give preview and run --snapshot {without_log}",
+                f"{self.plan.file.name} restores only the newest snapshot, but this plan also replays the shipped "
+                "log, so it also restores any mistake that was made since that snapshot; to leave the log out, add "
+                f"--snapshot {without_log} to preview and run",
             )
 
     def _keep_token(self, draft: Draft) -> None:

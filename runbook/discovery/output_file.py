@@ -13,7 +13,7 @@ from runbook.base.files import replace_file
 
 RetypeWithFile = Callable[[Path], str]
 """Returns the same command, to be typed, with another output file."""
-NO_PLAN = "no host is changed, and no plan was written"
+NO_PLAN = "no host was changed, and no plan was written"
 NOTHING_DONE = "no host was contacted, and no file was written"
 CHECKED_FIRST = "runbook checks the output file before it contacts any host"
 
@@ -69,7 +69,7 @@ def write(out: Path, text: str, force: bool, retype: RetypeWithFile) -> None:
         raise UsageError(
             f"-o {out}: the file was created in the meantime, and is not overwritten",
             reference="file-exists",
-            facts=f"no host is changed; another process created {out}",
+            facts=f"no host was changed; another process created {out}",
             meaning="the plan is printed, but not saved in a file",
             next=(
                 NextStep(retype(find_free_name(out)), "asks the hosts again, and writes another file"),
@@ -81,7 +81,7 @@ def write(out: Path, text: str, force: bool, retype: RetypeWithFile) -> None:
             out.unlink(missing_ok=True)
         meaning = "the plan is printed, but not saved in a file"
         why = f"it cannot be written: {error.strerror}"
-        raise _unwritable_error(out, why, retype, "no host is changed, and no file was written", meaning) from error
+        raise _unwritable_error(out, why, retype, "no host was changed, and no file was written", meaning) from error
 
 
 def _unwritable_error(out: Path, why: str, retype: RetypeWithFile, facts: str, meaning: str) -> UsageError:

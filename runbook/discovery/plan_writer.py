@@ -23,7 +23,7 @@ from runbook.survey.requests import NO_TOOL
 
 _MAX_COPIES = 99
 """As in the schema."""
-_OWN_LOGINS = "without a user or a key, everybody logs in as their SSH configuration says, or else as root"
+_OWN_LOGINS = "if no user or key is set here, each person's own SSH configuration applies, and the default user is root"
 PLACEHOLDER = "name-the-snapshot-here.db"
 """Placeholder for a missing snapshot: ``validate`` accepts it, ``run`` reports that the file does not exist."""
 
@@ -60,7 +60,7 @@ def render(draft: Draft, surveyed: Sequence[HostFacts], version: str, written_at
             "pods": True,
             "secrets": Commented(draft.secrets, notes("secrets")),
             "rbac": Commented(draft.rbac, notes("rbac")),
-            "checks": Commented([], clients[:1], "your own: {name: …, on: local, run: shell text, within: 60s}"),
+            "checks": Commented([], clients[:1], "custom checks: {name: …, on: local, run: shell text, within: 60s}"),
         },
     }
     for key, kept in draft.kept.items():
@@ -230,7 +230,7 @@ def _header_comments(
         "",
     )
     if draft.origin_file:
-        yield f"Its name, steps, checks and webhooks are those of {draft.origin_file}."
+        yield f"Its name, custom steps, checks and webhooks are those of {draft.origin_file}."
     yield from (f"WARNING: {text}" for text in draft.warnings)
 
 
@@ -306,8 +306,8 @@ def _render_newer_copies(copies: Sequence[NewerCopy]) -> Commented:
             "otherCluster": copy.other_cluster,
         }
         entries.append({key: value for key, value in known.items() if value})
-    more = f"; so do {len(copies) - len(entries)} more" if len(copies) > len(entries) else ""
-    return Commented(entries, [f"these have writes that this restore loses{more}"])
+    more = f", as do {len(copies) - len(entries)} more" if len(copies) > len(entries) else ""
+    return Commented(entries, [f"these copies have writes that this restore loses{more}"])
 
 
 def _render_node(draft: Draft, node: Node, surveyed: Sequence[HostFacts]) -> Commented:

@@ -70,10 +70,10 @@ def choose_bump(draft: Draft, hosts: Sequence[HostFacts]) -> None:
             why = f"etcd is at revision {last_revision}, behind the snapshot"
         if highest < clock:
             draft.bump = round_up_bump(clock - reached)
-            below = "any that clients may have seen"
+            below = "any revision that clients may have seen"
         else:  # an earlier bump has put the cluster ahead of the clock
             draft.bump = sufficient_bump(highest, reached)
-            below = f"the highest known one, {highest}"
+            below = f"the highest known revision, {highest}"
         draft.note("bump", f"{why}; with this bump, the restored revision is above {below}")
         return
     if highest_copy > last_revision and reached + draft.bump <= highest_copy + BUMP_MARGIN:
@@ -162,7 +162,7 @@ def choose_objects_to_verify(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     secrets = {name: revision for host in hosts for name, revision in host.secrets.items()}
     if not (oldest := oldest_secret(secrets)):
         has_etcd_answered = any(host.roster.members for host in hosts)
-        why = "no lasting Secret was found" if has_etcd_answered else "no etcd could list the Secrets"
+        why = "no long-lived Secret was found" if has_etcd_answered else "no etcd could list the Secrets"
         draft.note("secrets", f"{why}; add one that is in the snapshot, as namespace/name")
         return
     if draft.source.revision is not None and secrets[oldest] <= draft.source.revision:
@@ -170,7 +170,11 @@ def choose_objects_to_verify(draft: Draft, hosts: Sequence[HostFacts]) -> None:
         draft.note("secrets", f"created at revision {secrets[oldest]}, before the snapshot, and still in the cluster")
     else:
         when = "the snapshot's revision is unknown" if draft.source.revision is None else "all Secrets found are newer"
-        draft.note("secrets", f"add a Secret that is in the snapshot, as namespace/name, perhaps {oldest}; {when}")
+        draft.note(
+            "secrets",
+            f"add a Secret that is in the snapshot, as namespace/name. {oldest} is the oldest one, but it may not be "
+            f"in the snapshot: {when}",
+        )
 
 
 def oldest_secret(revisions: Mapping[str, int]) -> str:
@@ -208,7 +212,7 @@ def name_backup(draft: Draft, given: str, hosts: Sequence[HostFacts], out: Path 
     else:
         peers = " ".join(sorted(url for node in draft.nodes for url in node.peer_urls))
         fingerprint = next(iter(fingerprints_of(hosts).values()), hashlib.sha256(peers.encode()).hexdigest())
-        why = "the ending tells this cluster from others; snapshots, units and metrics are named after it"
+        why = "the suffix distinguishes this cluster from others; snapshots, systemd units and metrics get this name"
         _rename(draft, cluster_names.distinct_name(draft.name, fingerprint), why)
 
 

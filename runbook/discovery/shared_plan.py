@@ -22,7 +22,12 @@ def names_a_plan(word: str) -> bool:
 
 def describe_source(backup: Backup) -> SnapshotCandidate:
     """Return the newest data of the plan's store. The store is not asked: today's content does not matter."""
-    hints = [f"the newest data that {backup.file.name} has stored, with any accident; --snapshot chooses other data"]
+    hints = [
+        (
+            f"the newest data that {backup.file.name} has stored, including any recent mistake; use --snapshot to choose "
+            "other data"
+        )
+    ]
     if backup.recipients:
         hints.append(f"to decrypt it, set {IDENTITY_VARIABLE} to the path of the age key")
     if backup.sign:
@@ -60,8 +65,8 @@ def _warn_of_logins(nodes: Sequence[Node]) -> Iterator[str]:
             hosts_by_settings.setdefault(settings, []).append(node.host)
     for settings, hosts in hosts_by_settings.items():
         yield (
-            "the plan names no login, so that everybody can use their own; "
-            f"to log in to {listed(hosts)} as init did, you need this in ~/.ssh/config: {settings}"
+            "the plan contains no SSH user or key, so that each person can use their own; to log in to "
+            f"{listed(hosts)} as init did, you need this in ~/.ssh/config: {settings}"
         )
 
 

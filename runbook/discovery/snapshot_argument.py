@@ -65,7 +65,7 @@ class RequestedSnapshot:
                 f"--snapshot host://{self.node}{rest}: {self.node} is not one of the hosts ({names})"
                 f"{f'; these did not answer, so their names are unknown: {silent}' if silent else ''}",
                 reference="snapshot-node-unknown",
-                facts="no host is changed, and no plan was written",
+                facts="no host was changed, and no plan was written",
                 meaning="after host://, write the member's name, or the host as given with --host",
                 next=tuple(NextStep(retype(url), f"if it is on {host.setup.name or host.name}") for host, url in urls),
             )
@@ -73,7 +73,7 @@ class RequestedSnapshot:
             raise UsageError(
                 f"--snapshot host://{self.node}{rest}: {self.node} has no etcd member",
                 reference="snapshot-node-unknown",
-                facts="no host is changed, and no plan was written",
+                facts="no host was changed, and no plan was written",
                 meaning="a plan can take its snapshot from a member's host, but not from an API server's",
                 next=(NextStep(retype("FILE"), "after you have copied the snapshot to this machine"),),
             )
@@ -119,7 +119,7 @@ class RequestedSnapshot:
         raise UsageError(
             f"--snapshot host://{self.node}{self.path}: {_describe_non_file(stat, name, holder.place.host)}",
             reference="snapshot-not-found",
-            facts="no host is changed, and no plan was written",
+            facts="no host was changed, and no plan was written",
             meaning="; ".join(("there is no snapshot at that path", candidates, *describe_missed_backups(hosts))),
             next=(list_files, *(NextStep(retype(url), "if this is the right one") for url in others)),
         )
@@ -140,7 +140,7 @@ class RequestedSnapshot:
         raise Refused(
             f"--snapshot host://{self.node}{self.path}: {other_kind.saw}. {other_kind.do}",
             reference="snapshot-invalid",
-            facts="no host is changed, and no plan was written",
+            facts="no host was changed, and no plan was written",
             meaning="the backup may be good, but must be unpacked first"
             if other_kind.packed
             else "the file is not a snapshot",

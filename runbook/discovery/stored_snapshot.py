@@ -176,7 +176,7 @@ def _look_up_file(
 
 def describe_sidecar(url: str, sidecar: Sidecar, *, is_latest: bool = False) -> SnapshotCandidate:
     """Describe a snapshot of runbook. The latest snapshot changes, so a plan must not pin it."""
-    hints = [f"currently this is {sidecar.name}, of the cluster {sidecar.cluster}"] if is_latest else []
+    hints = [f"currently this is {sidecar.name}, from the cluster {sidecar.cluster}"] if is_latest else []
     if keys := sidecar.stored.recipients:
         hints.append(f"encrypted for {', '.join(keys)}: to decrypt it, set identityFile or RUNBOOK_AGE_IDENTITY")
     return SnapshotCandidate(

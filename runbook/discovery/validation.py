@@ -122,7 +122,8 @@ def _choose_supervisors(draft: Draft, hosts: Sequence[HostFacts]) -> None:
             reference="layout-mixed",
             facts=NO_PLAN,
             meaning=(
-                "all hosts must run etcd alike, and the API servers too; systemd may run these only if it runs etcd"
+                "all hosts must run etcd in the same way, and the API servers too; the API servers may be systemd "
+                "services only if etcd is one"
             ),
             next=(Prose("check that all hosts belong to one cluster, and that none has lost a manifest"),),
         )
