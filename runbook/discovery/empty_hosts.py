@@ -34,7 +34,7 @@ def leading_to_fresh_hosts(hosts: Sequence[HostFacts], make_step: Callable[[], N
         silent = [host.name for host in hosts if host.why_silent]
         first = f"first try to reach {listed(silent)}, which" if silent else "name any other control plane first: it"
         raise HostsEmpty(
-            f"{listed((host.name for host in answering))}: no manifests, no CA and no kubelet settings, as after "
+            f"{listed(host.name for host in answering)}: no manifests, no CA and no kubelet settings, as after "
             "`kubeadm reset` or on a new machine",
             reference=error.reference,
             facts=NO_PLAN,

@@ -23,10 +23,7 @@ def names_a_plan(word: str) -> bool:
 def describe_source(backup: Backup) -> SnapshotCandidate:
     """Return the newest data of the plan's store. The store is not asked: today's content does not matter."""
     hints = [
-        (
-            f"the newest data that {backup.file.name} has stored, including any recent mistake; use --snapshot to choose "
-            "other data"
-        )
+        (f"the newest data that {backup.file.name} has stored, including any mistake; --snapshot chooses other data")
     ]
     if backup.recipients:
         hints.append(f"to decrypt it, set {IDENTITY_VARIABLE} to the path of the age key")
