@@ -363,7 +363,8 @@ def test_the_leftover_of_a_failed_save_does_not_count_as_a_backup_without_being_
 
 
 @pytest.mark.parametrize(
-    ("files", "doubt"), [(["etcd.db"], "Copying a file resets that time"), (["a/etcd-{}.db", "b/etcd-{}.db"], "several folders")]
+    ("files", "doubt"),
+    [(["etcd.db"], "Copying a file resets that time"), (["a/etcd-{}.db", "b/etcd-{}.db"], "several folders")],
 )
 def test_a_guess_about_another_tools_file_is_named(history, monkeypatch, files, doubt):
     monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
