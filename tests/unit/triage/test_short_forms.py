@@ -37,7 +37,7 @@ def test_quoted_lines_are_alike_unless_their_paths_differ(line, alike):
     cluster_facts = changed(
         changed(cluster("crashes crashes up"), 0, last_words=line.format(1)), 1, last_words=line.format(2)
     )
-    assert ("(do the same on m2)" in last_screen(report(cluster_facts))) == alike
+    assert ("(likewise on m2)" in last_screen(report(cluster_facts))) == alike
 
 
 def test_the_first_certificate_to_expire_is_shown_in_twelve_lines():
