@@ -322,7 +322,7 @@ IGNORABLE = {
     "named-certificates": Row("peer-key.pem", lambda _: edited_unit(units.EDITS["a lost peer key"][0])),
     "signing": Row("cannot sign", lambda _: Fault(moving.plan(), replies=[Result(1, err="no ca.key")])),
     "new-addresses": Row("does not have its new address", lambda _: move("10.0.1.10")),
-    "tool-architecture": Row("is for linux-arm64", upload_for_arm),
+    "tool-architecture": Row("is built for linux-arm64", upload_for_arm),
     "listeners-after-upload": Row("used by nc", partial(after_upload, STRANGER_ON_A_PORT)),
     "runtime-after-upload": Row(
         "no socket", partial(after_upload, change_answer("crictl", fixed_answer(code=1, err="no socket")))
@@ -391,7 +391,7 @@ GUARDED = {
             repair("reissueCertificates: m2"), [Case(hosts={"all": {"certificates": {"ca.key": "missing\n"}}}).change]
         ),
     ),
-    "moves-alone": Row("is not in the plan, but it runs", unlisted_peer),
+    "moves-alone": Row("is not in the plan, but it is running", unlisted_peer),
     "repaired": Row("API server is not ready", lambda _: Fault(repair("restart: m2"), replies=[NO, NO, NO])),
     "no-new-alarm": Row("NOSPACE", lambda _: changed_status("clearAlarm: NOSPACE", ALARM)),
     "workers-follow": Row("w1", lambda _: Fault(moving.plan(more="workers: [w1]"))),
