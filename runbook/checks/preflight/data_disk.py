@@ -98,7 +98,7 @@ class DisksWork(Surveyed, id="DisksWork"):
     """No disk that the run writes to is read-only or failing."""
 
     advice = "Read `dmesg` on the host, repair the disk, and mount it read-write."
-    if_ignored = "a write fails and the run stops at that step, or etcd's data ends up on a failing disk"
+    if_ignored = "a write fails and stops the run, or etcd's data ends up on a failing disk"
     collectors = (DISKS,)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:

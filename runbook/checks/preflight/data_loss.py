@@ -112,7 +112,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
     collectors = (KEY_LISTING,)
 
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
-        """Only warn: the responder decides which losses are acceptable.
+        """Report what the restore loses. This only warns: the responder decides which losses are acceptable.
 
         The first finding has the figures: ``taken``, the counts if there are any, and ``why`` they are missing or may
         be too low. A finding that names objects has ``about``, a key of :data:`ADVICE_BY_TOPIC`.

@@ -274,7 +274,7 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
 
 
 class MovesAlone(Peers, id="MovesAlone"):
-    """If the plan moves its only member, the cluster has no other members."""
+    """The cluster has no other members if the plan moves its only member."""
 
     advice = "Add the other members to `spec.nodes`."
     guards = "a member could move away from peers that still count on its vote"

@@ -114,7 +114,7 @@ class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDEL
 
 
 class UndeletedWork(Check, id="UndeletedWork"):
-    """PersistentVolumeClaims are bound to their old volumes, and workloads have as many available pods as before.
+    """Each PersistentVolumeClaim is bound to its old volume, and workloads have as many available pods as before.
 
     What was left to a controller is named if it does not exist by then.
     """
