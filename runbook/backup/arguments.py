@@ -142,7 +142,10 @@ def open_store_argument(
 def open_listed_store(
     argument: str, tell: Tell, endpoint: str = "", region: str = "", typed: str = ""
 ) -> StoreArgument:
-    """Like :func:`open_store_argument`, and a restore plan means the store of its source."""
+    """Open a store as :func:`open_store_argument` does, but also accept a restore plan.
+
+    A restore plan stands for the store of its source.
+    """
     path = Path(argument)
     if "://" in argument or os.path.isdir(path) or planfile.read_kind(path, BACKUP, RESTORE) == BACKUP:
         return open_store_argument(argument, tell, endpoint, region, typed)

@@ -107,7 +107,10 @@ def _assemble_from_others(target: Target, answers: Mapping[str, Result], why: st
 
 
 def _warn_if_unusable(bundle: Bundle) -> Iterator[str]:
-    """A person can still use a complete bundle that runbook cannot."""
+    """Yield a warning if runbook could not build new machines from the bundle.
+
+    It is only a warning, because a person can still use a complete bundle.
+    """
     try:
         obstacles = "; ".join(control_plane.parse_control_plane(bundle).obstacles())
     except ParseError as error:

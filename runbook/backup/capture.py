@@ -247,7 +247,10 @@ class Capture:
         return shlex.quote(str(self._request.target.plan.file))
 
     def _failure(self, message: str, *, lost: bool = False) -> RunbookError:
-        """``lost``: the connection was lost, so the state of the host is unknown."""
+        """Return the error for a failed save.
+
+        ``lost`` means that the connection broke, so the host's state is unknown.
+        """
         leftovers = "and nothing is left on the host"
         if lost:
             leftovers = f"and the host removes incomplete files in {capture_directory(self._request.target)} within"

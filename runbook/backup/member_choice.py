@@ -103,7 +103,11 @@ class _HostReport:
 
     @property
     def is_current(self) -> bool:
-        """A member lists the others only once it has applied all that a leader has committed, also under an alarm."""
+        """True if the member has a leader, and has answered with the member list.
+
+        A member lists the others only once it has applied all that a leader has committed. That also holds during an
+        alarm.
+        """
         return bool(self.status and self.status.leader and self.members)
 
     @property
@@ -198,9 +202,10 @@ def _warnings_about_choice(
 
 
 def _ask_all(hosts: Hosts, all_targets: Sequence[Target]) -> list[_HostReport]:
-    """Raises HostLocked during the outage of a run.
+    """Ask all hosts about their member and their lock, and return a report for each.
 
-    A run locks a majority. If a majority serves without a lock, a locked host has only missed the end of its run.
+    Raises HostLocked during the outage of a run. A run locks a majority of the hosts. So if a majority serves without a
+    lock, a locked host has only missed the end of its run, and is passed over.
     """
     questions = {target.name: _questions(target) for target in all_targets}
     results = hosts.ask(

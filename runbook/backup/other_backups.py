@@ -124,7 +124,10 @@ def date_data(backup: Backup, summary: BackupSummary | None) -> datetime:
 
 
 def _date_file(backup: Backup) -> datetime:
-    """A name in local time may be some hours later than the file was written."""
+    """Return when the backup was taken, by its name if that is plausible.
+
+    A name in local time may be some hours later than the file was written. Then the file's own time is used.
+    """
     named, written = names.time_taken(backup.entry), backup.entry.modified_at
     return written if written < named <= written + _MAX_ZONE_OFFSET else named
 
@@ -173,7 +176,10 @@ def _mark_of(summary: BackupSummary | None) -> str:
 
 
 def _cache_file(backup: Backup) -> Path:
-    """The folder names the format, so that another release can use another."""
+    """Return the relative path of the cache file for this backup.
+
+    The folder's name has the format's version, so that another release can use another format.
+    """
     key = json.dumps([backup.store.endpoint, backup.place, backup.entry.size, backup.entry.modified_at.timestamp()])
     return Path("backups-read-v2", hashlib.sha256(key.encode()).hexdigest())
 

@@ -139,7 +139,10 @@ def _list_doubts(newest: Backup, files: StoreFiles, summaries: Summaries) -> Ite
 
 
 def _group_by_preference(own: RecoveryWindow, files: StoreFiles, backups: Sequence[Backup]) -> list[list[Backup]]:
-    """A folder may be of another cluster, so its files count only if nothing in the store itself does."""
+    """Return the groups of backups to consider: first those in the store itself, then those in its folders.
+
+    A folder may be of another cluster, so its files count only if nothing in the store itself counts.
+    """
     top_level = set(files.top_level_backups)
     in_store_itself = [backup for backup in backups if backup in top_level]
     in_folders = [backup for backup in backups if backup not in top_level]

@@ -121,7 +121,7 @@ class Pruner:
         )
 
     def carry_out(self, decision: PruneDecision, locked: list[str]) -> Iterator[str]:
-        """Like :func:`carry_out`. A hold that appears meanwhile ends the removals."""
+        """Carry out the decision with :func:`carry_out`, and stop removing files if a hold appears meanwhile."""
         try:
             yield from carry_out(self._store, decision, locked, self._tell, self._require_no_hold)
         except StoreTrouble as error:

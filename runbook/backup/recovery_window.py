@@ -215,7 +215,10 @@ def _join(periods: Sequence[Period]) -> list[Period]:
 
 
 def _begin_after_bases(periods: Sequence[Period]) -> list[Period]:
-    """``until=`` with a base's own date needs an older log, which a period's first base does not have."""
+    """Return the periods, each starting a moment after the date of its first base.
+
+    ``until=`` with a base's own date needs an older log, which a period's first base does not have.
+    """
     return [Period(period.start + FIRST_MOMENT_DELAY, period.end) for period in periods]
 
 
@@ -244,7 +247,11 @@ def _date_last_write(
 
 
 def _date_by_snapshots(chosen: Sidecar, newest_first: Sequence[Sidecar]) -> tuple[datetime | None, datetime]:
-    """Like :func:`_date_last_write`, without logs. After a restore, an old revision may come again by chance."""
+    """Return the earliest time that the last write can have, or None, and the time when the store first had that write.
+
+    Unlike :func:`_date_last_write`, this uses no logs. The search ends at the first other revision, because after a
+    restore an old revision may come again by chance.
+    """
     first_seen = chosen.taken_at
     for sidecar in newest_first:
         if sidecar.sort_key >= chosen.sort_key:
@@ -256,7 +263,10 @@ def _date_by_snapshots(chosen: Sidecar, newest_first: Sequence[Sidecar]) -> tupl
 
 
 def _are_copies_of_one_save(sidecars: Sequence[Sidecar]) -> bool:
-    """A pushed copy of a saved snapshot is no second look at the cluster, so it shows no freeze."""
+    """True if these are one saved snapshot and pushed copies of it.
+
+    A pushed copy is not a second look at the cluster, so it does not show that the cluster is frozen.
+    """
     saved = [sidecar for sidecar in sidecars if sidecar.cluster_id]
     return len(saved) == 1 < len(sidecars) and all(sidecar.sha256 == saved[0].sha256 for sidecar in sidecars)
 

@@ -78,7 +78,10 @@ class Removal:
             self._remove_bundle_and_sidecar(sidecar.name)
 
     def _is_unchanged(self, sidecar: Sidecar) -> bool:
-        """The verdict may rest on a cached sidecar, or be older than a prompt."""
+        """Read the sidecar again, and return True if it is unchanged. Record a refusal if it has changed.
+
+        The decision to remove the snapshot may rest on a cached sidecar, or be older than a prompt.
+        """
         name = sidecar.name + SUFFIX
         try:
             if Sidecar.from_json(self.store.read_small(name, MAX_BYTES)) == sidecar:

@@ -55,7 +55,10 @@ def choose_latest(store: Store, contents: Catalogue, cluster: str, read_back: Re
 
 
 def _proven_time(chosen: Sidecar, contents: Catalogue) -> float:
-    """A member without a leader may have missed any write since the last snapshot of a member with one."""
+    """Return the time up to which the chosen snapshot certainly has all writes, or 0 if that is unknown.
+
+    A member without a leader may have missed any write since the last snapshot of a member that had a leader.
+    """
     if not chosen.leaderless:
         return chosen.taken_at.timestamp()
     for item in contents.items:

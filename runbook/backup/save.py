@@ -270,7 +270,11 @@ def _find_shortfall(backup: Backup, sidecar: Sidecar, bundle_failure: str) -> Re
 def _require_new_data(
     backup: Backup, member: ChosenMember, contents: catalogue.Catalogue, restorable_revision: int
 ) -> None:
-    """Frozen data must neither hide newer data nor, copy by copy, displace the snapshots from before the trouble."""
+    """Raise an error if a snapshot of this member, which is not current, would add nothing new to the store.
+
+    Frozen data must not hide newer data. Nor may its copies displace, one by one, the snapshots from before the
+    trouble.
+    """
     item = contents.newest(backup.name)
     newest = item.sidecar if item else None
     revision = max(restorable_revision, newest.revision if newest else 0)
@@ -406,7 +410,10 @@ def _damaged_error(chosen: ChosenMember, sidecar: Sidecar) -> DamagedSnapshot:
 
 
 def _save_outside_outage(capture: Capture, target: Target) -> None:
-    """An outage that has begun since the member was chosen may have stopped etcd, or replaced its data."""
+    """Save the snapshot on the host, and then raise HostLocked if a run's outage has begun meanwhile.
+
+    An outage that has begun since the member was chosen may have stopped etcd, or replaced its data.
+    """
     ask = partial(_ask, target)
     try:
         capture.save()
@@ -494,7 +501,11 @@ def _count_kinds(result: Result, prefix: str) -> tuple[dict[str, int], str]:
 
 
 def _success_metrics(sidecar: Sidecar, seconds: float) -> dict[str, float]:
-    """A doubtful snapshot leaves the figures of the newest good one, so that the alert on its age fires too."""
+    """Return the metrics to update after a snapshot was stored.
+
+    A doubtful snapshot leaves the figures of the newest good snapshot unchanged, so that the alert on its age fires
+    too.
+    """
     if sidecar.suspect or sidecar.leaderless:
         return {"suspect": int(bool(sidecar.suspect))}
     return {

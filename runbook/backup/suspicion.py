@@ -26,12 +26,15 @@ class Baseline:
 
     @staticmethod
     def read(store: Store, cluster: str) -> Baseline:
-        """Raises StoreTrouble."""
+        """Read the cluster's baseline from the newest snapshots in the store. Raises StoreTrouble."""
         return Baseline.from_catalogue(catalogue.read_newest(store, datetime.now(UTC)), cluster)
 
     @staticmethod
     def from_catalogue(contents: catalogue.Catalogue, cluster: str) -> Baseline:
-        """Snapshots from the future count too: a wrong clock must not leave the store without protection."""
+        """Build the baseline from the cluster's trusted snapshots in the catalogue, newest first.
+
+        Snapshots that are dated in the future count too, because a wrong clock must not leave the store unprotected.
+        """
         dated = [item for item in contents.items if not item.is_misdated]
         faultless = [item.sidecar for item in dated if item.is_good or item.is_future_dated]
         trusted = [sidecar for sidecar in faultless if sidecar and not sidecar.suspect]

@@ -213,7 +213,10 @@ def _verify_local(path: Path, token: ServerToken | None) -> VerifiedSnapshot:
 
 
 def _with_token(proof: VerifiedSnapshot, path: Path, token: ServerToken | None) -> VerifiedSnapshot:
-    """Raises Refused unless the token fits the verified snapshot at ``path``."""
+    """Check the token, if there is one, against the snapshot at ``path``, and return the proof with the result.
+
+    Raises Refused if the token does not fit.
+    """
     if token is None:
         return proof
     with path.open("rb") as file:

@@ -154,7 +154,10 @@ def find_refusal(
 
 
 def _refuse_after_drill(drill: LastDrill | None, plan: str) -> Refused | None:
-    """Evidence that cannot be read may be that of a failed drill, so it does not pass either."""
+    """Return a refusal if the last drill has failed, or if its result is unknown. Otherwise return None.
+
+    Evidence that cannot be read may be that of a failed drill.
+    """
     if not drill or drill.get("result") in ("PASSED", "WARNED"):
         return None
     facts = "nothing was changed"

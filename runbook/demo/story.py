@@ -123,7 +123,10 @@ class Story:
         return MemberContent(values, answer["header"]["revision"])
 
     def prove(self, after: str, wanted: Mapping[str, str], above: int) -> list[Proof]:
-        """Every member must have exactly these values, at a revision above the one that clients have seen."""
+        """Check that every member has exactly the wanted values, and return the proofs. Raises DemoFailed.
+
+        Each member's revision must be higher than ``above``, the revision that clients have seen.
+        """
         self._narrator.show_command("etcdctl", "get", "--prefix", PREFIX)
         proofs = []
         for host in self._cluster.hosts:

@@ -95,7 +95,7 @@ class Archive:
 
 
 def require_new_path(path: Path) -> None:
-    """Raises UsageError if the path exists: an archive never replaces a file."""
+    """Raise UsageError if the path exists, because an archive never replaces a file."""
     if os.path.lexists(path):
         raise UsageError(
             f"{path} already exists",

@@ -211,7 +211,10 @@ def warn_of_other_members(draft: Draft, hosts: Sequence[HostFacts]) -> None:
 
 
 def share_paths(draft: Draft) -> None:
-    """Each kind of host knows only its own paths. Give both the other's, so that the plan states them once."""
+    """Give the etcd hosts and the API hosts each other's paths, so that the plan states them only once.
+
+    Each kind of host knows only its own paths.
+    """
     if not draft.api_hosts:
         return
     kubeconfig = draft.api_hosts[0].paths.kubeconfig

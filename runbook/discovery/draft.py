@@ -422,7 +422,11 @@ class _ListedNode(NamedTuple):
 
 
 def _merge_node_lists(hosts: Sequence[HostFacts], stored: StoredNodes) -> list[_ListedNode]:
-    """The newest list comes first. A control plane that registers again has lost its label."""
+    """Merge the hosts' lists of Nodes and the stored lists into one, with one entry for each name.
+
+    The newest list comes first. An older entry of a control plane replaces a newer one, because a control plane that
+    registers again has lost its label.
+    """
     lists = [("", host.registered.nodes) for host in hosts]
     lists += [(f"; known from {place}", nodes) for place, nodes in reversed(stored.by_place.items())]
     by_name: dict[str, _ListedNode] = {}

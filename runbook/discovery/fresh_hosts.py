@@ -56,7 +56,7 @@ class LostCluster:
 
     @cached_property
     def control_plane(self) -> ControlPlane:
-        """Only for a bundle that has its manifests."""
+        """The control plane that the bundle describes. Use this only for a bundle that has its manifests."""
         return control_plane.parse_control_plane(self.bundle)
 
 
@@ -129,7 +129,7 @@ def _unavailable_error(message: str, steps: Sequence[NextStep]) -> Refused:
 
 
 def _parse_movable(bundle: Bundle) -> ControlPlane:
-    """Raises ParseError, also if the manifests are bound to their host."""
+    """Parse the bundle's control plane. Raises ParseError, also if the manifests work only on their own host."""
     plane = control_plane.parse_control_plane(bundle)
     if obstacles := "; ".join(plane.obstacles()):
         do = (
@@ -229,7 +229,11 @@ def _warn_of_new_manifests(draft: Draft, fresh_hosts: FreshHosts, bundle: Bundle
 
 
 def _find_stale_files(plane: ControlPlane, lost_addresses: set[str]) -> list[str]:
-    """In a manifest from a mirror pod, each new machine gets its own address in place of that host's address."""
+    """Return the bundle's files that would still name the address of a lost machine.
+
+    In a manifest from a mirror pod, each new machine gets its own address in place of that host's address. So only the
+    addresses of other hosts count there.
+    """
     mirrored = [entry.manifest for entry in plane.bundle.mirrored]
     copied = [path for path in plane.files_naming(sorted(lost_addresses)) if path not in mirrored]
     other_hosts = sorted(lost_addresses - {plane.address})
@@ -265,7 +269,10 @@ def _usable_addresses(host: HostFacts, old_address: str) -> list[str]:
 
 
 def _choose_endpoint(draft: Draft, plane: ControlPlane, old_nodes: Sequence[KubeNode]) -> str:
-    """A name or a virtual IP stays. The address of a lost machine cannot."""
+    """Return the control plane endpoint for the new machines, and add a note or a warning about it to the draft.
+
+    A name or a virtual IP is kept. The address of a lost machine is replaced by that of the first new machine.
+    """
     lost = {plane.address, *(place for node in old_nodes for place in (node.name, *node.addresses))}
     new = {place for node in draft.nodes for place in (node.name, host_of(node.peer_urls[0]))}
     if host_of(plane.endpoint) not in lost - new:

@@ -122,7 +122,10 @@ def parse_login(options: LoginOptions) -> Ssh:
 
 
 def _require_private_key(path: Path) -> None:
-    """Raises UsageError for a file that cannot log in anywhere. For a public key, an agent may have the private key."""
+    """Raise UsageError unless the file is a private key.
+
+    A public key is accepted if there is an SSH agent, because the agent may have the private key.
+    """
     full = path.expanduser().absolute()
     if is_private_key(full) or (full.suffix == ".pub" and "SSH_AUTH_SOCK" in os.environ):
         return
@@ -188,7 +191,10 @@ class InitRequest:
 
     @property
     def is_for_triage(self) -> bool:
-        """Triage goes on without a usable snapshot, and asks for what only a plan needs once it writes one."""
+        """True if triage has made this request.
+
+        Triage goes on without a usable snapshot. It asks for the facts that only a plan needs once it writes a plan.
+        """
         return self.verb == "triage"
 
     @property
@@ -198,7 +204,7 @@ class InitRequest:
 
     @property
     def is_restore_by_init(self) -> bool:
-        """Only then are the services' fitness and the workers looked up here."""
+        """True if `init` is to write a restore plan. Only then are the services' fitness and the workers looked up."""
         return self.verb == "init" and self.restores
 
     def command_line(self) -> str:
@@ -257,7 +263,10 @@ def make_plan(request: InitRequest) -> GeneratedPlan:
 
 
 def _make_plan_for_fresh_hosts(request: InitRequest) -> GeneratedPlan:
-    """The store comes first: from a lab's network, none can be reached."""
+    """Read the backup, ask the new machines, and return the plan that restores the cluster on them.
+
+    The store is read first, because no store can be reached from a lab's network.
+    """
     argument = parse_snapshot_argument(request.snapshot, lambda other: replace(request, snapshot=other).command_line())
     url = argument.url
     if argument.path and not argument.node:  # its bundle is beside it
@@ -340,7 +349,7 @@ def _survey_hosts(
 
 
 def _choose_collectors(request: InitRequest, argument: RequestedSnapshot) -> Iterator[Collector]:
-    """Triage asks for the rest once it has a restore to plan."""
+    """Yield the collectors that this request needs. Triage asks for the rest once it has a restore to plan."""
     if not request.is_for_triage:
         yield from surveying.PLAN_COLLECTORS
     if not request.restores:
@@ -409,7 +418,11 @@ def _name_and_keep_origin(draft: Draft, request: InitRequest) -> None:
 
 
 def _step_to_fresh_hosts(request: InitRequest, hosts: Sequence[HostFacts]) -> NextStep:
-    """New machines take no backup from a host. The command overwrites no file."""
+    """Return the `init` command that plans a restore on new machines, as a next step.
+
+    New machines cannot take a backup that is on a host, so a placeholder then stands for the snapshot. The command
+    overwrites no file.
+    """
     source = shared_plan.describe_source(request.backup).url if request.backup else request.snapshot
     is_usable = fresh_hosts.can_read(source)
     snapshot = source if is_usable else "SNAPSHOT"
@@ -425,7 +438,7 @@ def _step_to_fresh_hosts(request: InitRequest, hosts: Sequence[HostFacts]) -> Ne
 
 
 def _takes_origins_backups(request: InitRequest, origin: Origin) -> bool:
-    """Only then can ``--snapshot`` name the plan, in the place of the source."""
+    """True if new machines can restore from the source of the team's plan, and ``--snapshot`` can name that plan."""
     is_same_source = request.snapshot == origin.source and fresh_hosts.can_read(request.snapshot)
     return is_same_source and shared_plan.names_a_plan(str(origin.plan.file))
 
@@ -439,7 +452,10 @@ def _describe_origin_on_fresh_hosts(request: InitRequest, origin: Origin) -> str
 
 @contextlib.contextmanager
 def _keeping_origin(request: InitRequest) -> Iterator[None]:
-    """The refusal for silent hosts mentions new machines. Add what then becomes of the team's plan."""
+    """If the block is refused because no host answers, add what becomes of the team's plan on new machines.
+
+    That refusal already mentions new machines.
+    """
     try:
         yield
     except Refused as error:

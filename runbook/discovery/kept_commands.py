@@ -51,7 +51,10 @@ def _describe_work(noun: str, entry: Values, plan: Plan) -> str:
 
 
 def _quote_command(entry: Values, key: str, plan: Plan) -> str:
-    """A screen joins lines and spaces, and must show no secret. So some commands stay in their file."""
+    """Return the command in backticks, or a pointer to its file if it cannot be shown as it is.
+
+    A screen joins lines and spaces, and must show no secret.
+    """
     text = entry[key].strip()
     is_plain_line = not check_line(text) and "  " not in text and "`" not in text
     return f"`{text}`" if is_plain_line and redact(text) == text else f"see its {key} in {plan.file}"

@@ -162,7 +162,10 @@ def _list_nodes(context: KubeContext) -> str:
 
 
 def _find_proxy(context: KubeContext, port: int) -> SplitResult | None:
-    """The kubeconfig's own proxy has no exemptions. No error quotes the URL, which may have a password."""
+    """Return the URL of the proxy from the kubeconfig or the environment, or None. Raises ValueError if it is invalid.
+
+    The kubeconfig's own proxy has no exemptions. No error quotes the URL, because it may contain a password.
+    """
     configured = context.cluster.get("proxy-url")
     text = str(configured or proxy.from_environment(context.host, port, os.environ))
     if not text:

@@ -66,7 +66,7 @@ class Origin:
 
     @contextlib.contextmanager
     def opening_backups(self) -> Iterator[None]:
-        """Meanwhile, the plan's store is reached with its endpoint and region, and its key decrypts."""
+        """Within the block, reach the plan's store with its endpoint and region, and decrypt with the plan's key."""
         backup = self.plan.snapshot.base or self.plan.snapshot
         with known_location.using(backup.store), age_keys.using_by_default(backup.identity_file):
             yield
@@ -92,7 +92,10 @@ class Origin:
                 draft.forget(key)
 
     def write_into_restore(self, draft: Draft) -> None:
-        """Also give it the steps, the checks, and how to open the backups. ``ignoreChecks`` is never kept."""
+        """Give the draft of a restore the plan's steps, its checks, and its settings for opening the backups.
+
+        ``ignoreChecks`` is never kept.
+        """
         spec = self.values["spec"]
         verify = dict(spec.get("verify", {}))
         if is_salvage(draft.source.url):  # it may lack any object
@@ -111,7 +114,7 @@ class Origin:
             draft.note("name", f"{self.plan.file.name} ignores {ignored}; this plan does not")
 
     def write_into_own_hosts(self, draft: Draft, hosts: Sequence[HostFacts]) -> None:
-        """Also give it what holds only for the machines that the plan was written for."""
+        """Give the draft the settings that hold only for the machines that the plan was written for."""
         if self.plan.owner != RestorePlan.owner:  # otherwise the hosts may know better
             draft.owner = self.plan.owner
             draft.forget("owner")
@@ -122,7 +125,10 @@ class Origin:
         note_replaced_paths(draft, self.plan)
 
     def _with_own_paths(self, draft: Draft, node: Node) -> Node:
-        """For a silent node, what the plan says of it alone is better than a guess from the other hosts."""
+        """Return a silent node with the paths that the plan sets for this node alone.
+
+        These paths are better than a guess from the other hosts.
+        """
         planned = find_planned_node(self.plan, node.host, node.ssh.port)
         entries = (entry for entry in self.values["spec"]["nodes"] if planned and entry["name"] == planned.name)
         own_paths: Values = next((entry.get("paths", {}) for entry in entries), {})
@@ -131,7 +137,10 @@ class Origin:
         return replace(node, paths=replace(node.paths, **values_by_field(Paths, own_paths)))
 
     def _warn_of_added_log(self, draft: Draft) -> None:
-        """The plan may leave the shipped log out because that has the accident. Triage explains its own choice."""
+        """Warn if the draft for new machines replays the shipped log, although the team's plan leaves it out.
+
+        The plan may leave the log out because the log contains the accident. Triage explains its own choice.
+        """
         snapshot = self.plan.snapshot
         leaves_log_out = snapshot.store and not snapshot.recovery and self.source == self.backups
         if draft.fresh_hosts and leaves_log_out and draft.source.url == f"{self.backups}?latest":
@@ -144,7 +153,10 @@ class Origin:
             )
 
     def _keep_token(self, draft: Draft) -> None:
-        """A fixed token may be that of the old cluster, and a dead etcd cannot tell."""
+        """Give the draft the plan's cluster token, and append the run's ID if the token is fixed.
+
+        A fixed token may be that of the old cluster, and a dead etcd cannot say whether it is.
+        """
         token = self.plan.cluster.token
         if "$RUN" not in token:
             draft.note("token", f"{self.plan.file.name} has {token}, but each restore needs a new token")
@@ -178,5 +190,5 @@ class Origin:
 
 
 def _without_dots(path: Path) -> str:
-    """A path with ``..`` would depend on the directory in which triage was typed."""
+    """Return the absolute path without ``..``, which would depend on the directory in which triage was typed."""
     return str(absolute_local_path(str(path.absolute()), Path()))

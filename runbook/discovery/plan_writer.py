@@ -78,7 +78,7 @@ def render(draft: Draft, surveyed: Sequence[HostFacts], version: str, written_at
 
 
 def _render_cluster(draft: Draft) -> dict[str, Any]:
-    """The default bump is left out, because a number in a plan never grows."""
+    """Return the plan's ``cluster`` section. The default bump is left out, because a number in a plan never grows."""
     token = Commented(draft.token, draft.notes("token"), "the run's id, so that old and new members never mix")
     if draft.bump == Cluster.bump_revision:
         grows = "without bumpRevision, the bump is a billion, or as many billions as the cluster needs"
@@ -293,7 +293,10 @@ def _describe_backups(surveyed: Sequence[HostFacts]) -> Iterator[str]:
 
 
 def _render_newer_copies(copies: Sequence[NewerCopy]) -> Commented:
-    """No file name and no number of files may make the plan invalid."""
+    """Return the plan's list of the copies that have writes which this restore loses.
+
+    Long names and long lists are shortened, so that they cannot make the plan invalid.
+    """
     entries = []
     for copy in copies[:_MAX_COPIES]:
         place = one_line(copy.source)

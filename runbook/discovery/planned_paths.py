@@ -82,7 +82,10 @@ def _try_credentials(plan: Plan, visit: Visit) -> Collecting[HostSetup]:
 
 
 def _is_sound_kubeconfig(visit: Visit, path: str) -> Collecting[bool]:
-    """It must be of the cluster's CA, and the checks must still find kubeadm's kubeconfigs."""
+    """Ask the host whether the kubeconfig at this path can be used in the plan.
+
+    The kubeconfig must be of the cluster's CA, and the checks must still find kubeadm's kubeconfigs.
+    """
     node, api = visit.target.node, visit.host_facts.setup.api
     pki = kubernetes_pki_directory(visit.target.plan, node)
     planned_node = replace(node, paths=replace(node.paths, kubeconfig=path))

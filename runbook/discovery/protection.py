@@ -109,7 +109,10 @@ def from_options(
 
 
 def _choose_metrics(beside: Path) -> Path:
-    """Metrics change with every backup, so they stay out of Git's work tree."""
+    """Return the default directory for metrics: a collector's directory if one is writable, or else a local one.
+
+    Metrics change with every backup, so they stay out of Git's work tree.
+    """
     for directory in _COLLECTORS:
         if os.access(directory, os.W_OK):
             return Path(directory)

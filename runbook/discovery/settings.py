@@ -188,7 +188,10 @@ def _is_temporary(name: str) -> bool:
 
 
 def name_restore(draft: Draft, given: str, origin: str = "--name") -> None:
-    """In a store that clusters share, the plan's name selects the snapshots."""
+    """Name the restore plan as given, or after the hosts' snapshots in the store. Warn if these names differ.
+
+    In a store that several clusters share, the plan's name selects the snapshots.
+    """
     stored = draft.source.cluster
     if given:
         _rename(draft, given, f"from {origin}")
@@ -199,12 +202,15 @@ def name_restore(draft: Draft, given: str, origin: str = "--name") -> None:
 
 
 def name_after_backup(draft: Draft, backup: Backup) -> None:
-    """In a store that clusters share, only this name selects the backup plan's snapshots."""
+    """Give the draft the backup plan's name. In a shared store, only this name selects that plan's snapshots."""
     _rename(draft, backup.name, f"as in {backup.file.name}, whose snapshots have this name")
 
 
 def name_backup(draft: Draft, given: str, hosts: Sequence[HostFacts], out: Path | None) -> None:
-    """Snapshots, units and metrics are named after the plan, so two clusters must not get the same name."""
+    """Name the backup plan as given, or like the plan that it replaces, or with an ending unique to the cluster.
+
+    Snapshots, units and metrics are named after the plan, so two clusters must not get the same name.
+    """
     if given:
         _rename(draft, given, "from --name")
     elif out and (former := _find_former_name(draft, out)):

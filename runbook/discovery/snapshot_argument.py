@@ -104,7 +104,7 @@ class RequestedSnapshot:
     def _require_file(
         self, holder: HostFacts, name: str, hosts: Sequence[HostFacts], retype: Callable[[str], str]
     ) -> None:
-        """Raises UsageError if the host reports that the file does not exist; a missing answer is ignored."""
+        """Raise UsageError if the host reports that the path is not a regular file. A missing answer is ignored."""
         stat = holder.named_file.stats.get(self.path)
         if self.path not in holder.named_file.stats or (stat and stat.kind == "regular file"):
             return
@@ -125,7 +125,7 @@ class RequestedSnapshot:
         )
 
     def _require_snapshot(self, holder: HostFacts, name: str, retype: Callable[[str], str]) -> None:
-        """Raises Refused if the file is not a snapshot, as for a local file; suggests how to unpack a packed one."""
+        """Raise Refused if the file on the host is not a snapshot. For a packed file, suggest how to unpack it."""
         other_kind = holder.named_file.other_kind
         if other_kind is None:
             return

@@ -76,7 +76,10 @@ class NodeReader:
 
 
 def _has_control_plane(nodes: _Nodes) -> bool:
-    """Kubeadm labels the control planes. Kubelets that register with a wiped member's empty cluster do not."""
+    """True if one of these Nodes is labelled as a control plane.
+
+    Kubeadm sets that label. Kubelets that register with a wiped member's empty cluster do not set it.
+    """
     return any(node.control_plane for node in nodes)
 
 

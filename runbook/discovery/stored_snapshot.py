@@ -51,7 +51,7 @@ def store_at(url: str, hosts: Sequence[HostFacts]) -> Iterator[Store]:
 
 
 def reference_of(url: str) -> SnapshotReference:
-    """Like ``parse_reference``, also for a plain file on a host."""
+    """Parse the URL as ``parse_reference`` does, but also accept a plain file on a host."""
     place, _, name = url.rpartition("/")
     return parse_reference(url) if is_store_reference(url) else SnapshotReference(place, name)
 

@@ -162,7 +162,10 @@ def target_of(host: HostFacts, count: int = 1) -> Target:
 
 
 def _list_control_planes(hosts: Sequence[HostFacts]) -> list[tuple[HostFacts, Node]]:
-    """A run may have stopped a host that it has locked, so that one is left out."""
+    """Return each host that has etcd or an API server, together with its node.
+
+    A locked host is left out, because the run that has locked it may have stopped it.
+    """
     control_planes = []
     for host in hosts:
         services = (*([ETCD] if host.setup.member else []), *(API_AND_CONTROLLERS if host.setup.api else ()))

@@ -460,7 +460,7 @@ def is_same_machine(first: HostFacts, second: HostFacts) -> bool:
 def require_distinct_machines(
     hosts: Sequence[HostFacts], words: Mapping[str, str], retype: Callable[[Sequence[str]], str]
 ) -> None:
-    """Raises UsageError if two hosts on the command line are one machine: a plan never omits a host silently.
+    """Raise UsageError if two hosts on the command line are one machine. A plan never omits a host silently.
 
     ``words``: the argument typed for each host, by the host's name; ``retype`` returns the same command with other
     hosts.

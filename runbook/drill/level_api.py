@@ -136,7 +136,10 @@ def _check_permissions(client: Client, record: DrillRecord) -> None:
 
 
 def _run_own_check(sandbox: Sandbox, check: OwnCheck, folder: Path, record: DrillRecord) -> None:
-    """The command's output is not recorded, because it may contain Secrets."""
+    """Run a custom check in the sandbox, and record whether it has passed.
+
+    The command's output is not recorded, because it may contain Secrets.
+    """
     env = {"KUBECONFIG": str(sandbox.directory / "kubeconfig")}
     process = sandbox.start("check", ["sh", "-c", check.run], env, folder)
     code = sandbox.wait(process, check.within)

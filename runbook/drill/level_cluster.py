@@ -76,7 +76,10 @@ def restore_plan(lab: Lab, name: str, snapshot: Path, ssh: Path) -> Json:
 
 
 def configure(lab: Lab, keys: Path | None, size: int) -> None:
-    """The procedure refuses a snapshot that the hosts have no keys for, or that exceeds etcd's quota."""
+    """Give the lab's hosts the encryption keys and, for a large snapshot, a larger quota.
+
+    The restore refuses a snapshot that the hosts have no keys for, or that exceeds etcd's quota.
+    """
     for host in lab.nodes:
         if keys:
             install(lab, host.name, ENCRYPTION_CONFIG_PATH, keys.read_text("utf-8"))

@@ -68,7 +68,10 @@ def _unblock(sandbox: Sandbox, etcdctl: Path, url: str, snapshot: OpenedSnapshot
 
 
 def _compare(etcd: Etcd, snapshot: OpenedSnapshot, record: DrillRecord) -> None:
-    """Everything is read at the snapshot's revision, because etcd soon deletes the keys of expired leases."""
+    """Compare etcd's hash and its number of keys of each kind with the snapshot's, and record the results.
+
+    Everything is read at the snapshot's revision, because etcd soon deletes the keys of expired leases.
+    """
     try:
         served = etcd.call("/v3/maintenance/hashkv", {"revision": snapshot.revision})
     except EtcdError:  # some versions refuse the revision of the compaction

@@ -196,7 +196,10 @@ def _locked(directory: Path) -> Iterator[None]:
 
 
 def _remove_abandoned(parent: Path) -> None:
-    """An empty directory stays: its drill may be about to lock it."""
+    """Remove this user's sandbox directories that no drill uses any more.
+
+    An empty directory stays, because its drill may be about to lock it.
+    """
     for directory in parent.glob(PREFIX + "[0-9a-f]" * 12):
         with contextlib.suppress(OSError):
             if directory.lstat().st_uid == os.geteuid() and any(directory.iterdir()):
@@ -204,7 +207,7 @@ def _remove_abandoned(parent: Path) -> None:
 
 
 def _remove_unless_locked(directory: Path) -> None:
-    """Raises OSError if a drill still uses the directory."""
+    """Remove a sandbox directory, and its lab if it has one. Raises OSError if a drill still uses the directory."""
     with _locked(directory):
         if (directory / "lab").exists():
             with contextlib.suppress(LabError):  # the snapshot must go anyway

@@ -86,7 +86,11 @@ def _find_newest(store: Store, names: Sequence[str], policy: AuditPolicy) -> tup
 
 
 def _judge_state(newest: Json | None, *, late: bool) -> str:
-    """An older proof does not excuse a statement with a bad signature: that may be a failure that someone edited."""
+    """Return a cluster's state, judged by its newest statement alone.
+
+    An older proof does not excuse a statement with a bad signature, because that may be a failure which somebody has
+    edited.
+    """
     if not newest:
         return "never"
     if not newest["proven"]:

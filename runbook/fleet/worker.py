@@ -59,7 +59,10 @@ def _verify(drill: Drill, tell: Callable[[str], None]) -> Json:
 
 
 def _stop_at_end_of_input() -> None:
-    """The input ends if the parent wants this worker to stop, and also if the parent is killed."""
+    """Wait until the standard input ends, and then send SIGTERM to this process.
+
+    The input ends if the parent wants this worker to stop, and also if the parent is killed.
+    """
     os.read(sys.stdin.fileno(), 1)
     os.kill(os.getpid(), signal.SIGTERM)
 

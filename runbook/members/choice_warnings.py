@@ -102,7 +102,10 @@ def _warn_of_newer_log(store: Store, listed: Catalogue, chosen: Sidecar) -> Iter
 
 
 def _warn_of_broken_log(log: BaseSnapshot, fault: str, chosen: Sidecar) -> Iterator[ChoiceWarning]:
-    """``?latest`` would be refused, so only the part before the fault is offered. Raises StoreTrouble."""
+    """Yield a warning that the shipped log is broken, and say how much of it can be restored.
+
+    ``?latest`` would be refused, so only the part before the fault is offered. Raises StoreTrouble.
+    """
     intact, segment_fault = log.cut_at_fault()
     end = intact.end_reaching(chosen) if segment_fault else None  # without one, the base is damaged
     saw = f"the store's shipped log is broken ({fault})"

@@ -12,6 +12,6 @@ from runbook.members.recovery.rebuild import open_database
 
 
 def read_nodes(file: IO[bytes], prefix: str = ETCD_PREFIX) -> tuple[kubernetes.KubeNode, ...]:
-    """Raises Refused and NotBolt."""
+    """Return the Nodes in an etcd database file, sorted by key. Raises Refused and NotBolt."""
     index = Index("the database", open_database(file), WantedKeys(prefix=f"{prefix}/minions/".encode()), ())
     return tuple(kubernetes.parse_node(Untrusted(index.object(key).body, "Node")) for key in sorted(index.live))

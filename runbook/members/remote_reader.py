@@ -84,7 +84,10 @@ def decode_piece(text: str, subject: str, max_bytes: int = PIECE_BYTES) -> bytes
 
 
 def _unpack(packed: bytes, subject: str, max_bytes: int) -> bytes:
-    """An answer that was cut must not look like the end of the file."""
+    """Decompress a host's answer, up to ``max_bytes``.
+
+    Raises Unreadable if the answer is damaged or cut short, because that must not look like the end of the file.
+    """
     unpacker = zlib.decompressobj(wbits=31)
     with contextlib.suppress(zlib.error):
         data = unpacker.decompress(packed, max_bytes)

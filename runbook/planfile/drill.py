@@ -94,6 +94,9 @@ def _with_parsed_durations(values: Values, *duration_keys: str) -> dict[str, Any
 
 
 def _normalize_role(text: str) -> str:
-    """A role is its check's ID in the evidence, so it keeps the case in which it was typed."""
+    """Return the normalized role, but keep the text as typed if only its case differs.
+
+    A role is the ID of its check in the evidence, so its case must not change.
+    """
     normalized = rbac_path(text)
     return text if text.lower() == normalized.lower() else normalized

@@ -261,7 +261,7 @@ def check_quantity(text: str) -> str | None:
 
 
 def check_address(text: str) -> str | None:
-    """An IP address without a zone."""
+    """Return a complaint unless the text is an IP address without a zone."""
     return None if parse_ip_address(text) and "%" not in text else "is not an IP address"
 
 

@@ -27,7 +27,10 @@ class Problem:
     """The reference id of a problem with this machine, not with the plan."""
 
     def __str__(self) -> str:
-        """``FILE:LINE:COLUMN: spec.nodes[1].host: MESSAGE [REFERENCE]``; ``warning:`` before a warning's path."""
+        """Format the problem as ``FILE:LINE:COLUMN: spec.nodes[1].host: MESSAGE [REFERENCE]``.
+
+        A warning has ``warning:`` before its path.
+        """
         label = "warning: " if self.warning else ""
         path = f"{self.path}: " if self.path else ""
         reference = f" [{self.reference}]" if self.reference else ""
@@ -51,7 +54,7 @@ class PlanErrors(UsageError):
         super().__init__("\n".join(map(str, self.problems)), reference="plan-invalid")
 
     def __str__(self) -> str:
-        """Only the problems, one per line, until the command line has added the next steps."""
+        """Return only the problems, one per line, until the command line has added the next steps."""
         return super().__str__() if self.next else self.message
 
 

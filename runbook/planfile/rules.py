@@ -179,7 +179,7 @@ def _ssh_address(plan: PlanView, entry: KeyPath) -> tuple[str, object] | None:
 
 
 def _duplicate_name_errors(plan: PlanView) -> Iterator[PathAndMessage]:
-    """Members need unique names, and so do checks."""
+    """Yield an error for each repeated name among the hosts, and among the checks."""
     noun = "host" if plan.get(API_HOSTS) else "member"
     yield from _repeated_name_errors(plan, distinct_machine_entries(plan), noun)
     yield from _repeated_name_errors(plan, plan.entries((*SPEC, "verify", "checks")), "check")
@@ -199,7 +199,7 @@ def _worker_host_key(plan: PlanView, entry: KeyPath) -> KeyPath:
 
 
 def _duplicate_host_errors(plan: PlanView) -> Iterator[PathAndMessage]:
-    """A host must not be two nodes, two workers, or both a node and a worker."""
+    """Yield an error for each host that is listed as two nodes, as two workers, or as both a node and a worker."""
     nodes: list[tuple[object, KeyPath, str]] = []
     control_plane_keys: dict[str, KeyPath] = {}
     for entry in distinct_machine_entries(plan):
@@ -228,7 +228,7 @@ def _duplicate_host_errors(plan: PlanView) -> Iterator[PathAndMessage]:
 
 
 def _local_transport_errors(plan: PlanView) -> Iterator[PathAndMessage]:
-    """Only one host can be the machine on which runbook runs."""
+    """Yield an error if several hosts have the local transport. Only one host can be the machine that runs runbook."""
     hosts = (*distinct_machine_entries(plan), *plan.entries((*SPEC, "workers")))
     local_keys = []
     for entry in hosts:
@@ -254,7 +254,7 @@ LOOPBACK_ADVICE = (
 
 
 def _url_errors(plan: PlanView) -> Iterator[PathAndMessage]:
-    """Each host and port may appear only once, for peers or for clients."""
+    """Yield an error for each host and port that appears more than once among the peer URLs and client URLs."""
     listeners: list[_Listener] = []
     for entry in plan.entries(NODES):
         for kind in ("peerURLs", "clientURLs"):
@@ -311,7 +311,7 @@ def _effective_paths(plan: PlanView, paths_key: KeyPath) -> dict[str, _PathSetti
 
 
 def _path_errors(plan: PlanView, moves_data: bool) -> Iterator[PathAndMessage]:
-    """Directories that the run moves, fills or removes must not overlap with each other or with other paths."""
+    """Yield an error if a directory that the run moves, fills or removes overlaps with another path of the plan."""
     moves_whole_directory = plan.get((*SPEC, "restore", "strategy")) == "new-directory"
     hosts = [entry for entry in _control_plane_entries(plan) if plan.is_set((*entry, "paths"))]
     for entry in (SPEC, *hosts):
@@ -376,7 +376,10 @@ def _directory_faults(key: str, value: str) -> Iterator[str]:
 
 
 def _is_beside_member(path: str, data_dir: str) -> bool:
-    """A swap renames only ``member``, so the data directory may hold other things, such as the log or certificates."""
+    """True if the path is inside the data directory, but outside its ``member`` directory.
+
+    A swap renames only ``member``, so the data directory may hold other things, such as the log or certificates.
+    """
     return path != data_dir and is_within(path, data_dir) and not is_within(path, f"{data_dir}/member")
 
 
@@ -432,7 +435,7 @@ def _place_errors(plan: PlanView, section: KeyPath, places: Collection[str]) -> 
 
 
 def _own_step_errors(plan: PlanView) -> Iterator[PathAndMessage]:
-    """A step has a unique name, and is either a command or a pause."""
+    """Yield errors for custom steps that share a name, or that are not either a command or a pause."""
     names = []
     for entry in plan.entries(STEPS):
         if name := plan.get((*entry, "name")):
@@ -466,7 +469,7 @@ def describe_choices(word: str, allowed: Collection[str]) -> str:
 
 
 def _bump_errors(plan: PlanView) -> Iterator[PathAndMessage]:
-    """Revision bump and compaction mark: etcdutl takes both or neither."""
+    """Yield an error if only one of the revision bump and the compaction mark is set. etcdutl takes both or neither."""
     bump_key = (*SPEC, "cluster", "bumpRevision")
     mark_key = (*SPEC, "cluster", "markCompacted")
     bump = plan.get(bump_key, 1_000_000_000)
@@ -486,7 +489,10 @@ def _bump_errors(plan: PlanView) -> Iterator[PathAndMessage]:
 
 
 def _webhook_errors(plan: PlanView) -> Iterator[PathAndMessage]:
-    """Each secret of a webhook is in one place. A routing key goes with the format that has one."""
+    """Yield errors about the secrets of the webhooks.
+
+    Each secret must come from exactly one variable or file. A routing key goes only with the format that has one.
+    """
     for entry in plan.entries((*SPEC, "notify")):
         for name in SECRET_KEYS:
             where = (*entry, name)

@@ -301,7 +301,11 @@ class _Builder:
 
 
 def _describe_duplicate(first: Position, second: Position, where: KeyPath) -> str:
-    """In a list, a lost dash joins two entries. Removing a key would then remove a node or a step."""
+    """Return the message for a duplicate key.
+
+    In a list, a lost dash joins two entries. The message then points to the dash, because removing a key would remove a
+    node or a step.
+    """
     is_list_entry = bool(where) and isinstance(where[-1], int)
     if is_list_entry and first.column == second.column:
         return (

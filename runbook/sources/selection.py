@@ -233,7 +233,10 @@ def rank_with_own(
 
 
 def _find_unsearched(store_files: StoreFiles) -> list[str]:
-    """A folder with snapshots of runbook is a store of its own."""
+    """Return the folders and links of the store that were not searched, but may hide backups.
+
+    A folder with snapshots of runbook is among them, because it is a store of its own.
+    """
     return [*store_files.find_unsearched(), *(f"{folder}/" for folder in store_files.runbook_folders if folder)]
 
 

@@ -194,7 +194,10 @@ def _advise_waiting(place: Node | Worker, flaw: CertificateFlaw) -> str:
 
 
 def _advise_putting_back(place: Node | Worker, flaw: CertificateFlaw, file: Credential) -> str:
-    """``file`` is the flaw's, with the kubelet's subject filled in."""
+    """Return advice on putting the right file back.
+
+    ``file`` is the flaw's file, with the kubelet's subject filled in.
+    """
     cause = flaw.cause
     put_back = f"put the right {flaw.path} back on {place.name}"
     if cause is causes.KEY_MISMATCH and flaw.path != file.path:

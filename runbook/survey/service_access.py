@@ -148,7 +148,10 @@ def _commands_to_grant(access: Access, denial: Denial) -> Iterator[tuple[str, ..
 
 
 def _commands_to_grant_data(access: Access, denial: Denial) -> Iterator[tuple[str, ...]]:
-    """A data directory such as /data may hold the files of other programs, which must keep their owners."""
+    """Yield the chown and chmod commands that give the service access to its directory.
+
+    A data directory such as /data may hold the files of other programs, which must keep their owners.
+    """
     directory = denial.needed
     recursive: tuple[str, ...] = ("-R",)
     if denial.purpose is PathPurpose.DATA and ETCD not in directory:

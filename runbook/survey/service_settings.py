@@ -71,7 +71,11 @@ def _report_invalid_manifest(view: ServiceView, refusal: logs.LogMatch | None) -
 
 
 def _report_missing_manifest(view: ServiceView) -> Problem:
-    """A repair takes the manifests from where etcd's was moved, and gives a host that joins all that it lacks."""
+    """Return the problem of a service whose manifest or unit is missing.
+
+    The problem prevents nothing if a repair can fix it. A repair takes the manifests from the directory to which etcd's
+    manifest was moved, and gives a host that joins all the manifests that it lacks.
+    """
     service = view.service
     host = view.host.name
     evidence = f"{service.origin} is missing on {host}"
@@ -142,7 +146,10 @@ def find_refused_flags(view: ServiceView) -> Iterator[Problem]:
 
 
 def _judge_files(view: ServiceView) -> Iterator[Problem]:
-    """The analyzer of certificates reports those that it knows, because it can say how to get them back."""
+    """Report the files that the service needs, and that are missing or not mounted.
+
+    Lost or unreadable credentials are left to the analyzer of certificates, which can say how to get them back.
+    """
     service = view.service
     credentials = view.host.certificates.files if view.host.certificates else ()
     unusable = [credential for credential in credentials if credential.lost or credential.unreadable]
@@ -228,7 +235,10 @@ def _judge_listen_addresses(view: ServiceView) -> Iterator[Problem]:
 
 
 def _judge_ports(view: ServiceView) -> Iterator[Problem]:
-    """The log only says that the address is in use, as if another process had it."""
+    """Report an etcd that is set to listen twice on the same port.
+
+    etcd's log says only that the address is in use, as if another process had it.
+    """
     host = view.host.name
     if conflict := view.service.port_conflict:
         evidence = f"etcd on {host} is set to listen twice on the same port: {conflict}"
@@ -274,7 +284,11 @@ def _judge_probes(view: ServiceView) -> Iterator[Problem]:
 
 
 def _explain_probe_failure(view: ServiceView, probe: HealthProbe) -> str:
-    """A container that has outlived its probe has passed it. An API server forbids all until it has read its roles."""
+    """Return a clause that says why the health probe fails, or "" if nothing shows that it fails.
+
+    A container that has outlived its probe has passed it. An API server forbids every request until it has read its
+    roles, so an early status 403 does not count.
+    """
     service = view.service
     if (service.age or 0) > probe.kills_after + _APPLIED_WITHIN and not probe.status:
         return ""

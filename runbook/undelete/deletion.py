@@ -210,7 +210,11 @@ def add(deletion: Deletion, index: Index, key: bytes, read: selection.ReadObject
 
 
 def _add_late(deletion: Deletion, index: Index, later: LaterIndex, key: bytes, read: selection.ReadObject) -> None:
-    """One state of the object is to come back, and the other is set aside. One that was made anew may be empty."""
+    """Add an object that was written while the deletion was under way.
+
+    One state of the object is to come back, and the other state is set aside. An object that was made anew may be
+    empty.
+    """
     metadata = deletion.metadata
     first = deletion.objects.get(key)
     last, body = _save_object(later, key, read)

@@ -62,7 +62,7 @@ class DeletionHistory:
         return 0
 
     def revision_before_key(self, key: bytes, last: int) -> int:
-        """Like :meth:`revision_before`, but quick for a key that was not deleted."""
+        """Return :meth:`revision_before` for this key, or quickly return 0 if the key was not deleted or marked."""
         writes = (write for write in self._writes.get(key, ()) if write.revision <= last)
         if any(self._deletes_or_marks(key, write) for write in writes):
             return self.revision_before(key.decode(errors="replace"), last)
@@ -138,7 +138,7 @@ class DeletionHistory:
         )
 
     def _writes_after(self, key: bytes, revision: int) -> Iterator[_Write]:
-        """Newest first."""
+        """Return the key's writes after this revision, newest first."""
         return (write for write in self._writes.get(key, ()) if write.revision > revision)
 
     def _deletes_or_marks(self, key: bytes, write: _Write) -> bool:
@@ -152,7 +152,7 @@ class DeletionHistory:
 
     @cached_property
     def _writes(self) -> dict[bytes, list[_Write]]:
-        """Newest first."""
+        """The writes of each key since the last compaction, newest first, without the constantly written keys."""
         writes = defaultdict(list)
         compacted = self.database.compacted()
         for key, name, offset, size in read_entries(self.database):

@@ -179,7 +179,7 @@ def digest(value: object) -> str:
 
 
 def _without_empty(value: Any) -> Any:
-    """Protobuf and JSON differ in which empty fields they have."""
+    """Return the value without its empty fields, because protobuf and JSON differ in which of them they have."""
     if isinstance(value, list):
         return [_without_empty(element) for element in value]
     if isinstance(value, dict):

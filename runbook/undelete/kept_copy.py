@@ -223,7 +223,10 @@ def parcel_as_deletion(packed: bytes) -> Deletion:
 
 
 def _kind_in_etcd(item: ParcelItem) -> str:
-    """A parcel lacks the plural of a custom kind. It only serves to find an object by its name."""
+    """Return the name that the item's kind has in etcd's keys.
+
+    A parcel lacks the plural of a custom kind, so the plural is guessed. It serves only to find an object by its name.
+    """
     singular, dot, group = item.id.kind.lower().partition(".")
     plural = f"{singular}es" if singular.endswith(("s", "x", "ch", "sh")) else f"{singular}s"
     if singular.endswith("y") and not singular.endswith(("ay", "ey", "oy")):

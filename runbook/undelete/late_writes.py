@@ -53,7 +53,10 @@ def find(
     uids = set(chosen.uids)
 
     def is_within(write: LateWrite) -> bool:
-        """A namespace of the same name may have been made anew since."""
+        """True if the write is to a deleted object, or inside one, before that object was finally removed.
+
+        A namespace of the same name may have been created again since.
+        """
         enclosing = (key for key in (write.key, *selection.container_keys(write.key)) if key in since)
         return any(not history.is_removed(key, since[key], write.revision) for key in enclosing)
 

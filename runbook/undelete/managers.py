@@ -57,7 +57,11 @@ def restore_changes(view: ClusterObjects) -> Iterator[work.ScriptChange]:
 
 
 def _merge(item: ParcelItem, old: str, live: LiveObject) -> list[Json]:
-    """What others have written since the creation stays theirs. A reference to an owner is managed by its UID."""
+    """Merge the object's old ``managedFields`` with those of the live object.
+
+    Fields that others have written since the creation stay theirs. A reference to an owner is managed by its UID, so
+    the old UIDs are replaced by the new ones.
+    """
     uids = {(live_owner["kind"], live_owner["name"]): live_owner["uid"] for live_owner in live.owners}
     for owner in item.owners:
         old_uid = owner["uid"]

@@ -54,7 +54,11 @@ class ObjectReader:
         return {}
 
     def _as_served(self, index: Index, key: bytes, decoded: Decoded) -> Decoded:
-        """An object stays in the version of its last write, which the API server may only read by now."""
+        """Return the object in an API version that is still served, if it can be converted.
+
+        An object is stored in the version of its last write. The API server may still read that version, but no longer
+        serve it.
+        """
         kind = kind_of(key)
         stored = decoded.body.get("apiVersion")
         if not (isinstance(stored, str) and isinstance(decoded.body.get("kind"), str)):
@@ -87,7 +91,10 @@ class ObjectReader:
         return self._definitions[kind]
 
     def _complete(self, key: bytes, decoded: Decoded) -> None:
-        """An API server takes the kind from the key, if somebody has put JSON without one into etcd."""
+        """Fill in a missing ``kind`` or ``apiVersion`` from the key.
+
+        An API server does the same if somebody has put JSON without a kind into etcd.
+        """
         if "kind" not in decoded.body or "apiVersion" not in decoded.body:
             for kind, resource in self._served.items():
                 if resource.in_etcd == kind_of(key):

@@ -123,7 +123,10 @@ class Selection:
         return bool(self._history and self._history.is_deleted_after(key, self._index.revision))
 
     def _is_spared(self, key: bytes, references: list[Json]) -> bool:
-        """The garbage collector only removes the reference if another owner stays, or with ``--cascade=orphan``."""
+        """True if the garbage collector leaves this object in place although its owner is deleted.
+
+        The garbage collector removes only the reference if another owner stays, or with ``--cascade=orphan``.
+        """
         if not self._history:
             return False
         last = self._history.last_owners(key, self._index.revision)

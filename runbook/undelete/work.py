@@ -207,7 +207,11 @@ def owner_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
 
 
 def _repoint_survivor(view: ClusterObjects, item: ParcelItem, survivor: LiveObject) -> Iterator[ScriptChange]:
-    """The garbage collector has not reached it yet. With the UID, the API server refuses to patch a successor."""
+    """Yield a patch that gives a surviving object the new UIDs of its owners, if they have changed.
+
+    The garbage collector has not reached the object yet. The patch contains the object's UID, so that the API server
+    refuses to patch a successor of the same name.
+    """
     new_uids = {
         reference["uid"]: owner.uid
         for reference in item.owners

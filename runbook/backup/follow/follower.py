@@ -70,7 +70,10 @@ class Follower:
         tell: Callable[[str], None],
         before_storing: Callable[[], None] = lambda: None,
     ) -> None:
-        """``before_storing`` may raise to end a round. Raises UsageError for an unusable signing key."""
+        """Set up the log shipping, and load the signing key. Raises UsageError if that key is unusable.
+
+        ``before_storing`` may raise an error to end a round.
+        """
         self._before_storing = before_storing
         self.lacks_room = False
         """Whether the store was too full for something in the last round."""
@@ -244,9 +247,10 @@ class Follower:
         return sorted(fit, key=most_advanced_first), group_hosts_by_message(failed)
 
     def _has_the_data(self, status: MemberStatus, why: BrokenLog) -> bool:
-        """Members that lose their disks start an empty cluster. Its base must not become what ``?latest`` restores.
+        """True if the member seems to have the cluster's data, so that a new base may be taken from it.
 
-        An entry adds at most one revision, so only a restored cluster has more revisions than entries.
+        Members that lose their disks start an empty cluster, whose base must not become what ``?latest`` restores. An
+        entry adds at most one revision, so only a restored cluster has more revisions than entries.
         """
         if isinstance(why, OtherHistory) and status.revision <= status.applied:
             return False
@@ -256,7 +260,10 @@ class Follower:
         return bool(self.chain and self.chain.is_superseded)
 
     def _has_new_cluster_id(self, status: MemberStatus) -> bool:
-        """A restore without a bump lowers the revision. It also changes the cluster ID, unlike a member that lags."""
+        """True if the member has another cluster ID than the base of the current chain.
+
+        A restore without a bump lowers the revision. Unlike a member that lags, it also changes the cluster ID.
+        """
         return bool(self.chain and status.cluster_id != self.chain.base.cluster_id)
 
     def _admit(self, needs_proof: bool, metadata: SnapshotMetadata) -> SnapshotMetadata:

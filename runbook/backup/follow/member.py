@@ -130,7 +130,7 @@ class FollowedMember:
         require_no_outage(self._target, read_holder(self._target, self._ask), self._ask)
 
     def copy_database(self, out: IO[bytes]) -> None:
-        """Also raises SourceError, NotBolt and OSError."""
+        """Copy the member's database to ``out``. Raises Unreadable, SourceError, NotBolt and OSError."""
         with contextlib.closing(HostDisk(self._target)) as disk:
             disk.copy_database(out)
 
@@ -148,7 +148,10 @@ class FollowedMember:
 
 
 def _describe_silence(result: Result) -> str:
-    """A tool's own words help only if they may have a cause, such as a certificate that etcd refuses."""
+    """Describe why etcd does not answer.
+
+    The tool's own message is included only if it may show a cause, such as a certificate that etcd refuses.
+    """
     if _NO_CONNECTION.search(result.err):
         return "etcd is down"
     cause = _OPENSSL_DETAILS.sub(r"\1", result.tail(2))

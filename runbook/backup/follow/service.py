@@ -94,7 +94,10 @@ class Service:
         """None until the first prune has ended."""
 
     def loop(self, *, once: bool) -> Chain:
-        """Raises PlanChanged and RunbookError."""
+        """Ship the log in rounds, and retry after a failure. Raises PlanChanged and RunbookError.
+
+        With ``once``, return the chain as soon as it has a segment. Otherwise the loop ends only with an error.
+        """
         every = self._backup.follow.every
         rounds = itertools.count(1)
         rounds_per_check = max(1, min(ROUNDS_PER_STORE_CHECK, int(STORE_CHECK_EVERY / every)))
@@ -158,7 +161,7 @@ class Service:
         self._told_fault = self._plan.fault
 
     def _sleep(self, seconds: float) -> None:
-        """A changed plan need not wait for the end of a long ``follow.every``."""
+        """Sleep, and look for a changed plan meanwhile, so that it need not wait for a long ``follow.every``."""
         while seconds > LogShipping.every:
             time.sleep(LogShipping.every)
             seconds -= LogShipping.every
@@ -178,7 +181,10 @@ class Service:
             self._follower.run_round()
 
     def _prune_if_due(self) -> None:
-        """Removing thousands of segments takes a while, and shipping must not wait."""
+        """Start pruning in a thread if there is a new base, the store is full, or the interval has passed.
+
+        Removing thousands of segments takes a while, and shipping must not wait for that.
+        """
         chain = self._follower.chain
         is_pruning = self._pruning and not self._pruning.done()
         if not chain or not chain.count or self._plan.fault or is_pruning:
@@ -240,7 +246,10 @@ def _find_restore_lock(follower: Follower, error: RunbookError) -> HostLocked | 
 
 
 def _forget_metrics(previous: Backup, present: Backup) -> None:
-    """A file that nobody writes any more would raise the alert about a dead follower."""
+    """Remove the previous plan's metrics file if the present plan does not write that file.
+
+    A file that nobody writes any more would raise the alert about a dead follower.
+    """
     if previous.metrics and (previous.metrics, previous.name) != (present.metrics, present.name):
         with contextlib.suppress(OSError):
             METRICS.file(previous.metrics, previous.name).unlink()

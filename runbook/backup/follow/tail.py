@@ -32,7 +32,7 @@ def entry_mark(entry: records.RaftEntry) -> str:
 
 
 def _first_index_of(file_name: str) -> int:
-    """A file of the log is called ``SEQUENCE-INDEX.wal``, each with 16 hex digits."""
+    """Return the index in a WAL file's name, which is ``SEQUENCE-INDEX.wal`` with 16 hex digits each."""
     return int(file_name[17:33], 16)
 
 
@@ -88,7 +88,10 @@ class Tail:
         return has_more and self.committed < status.applied
 
     def _read_batch(self) -> bool:
-        """The files are listed first: a file that has a successor then is complete."""
+        """Read the next batch of the member's log. Return True if there may be more to read at once.
+
+        The files are listed first, because a file that already has a successor at that time is complete.
+        """
         names = self.member.list_log_files()
         if names and not self._file:
             early_enough = (name for name in names if _first_index_of(name) <= self._first)

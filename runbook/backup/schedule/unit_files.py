@@ -84,7 +84,10 @@ def warnings(backup: Backup, program: Path, env: Mapping[str, str]) -> Iterator[
 
 
 def _is_in_a_home(program: Path) -> bool:
-    """A link in /usr/local/bin does not help: the label of its target counts."""
+    """True if the program, or the file that it links to, is in a home directory.
+
+    A link in /usr/local/bin does not help, because the SELinux label of its target counts.
+    """
     return any(program.is_relative_to(home) or program.resolve().is_relative_to(home) for home in _HOMES)
 
 

@@ -27,7 +27,10 @@ class Customer:
     """``objects`` are the lasting keys of the snapshot. ``written`` are the keys of acknowledged writes."""
 
     def __init__(self, lab: Lab, revision: int) -> None:
-        """``revision`` is the snapshot's. Raises OSError."""
+        """Note which lasting objects existed at the snapshot's ``revision``, and write the customer's namespace.
+
+        Raises OSError.
+        """
         self.lab = lab
         self._numbers = itertools.count(1)
         self.written: set[bytes] = set()

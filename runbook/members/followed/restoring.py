@@ -144,7 +144,10 @@ ContinuityTest = Callable[[BaseSnapshot, Sidecar], bool]
 
 
 def continues_by_metadata(log: BaseSnapshot, later: Sidecar) -> bool:
-    """Relate a log and a snapshot without a key or a download. Raises StoreTrouble and LaterSegment."""
+    """True if the end of the shipped log continues the snapshot, judged without a key or a download.
+
+    Raises StoreTrouble and LaterSegment.
+    """
     return log.end is not None and lineage.continues_its_log(log.copy_at(log.end), copy_from_sidecar(later.name, later))
 
 
@@ -204,7 +207,10 @@ def _list_bases(
 
 
 def _take_oldest_at_its_date(newest_first: Sequence[BaseSnapshot], until: str) -> BaseSnapshot:
-    """`snapshot list` prints that date as the earliest moment. Raises Refused for an earlier one."""
+    """Return the oldest base if ``until`` is exactly its date, and otherwise raise Refused.
+
+    `snapshot list` prints that date as the earliest moment that can be restored.
+    """
     oldest = newest_first[-1]
     if oldest.sidecar.taken_at == _parse_until_time(until):
         return replace(oldest, trusts_date=True)
@@ -214,7 +220,10 @@ def _take_oldest_at_its_date(newest_first: Sequence[BaseSnapshot], until: str) -
 
 
 def _find_begun_at(bases: Sequence[BaseSnapshot], time: datetime | None) -> BaseSnapshot | None:
-    """`snapshot list` prints the date of such a snapshot as the latest moment."""
+    """Return the base without a shipped log that was begun exactly at this time, or None.
+
+    `snapshot list` prints the date of such a snapshot as the latest moment that can be restored.
+    """
     found = (base for base in bases if base.sidecar.taken_at == time and not base.segments)
     return next((replace(base, trusts_date=True) for base in found), None)
 
@@ -271,10 +280,7 @@ def find_bases_of_any_tool(
     wanted: WantedCluster | None = None,
     continues: ContinuityTest = continues_by_metadata,
 ) -> Iterator[BaseSnapshot]:
-    """Like :func:`find_bases`, with other tools' backups.
-
-    Beside runbook's own, one is taken only if it is the latest.
-    """
+    """Return the bases to try, as :func:`find_bases` does, but include the backups of other tools."""
     with store.cached_listing():
         return _find_bases_of_any_tool(
             StoreFiles.from_store(store, wanted), cluster, until, name, needs_bundle, continues
@@ -282,7 +288,10 @@ def find_bases_of_any_tool(
 
 
 def _read_catalogue(store: Store, now: datetime, until: str, name: str) -> catalogue.Catalogue:
-    """Names show where a time is, but not where a revision or a deletion is."""
+    """Read as much of the store's catalogue as is needed to find the name or the moment.
+
+    File names show where a time is. A revision or a deletion needs the whole catalogue.
+    """
     if is_name(name):
         return catalogue.read_newest(store, now, time_in_name(name))
     if until and not _parse_until_time(until):
@@ -319,7 +328,11 @@ def _find_bases_of_any_tool(
 def _find_own_then_foreign_bases(
     shelf: StoreFiles, cluster: str, until: str, listed: catalogue.Catalogue, continues: ContinuityTest
 ) -> Iterator[BaseSnapshot]:
-    """A snapshot that was saved after an accident must not hide cron's backup from before it."""
+    """Yield runbook's own bases, and then the backups of other tools.
+
+    If no snapshot of runbook is old enough, the other backups are tried first. A snapshot that was saved after an
+    accident must not hide a cron job's backup from before the accident.
+    """
     oldest = find_usable(shelf.store, listed, None, datetime.now(UTC), cluster)[-1]
     others = _find_foreign_bases(shelf, until, None, partial(describe_other_cluster, oldest))
     if not _is_before(oldest, until):
@@ -337,7 +350,10 @@ def _find_foreign_bases(
     listed: catalogue.Catalogue | None,
     objection: Callable[[Content], str] = lambda _: "",
 ) -> Iterator[BaseSnapshot]:
-    """Each is read only when its turn comes. Only the first raises StoreTrouble: later, the caller knows better."""
+    """Yield the backups of other tools as bases, best first, and read each only when it is needed.
+
+    Only the first attempt raises StoreTrouble. After that, the caller has a better error to report.
+    """
     revision = int(until) if until.isdecimal() else None
     for number in range(_MAX_BACKUPS_TRIED):
         try:

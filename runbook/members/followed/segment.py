@@ -72,7 +72,7 @@ class Header:
 
     @property
     def sha256(self) -> str:
-        """In hex."""
+        """The SHA-256 of the header line, in hex."""
         return hashlib.sha256(self.line).hexdigest()
 
 
@@ -118,7 +118,10 @@ def seal(header: Header, entries: Iterable[bytes], recipients: Sequence[str], ke
 
 
 def read(store: Store, name: str) -> Segment:
-    """Raises StoreTrouble, and Unsealable with a message that continues a sentence after the name."""
+    """Read a segment from the store, and check its header and the checksum of its body.
+
+    Raises StoreTrouble and Unsealable. The message of Unsealable continues a sentence that begins with the name.
+    """
     data = bytearray()
     try:
         for piece in store.read(name):

@@ -194,7 +194,11 @@ def compare_keys(member: str, last: LiveKeys, restored: LiveKeys) -> LossAtStop:
 
 
 def _compare_lower_revision(member: str, last: LiveKeys, restored: LiveKeys) -> LossAtStop:
-    """The member was behind, or has used revisions again after a restore without a bump. Its last write tells which."""
+    """Return what is lost from a member whose revision is lower than that of the restored data.
+
+    Either the member was behind, or it has used revisions again after a restore without a bump. Its last write shows
+    which is the case.
+    """
     newest = max(last.stamps, key=lambda key: last.stamps[key].changed, default=None)
     if newest is None or restored.has_write(newest, last.stamps[newest]):
         return LossAtStop(Changes(), member, last.revision)
@@ -212,7 +216,10 @@ def _compare_lower_revision(member: str, last: LiveKeys, restored: LiveKeys) -> 
 
 
 def _was_restored_since(last: LiveKeys, restored: LiveKeys) -> bool:
-    """Each revision needs an entry of the log. A restore breaks that rule, because it begins a new log."""
+    """True if the member's data must have gone through a restore since the snapshot was taken.
+
+    Each revision needs an entry in the Raft log. A restore breaks that rule, because it begins a new log.
+    """
     return bool(last.index and restored.index) and last.index - restored.index < last.revision - restored.revision
 
 
@@ -284,7 +291,10 @@ def _stopped_in_step(disk: Disk, best: Disk) -> bool:
 
 
 def _describe_uncounted(missing: Sequence[str], source: str) -> str:
-    """``source`` is the member whose set-aside data was restored in full, so only its later writes can be lost."""
+    """Describe the writes that may be lost but could not be counted.
+
+    ``source`` is the member whose set-aside data was restored in full, so only its later writes can be lost.
+    """
     others = [name for name in missing if name != source]
     parts = [f"writes that only {listed(others) or 'other members'} had"] if others or not missing else []
     parts += [f"any writes that {source} took after its data was set aside"] if source in missing else []
@@ -323,7 +333,10 @@ def _group_empty_clusters(disks: Sequence[Disk]) -> list[list[Disk]]:
 
 
 def _hold_election(disks: Sequence[Disk], rest: Sequence[Disk]) -> Election | None:
-    """If the histories compete, the one with the highest revision has the most to lose."""
+    """Elect the member with the newest data among ``rest``. Return None if the election is refused.
+
+    If the histories compete, the member with the highest revision is chosen, because it has the most to lose.
+    """
     candidates = [disk.candidate() if disk in rest else Candidate(disk.name, None, disk.entries) for disk in disks]
     best = max(rest, key=lambda disk: disk.revision, default=None)
     for member in (), (best.name,) if best else ():
@@ -360,7 +373,11 @@ def _is_set_up(keys: Iterable[bytes]) -> bool:
 
 
 def _is_another_cluster(member_keys: LiveKeys, restored: LiveKeys) -> bool:
-    """An outline has no UIDs. But in one cluster, these namespaces are created once, and a revision has one content."""
+    """True if the member's keys and the restored keys belong to different clusters.
+
+    An outline has no UIDs, so the namespaces that cannot be deleted are compared. In one cluster, each of them is
+    created only once, and one revision has only one content.
+    """
     if _is_set_up(member_keys.stamps) and not _is_set_up(restored.stamps):  # the snapshot is the empty one
         return False
     pairs = [
@@ -374,7 +391,10 @@ def _is_another_cluster(member_keys: LiveKeys, restored: LiveKeys) -> bool:
 
 
 def _continues(member_keys: LiveKeys, restored: LiveKeys) -> bool:
-    """An etcd that is not kubeadm's looks like an empty cluster, but the snapshot is of its history."""
+    """True if the member's data shares a write with the snapshot, and continues the snapshot's history.
+
+    An etcd that kubeadm did not set up looks like an empty cluster, even if the snapshot is of its history.
+    """
     shares_write = any(restored.stamps.get(key) == stamp for key, stamp in member_keys.stamps.items())
     return (
         shares_write

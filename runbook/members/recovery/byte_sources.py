@@ -64,7 +64,7 @@ class LocalSource(ByteSource):
     """Local files."""
 
     def list_wal_files(self, directory: str) -> dict[str, int]:
-        """See :class:`ByteSource`."""
+        """Return the size of each WAL file in a local directory, by its name."""
         sizes = {}
         for path in Path(directory).glob("*.wal"):
             if remote_reader.WAL_FILE_NAME.fullmatch(path.name):
@@ -73,19 +73,19 @@ class LocalSource(ByteSource):
         return sizes
 
     def read(self, path: str, offset: int, length: int) -> bytes:
-        """See :class:`ByteSource`."""
+        """Return a part of a local file. The part is shorter if the file ends before it does."""
         with Path(path).open("rb") as file:
             file.seek(offset)
             return file.read(length)
 
     def read_blocks(self, path: str) -> Generator[bytes, None, None]:
-        """See :class:`ByteSource`."""
+        """Yield all of a local file, block by block."""
         with Path(path).open("rb") as file:
             while block := file.read(BLOCK):
                 yield block
 
     def open_database(self, path: str) -> Database:
-        """See :class:`ByteSource`."""
+        """Open a local database, whose pages are read when they are needed. Raises Unreadable and NotBolt."""
         try:
             return Database(lambda offset, length: self.read(path, offset, length), Path(path).stat().st_size)
         except OSError as error:
@@ -119,7 +119,7 @@ class CommandSource(_RemoteSource):
         self._hosts, self._name = hosts, name
 
     def read_blocks(self, path: str) -> Generator[bytes, None, None]:
-        """The first request is small, because many files are."""
+        """Yield all of a file on the host, piece by piece. The first request is small, because many files are small."""
         offsets, count = range(0, MAX_FILE_BYTES, PIECE_BYTES), 1
         while offsets:
             for answer in self._ask_all(
@@ -160,14 +160,14 @@ class StreamedSource(_RemoteSource):
             self._copy = self._copied = None
 
     def read(self, path: str, offset: int, length: int) -> bytes:
-        """See :class:`ByteSource`."""
+        """Return a part of a file, from the local copy if that file was copied, and otherwise from the host."""
         if not (self._copy and self._copied and self._copied.path == path):
             return super().read(path, offset, length)
         self._copy.seek(offset)
         return self._copy.read(length).ljust(min(length, self._copied.size - offset), b"\0")
 
     def read_blocks(self, path: str) -> Generator[bytes, None, None]:
-        """See :class:`ByteSource`."""
+        """Yield all of a file. If this source keeps a local copy, copy the file first and read it from there."""
         if not self._copy:
             yield from self._files.read_whole(path)
             return

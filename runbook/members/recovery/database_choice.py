@@ -89,7 +89,10 @@ class Shortlist:
             yield choice
 
     def choose_best(self) -> tuple[Disk, str]:
-        """Like :meth:`open_best`, for a caller that needs no copy. Also return why it could not be verified, or ""."""
+        """Return the disk that :meth:`open_best` would choose, and why it could not be verified, or "".
+
+        This is for a caller that needs no copy of the database.
+        """
         try:
             with self.open_best() as choice:
                 return choice.disk, ""
@@ -102,9 +105,10 @@ class Shortlist:
         return self._require_undisputed(self.rank_disks()[0]), why
 
     def choose_among_verified(self) -> Disk:
-        """Like :meth:`open_best`, if each database was verified with its own log, and compared with the others.
+        """Return the best disk, if each database was verified with its own log and compared with the others.
 
-        They are read again only where a member's own log cannot vouch for one. The only refusal is Disputed.
+        The databases are read again only where a member's own log cannot vouch for one of them. The only refusal that
+        this method raises is Disputed.
         """
         ordered = self.rank_disks()
         try:

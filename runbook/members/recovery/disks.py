@@ -330,7 +330,10 @@ class Disk:
         return log
 
     def _take_leaders_snapshot(self, index: int) -> None:
-        """A member logs the leader's snapshot before it renames the file. etcd finishes that at its next start."""
+        """Use the database file that the leader has sent for this index, if that file has reached the index.
+
+        A member logs the leader's snapshot before it renames the file. etcd finishes the renaming at its next start.
+        """
         before = (
             self._database_name,
             self.position,
@@ -539,7 +542,7 @@ class HostDisk(Disk):
                 self._other_wal_dirs = [f"{parent}{self._paths.wal_dir.removeprefix(self._paths.data_dir)}"]
 
     def close(self) -> None:
-        """Also drop the connection."""
+        """Drop the connection to the host, and close the disk."""
         self._link.drop()
         super().close()
 
@@ -550,7 +553,7 @@ class HostDisk(Disk):
         return None
 
     def is_cached(self) -> bool:
-        """See :class:`Disk`."""
+        """True if a shared copy of this host's database exists, so that most of it need not be downloaded again."""
         return shared_copy.has_database(self._link.address.host)
 
     def copy_over_second_link(self, out: IO[bytes], *, even_if_serving: bool) -> None:
@@ -561,7 +564,10 @@ class HostDisk(Disk):
                 twin.copy_database(out)
 
     def has_quorum(self) -> bool:
-        """A linearizable read needs quorum. Unlike `endpoint health`, it also works during an alarm."""
+        """True if the member answers a linearizable read, which needs a quorum.
+
+        Unlike `endpoint health`, such a read also works during an alarm.
+        """
         if self.is_detached:
             return False
         self._no_quorum = not self.ask(etcdctl(self._target, "get", "health", "--keys-only", timeout=4, early=True)).ok
@@ -576,7 +582,10 @@ class HostDisk(Disk):
         self.files.download(path, out)
 
     def download_keys(self, path: str, prefix: str, out: IO[bytes]) -> None:
-        """Like :meth:`download`, for a database of which only the current keys with this prefix are needed."""
+        """Write a database to ``out`` that has the current keys with this prefix.
+
+        If the host cannot send only these keys, the whole database is downloaded.
+        """
         try:
             rows = self.files.run_task("newest", path, prefix)
             write_snapshot(out, {b"key": ((base64.b64decode(name), base64.b64decode(stored)) for name, stored in rows)})
@@ -603,7 +612,7 @@ class HostDisk(Disk):
             self.copy_database(out)
 
     def copy_raw_database(self, out: IO[bytes]) -> None:
-        """See :class:`Disk`."""
+        """Download the database file to ``out``, however damaged it is. Write nothing if it is missing or empty."""
         if not self.ask(Command(("test", "!", "-s", self.database_path), changes=False)).ok:
             self.download(self.database_path, out)
         out.flush()

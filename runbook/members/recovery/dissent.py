@@ -35,7 +35,10 @@ class Version(NamedTuple):
     value: int | None = None
 
     def is_later_than(self, other: Version) -> bool:
-        """Without the values, only the revisions can show an update."""
+        """True if this version is a later update than the other.
+
+        Without the values, only the revisions can show that.
+        """
         if self.value is None or other.value is None:
             return self.revision > other.revision and not spans_a_bump(self.revision, other.revision)
         return self.revision > other.revision and self.value != other.value
@@ -109,7 +112,7 @@ class Holdings:
 
 
 def _is_routine(key: bytes) -> bool:
-    """A cluster may have another prefix."""
+    """True if kubelets or controllers write this key again by themselves. The prefix need not be ``/registry``."""
     _, _, below_prefix = key[1:].partition(b"/")
     return (b"/registry/" + below_prefix).startswith(ROUTINE_KEYS)
 

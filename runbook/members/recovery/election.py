@@ -86,7 +86,10 @@ def elect(candidates: Sequence[Candidate], member: str = FRESHEST, snapshot: Clu
 
 
 def elect_undisputed(candidates: Sequence[Candidate], member: str = FRESHEST) -> Election:
-    """Like :func:`elect`, for those who act on the result. Raises Refused (``members-disagree``) after a dispute."""
+    """Return the result of :func:`elect`, or raise Refused (``members-disagree``) if the result is disputed.
+
+    This is for callers that act on the result.
+    """
     election = elect(candidates, member)
     if election.dispute:
         raise Refused(f"{election.dispute}; {describe_figures(candidates)}", reference="members-disagree")

@@ -150,7 +150,10 @@ def _group_histories(disks: Sequence[Disk]) -> Iterator[list[Disk]]:
 def _note_diverged_writes(
     hosts: list[str], member: str, diverged: LiveKeys, restored: LiveKeys, report: RecoveryReport
 ) -> None:
-    """Only the content counts, because the revisions of two histories cannot be compared."""
+    """Add a note to the report about the writes that only the diverged data has, and the objects that it lacks.
+
+    Only the content counts, because the revisions of two histories cannot be compared.
+    """
     restored_stamps = restored.stamps
     own_writes = [
         key

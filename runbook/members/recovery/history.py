@@ -92,9 +92,10 @@ class ExcerptEntry:
 
 
 def read_events_of_excerpt(entries: Sequence[ExcerptEntry], revisions: Mapping[int, int]) -> Iterator[LogEvent]:
-    """Like :func:`read_events`. ``revisions`` has those of some writes; the outcome of every other write is a guess.
+    """Yield the changes in an excerpt of a log, as :func:`read_events` does for a whole log.
 
-    Each lasting put that was left out is an event without a key. So is the log's first write.
+    ``revisions`` has the revisions of some writes. The outcome of every other write is a guess. Each lasting put that
+    was left out becomes an event without a key, and so does the log's first write.
     """
     with contextlib.closing(sqlite3.connect(":memory:")) as db:
         db.executescript(_TABLES)
@@ -159,7 +160,10 @@ def _name_put(value: bytes, existed: int | None) -> str:
 
 
 def _upper_bound(start: bytes, end: bytes) -> bytes:
-    """In etcd, a range without an end is one key, and one that ends in a zero byte has all later keys."""
+    """Return the exclusive upper bound of a range of keys.
+
+    In etcd, a range without an end is one key. A range whose end is a zero byte has all later keys.
+    """
     if not end:
         return start + b"\0"
     return b"\xff" * 8 if end == b"\0" else end

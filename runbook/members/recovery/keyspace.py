@@ -247,7 +247,10 @@ class Keyspace:
         return sorted(key for key in self._live if pb.in_range(key, start, end))
 
     def _holds(self, compare: pb.Message) -> bool:
-        """As in etcd, an unknown relation holds, and an unknown target equals its operand."""
+        """True if a comparison of a transaction holds.
+
+        As in etcd, an unknown relation holds, and an unknown target equals its operand.
+        """
         target = compare.get(pb.TARGET, 0)
         relation: Callable[..., bool] = _RELATIONS.get(compare.get(pb.RELATION, 0), lambda *_: True)
         if target > pb.BY_LEASE:
@@ -271,7 +274,10 @@ class Keyspace:
         return (not keeps or request.get(pb.KEY) in self._live) and (not lease or lease in self._granted)
 
     def _write(self, operations: list[tuple[int, pb.Message]]) -> None:
-        """All changes of one request share one revision. Without a change, there is no new revision."""
+        """Apply the puts and deletions of one request, unless one of its operations is not allowed.
+
+        All changes of one request share one revision. Without a change, there is no new revision.
+        """
         if not all(self._is_allowed(kind, request) for kind, request in operations):
             return
         self._written = 0

@@ -54,7 +54,10 @@ class _ReportedDisks:
 
     @classmethod
     def from_report(cls, report: RecoveryReport, setup: Setup) -> _ReportedDisks:
-        """An account of runbook 0.2.0 has no standing, no cluster ID and no position."""
+        """Read what the recovery report says about each disk.
+
+        A report from runbook 0.2.0 has no standing, no cluster ID and no position.
+        """
         notes = report.notes
         others = {note["data"]["name"] for note in notes if note["id"] == "other-history"}
         disks = {}
@@ -128,7 +131,7 @@ def _find_on_member(
     end: RecordBoundary | None,
     reported: _ReportedDisks,
 ) -> LaterWrites:
-    """Raises Unanswered."""
+    """Return the writes that one member has logged since the report was made. Raises Unanswered."""
     writes = _WriteCollector(reported.end)
     try:
         files = sorted(remote_reader.parse_sizes(answers[0], place[1]))
@@ -186,7 +189,10 @@ def _feed_piece(reader: WalReader, answer: Result, file: str, length: int) -> bo
 
 
 def _find_on_whole_disk(disk: Disk, reported: _ReportedDisks) -> LaterWrites:
-    """For a log that was unreadable then, or is damaged or replaced now. Raises Unanswered."""
+    """Return a member's later writes by reading its whole log. Raises Unanswered.
+
+    This is for a log that was unreadable when the report was made, or that is now damaged or replaced.
+    """
     disk.read_position()
     disk.read_log(ALL_FILES)
     if disk.is_host_silent:

@@ -120,14 +120,20 @@ def find_nearest_revision(window: RevisionWindow, until: str) -> int | None:
 
 
 def _suggest_alternative(window: RevisionWindow, until: str) -> str:
-    """A point after the moment is never suggested, because it may include the accident."""
+    """Return advice on what to restore instead of this moment.
+
+    A point after the moment is never suggested, because it may include the accident.
+    """
     if revision := find_nearest_revision(window, until):
         return f"the nearest point is until={revision}"
     return "it has nothing from before that moment, so use an older snapshot"
 
 
 def _find_revision_before_time(window: RevisionWindow, until: str, report: RecoveryReport) -> tuple[int, str]:
-    """A shipped log goes on after its last Lease renewal, and its base may have one from after its own date."""
+    """Return the last revision before the time ``until``, and a phrase that says how it was found.
+
+    A shipped log goes on after its last Lease renewal, and its base may have a renewal from after the base's own date.
+    """
     precision = f"the last Lease renewal before {until}"
     time = int(parse_time(until).timestamp())
     if window.shipped.trusts_base_date and time == window.shipped.clock[0][1]:
@@ -152,7 +158,11 @@ def _find_revision_before_time(window: RevisionWindow, until: str, report: Recov
 
 
 def _find_revision_at_time(window: RevisionWindow, until: str) -> int:
-    """The fastest clock decides, because a moment after the accident is worse than one that is too early."""
+    """Return the revision of the last Lease renewal before the time ``until``. Raises Refused if there is no Lease.
+
+    The result is 0 if every renewal is later, and is beyond the window if every renewal is earlier. The fastest clock
+    decides, because a moment after the accident is worse than a moment that is too early.
+    """
     if not window.clock:
         message = f"until={until}: no Lease shows the time in {window}; give a revision"
         raise Refused(message, reference="moment-outside-window")
@@ -209,7 +219,10 @@ def _not_deleted_error(keyspace: Keyspace, window: RevisionWindow, name: ObjectN
 
 
 def _find_revision_before_emptying(keyspace: Keyspace, deletion: KeyChange) -> int:
-    """A namespace without a mark was deleted directly in etcd. Include the deletions in it that came just before."""
+    """Return the revision before a namespace's deletion, and before the deletions in it that came just before.
+
+    This is for a namespace without a deletion mark, which somebody has deleted directly in etcd.
+    """
     revision, namespace = deletion.revision, deletion.key.removeprefix(NAMESPACES)
     for change in keyspace.newest_first():
         if change.revision < revision and not change.key.startswith(CONSTANTLY_WRITTEN_KEYS):

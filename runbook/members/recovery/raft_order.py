@@ -272,6 +272,9 @@ def _has_majority(history: Sequence[Candidate], winner: Candidate) -> bool:
 
 
 def _known_commit(candidate: Candidate, winner: Candidate) -> int:
-    """A database of a later term has other entries than the winner's log at the same indexes."""
+    """Return the highest index that the candidate's log or database shows to be committed.
+
+    A database of a later term does not count, because it has other entries than the winner's log at the same indexes.
+    """
     applied = candidate.database.applied if candidate.database.term <= winner.log_end[0] else 0
     return max(applied, candidate.log.known_commit if candidate.log else 0)

@@ -71,7 +71,10 @@ def _is_ordinary(disk: HostDisk) -> bool:
 
 
 def _read_end(disk: HostDisk, serves: bool) -> bool:
-    """A member that serves has gone on since its position was read, so its log need not reach back that far."""
+    """Read only the end of the member's log into the disk. Return True if that end is intact and long enough.
+
+    A member that serves has gone on since its position was read, so its log need not reach back to that position.
+    """
     files = {posixpath.basename(file.path): file for file in disk.files.measure(disk.log_paths()[-2:])}
     lengths = {name: file.used for name, file in files.items()}
     for log in log_end.read_longer_ends(

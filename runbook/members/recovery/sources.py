@@ -82,9 +82,9 @@ def _write_snapshot(
 
 
 def build_from_snapshot(base: IO[bytes], disks: Sequence[Disk], recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
-    """Like :func:`build_from_members`, for a verified snapshot.
+    """Apply a member's log to a verified snapshot, write the result to ``out``, and return the report.
 
-    One log is enough, so the others are read only if needed.
+    One log is enough, so the other logs are read only if needed. Raises Refused if no log can be applied.
     """
     database = open_database(base)
     members = {key for key, *_ in database.newest_first(b"members")}

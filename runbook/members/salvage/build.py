@@ -181,7 +181,10 @@ def _find_version(commits: Sequence[Database], bucket: bytes, name: bytes) -> di
 
 
 def _find_members(commits: Sequence[Database]) -> dict[bytes, bytes]:
-    """A restore replaces them, but the checks compare them with the plan."""
+    """Return the entries of the member list, from the first commit that has a readable list.
+
+    A restore replaces the members, but the checks compare them with the plan.
+    """
     for commit in commits:
         with contextlib.suppress(NotBolt):
             if members := position_of(commit).members:

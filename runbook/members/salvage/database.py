@@ -137,7 +137,10 @@ def _revision_ceiling(entries: Iterable[StoredEntry], compacted: int) -> int:
 
 
 def _reject_outdated(leaves: Sequence[Leaf], finished: int) -> None:
-    """A leaf with an entry that a compaction has removed has its earlier content, perhaps with deleted keys."""
+    """Discard the entries of each leaf that still has an entry which a compaction has removed.
+
+    Such a leaf has its earlier content, perhaps with keys that were deleted since.
+    """
     later: set[bytes] = set()
     for leaf in reversed(leaves):
         for entry in reversed(leaf.entries or ()):

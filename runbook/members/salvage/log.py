@@ -121,7 +121,10 @@ class _Reader:
         self._keys += find_keys(frame.data)
 
     def _take(self, record: SalvagedRecord, *, follows: bool) -> None:
-        """The checksum does not cover a record's type, so the content must fit it."""
+        """Add a salvaged record to the log. Raises ValueError if the record does not fit here.
+
+        The checksum does not cover a record's type, so the content must fit the type.
+        """
         log = self.log
         if record.kind == records.ENTRY:
             entry = records.parse_entry(record.data)

@@ -67,7 +67,7 @@ def _solve_labels(rules: Sequence[Json]) -> dict[str, str] | None:
 
 
 def _holds(rule: Json, value: str | None) -> bool:
-    """``value`` is None for a label that is not set."""
+    """True if a label's value satisfies a rule of a node selector. ``value`` is None for a label that is not set."""
     values = rule.get("values") or ()
     match rule.get("operator"):
         case "In":

@@ -112,7 +112,10 @@ def _directory_of(key: bytes) -> bytes:
 
 
 def _shares_prefix(key: bytes, objects: SalvagedObjects) -> bool:
-    """Other programs may keep their own JSON in the same etcd."""
+    """True if a salvaged object has the same first path segment as this key.
+
+    Other programs may keep their own JSON in the same etcd.
+    """
     return any(other.startswith(key[: key.find(b"/", 1) + 1] or key) for other in objects.outlines)
 
 

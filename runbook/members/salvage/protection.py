@@ -149,7 +149,10 @@ class DeletionProtection:
         return bound_volumes in ([], [volume]) and not (self._survivors.may_be_outdated(claim) or has_doubtful_owner)
 
     def _add_placeholders(self) -> None:
-        """Kubernetes deletes a missing Node's pods, a ServiceAccount's tokens, and a Service's Endpoints."""
+        """Add placeholders for lost Nodes and ServiceAccounts, and annotate the Endpoints of lost Services.
+
+        Otherwise Kubernetes deletes a missing Node's pods, a ServiceAccount's tokens, and a Service's Endpoints.
+        """
         for key, users in self.absent.items():
             if key in self._survivors.deleted:
                 continue
@@ -166,7 +169,10 @@ class DeletionProtection:
                 self.endpoints += users
 
     def _add_placeholder(self, prefix: bytes, key: bytes, body: Json, users: Sequence[bytes]) -> None:
-        """It is stored like the others of its kind, or else like the Namespaces."""
+        """Add one placeholder object, or record its users as exposed if it cannot be encrypted.
+
+        The placeholder is stored like the other objects of its kind, or else like the Namespaces.
+        """
         metadata = {"uid": str(uuid.uuid5(uuid.NAMESPACE_URL, key.hex())), "annotations": {PLACEHOLDER: "true"}}
         plain = editing.as_json({"apiVersion": "v1", **body, "metadata": metadata | body["metadata"]})
         live = self._survivors.live
@@ -187,7 +193,10 @@ class DeletionProtection:
         self.placeholders.append(key)
 
     def _placeholder_node(self, pods: Sequence[bytes]) -> Json:
-        """It has the labels that its pods need, and takes no new pods, because its taints are unknown."""
+        """Return a placeholder for the lost Node of these pods.
+
+        The placeholder has the labels that its pods need. It takes no new pods, because its taints are unknown.
+        """
         name = self._read_body(pods[0])["spec"]["nodeName"]
         likely = {"kubernetes.io/hostname": name}
         if self._key(f"{_API_SERVERS}{name}") in pods:
@@ -196,7 +205,10 @@ class DeletionProtection:
         return {"kind": "Node", "metadata": {"name": name, "labels": labels}, "spec": {"unschedulable": True}}
 
     def _find_demands(self, key: bytes) -> Iterator[node_labels.Terms]:
-        """A DaemonSet deletes its pod from a Node that its template does not match. The pod lacks that affinity."""
+        """Yield the node selector terms that a pod, its DaemonSet and its volumes require of the pod's Node.
+
+        A DaemonSet deletes its pod from a Node that its template does not match. The pod itself lacks that affinity.
+        """
         pod, outline = self._read_body(key), self._outlines[key]
         if has_ended("pods", pod):
             return

@@ -236,7 +236,11 @@ class _Attempt:
             self._set(key, ReplayedKey(value, low, now.high, created, version, None, otherwise, tried, doubtful))
 
     def _worth_keeping(self, state: ReplayedKey) -> ReplayedKey:
-        """A put outside the holes is not a key's last one, or the database would have it."""
+        """Return the state of a key to fall back on if the next write has failed.
+
+        An uncertain put outside the holes is passed over. It is not the key's last write, or the database would have
+        it.
+        """
         if state.otherwise and state.value and not self._holes.overlaps(state.low, state.high):
             return state.otherwise
         return state

@@ -46,7 +46,11 @@ class Survivors:
         return key in self.stale or self.live[key].revision < self.stale_below
 
     def check_leases(self, known: Container[int]) -> None:
-        """A key without its lease was deleted with it, if that write may be lost. Otherwise it expires soon."""
+        """Drop each key whose lease is not known, or mark it as stale.
+
+        If the key's deletion may be among the lost writes, the key counts as deleted with its lease. Otherwise the key
+        expires soon.
+        """
         for key in [
             key for key, survivor in self.live.items() if survivor.value.lease and survivor.value.lease not in known
         ]:

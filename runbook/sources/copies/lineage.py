@@ -117,7 +117,10 @@ def may_be_further_in_one_log(copy: Copy, other: Copy) -> bool:
 
 
 def continues_its_log(later: Copy, earlier: Copy) -> bool:
-    """Like :func:`continues`, without a restore between them. Positions suffice, so neither need be downloaded."""
+    """True if ``later`` continues ``earlier`` without a restore between them.
+
+    Their positions are enough to decide this, so neither copy has to be downloaded.
+    """
     return fit_one_log(later, earlier) and continues(later, earlier)
 
 
@@ -168,7 +171,11 @@ def _ran_apart(first: Copy, second: Copy) -> bool:
 
 
 def _relate_by_content(first: Copy, second: Copy) -> Lineage:
-    """A leader of a later term may have dropped what a member had logged, but not committed."""
+    """Return how the first copy relates to the second, judged by their revisions and writes.
+
+    A leader of a later term may have dropped what a member had logged but not committed. So only the committed part of
+    the copy with the earlier term is compared.
+    """
     if first.committed and second.raft.term > first.raft.term:
         first = first.committed
     if second.committed and first.raft.term > second.raft.term:
@@ -251,7 +258,11 @@ def _has_a_trace(later: ObjectRevisions, earlier: ObjectRevisions, since: int) -
 
 @functools.lru_cache(maxsize=1024)
 def _knows_the_last_creation(later: ObjectRevisions, earlier: ObjectRevisions, since: int) -> bool:
-    """``since`` may be below the source's revision, so an earlier creation may be one that both have inherited."""
+    """True if ``later`` has, or has deleted, the last object that ``earlier`` created after the revision ``since``.
+
+    It is also True if there is no such object. Only the last creation counts, because ``since`` may be below the
+    source's revision, so both copies may have inherited an earlier creation.
+    """
     created = _created_since(earlier, since)
     if not created:
         return True
@@ -311,7 +322,10 @@ def _has_own_writes(writes: ObjectRevisions, other: ObjectRevisions, end: int) -
 
 
 def _unpack_lasting(packed: tuple[str, ...]) -> dict[bytes, int]:
-    """Two histories can renew the same Lease at the same revision, and nobody misses such a write."""
+    """Unpack the revision of each key, without the keys that Kubernetes writes routinely.
+
+    Two histories can renew the same Lease at the same revision, and nobody misses such a write.
+    """
     return {key: revision for key, revision in inventory.unpack(packed) if not key.startswith(ROUTINE_KEYS)}
 
 

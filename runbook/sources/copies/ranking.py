@@ -65,7 +65,10 @@ class Ranking:
         ]
 
     def _has_more(self, copy: Copy, reference: Copy) -> bool:
-        """A restored copy may show only its source, which in turn shows the copies before it."""
+        """True if ``copy`` may have writes that ``reference`` lacks.
+
+        A restored copy may show only its relation to its source, and the source then shows the copies before it.
+        """
         if not lineage.has_more(copy, reference):
             return False
         if not reference.is_restored or lineage.relate(copy, reference).relation is not Relation.UNKNOWN:
@@ -148,7 +151,10 @@ def _mark_empty(copy: Copy) -> Copy:
 
 
 def _is_empty(copy: Copy, best_evidence: SetupEvidence, real_uids: set[str]) -> bool:
-    """A cluster that has lost kubeadm's ConfigMap keeps its UID. One that has started empty has a new one."""
+    """True if the copy is of a cluster that has started empty.
+
+    A cluster that has only lost kubeadm's ConfigMap keeps its UID. A cluster that has started empty has a new UID.
+    """
     if copy.unusable:
         return False
     return copy.evidence is SetupEvidence.NONE or (copy.evidence < best_evidence and copy.uid not in real_uids)
@@ -199,7 +205,7 @@ def find_history_ends(copies: Sequence[Copy]) -> list[Copy]:
 
 
 def _sort_ends_first(copies: Sequence[Copy]) -> list[Copy]:
-    """The end of each history comes first, because only the first copies are shown in full."""
+    """Return the copies with the end of each history first, because only the first copies are shown in full."""
     histories = _group_histories(copies)
     ordered = [history[0] for history in histories]
     for history in histories:

@@ -440,7 +440,10 @@ class BackupReader:
         return series.may_have_better(lead, best) and series.may_have_better(lead, series_best)
 
     def _may_be_of_the_former_cluster(self, lead: BackupLead, series: _Series, best: Copy) -> bool:
-        """A cluster that is empty or new may have replaced the real one. An earlier file shows that."""
+        """True if this file is worth reading because it may be of a cluster that existed before the best copy's.
+
+        A cluster that is empty or new may have replaced the real one. An earlier file would show that.
+        """
         best_file = self.file_of(best)
         is_suspect = best.evidence < (SetupEvidence.KUBEADM if self.by_kubeadm else SetupEvidence.WORKLOADS)
         if not (created := best_file.opened.content.identity.created if best_file and best_file.opened else 0):

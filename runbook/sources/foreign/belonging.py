@@ -43,11 +43,11 @@ class WantedCluster:
         return is_certain(content, self.cas, self.uids)
 
     def find_objection_to_uid(self, uid: str) -> str:
-        """Like :meth:`find_objection`, for data of which only the UID is known."""
+        """Return why data of which only the UID is known is of another cluster, or ""."""
         return f"it is of another cluster: {_OTHER_UID}" if uid and self.uids and uid not in self.uids else ""
 
     def find_objection_to_disk(self, marks: ClusterMarks) -> str:
-        """Like :meth:`find_objection`, for a database whose members fit."""
+        """Return why a database is of another cluster although its members fit, or ""."""
         if marks.readable_uid and self.uids:
             return self.find_objection_to_uid(marks.readable_uid)
         host_keys, data_keys = public_keys(self.cas), public_keys(marks.authorities)

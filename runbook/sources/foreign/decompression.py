@@ -61,7 +61,10 @@ def _decompress_in_steps(stream: Stream, decompressor: Any, step: int) -> Iterat
 def _decompress_with_limit(
     stream: Stream, decompressor: bz2.BZ2Decompressor | lzma.LZMADecompressor
 ) -> Iterator[bytes]:
-    """The last input stays in the stream until it is known how much of it belongs to this compressed stream."""
+    """Yield one decompressed bzip2 or xz stream, in pieces of limited size. Raises DamagedStream.
+
+    The last input stays in ``stream`` until it is known how much of it belongs to this compressed stream.
+    """
     given = 0
     while not decompressor.eof:
         packed = b""

@@ -123,7 +123,10 @@ class _Search:
     def scan(
         self, stream: Stream, entry: tarfile.TarInfo | None = None, layer: int = 0, *, as_stored: bool = True
     ) -> None:
-        """``as_stored`` is False for data that was decompressed: that is no small file of the archive."""
+        """Search a stream for a database, also inside compressed layers and tar archives.
+
+        ``as_stored`` is False for data that was decompressed. Such data does not count as a small file of the archive.
+        """
         head = stream.peek(HEAD_BYTES)
         kind = detect_format(head)
         if _is_database(head):
@@ -167,7 +170,7 @@ class _Search:
                 raise BadArchive(self._name, saw, reference="archive-damaged")
 
     def _was_a_snapshot(self, name: str, length: int) -> bool:
-        """Go by name and length, because the content no longer tells."""
+        """True if the name and the length suggest that this file was a snapshot. Its content no longer shows that."""
         if names.promises_snapshot(name) and length > _PAGE and length % _PAGE == TRAILER:
             return True
         return length > 0 and any(names.are_alike(name, other) for other in self._holders)
@@ -297,7 +300,10 @@ def _measure_database(stream: Stream) -> int:
 
 
 def _is_database(head: bytes) -> bool:
-    """Zstd may leave the magic number uncompressed, and at the same offset."""
+    """True if these first bytes are those of an uncompressed bbolt database.
+
+    Zstd may leave the magic number uncompressed and at the same offset, so the number alone is not enough.
+    """
     return head[16:20] == MAGIC.to_bytes(4, "little") and not detect_format(head)
 
 

@@ -76,7 +76,10 @@ class DownloadProgress:
     """The progress of a download. Read by a different thread than the one that downloads."""
 
     def __init__(self, what: str, size: int) -> None:
-        """``what`` names the snapshot in messages, ``size`` is its stored size in bytes."""
+        """Start to time a download.
+
+        ``what`` names the snapshot in messages, and ``size`` is its stored size in bytes.
+        """
         self.what, self.size, self.received = what, size, 0
         self._began = time.monotonic()
 

@@ -77,7 +77,10 @@ def _judge_secrets(host: HostFacts, api: ApiState) -> Iterator[Problem | NotChec
 
 
 def _judge_etcd_connection(facts: Facts, host: HostFacts, api: ApiState) -> Iterator[Problem]:
-    """A host with a member may use only that one, so the others do not count for it."""
+    """Report an API server that cannot reach a serving etcd, or that has a wrong port for etcd.
+
+    A host with a member may use only that member, so the other members do not count for that host.
+    """
     members = [host] if isinstance(host.place, Node) and host.place.is_member else facts.hosts
     serving = [
         member_host.member.status

@@ -246,7 +246,11 @@ def shared_files(facts: Facts) -> Iterator[Problem]:
 
 @Analyzer
 def own_kubeconfig(facts: Facts) -> Iterator[Problem | NotChecked]:
-    """A stale file is a fault for the login itself. A stock control plane has none, so its lack is only mentioned."""
+    """Report the personal kubeconfigs on the hosts that are stale.
+
+    A stale file is a fault if it belongs to the login itself, and otherwise a risk. A stock control plane has no such
+    file, so a missing file is only mentioned.
+    """
     hosts = [
         (host, host.certificates) for host in facts.hosts if host.certificates and host.certificates.with_role(PERSONAL)
     ]
@@ -285,7 +289,10 @@ def _explain_staleness(host: HostFacts, certificates: Certificates, file: Creden
 
 @Analyzer
 def kubelet_rotation(facts: Facts) -> Iterator[Problem]:
-    """The kubelet reads such a file, but refuses to replace it (``updateSymlink`` in client-go's certificate store)."""
+    """Report the kubelet's certificates that are plain files instead of symbolic links.
+
+    The kubelet reads such a file, but refuses to replace it (``updateSymlink`` in client-go's certificate store).
+    """
     for host in facts.hosts:
         for path in host.certificates.not_links if host.certificates else ():
             directory, name = map(shlex.quote, posixpath.split(path))

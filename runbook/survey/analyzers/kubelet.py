@@ -44,7 +44,7 @@ def _was_reset(host: HostFacts) -> bool:
 
 
 def _consequences(host: HostFacts, *ids: str) -> tuple[str, ...]:
-    """Only a worker's trouble accounts for the workers."""
+    """Return these IDs of consequences, and add ``workers-not-ready`` if the host is a worker."""
     return ids if host.services else (*ids, "workers-not-ready")
 
 
@@ -146,7 +146,10 @@ def daemons(facts: Facts) -> Iterator[Problem | NotChecked]:
 
 
 def _blame_expired_certificate(host: HostFacts, problem: Problem) -> Problem:
-    """With an expired certificate, the kubelet's last words mislead: they ask for a file that only a new Node has."""
+    """Replace a vague problem of a kubelet whose certificate has expired by a general failure that prevents nothing.
+
+    With an expired certificate, the kubelet's last log lines mislead: they ask for a file that only a new Node has.
+    """
     is_vague = problem.cause in (causes.KUBELET_CREDENTIALS, causes.KUBELET_FAILS)
     if is_vague and _has_expired_kubelet_certificate(host):
         return replace(_report_host_fault(host, causes.KUBELET_FAILS, problem.evidence), prevents=frozenset())
@@ -169,7 +172,10 @@ def _find_start_obstacles(host: HostFacts, kubelet: Kubelet) -> Iterator[tuple[C
 
 
 def _judge_complaints(facts: Facts, host: HostFacts, kubelet: Kubelet) -> Iterator[Problem]:
-    """Every kubelet logs errors. They count only while its Node is down, or a pod is not started."""
+    """Report the problems that the kubelet's log shows.
+
+    Every kubelet logs errors. Except for a wrong name, they count only while its Node is down or a pod is not started.
+    """
     failing_node = next((node for node in facts.nodes.nodes if node.host == host.name and node.is_down), None)
     lacks_pod = any(pod.configured and not pod.running for pod in _pods(host))
     lines = kubelet.current_errors
@@ -192,7 +198,10 @@ def _judge_complaints(facts: Facts, host: HostFacts, kubelet: Kubelet) -> Iterat
 
 
 def _report_name_mismatch(facts: Facts, host: HostFacts, kubelet: Kubelet, line: str) -> Problem:
-    """The log only shows that the kubelet's name and its certificate's differ. The Nodes show which one is wrong."""
+    """Return the problem of a kubelet whose name differs from the name in its certificate.
+
+    The log shows only that the names differ. The Nodes show which name is wrong.
+    """
     hostname = host.machine.hostname.lower() if host.machine else ""
     rotated = host.certificates.with_role(KUBELET_CLIENT) if host.certificates else None
     certified = host.certificates.node_name if host.certificates else ""
@@ -273,7 +282,10 @@ def static_pod_path(facts: Facts) -> Iterator[Problem]:
 
 @Analyzer
 def cgroup_drivers(facts: Facts) -> Iterator[Problem]:
-    """With two drivers, the kubelet ends its pods every few minutes, and no log says why."""
+    """Report the hosts on which the kubelet and containerd use different cgroup drivers.
+
+    With two drivers, the kubelet ends its pods every few minutes, and no log says why.
+    """
     for host, kubelet in _kubelets(facts):
         if kubelet.drivers_differ and kubelet.runtime and kubelet.runtime.unit == "containerd":
             killed_pods = [

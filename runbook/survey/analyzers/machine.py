@@ -79,7 +79,7 @@ class _DiskTrouble(NamedTuple):
 
 
 def _describe_trouble(host: HostFacts, disk: FileSystem) -> _DiskTrouble:
-    """The disk has a defect, or is full."""
+    """Return the cause, the evidence and a command to inspect a disk that has a defect or is full."""
     where = f"the disk of {disk.directory} on {host.name}"
     if disk.defect:
         cause = causes.DISK_FAILS if disk.error else causes.DISK_READ_ONLY
@@ -136,7 +136,7 @@ def memory(facts: Facts) -> Iterator[Problem]:
 
 @Analyzer
 def clocks(facts: Facts) -> Iterator[Problem]:
-    """A wrong clock is a fault once it makes the host refuse its own certificates."""
+    """Report the hosts whose clock differs. It is a fault once it makes the host refuse its own certificates."""
     for host in facts.hosts:
         if not (host.machine and host.machine.clock_difference):
             continue

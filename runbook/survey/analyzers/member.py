@@ -36,7 +36,11 @@ MANY_LEADER_CHANGES = 8
 
 @Analyzer
 def peer_ports(facts: Facts) -> Iterator[Problem]:
-    """A blocked connection is the problem of the end that has no leader. If both have one, older connections last."""
+    """Report the blocked connections to etcd's peer ports.
+
+    A blocked connection is the problem of the end that has no leader. If both ends have a leader, their older
+    connections still work, so the problem is only a risk.
+    """
     members = {host.name: host.member for host in facts.hosts if host.member}
     stopped = {host.name for host in facts.hosts if not may_run(host, ETCD)}
     groups: dict[str, list[tuple[HostFacts, PeerConnection]]] = {}
@@ -71,7 +75,10 @@ def peer_ports(facts: Facts) -> Iterator[Problem]:
 
 @Analyzer
 def peer_urls(facts: Facts) -> Iterator[Problem]:
-    """A flag does not change the member list. A member that has a leader all the same fails at the next join."""
+    """Report the members whose peer URLs differ between their settings and the member list.
+
+    A flag does not change the member list. A member that has a leader despite the difference fails at the next join.
+    """
     if not (cluster := facts.etcd):
         return
     blocking = {difference.member.name: difference for difference in find_differences_preventing_quorum(facts, cluster)}
@@ -118,7 +125,11 @@ def _report_correctable(facts: Facts, cluster: ClusterFacts, difference: PeerUrl
 
 @Analyzer
 def metrics(facts: Facts) -> Iterator[Problem | NotChecked]:
-    """The counters are history. A slow disk is a fault only if it stalls now or has just done so, and requests fail."""
+    """Report the slow disks and the frequent leader changes that etcd's metrics show.
+
+    The counters describe the past. So a slow disk is a fault only if it stalls now or has just stalled, and requests
+    fail.
+    """
     restless = []
     for host in facts.hosts:
         if not (member := host.member):

@@ -24,7 +24,10 @@ MAX_NAMED_NODES = 5
 
 @Analyzer
 def not_ready(facts: Facts) -> Iterator[Problem]:
-    """Each host that was looked at has a problem of its own. The other Nodes share one, however many they are."""
+    """Report the Nodes that are not Ready.
+
+    Each host that was surveyed gets a problem of its own. The other Nodes share one problem, however many they are.
+    """
     most_workers_are_down = facts.nodes.most_workers_are_down
     down = [node for node in facts.nodes.nodes if node.is_down]
     if without_network := [node for node in down if _lacks_network(node)]:
@@ -67,7 +70,10 @@ def _report_node(facts: Facts, host: HostFacts, node: NodeState) -> Problem:
 
 @Analyzer
 def idle_kubelets(facts: Facts) -> Iterator[Problem | NotChecked]:
-    """After a restore to a lower revision, a kubelet waits for a revision that is yet to come, and logs nothing."""
+    """Report the kubelets whose Node is Ready, but which do not take up new pods.
+
+    After a restore to a lower revision, a kubelet waits for a revision that is yet to come, and logs nothing.
+    """
     if facts.nodes.pods_error:
         yield NotChecked("pods", "", f"whether the kubelets take new pods: {facts.nodes.pods_error}")
     starting = {host.name for host in facts.hosts if host.kubelet and not host.kubelet.daemon.has_settled}
@@ -88,7 +94,10 @@ def idle_kubelets(facts: Facts) -> Iterator[Problem | NotChecked]:
 
 @Analyzer
 def placeholders(facts: Facts) -> Iterator[Problem]:
-    """Such a Node is Ready, but only a person knows what the lost one had."""
+    """Report the Nodes that a salvage has replaced by placeholders.
+
+    Such a Node is Ready, but only a person knows which settings the lost Node had.
+    """
     if names := [node.name for node in facts.nodes.nodes if node.placeholder]:
         evidence = f"a salvage has put a cordoned placeholder in the place of the Node {_list_names(names)}"
         yield causes.NODE_IS_PLACEHOLDER.report("", evidence)
@@ -156,7 +165,7 @@ def conditions(facts: Facts) -> Iterator[Problem]:
 
 @Analyzer
 def leaders(facts: Facts) -> Iterator[Problem | NotChecked]:
-    """A controller that runs without its Lease does nothing."""
+    """Report the controllers whose leader Lease is not renewed. A controller without its Lease does nothing."""
     for leader in facts.nodes.leaders:
         service = leader.service
         if leader.lease is LeaseState.STALE:

@@ -156,7 +156,10 @@ def services(facts: Facts) -> Iterator[Problem]:
 
 
 def _report_service(facts: Facts, host: HostFacts, route: Route, cause: Cause, evidence: str) -> Problem:
-    """A kubelet that renews its Lease still has an older connection, or an older file."""
+    """Return the problem of a service whose route to the API server fails.
+
+    For a kubelet that renews its Lease, this is only a risk: it still uses an older connection, or an older file.
+    """
     overloaded_hosts = facts.find_overloaded((host, route.error))
     problem = cause.report(host.name, evidence, service=route.service, overloaded_hosts=overloaded_hosts)
     if route.service != KUBELET:

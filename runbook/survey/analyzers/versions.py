@@ -22,7 +22,10 @@ _OLDEST_KUBELET = 3
 
 @Analyzer
 def unfinished_upgrade(facts: Facts) -> Iterator[Problem]:
-    """Kubeadm changes etcd, Kubernetes' three pods and kubeadm-config, in that order, and then the other hosts."""
+    """Report a kubeadm upgrade that is half done.
+
+    Kubeadm changes etcd, Kubernetes' three pods and kubeadm-config, in that order, and then the other hosts.
+    """
     remedy = UPGRADE_UNFINISHED.remedy
     backups = ((host.services.upgrade_backup, host.name) for host in facts.hosts if host.services)
     last_backup, backup_host = max(backups, default=("", ""))

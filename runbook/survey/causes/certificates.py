@@ -12,7 +12,10 @@ REISSUABLE = "reissuable"
 
 
 def _has_waited_for_etcd(expired: Problem, other: Problem) -> bool:
-    """An API server whose handshake with etcd fails may end with nothing but a time-out."""
+    """True if the other problem is an API server's timeout that the expired certificate explains.
+
+    An API server whose handshake with etcd fails may end with nothing but a timeout.
+    """
     return (
         (other.id, other.host, other.service) == ("unknown", expired.host, API_SERVER)
         and "etcd-unreachable" in expired.consequences

@@ -77,7 +77,11 @@ def _parse_files(files: tuple[Credential, ...], text: str) -> Certificates:
 
 
 def _with_serving_ca(file: Credential, parsed: Certificates, contents: HostCertificates) -> Credential:
-    """A server's certificate may be from another CA than its clients'. What counts is that each trusts the other."""
+    """Return the credential, judged by the CA that the other end of its connection really trusts.
+
+    A server's certificate may be from another CA than its clients' certificates. What counts is that each end trusts
+    the other.
+    """
     serving = parsed.with_role(roles.API_SERVING)
     admin = parsed.with_role(ADMIN)
     if serving and file.kind is CredentialKind.KUBECONFIG:
@@ -171,7 +175,10 @@ def _with_cluster(file: Credential, contents: HostCertificates) -> Credential:
 
 
 def _with_keys(file: Credential, contents: HostCertificates) -> Credential:
-    """A private key's file may stand for its public key."""
+    """Return the credential with its public keys, and with whether its private key fits them.
+
+    A private key's file may stand in for its public key.
+    """
     public_half = contents.value(file.key, "half")
     embedded_half = contents.value(file.path, "half")
     keys = certificates.public_keys(contents.pem(file.path))

@@ -67,7 +67,11 @@ def _proxied_request(visit: Visit, file: Credential, seconds: float) -> Command:
 
 
 def _collect(visit: Visit) -> Collecting[Routes]:
-    """A question's name is a kubeconfig's path, "proxy" and that path, or a server's URL for the lookup of its name."""
+    """Test whether the host's kubeconfigs reach their API servers, both directly and through a proxy.
+
+    A question is named by a kubeconfig's path, or by "proxy" and that path. The lookup of a server's name is named by
+    the server's URL.
+    """
     files = list(_list_kubeconfigs(visit))
     direct = _choose_direct(files)
     proxied = {f"proxy {file.path}": file for file in files if file.role != PERSONAL}

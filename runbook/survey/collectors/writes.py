@@ -67,7 +67,11 @@ def _dry_run_question(target: Target, kind: str) -> Command:
 
 
 def _collect(visit: Visit) -> Collecting[ClusterRequests]:
-    """The lists wait for the roles of an API server that has just started, so the second writes have them."""
+    """Try dry-run writes and a request to the kubelet, and list the webhooks and the unavailable APIs.
+
+    A request that fails is repeated. The lists wait until an API server that has just started has its roles, so the
+    repeated writes have these roles too.
+    """
     target = visit.target
     certificates = visit.host_facts.certificates
     attempts = {kind: _dry_run_question(target, kind) for kind in _OBJECTS}

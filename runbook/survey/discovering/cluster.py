@@ -101,7 +101,7 @@ def _is_one_list_enough(facts: Facts) -> bool:
 
 
 def _collect_kubeadm_config(visit: Visit) -> Collecting[dict[str, str] | None]:
-    """One host whose API server answers reads the plain values of kubeadm's ClusterConfiguration."""
+    """Read the plain values of kubeadm's ClusterConfiguration, on the first host whose API server answers."""
     if visit.host_facts is not next((host for host in visit.known.hosts if host.registered.nodes), None):
         return None
     path = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config"

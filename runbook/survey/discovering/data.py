@@ -40,7 +40,10 @@ def parse_stats(paths: tuple[str, ...], result: Result) -> dict[str, FileStat | 
 
 
 def _collect_revision(target: Target, path: str, seconds: float) -> Collecting[int | None]:
-    """Etcdutl opens the database read-only, and waits if etcd has it open."""
+    """Ask etcdutl for the revision of a database file. Return None if that fails.
+
+    etcdutl opens the database read-only, and waits if etcd has it open.
+    """
     words = (*tools.early_argv(target, "etcdutl"), "snapshot", "status", path, "-w", "json")
     answer = (yield {"status": Command(words, seconds + TOOL_SEARCH_SECONDS, changes=False)})["status"]
     with contextlib.suppress(ParseError):

@@ -36,7 +36,11 @@ _NO_DIRECTORY = 3
 
 
 def _collect(visit: Visit) -> Collecting[HostSetup]:
-    """The manifests are read at once where kubeadm has them. The look is repeated with other paths that YAML names."""
+    """Find out how the host is set up, and read its manifests and its lock.
+
+    The first round reads the manifests from kubeadm's usual directory. The question about the setup is repeated if the
+    host's YAML files name other paths.
+    """
     usual = visit.target.node.paths
     configured = ""
     volumes = dict[str, None]()
@@ -171,7 +175,10 @@ def _with_member_paths(setup: HostSetup) -> HostSetup:
 
 
 def _collect_units(visit: Visit) -> Collecting[HostSetup | None]:
-    """Beside any host's etcd.yaml, a unit is a package's, and no member."""
+    """Add the host's systemd units to its setup. Return None if units need not be considered.
+
+    If any host has an etcd.yaml, an etcd unit only comes from a package, and is not a member.
+    """
     setup = visit.host_facts.setup
     if not setup.may_have_units or any(host.setup.has_etcd_manifest for host in visit.known.hosts):
         return None
