@@ -319,7 +319,10 @@ def _warn_of_missing_control_planes(
 
 
 def _warn_of_learners(draft: Draft, members: Sequence[MentionedMember]) -> None:
-    """Use the plan's names: a learner that has not started yet has no name in the cluster."""
+    """Warn that learners become voting members in a restore.
+
+    The warning uses the plan's names, because a learner that has not started yet has no name in the cluster.
+    """
     learners = [member for member in members if member.is_learner]
     if names := [node.name for learner in learners for node in draft.nodes if _is_among(learner, [node])]:
         draft.warn("nodes", f"learners become voting members in a restore: {listed(names)}")

@@ -199,7 +199,7 @@ class InitRequest:
 
     @property
     def is_for_undelete(self) -> bool:
-        """An undelete stops nothing, and must not wait for a login."""
+        """True if undelete has made this request. An undelete stops nothing, and must not wait for a login."""
         return self.verb == "undelete"
 
     @property
@@ -232,7 +232,7 @@ class InitRequest:
         return f"{command(words, options)}{' --force' if self.out else ''}"
 
     def _command_line_with(self, origin: Origin) -> str:
-        """Name the plan, and only what it does not say."""
+        """Return the command that names the team's plan, with only the options that the plan does not supply."""
         plan = origin.plan
         plan_words = (str(plan.file),) if self.is_for_triage else ("--plan", str(plan.file))
         default_snapshot = origin.backups if self.is_for_triage else ""

@@ -71,6 +71,9 @@ def _is_advertised_by_api_server(host: HostFacts, node: Node) -> bool:
 
 
 def _distance(address: str, node: Node) -> tuple[bool, bool]:
-    """Prefer the old network, and then the address of the login. Otherwise the first interface wins, not a bridge."""
+    """Return a sort key that prefers an address in the old network, and then the address of the login.
+
+    Among equal addresses, the first interface wins, and not a bridge.
+    """
     near = ipaddress.ip_network(f"{node.address}/{64 if ':' in address else 24}", strict=False)
     return ipaddress.ip_address(address) not in near, address != normalize_host(node.host)

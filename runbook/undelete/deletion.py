@@ -88,7 +88,7 @@ class Deletion:
 
     @property
     def id(self) -> str:
-        """The same for each command that finds this deletion."""
+        """An ID that is the same for each command that finds this deletion."""
         what = repr((self.metadata.source, [(key, self.objects[key].uid) for key in self.roots]))
         return f"{self.metadata.revision}-{hashlib.sha256(what.encode()).hexdigest()[:8]}"
 

@@ -50,7 +50,7 @@ class OtherCluster:
 
     @property
     def is_set_up(self) -> bool:
-        """False for one that has started on empty disks, and was never set up."""
+        """True unless the cluster has started on empty disks, and was never set up."""
         return _is_set_up(self.keys)
 
 

@@ -45,7 +45,10 @@ def _skip_padding(stream: Stream) -> None:
 
 
 def _decompress_in_steps(stream: Stream, decompressor: Any, step: int) -> Iterator[bytes]:
-    """Limit the output by the input. The format's highest ratio gives ``step``."""
+    """Yield one decompressed stream, feeding the decompressor at most ``step`` bytes at a time.
+
+    That limits the size of each piece of output. The caller derives ``step`` from the format's highest ratio.
+    """
     while not decompressor.eof:
         packed = stream.peek(step)
         if not packed:

@@ -164,7 +164,7 @@ class Facts:
 
     @property
     def largest_database(self) -> int:
-        """Its bytes; 0 if no host has one."""
+        """The size in bytes of the largest database on the hosts; 0 if no host has one."""
         return max((host.disks.database.size for host in self.hosts if host.disks and host.disks.database), default=0)
 
     @property

@@ -57,7 +57,7 @@ class RepairStep(Step, base=True):
         return EMPTY_PROBE
 
     def probe_other_hosts_ready(self, target: Target) -> Probe:
-        """Look again: the witness must have the cluster that was checked, and the step must still be safe."""
+        """Return a probe that passes if the step is still safe, and the witness has the cluster that was checked."""
         safety_probe = self.still_safe(target) if self.select_targets([target], ()) else EMPTY_PROBE
         if self.repair.needs_quorum and target.name == self.witness(target):
             return same_cluster.probe_same_cluster(target).within(etcd.REQUEST_TIMEOUT) & safety_probe
