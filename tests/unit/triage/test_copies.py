@@ -465,3 +465,14 @@ def test_a_history_that_a_restore_gave_up_is_not_newer_but_counts_for_the_bump(t
     assert (source.newer_copies, source.other_revisions) == ((), (8996,))
     assert ("a restore gave up" in verdict(report), "ewer" in verdict(report)) == (True, False)
     assert "before.db" not in run_command("verify", tmp_path / "b").output
+
+
+def test_a_fork_that_ended_earlier_is_passed_to_the_plan_as_an_older_copy(tmp_path):
+    forked = cluster_data.real_cluster_keys() | {b"/registry/secrets/a/only-in-the-fork": b"{}"}
+    served = cluster_data.real_cluster_keys() | {b"/registry/secrets/a/only-served": b"{}"}
+    write(tmp_path / "b", {"fork.db": taken(5, forked), "served.db": taken(1, served)})
+    report = triage(tmp_path, snapshot=tmp_path / "b")
+    way = next(way for way in report.ways if way.source.endswith("served.db"))
+    source = find_source(report.situation.cluster, way)
+    assert source.newer_copies == ()
+    assert [Path(copy.source).name for copy in source.older_copies] == ["fork.db"]
