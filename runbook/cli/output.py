@@ -92,7 +92,7 @@ def _format_outcome(outcome: Outcome, status_text: str) -> str:
     screen = Screen.current()
     advice = run_commands.advice_for_run(history, history.run_id)
     if isinstance(outcome, NothingToDo) or status_text:
-        meaning = format_closing("", explanation.describe_meaning(history), ())
+        meaning = format_closing("", explanation.format_meaning(history), ())
         return "\n".join(format_last_screen(headline, format_closing(current_state, "", ()), meaning, advice, screen))
     plan = try_load_plan(Run(state_dir() / "runs" / history.run_id), history)
     advice = tuple(NextStep(step.command) if step.verb == "report" else step for step in advice)  # it needs no note

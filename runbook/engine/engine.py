@@ -173,7 +173,7 @@ class Engine(ActiveRun):
             message = f"paused at `{record.step.name}`: {answer.reason_text}"
             self.halt(reason, message)
             raise Halted(message, reference="paused", **self.describe_situation())
-        message = f"your step `{record.step.name}` has not succeeded: {describe_objections(current.answers)}"
+        message = f"the custom step `{record.step.name}` did not succeed: {describe_objections(current.answers)}"
         if reason == NOT_APPROVED:
             self.halt(reason, message)
             raise Halted(message, reference="local-not-approved", **self.describe_situation())

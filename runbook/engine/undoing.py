@@ -51,7 +51,7 @@ def select_steps_to_undo(run: ActiveRun) -> list[StepRun]:
         f"{run.inputs.run} cannot be rolled back now: {describe_objections(objection)}",
         reference="undo-unsafe",
         facts="this command changed nothing",
-        meaning="a rollback now could stop what works, or destroy what is not from this run",
+        meaning="a rollback now could stop services that work, or destroy data or files that do not belong to this run",
         next=run.advice.alternatives_to_rollback(run.history, run.inputs.run),
     )
 
@@ -192,6 +192,6 @@ def undo_own_steps(run: ActiveRun) -> None:
             if run.status is RunStatus.ROLLED_BACK:
                 return  # this undo stays work by hand
             objections = describe_objections(current.answers)
-            why = f"the result of the undo of your step `{step.title()}` is unknown: {objections}"
+            why = f"it is unknown whether the custom step `{step.title()}` was undone: {objections}"
             run.halt("", why)
             raise Halted(f"the rollback is stuck: {why}", reference="rollback-stuck", **run.describe_situation())

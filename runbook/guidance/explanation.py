@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from runbook.guidance import fresh_hosts, own_steps, repairs
@@ -30,7 +30,7 @@ SUPERSEDED = "; ".join(TAKEN_OVER)
 CLOSED = "closed: the run's files were removed from all hosts"
 UNCHANGED = "the old cluster was not changed"
 NOT_STOPPED = f"{UNCHANGED} or stopped"
-CHANGED_ONLY_BY_OWN_STEPS = "the old cluster was not stopped, and only your plan's own steps may have changed it"
+CHANGED_ONLY_BY_OWN_STEPS = "the old cluster was not stopped, and only the plan's custom steps may have changed it"
 DATA_IN_PLACE = "etcd's data directory has the {kept} data"
 DATA_SET_ASIDE = "the {kept} data is kept in a hidden directory next to the new data"
 DATA_IN_EITHER_PLACE = (
@@ -45,10 +45,10 @@ NO_ROLLBACK = "a rollback is no longer possible"
 MASK_KUBELET, UNMASK_KUBELET = "systemctl mask --now kubelet", "systemctl unmask kubelet && systemctl start kubelet"
 """Commands that keep systemd from starting an absent host's kubelet at boot, and that allow it again."""
 ABSENT_ETCD_HARMLESS = (
-    "an absent host that boots starts its own etcd, which has no quorum, so it serves nothing and does no harm"
+    "if an absent host boots before then, its etcd has no quorum, so it serves nothing and does no harm"
 )
 ABSENT_ETCD_FAILS_REQUESTS = (
-    "an absent host that boots starts its own etcd, which has no quorum, so API requests that reach it fail"
+    "if an absent host boots before then, its etcd has no quorum, so API requests that reach that etcd fail"
 )
 
 
@@ -124,8 +124,8 @@ def absent_node_notes(history: RunHistory) -> list[str]:
         notes.append(f"until {they} {are} back, no other control plane may fail: etcd would lose its quorum")
     return [
         *notes,
-        f"to keep {subject} stopped until then, type `{stop_command}` on {names} (if powered off, boot without network "
-        f"first); before you type `{catch_up}`, type `{start_command}` there",
+        f"to keep {subject} stopped until then, type `{stop_command}` on {names} (if the host is powered off, first "
+        f"boot it without a network); before you type `{catch_up}`, type `{start_command}` there",
         f"to remove {them} from the cluster for good, type on a running control-plane host: `etcdctl member list`, "
         f"`etcdctl member remove ID`{delete_node_hint}; then type on this machine: "
         f"`runbook finish {history.run_id} --accept`",
@@ -137,7 +137,7 @@ def describe_changed_steps(previewed: Mapping[str, Any], running: Mapping[str, A
     first_version = program_source.describe(previewed)
     current_version = program_source.describe(running)
     if current_version == first_version:
-        current_version += ", another build"
+        current_version += " (a different build)"
     return (
         f"the steps differ from the preview: runbook {first_version} started this run, "
         f"and runbook {current_version} continues it"
@@ -159,6 +159,16 @@ def describe_meaning(history: RunHistory) -> str:
     return "; ".join(list_statements(history))
 
 
+def format_meaning(history: RunHistory) -> str:
+    """Describe what the run's state means for the cluster, for the row `What it means`."""
+    return join_statements(list_statements(history))
+
+
+def join_statements(statements: Iterable[str]) -> str:
+    """Join statements so that each begins on a new line."""
+    return ";\n".join(statements)
+
+
 def list_statements(history: RunHistory) -> list[str]:
     """Return what the run's state means for the cluster, for a view that shows one statement on each line."""
     lines = _statements_with_own_steps(history)
@@ -172,7 +182,8 @@ def describe_kept_snapshot(history: RunHistory) -> str:
     if kept is None or history.finishing or history.closed:
         return ""
     return (
-        f"{kept.host} keeps the approved snapshot, which its source may no longer have: host://{kept.host}{kept.path}"
+        f"{kept.host} keeps a copy of the approved snapshot, because the source may no longer have it: "
+        f"host://{kept.host}{kept.path}"
     )
 
 

@@ -23,8 +23,8 @@ from runbook.runs import directory as runs
 from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
 
 LOCKED_MEANING = (
-    "the other run may have stopped the cluster and caused other findings; two runs at once would destroy "
-    "each other's work"
+    "only one run may work on a cluster at a time, because two would destroy each other's work; if other checks "
+    "failed too, the reason may be that the other run has stopped the cluster"
 )
 
 

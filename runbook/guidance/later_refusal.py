@@ -43,7 +43,7 @@ def require_none(plan: Plan, run: Run) -> None:
         return
     rollback = run_commands.rollback_command(local.history, run.id)
     raise UsageError(
-        f"a later run of {plan.file} was refused, so name the run that you mean to roll back",
+        f"a later run of {plan.file} was refused, so give the ID of the run that you want to roll back",
         reference="run-ambiguous",
         facts="nothing was changed",
         meaning=f"a refused run needs no rollback; {run.id} is complete, and began at "

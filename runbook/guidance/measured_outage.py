@@ -10,7 +10,7 @@ SHORT_COPY_SECONDS = 31
 """Seconds below which the copy of a small snapshot is not worth a mention."""
 GZIP_RATIO = 0.43
 """The share that gzip leaves of the benchmark's data. Encrypted Secrets shrink less, and pods more."""
-FASTER_NEARBY_HINT = "runbook is faster on a control plane or the bastion"
+FASTER_NEARBY_HINT = "the copy is faster if you run runbook on a control plane or the bastion"
 
 
 def estimate_copy_seconds(snapshot_bytes: int, member_count: int, bytes_per_second: float) -> float | None:

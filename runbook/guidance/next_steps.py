@@ -22,7 +22,7 @@ def describe_situation(
     """Return the sentences for the run's state; ``answers`` has the hosts' latest answers if not yet journalled."""
     return {
         "facts": _describe_hosts(history, answers or {}),
-        "meaning": explanation.describe_meaning(history),
+        "meaning": explanation.format_meaning(history),
         "next": run_commands.advice_for_run(history, run_id),
     }
 
@@ -98,7 +98,7 @@ def describe_missing_run_dir(history: RunHistory, run_id: str, hosts: Sequence[s
         "next": (
             NextStep(
                 Prose(
-                    f"find out who removed the directory from {', '.join(hosts)}: was a host reinstalled, or a "
+                    f"find out who removed the directory from {', '.join(hosts)}: was the host reinstalled, or was "
                     "`runbook finish` interrupted?"
                 )
             ),

@@ -93,8 +93,10 @@ def advice_past_step(
 ) -> tuple[NextStep, ...]:
     """Return the commands that lead past the step. ``approval`` allows the local commands of an adopted run."""
     if record.step.is_pause:
-        return *approval, NextStep(f"runbook resume {run_id}", "goes on after the pause")
-    skip = NextStep(repeat_command("resume", run_id, (), "--skip-step", record.step.name), "goes on without the step")
+        return *approval, NextStep(f"runbook resume {run_id}", "continues after the pause")
+    skip = NextStep(
+        repeat_command("resume", run_id, (), "--skip-step", record.step.name), "skips the step, and continues the run"
+    )
     if approval and record.state == StepState.BLOCKED:
         return *approval, skip
     if approval and record.began_locally:  # a plain resume would only halt for the approval
@@ -110,7 +112,10 @@ def with_approved_rollback(history: RunHistory, steps: tuple[NextStep, ...]) -> 
     offered = []
     for step in steps:
         if step.verb == "rollback" and "--to-restored" not in step.command.split():
-            approval_note = "also runs the plan's local undos on this machine: read them first, they came from a host"
+            approval_note = (
+                "also runs the plan's local undo commands on this machine; read them first, because they came from a "
+                "host"
+            )
             note = f"{step.note}; {approval_note}" if step.note else approval_note
             offered.append(NextStep(f"{step.command} --approve-local {history.unapproved_digest}", note))
         offered.append(step)
@@ -131,7 +136,7 @@ def describe_never_run(history: RunHistory) -> str:
             names.append(f"{record.step.name} (on {listed(record.not_run_on_absent_nodes)})")
         elif record.step.is_in_plan and not (record.has_begun or record.has_paused):
             names.append(record.step.name)
-    return printable(f"These steps of the plan never ran: {', '.join(names)}.") if names else ""
+    return printable(f"These custom steps never ran: {', '.join(names)}.") if names else ""
 
 
 def describe_not_repeated(history: RunHistory) -> str:
@@ -141,7 +146,10 @@ def describe_not_repeated(history: RunHistory) -> str:
     ]
     if not names:
         return ""
-    return printable(f"The plan's own steps do not run; do by hand what you need of them: {', '.join(names)}.")
+    return printable(
+        "This command does not run the plan's custom steps. If you need any of them, run them by hand: "
+        f"{', '.join(names)}."
+    )
 
 
 def describe_unapproved_undos(history: RunHistory, plan: Plan) -> str:
@@ -154,7 +162,7 @@ def describe_unapproved_undos(history: RunHistory, plan: Plan) -> str:
     if not names:
         return ""
     return (
-        f"Without --approve-local {history.unapproved_digest}, the undo of these steps is work by hand: "
+        f"Without --approve-local {history.unapproved_digest}, you must undo these custom steps by hand: "
         f"{', '.join(names)}."
     )
 
@@ -162,14 +170,14 @@ def describe_unapproved_undos(history: RunHistory, plan: Plan) -> str:
 def describe_not_undone(history: RunHistory) -> str:
     """After a rollback, name the steps whose changes remain; "" if there are none."""
     names = [f"`{record.step.name}`" for record in history.own_steps.values() if record.is_in_effect]
-    return f"these steps of your plan were not undone: {', '.join(names)}" if names else ""
+    return f"these custom steps were not undone: {', '.join(names)}" if names else ""
 
 
 def require_undone(history: RunHistory, sentences: ClosingSentences, cause: str = "") -> None:
     """Raise Unverified if a rollback has left an undo to a person. ``cause``: why it began by itself."""
     names = [f"`{record.step.name}`" for record in history.own_steps.values() if record.undo_failures]
     if names:
-        message = f"rolled back, but the undo of {listed(names)} is work by hand"
+        message = f"rolled back, but you must undo {listed(names)} by hand"
         for record in history.own_steps.values():
             message = "\n".join([message, *_logs_of(history, record).describe_newest(record.undo_failures, "undo")])
         raise Unverified(f"{message}\n{cause}" if cause else message, reference="undo-by-hand", **sentences)
@@ -180,10 +188,11 @@ def failure_warnings(history: RunHistory) -> Iterator[dict[str, str]]:
     for record in history.own_steps.values():
         if record.failures and not history.generation.is_rollback:
             problem = (
-                f"your step `{record.step.name}` failed: {'; '.join(group_hosts_by_message(record.failures.items()))}"
+                f"the custom step `{record.step.name}` failed: "
+                f"{'; '.join(group_hosts_by_message(record.failures.items()))}"
             )
             output_hints = _logs_of(history, record).describe_newest(record.failures, "run")
-            remedy = "; ".join(["check whether its work is still needed", *output_hints])
+            remedy = "; ".join(["check whether you still need what the step was meant to do", *output_hints])
             yield {"reference": "own-step-failed", "on": "", "saw": problem, "do": remedy, "seen": "after"}
 
 
@@ -193,7 +202,7 @@ def manual_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, s
         for host, reason in record.undo_failures.items():
             shell_text = record.step.find_definition(plan.steps).undo if plan else ""
             task = _build_task(
-                history, plan, record, host, shell_text, f"undo your step `{record.step.name}`: {reason}"
+                history, plan, record, host, shell_text, f"undo the custom step `{record.step.name}`: {reason}"
             )
             yield {"id": "undo-own-step", **task}
     if history.generation.is_rollback or history.status in ROLLBACK_STATUSES:
@@ -201,7 +210,7 @@ def manual_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, s
     for record in history.own_steps.values():
         for host in record.not_run_on_absent_nodes:
             shell_text = record.step.find_definition(plan.steps).run if plan else ""
-            reason = f"run your step `{record.step.name}`, which runbook never runs late"
+            reason = f"run the custom step `{record.step.name}`, because runbook will not run it later"
             when = f"once {host} is back, if it still makes sense"
             yield {"id": "run-own-step", **_build_task(history, plan, record, host, shell_text, reason), "when": when}
 
@@ -212,7 +221,7 @@ def _build_task(
     """Reports and pages show the task too, so a secret in its command is masked."""
     masked = redact(shell_text)
     if masked != shell_text:
-        reason += "; the plan has the part of the command that is masked here"
+        reason += "; a secret in this command is masked, so take it from the plan"
     command = _manual_command(history, plan, record.step.at, host, masked) if plan else ""
     return {"why": printable(reason), "on": "this machine" if host == LOCAL else host, "command": command, "when": ""}
 

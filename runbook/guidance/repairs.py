@@ -24,7 +24,7 @@ from runbook.runs.run_history import RunHistory
 
 UNCHANGED = "the cluster was not changed"
 
-SERVICES_KEEP_RUNNING = "services that it has started may keep running; `runbook triage` shows what runs"
+SERVICES_KEEP_RUNNING = "services that the repair has started may keep running; `runbook triage` shows what runs"
 SERVICE_UNKNOWN = "etcd may have no quorum now; `kubectl get nodes` shows whether the cluster serves"
 NOT_MEASURED = "A repair stops services on one host at a time, and does not measure whether clients notice."
 
@@ -102,7 +102,8 @@ def list_statements(history: RunHistory) -> list[str]:
     if history.status == RunStatus.COMPLETE:
         if fenced := listed(repair_order.fenced_nodes(history.repairs)):
             kept_notes.append(
-                f"the fence on {fenced} outlasts a reboot and `finish`; `replace`, `add` or a restore lifts it"
+                f"the fence on {fenced} stays in place after a reboot and after `finish`; a `replace` or `add` "
+                "repair, or a restore, removes it"
             )
         repair_names = listed(str(repair) for repair in history.repairs)
         if any(finding.data.get(NOT_BACK) for finding in last_verification(history)):
@@ -166,7 +167,10 @@ def describe_etcd_service(history: RunHistory) -> str:
     # A target that is no member's name, such as an alarm or an ID, may concern any of them.
     if touched <= all_voters and 2 * len(untouched_voters) > len(all_voters):
         names = listed(sorted(untouched_voters))
-        return f"etcd should still serve: {names} served before the repair, are not stopped by it, and are a quorum"
+        return (
+            f"etcd should still serve: {names} served before the repair, are not stopped by the repair, and form a "
+            "quorum"
+        )
     return SERVICE_UNKNOWN
 
 
@@ -182,20 +186,24 @@ def describe_purpose(history: RunHistory) -> list[str]:
 def rollback_command(history: RunHistory, run_id: str) -> NextStep:
     """Return the command that ends the repair without finishing it."""
     if irreversible_changes(history) or history.status == RunStatus.STUCK:
-        return NextStep(f"runbook rollback {run_id} --give-up", "unlocks the hosts, and undoes only what has an undo")
+        return NextStep(
+            f"runbook rollback {run_id} --give-up", "unlocks the hosts, and undoes only the steps that can be undone"
+        )
     return NextStep(f"runbook rollback {run_id}", "undoes the repair")
 
 
 def refused_undo_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     """Return the next steps if a step's guard refuses the rollback. The last one ends the run in any case."""
-    retry_step = NextStep(f"runbook rollback {run_id}", "only once the reasons above are gone")
+    retry_step = NextStep(f"runbook rollback {run_id}", "only after you have fixed the problems above")
     resume = NextStep(f"runbook resume {run_id}", "completes the repair instead")
     finish_note = "keeps the repair, and closes the run"
     if history.status == RunStatus.COMPLETE:
         return retry_step, NextStep(f"runbook finish {run_id}{' --accept' if history.absent else ''}", finish_note)
     if history.status == RunStatus.UNVERIFIED:
         return retry_step, resume, NextStep(f"runbook finish {run_id} --accept", finish_note)
-    give_up = NextStep(f"{retry_step.command} --give-up", "unlocks the hosts, and leaves that change as far as it got")
+    give_up = NextStep(
+        f"{retry_step.command} --give-up", "unlocks the hosts, and leaves that change in place, even if it is half done"
+    )
     return (retry_step, give_up) if history.status in UNFINISHED_ROLLBACK else (retry_step, resume, give_up)
 
 
@@ -223,7 +231,9 @@ def _init_restore_command(history: RunHistory) -> NextStep:
     plan = try_load_plan(Run(state_dir() / "runs" / history.run_id), history)
     command = command_lines.init_command(plan, source) if plan else f"runbook init --host HOST --snapshot '{source}'"
     return NextStep(
-        command, "then: writes a restore of the cluster's own data; leave out hosts without etcd's settings"
+        command,
+        "afterwards: writes a plan that restores the cluster's own data; leave out any host on which etcd is not "
+        "configured",
     )
 
 
@@ -243,6 +253,6 @@ def advice_for_repair(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         return report, finish
     if history.status == RunStatus.UNVERIFIED and not history.unapproved_digest:
         accept = NextStep(f"{finish.command} --accept", "closes the run in its current state")
-        triage = _triage_command(history, "shows what is left; the hosts are not locked")
+        triage = _triage_command(history, "shows which problems remain; the hosts are no longer locked")
         return NextStep(f"runbook resume {run_id}", "runs the checks again"), triage, accept
     return ()

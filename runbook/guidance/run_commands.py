@@ -48,7 +48,9 @@ def superseded_advice(adopt_command: str, run_id: str) -> tuple[NextStep, ...]:
 
 def close_here_command(run_id: str) -> NextStep:
     """The command that closes this machine's record of a run that another machine has taken over."""
-    return NextStep(f"runbook finish {run_id}", "once the other machine has finished the run: closes it here too")
+    return NextStep(
+        f"runbook finish {run_id}", "once the run is finished on the other machine: closes it on this machine too"
+    )
 
 
 def catch_up_command(history: RunHistory, run_id: str) -> NextStep:
@@ -93,8 +95,12 @@ def _advice_by_state(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     steps = (repairs.advice_for_repair(history, run_id) if history.repairs else ()) or _open_run_advice(history, run_id)
     if history.reason == MORE_AT_STAKE:
         steps = (
-            NextStep(f"runbook resume {run_id}", "on a terminal: shows what is at stake now, and asks"),
-            NextStep(f"runbook resume {run_id} --yes", "accepts that, and stops the cluster"),
+            NextStep(
+                f"runbook resume {run_id}", "on a terminal: shows what you would lose now, and asks you to confirm"
+            ),
+            NextStep(
+                f"runbook resume {run_id} --yes", "accepts the greater risk without asking, and stops the cluster"
+            ),
             *(step for step in steps if step.verb != "resume"),
         )
     if has_no_way_back(history):
@@ -148,7 +154,7 @@ def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         return _unfinished_rollback_advice(history, run_id)
     if (record := own_steps.find_stopping_step(history)) and not awaited_hosts(history):
         corrected_resume = _resume_with_plan_command(
-            history, run_id, "if the command is wrong: first correct it in that file"
+            history, run_id, "if the step's command is wrong: correct it in the plan file, then type this"
         )
         step_advice = own_steps.advice_past_step(record, run_id, corrected_resume, _approval_advice(history, run_id))
         return *step_advice, rollback_command(history, run_id)
@@ -160,7 +166,9 @@ def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
             *_second_cluster_advice(history),
             *_approval_advice(history, run_id),
             NextStep(f"runbook resume {run_id}", "runs the checks again"),
-            _resume_with_plan_command(history, run_id, "if the plan was wrong: first correct spec.verify in that file"),
+            _resume_with_plan_command(
+                history, run_id, "if spec.verify is wrong: correct it in the plan file, then type this"
+            ),
             NextStep(f"runbook finish {run_id} --accept", f"accepts the cluster in its current state: {finish_note}"),
             rollback_command(history, run_id),
         )
@@ -178,7 +186,7 @@ def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
 def _second_cluster_advice(history: RunHistory) -> list[NextStep]:
     if not may_have_second_cluster(history):
         return []
-    note = "do this first, because another cluster may have newer data: shows what each cluster has"
+    note = "type this first: a second etcd cluster may have newer data, and triage shows what each cluster has"
     return [NextStep(f"runbook triage {quoted_plan_path(history)} --discover", note)]
 
 
@@ -190,7 +198,7 @@ def _rolled_back_advice(history: RunHistory, run_id: str, report: NextStep) -> t
         leftovers = f"the discarded data and {leftovers}"
     finish_note = f"removes {leftovers} from the hosts"
     if history.kept_snapshot:
-        finish_note = f"once you no longer need that snapshot: removes it, and {leftovers}"
+        finish_note = f"once you no longer need the kept snapshot: removes it, and {leftovers}"
     finish_step = NextStep(f"runbook finish {run_id}", finish_note)
     steps = [*_retry_advice(history, run_id), report, finish_step]
     if history.generation.is_rollback:
@@ -202,7 +210,7 @@ def _retry_advice(history: RunHistory, run_id: str) -> list[NextStep]:
     if not history.can_retry_undos:
         return []
     retry = f"runbook rollback {run_id}" if history.generation.is_rollback else rollback_command(history, run_id)
-    return [NextStep(retry, "tries the failed undos again")]
+    return [NextStep(retry, "tries the failed undo commands again")]
 
 
 def _stuck_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
@@ -232,7 +240,7 @@ def _unfinished_rollback_advice(history: RunHistory, run_id: str) -> tuple[NextS
         resume_note += f", once {format_hosts_answer(silent_hosts)}"
     reverse_step = rollback_command(history, run_id)
     if not history.may_have_served:
-        reverse_step = NextStep(reverse_step, f"cancels {activity}: back to the run's earlier state")
+        reverse_step = NextStep(reverse_step, f"cancels {activity}, and returns the run to its earlier state")
     without_steps = advice_without_hosts(history, f"runbook resume {run_id}", silent_hosts) if silent_hosts else []
     return NextStep(f"runbook resume {run_id}", resume_note), *without_steps, reverse_step
 
@@ -240,8 +248,10 @@ def _unfinished_rollback_advice(history: RunHistory, run_id: str) -> tuple[NextS
 def _unfinished_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     """The next steps for an unfinished run, also if its engine was killed."""
     if history.reason == NEWER_WRITES:  # the snapshot is pinned, so resuming halts again
-        new_run_note = "if the cluster is down then: builds a new snapshot, with those writes"
-        rollback_step = NextStep(rollback_command(history, run_id), "keeps the old data, with the newer writes")
+        new_run_note = (
+            "if the cluster is down after the rollback: starts a new restore, which includes the newer writes"
+        )
+        rollback_step = NextStep(rollback_command(history, run_id), "keeps the old data, which has the newer writes")
         _, new_run_step = new_run_advice(history)
         return rollback_step, NextStep(new_run_step, new_run_note)
     silent_hosts = awaited_hosts(history)
@@ -251,7 +261,7 @@ def _unfinished_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, 
         resume_note = f"continues the run, once {format_hosts_answer(silent_hosts)}"
         alternatives = (
             _resume_with_plan_command(
-                history, run_id, "if a host's address changed: first correct it in this plan file"
+                history, run_id, "if a host's address changed: correct it in the plan file, then type this"
             ),
         )
         if not (history.is_on_fresh_hosts or (history.repairs and repairs.needs_any_of(history, silent_hosts))):
@@ -260,15 +270,17 @@ def _unfinished_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, 
         resume_note = "checks the Secrets again"
         alternatives = (
             _resume_with_plan_command(
-                history, run_id, "if spec.verify.secrets is wrong: correct it in that file before you type this"
+                history, run_id, "if spec.verify.secrets is wrong: correct it in the plan file, then type this"
             ),
         )
     elif doubted_hosts := _hosts_with_foreseen_failure(history):
         accept_command = shlex.join(["runbook", "resume", run_id, *accept_arguments(doubted_hosts)])
-        alternatives = (NextStep(accept_command, "if the ignored check was right: first correct the manifest or unit"),)
+        alternatives = (
+            NextStep(accept_command, "if the ignored check was right: fix the manifest or unit, then type this"),
+        )
     elif history.reason == BUMP_TOO_SMALL:  # it is pinned: resuming cannot fix it
         rollback_step = NextStep(
-            rollback_command(history, run_id), "back to the old data; then start a run with a large enough bumpRevision"
+            rollback_command(history, run_id), "returns to the old data; then raise bumpRevision, and start a new run"
         )
         return rollback_step, NextStep(f"runbook resume {run_id}")
     rollback_steps = [rollback_command(history, run_id)]
@@ -278,7 +290,7 @@ def _unfinished_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, 
         elif history.is_on_fresh_hosts:
             rollback_note = "ends the run"
         else:
-            rollback_note = "back to the old data"
+            rollback_note = "returns to the old data"
         rollback_steps = [NextStep(rollback_steps[0], f"{rollback_note}, once all hosts answer")]
         rollback_steps += advice_without_hosts(
             history, rollback_steps[0].command, silent_hosts, f"{rollback_note} on the other hosts now"
@@ -312,7 +324,7 @@ def _approval_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     if not history.unapproved_digest:
         return ()
     noun = "commands" if history.own_steps else "checks"
-    note = f"runs the plan's local {noun} on this machine: read them first, they came from a host"
+    note = f"runs the plan's local {noun} on this machine; read them first, because they came from a host"
     return (NextStep(f"runbook resume {run_id} --approve-local {history.unapproved_digest}", note),)
 
 
@@ -320,7 +332,7 @@ def advice_without_hosts(
     history: RunHistory,
     command: str,
     silent_hosts: Sequence[str],
-    note: str = "goes on now. Once the host is back, repeat this without that option",
+    note: str = "continues now; once the host is back, repeat the command without --without",
 ) -> list[NextStep]:
     """The same command without these hosts, if they are a minority of the members."""
     other_member_count = len(history.members) - 1
@@ -346,16 +358,16 @@ def rollback_command(history: RunHistory, run_id: str) -> NextStep:
     if history.is_on_fresh_hosts:
         return fresh_hosts.rollback_command(history, run_id)
     if history.generation.data_to_restore == OLD_DATA:
-        note = "back to the restored data: discards writes since the rollback"
+        note = "returns to the restored data, and discards all writes since the rollback"
         return NextStep(f"runbook rollback {run_id} --to-restored --discard-writes", note)
     if history.may_have_served or history.generation.is_rollback:
-        note = "back to the old data: discards writes since the restore"
+        note = "returns to the old data, and discards all writes since the restore"
         return NextStep(f"runbook rollback {run_id} --discard-writes", note)
     if not history.has_effect_begun(Effect.BEGINS_OUTAGE):
         return NextStep(f"runbook rollback {run_id}", "removes the prepared files")
     if had_no_data(history):
         return NextStep(f"runbook rollback {run_id}", "undoes the run, which leaves etcd without data again")
-    return NextStep(f"runbook rollback {run_id}", "back to the old data")
+    return NextStep(f"runbook rollback {run_id}", "returns to the old data")
 
 
 # The commands that suspend an admission webhook which has halted a restore on new machines.

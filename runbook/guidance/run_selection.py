@@ -31,7 +31,9 @@ ENDED_STATES = (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
 
 _FULL_RUN_ID = re.compile(r".+-\d{8}t\d{6}z-[0-9a-f]{4}")
 """A complete run ID."""
-_PER_USER_NOTE = "runs are stored per user, on the machine that started them; one that was started with sudo is root's"
+_PER_USER_NOTE = (
+    "runs are stored per user, on the machine that started them; a run that was started with sudo belongs to root"
+)
 MAX_LISTED_RUNS = 5
 """Maximum candidates to list, newest first: at three in the morning, a responder means one of these."""
 
@@ -125,7 +127,9 @@ def select_run(name: str | None, verb: str) -> Run:
         raise _no_run_error(verb)
     keepers = [local_run for local_run in all_runs if local_run.is_left_for_snapshot]
     if not open_runs and keepers and verb == "finish":
-        raise _ambiguous_run_error("no run is open; to remove the snapshot that a run keeps, name it", keepers, verb)
+        raise _ambiguous_run_error(
+            "no run is open; to remove the snapshot that a run has kept, give that run's ID", keepers, verb
+        )
     if not open_runs:
         prefix = f"there is nothing to {verb}: " if verb in ("resume", "finish") else ""
         reason = "no run is open" if keepers else "all runs are closed"
@@ -311,7 +315,7 @@ def _require_no_run_of_sudo_user(name: str, verb: str) -> None:
             f"root has no {'such' if name else 'open'} run, but {user} has runs in {user_state_dir}",
             reference="no-run-known",
             facts="nothing was changed",
-            meaning="runs are stored per user, and under sudo you see root's",
+            meaning="runs are stored per user, and under sudo you see only root's runs",
             next=(NextStep(retry_command, f"as {user}, without sudo"), NextStep("runbook runs", "lists root's runs")),
         )
 

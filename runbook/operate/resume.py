@@ -114,8 +114,8 @@ def warn_of_unused_edits(run: runs.Run, named_plan: Plan) -> None:
     keys = ("steps", "verify", "timeouts", "nodes", "workers")
     if edited_keys := [f"spec.{key}" for key in keys if getattr(named_plan, key) != getattr(run_plan, key)]:
         terminal.warn(
-            f"{named_plan.file} differs from the run's plan in {listed(edited_keys)}. The run keeps its own, "
-            f"unless you add --plan {shlex.quote(str(named_plan.file))}"
+            f"{named_plan.file} differs from the run's plan in {listed(edited_keys)}. The run ignores these "
+            f"differences, unless you add --plan {shlex.quote(str(named_plan.file))}"
         )
 
 
@@ -163,7 +163,7 @@ def _save_changed_logins(run: runs.Run, journal: Journal, settings_file: Path) -
             return
         require_step_edits_allowed(run, history, approved_plan, changed_plan)
     except RunbookError as error:
-        print(f"warning: the file of --plan is not used: {error.message}", file=sys.stderr)
+        print(f"warning: the file given with --plan is not used: {error.message}", file=sys.stderr)
         return
     _save_settings(run, settings_file, journal, changed_plan, history)
-    print(f"Recorded: `rollback` and `finish` use the addresses and logins in {settings_file}.", file=sys.stderr)
+    print(f"From now on, `rollback` and `finish` use the addresses and logins in {settings_file}.", file=sys.stderr)

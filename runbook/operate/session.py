@@ -229,7 +229,7 @@ def _record_changed_steps(run: Run, journal: Journal, procedure: Procedure) -> N
 def _format_parting_line(session: Session) -> str:
     """The line must hold at any moment. After a rollback that has not begun, `resume` would go forward."""
     if session.command in ("run", "resume"):
-        advice = f"the cluster may be down. To go on, type: runbook resume {session.run.id}"
+        advice = f"the cluster may be down. To continue the run, type: runbook resume {session.run.id}"
     else:
         advice = f"the {session.command} may be half done. To see what is left, type: runbook status {session.run.id}"
     return invocation.adapt_commands_in_prose(f"Interrupted twice; {advice}")

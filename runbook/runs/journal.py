@@ -284,7 +284,7 @@ def _find_line_fault(line: Line, prev: str, number: int, epoch: int, *, unsigned
     if fault := journal_schema.find_fault(line, unsigned=unsigned):
         return fault
     if line["epoch"] < epoch:
-        return f"the entry's epoch is {line['epoch']}, lower than the previous entry's epoch, {epoch}"
+        return f"the entry's process number (epoch) is {line['epoch']}, lower than the previous entry's, {epoch}"
     return None
 
 
@@ -434,7 +434,7 @@ class Journal:
         return Halted(
             f"{self.path}: the journal is full: with another line, runbook could not read it",
             reference="journal-unwritable",
-            facts="the next command was not started, and the journal is whole",
+            facts="the next command was not started, and the journal is not damaged",
             meaning="runbook cannot continue this run",
             next=(NextStep(f"runbook status {self.path.parent.name}", "shows the state of each host"),),
         )

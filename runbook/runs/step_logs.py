@@ -60,7 +60,7 @@ class StepLogs:
             newest += sorted(attempts, key=lambda file: len(file.name))[-1:]
         lines = [f"the output is in {file}" for file in newest[:_MAX_NAMED_FILES]]
         if len(newest) > _MAX_NAMED_FILES:
-            lines.append("that of the other hosts is in the same directory")
+            lines.append("the output of the other hosts is in the same directory")
         return lines
 
     def _stem(self, host: str, verb: str) -> str:

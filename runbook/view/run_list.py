@@ -15,8 +15,8 @@ from runbook.view.status import needs_a_process
 
 EMPTY_CELL = "-"
 HOSTS_NOT_ASKED = (
-    "This list shows only this machine's journals. If a colleague has taken a run over, its outage may be over: "
-    "`runbook status PLAN` asks the hosts."
+    "This list shows only this machine's journals. If a colleague has taken over a run, its outage may have ended. "
+    "To ask the hosts, type `runbook status PLAN`."
 )
 
 
@@ -31,7 +31,7 @@ class RunRow(NamedTuple):
     last_activity: str = EMPTY_CELL
 
 
-HEADING = RunRow("RUN", "STATE", "STEP", "OUTAGE IN ALL", "CONTROLLERS STOPPED", "LAST ACTIVITY")
+HEADING = RunRow("RUN", "STATE", "STEP", "TOTAL OUTAGE", "CONTROLLERS STOPPED", "LAST ACTIVITY")
 
 
 def build_row(history: RunHistory, *, is_running: bool) -> RunRow:
@@ -44,7 +44,7 @@ def build_row(history: RunHistory, *, is_running: bool) -> RunRow:
     elif history.superseded_at and not history.is_outdated:
         state += " (then taken over by another machine)"
     elif needs_a_process(history):
-        state += ", nobody is running it"
+        state += ", no process is working on it"
     outage = _format_time(history.outage_seconds(), is_cut=bool(history.superseded_at and history.in_outage))
     controllers_stopped = _format_time(
         history.controllers_stopped_seconds(), is_cut=bool(history.superseded_at and history.are_controllers_stopped)

@@ -37,7 +37,7 @@ from runbook.view.report import aftercare, data_loss, loss_text
 DAY = 86400
 LONGEST_LABEL = 10
 """A longer list of hosts goes into the text, because a wide column of labels makes every row wrap."""
-DISPENSABLE_ROWS = ("snapshot", "plan", "own steps")
+DISPENSABLE_ROWS = ("snapshot", "plan", "custom steps")
 """The labels of the rows that give way, in this order, if the status then fits the terminal."""
 STEP_WORDS = {
     StepState.PENDING: "not started",
@@ -158,7 +158,7 @@ def format_status(
     if source_note:
         head += f"\nNot confirmed: {source_note} {_describe_age(history)}."
     if history.pause:
-        head += f"\nThe pause says: {printable(history.pause.message)}"
+        head += f"\nMessage of the pause: {printable(history.pause.message)}"
     elif history.why:
         head += f"\nReason: {printable(history.why)}"
 
@@ -195,13 +195,13 @@ def _list_rows(document: Mapping[str, Any], history: RunHistory, *, were_hosts_a
         ("step", _describe_step(document, history)),
         ("plan", document["plan"] + (f", ticket {document['ticket']}" if document["ticket"] else "")),
         *_labelled("snapshot", [document["snapshot"]] if document["snapshot"] else []),
-        *_labelled("own steps", own_steps.format_overview(history)),
+        *_labelled("custom steps", own_steps.format_overview(history)),
         *_labelled("repair", [str(repair) for repair in history.repairs]),
         *_labelled("outage", [] if history.repairs or history.is_on_fresh_hosts else [_describe_outage(history)]),
         *_host_rows(history),
         *_labelled("absent", explanation.absent_node_notes(history)),
         *_labelled("accepted", [_describe_accepted_manifest(m) for m in document["accepted_manifests"]]),
-        *_labelled("means", [*explanation.list_statements(history), *caveats]),
+        *_labelled("situation", [*explanation.list_statements(history), *caveats]),
         *_labelled("webhooks", describe_undelivered(document["undelivered"])),
         *_labelled("other runs", [_describe_other_run(other) for other in document["others"]]),
         *_labelled("note", [*explanation.describe_builds(history), *_describe_no_open_run(document["all_closed"])]),
@@ -242,7 +242,7 @@ def _warn_if_outdated(document: Mapping[str, Any], history: RunHistory) -> list[
     """Another machine may have adopted a run that has stopped, and only the hosts know that."""
     if document["engine"] or exit_code(history, None) != Halted.code:
         return []
-    return ["no host was asked; --from-hosts shows whether a colleague took over"]
+    return ["the hosts were not asked; add --from-hosts to see whether a colleague has taken over"]
 
 
 def _describe_age(history: RunHistory) -> str:
@@ -279,10 +279,10 @@ def _describe_state(history: RunHistory, *, is_unattended: bool) -> str:
 
 def _describe_who_runs(engine: Mapping[str, Any] | None) -> str:
     if engine is None:
-        return "Nobody on this machine is running this run."
+        return "No runbook process on this machine is working on this run."
     since = f", since {format_timestamp(engine['since'])}" if engine["since"] else ""
     who = f"Process {engine['pid']} of {engine['holder']}" if engine["pid"] else "A process"
-    return f"{who} on this machine is running this run{since}."
+    return f"{who} on this machine is working on this run{since}."
 
 
 def describe_silent_hosts(engine: Mapping[str, Any] | None, history: RunHistory) -> list[str]:
@@ -320,7 +320,7 @@ def _describe_step(document: Mapping[str, Any], history: RunHistory) -> str:
     if record := history.own_steps.get(step.id()):
         return f"{step.name()}{place}: {own_steps.outcome_of(record).replace('-', ' ')}"
     if document["step_state"] == StepState.ACTING and not document["engine"]:
-        return f"{step.name()}{place}: begun"
+        return f"{step.name()}{place}: started, but not confirmed as done"
     return f"{step.short_title or step.name()}{place}: {STEP_WORDS.get(document['step_state'], document['step_state'])}"
 
 
@@ -365,7 +365,7 @@ def _describe_other_run(other: Mapping[str, str]) -> str:
 
 
 def _describe_accepted_manifest(manifest: Mapping[str, str]) -> str:
-    return f"{manifest['file']} as changed on {manifest['host']}, at {format_timestamp(manifest['at'])}"
+    return f"the changed {manifest['file']} on {manifest['host']}, at {format_timestamp(manifest['at'])}"
 
 
 def _list_advice(document: Mapping[str, Any], history: RunHistory) -> Sequence[NextStep]:

@@ -71,7 +71,7 @@ def _report(adopted: Takeover) -> tuple[dict[str, Any], str]:
     elif adopted.history.why:
         lines += Screen.current().wrap(printable(f"{adopted.history.display_status}: {adopted.history.why}"))
     advice = _advise_each_direction(adopted.history)
-    lines += format_closing("", explanation.describe_meaning(adopted.history), advice)
+    lines += format_closing("", explanation.format_meaning(adopted.history), advice)
     return document | status.next_fields(advice), "\n".join(lines)
 
 
@@ -98,10 +98,11 @@ def _describe_step_directory(adopted: Takeover) -> list[str]:
         return []
     directory = step_directory(adopted.history)
     if directory.is_absolute():
-        return [f"local steps start in {directory}"]
+        return [f"local custom steps start in {directory}"]
     return [
-        "local steps start where you type the next command: change to the plan's directory first",
-        "if you have the plan's file, `runbook adopt PLAN` needs neither that nor --approve-local",
+        "local custom steps start in your current directory, so change to the plan's directory before the next command",
+        "if you have the plan's file, type `runbook adopt PLAN`: then you need neither to change directory nor "
+        "--approve-local",
     ]
 
 

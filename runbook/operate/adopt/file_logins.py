@@ -26,7 +26,10 @@ def text_with_logins(run_plan: Plan, file_plan: Plan, run_id: str) -> bytes:
             f"{file_plan.file} lacks these hosts of {run_id}: {listed(missing_hosts)}",
             reference="plan-pinned",
             facts="nothing was changed",
-            meaning="the run began with another version of the plan; check that version out, or name a host",
+            meaning=(
+                "the run began with another version of the plan; check out that version of the plan, or name a host "
+                "with --host"
+            ),
             next=(NextStep(adopt_command(file_plan.nodes[0], run_id), "uses the hosts' copy of the plan"),),
         )
     _copy_key("ssh", file_spec, run_data["spec"])

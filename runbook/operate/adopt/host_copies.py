@@ -279,7 +279,7 @@ def select_run(answers: Mapping[str, KnownRuns | HostFailure], request: AdoptReq
         f"the hosts have several runs: {', '.join(candidates)}",
         reference="run-ambiguous",
         facts="nothing was changed",
-        meaning="a run's name ends with the time when it began; usually the newest is the right one",
+        meaning="a run's ID contains the time when it began; the newest run is usually the right one",
         next=tuple(request.retry_command(run_id) for run_id in candidates),
     )
 

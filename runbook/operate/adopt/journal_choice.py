@@ -62,7 +62,7 @@ class _Rank(NamedTuple):
 AcceptedEngines = Mapping[EngineId, frozenset[str]]
 """The engines that hosts have accepted, with the names of those hosts."""
 IDENTICAL_SUFFIX = ", otherwise identical"
-NORMAL_LAG_SUFFIX = " (this is normal: a host gets new lines only before a command, and only if it answers)"
+NORMAL_LAG_SUFFIX = " (this is normal: a host's copy is updated only before a command, and only if the host answers)"
 """For a host's copy that is a complete first part of the chosen journal: the two do not contradict each other."""
 
 
@@ -260,7 +260,10 @@ def _contradiction_error(voters: Mapping[str, HostCopy], run_id: str, request: A
         facts="nothing was changed",
         meaning="one of these hosts may have a forged journal",
         next=(
-            NextStep(f"{request.retry_command(run_id)} --host HOST", "HOST: another host of the run, which may decide"),
+            NextStep(
+                f"{request.retry_command(run_id)} --host HOST",
+                "HOST: another host of the run, whose copy may settle which journal is right",
+            ),
             Prose(
                 f"or find out which host is right, disconnect the others, then type: {request.retry_command(run_id)}"
             ),
@@ -392,7 +395,9 @@ def _report_newer_engines(best: HostCopy, accepted: AcceptedEngines, journals: M
                 reason = "most of the run's hosts never accepted that process"
             else:
                 reason = "that process's journal is lost"
-            headline = f"{', '.join(sorted(names))}: a newer runbook process (epoch {engine_id.epoch}) has used the run"
+            headline = (
+                f"{', '.join(sorted(names))}: a later runbook process (number {engine_id.epoch}) has worked on the run"
+            )
             notes.append(f"{headline}; {reason}, so only the commands recorded on the hosts show what it did")
     if not best_epoch and accepted:
         notes.append("no host that answered knows any of the runbook processes in this journal")
@@ -421,8 +426,8 @@ def _describe_difference(other: HostCopy | str, best: HostCopy) -> str:
     if common_count < len(other.lines):
         newest_epoch = other.lines[-1]["epoch"]
         return (
-            f"its journal differs from line {common_count + 1} on ({plural(len(other.lines), 'line')}, "
-            f"epoch {newest_epoch})"
+            f"its journal differs from line {common_count + 1} on ({plural(len(other.lines), 'line')}, up to runbook "
+            f"process number {newest_epoch})"
         )
     if other.fault:
         return f"line {len(other.lines) + 1} of its journal is damaged ({other.fault})"

@@ -83,11 +83,14 @@ def _foreign_run_error(hosts: Hosts, listing: RunListing, meant: MeantRun, on_ho
     look = NextStep(plan_runs.format_command("status", plan), "shows that run, and changes nothing")
     sentences: ClosingSentences = {
         "facts": "nothing was changed",
-        "meaning": "a plan's file means the run that its hosts have; to work on another run, give its ID",
+        "meaning": (
+            "when you give a plan's file, runbook uses the run that it finds on the plan's hosts; to work on another "
+            "run, give its ID"
+        ),
         "next": (look, plan_runs.advise_takeover(plan, on_hosts)),
     }
     history = on_hosts.choice.history
-    last_sign = printable(f"{history.last_holder} had it last, at {format_timestamp(history.lines[-1]['at'])}")
+    last_sign = printable(f"{history.last_holder} last worked on it at {format_timestamp(history.lines[-1]['at'])}")
     if meant.is_taken_over:
         message = f"another machine has taken {on_hosts.id} over; {last_sign}"
         return HostLocked(message, reference="run-taken-over", **sentences)

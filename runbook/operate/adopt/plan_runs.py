@@ -110,7 +110,7 @@ def advise_takeover(plan: Plan, on_hosts: RunOnHosts) -> NextStep:
         command = adopt_command(answering_targets(plan, on_hosts)[0].host, on_hosts.id)
     else:
         command = format_command("adopt", plan, on_hosts.id if on_hosts.has_namesakes else "")
-    return NextStep(command, "takes the run over, and locks its owner out: ask first, if you can")
+    return NextStep(command, "takes over the run, and locks out its owner; ask the owner first, if you can")
 
 
 def answering_targets(plan: Plan, on_hosts: RunOnHosts) -> list[Target]:
@@ -200,7 +200,7 @@ def no_run_error(listing: RunListing, run_id: str = "") -> UsageError:
     """Return the error if the hosts lack the run with this ID, or any open run of the plan."""
     plan = listing.plan
     known_runs = listing.known_runs
-    remarks = ["a run leaves the hosts once it is finished, or rolled back before its outage"]
+    remarks = ["a run's files are removed from the hosts by `runbook finish`, or by a rollback before the outage"]
     if silent_hosts := [node.name for node in plan.nodes if node.name not in known_runs]:
         remarks.append(f"{listed(silent_hosts)} did not answer, and may have the run")
     if other_ids := listing.list_run_ids():

@@ -73,7 +73,7 @@ def watch_run(plan: Plan, run_id: str) -> Generator[StatusReading, None, None]:
 
 def _watch_without_hosts(plan: Plan) -> Iterator[StatusReading]:
     for reading in watch_journal(run_selection.select_by_plan(plan, "status")):
-        yield replace(reading, source_note="no host answers, so this is what this machine's journal said")
+        yield replace(reading, source_note="no host answers, so this is the state that this machine's journal recorded")
 
 
 def _require_meant_run(hosts: Hosts, listing: RunListing, open_runs: Sequence[LocalRun]) -> MeantRun:
@@ -96,7 +96,12 @@ def _watch_meant_run(hosts: Hosts, plan: Plan, meant: MeantRun) -> Iterator[Stat
         yield from _watch_on_hosts(hosts, plan, meant.id)
     elif meant.local:
         for reading in watch_journal(meant.local.run):
-            yield replace(reading, source_note="the hosts gave no copy, so this is what this machine's journal said")
+            yield replace(
+                reading,
+                source_note=(
+                    "the hosts sent no copy of the journal, so this is the state that this machine's journal recorded"
+                ),
+            )
 
 
 def _watch_on_hosts(hosts: Hosts, plan: Plan, run_id: str) -> Iterator[StatusReading]:
@@ -155,20 +160,26 @@ def _read_if_owned_here(on_hosts: RunOnHosts) -> StatusReading | None:
         return None
     if reading.history.is_outdated or on_hosts.choice.history.lines[-1] not in reading.history.lines:
         return None
-    runner = "A process on this machine" if reading.is_in_progress else "Nobody"
-    return replace(reading, who_runs=f"{runner} is running this run. The hosts know of no takeover.")
+    runner = "A process on this machine" if reading.is_in_progress else "No runbook process"
+    return replace(
+        reading,
+        who_runs=f"{runner} is working on this run. According to the hosts, no other machine has taken it over.",
+    )
 
 
 def _read_foreign_run(hosts: Hosts, plan: Plan, on_hosts: RunOnHosts) -> StatusReading:
     history = _replay_with_host_records(on_hosts)
     holder = history.last_holder
     is_in_progress = False
-    who_runs = f"Nobody is running this run. {holder} had it last, at {format_timestamp(history.lines[-1]['at'])}."
+    who_runs = (
+        f"No runbook process is working on this run. {holder} last worked on it at "
+        f"{format_timestamp(history.lines[-1]['at'])}."
+    )
     if status.needs_a_process(history) or _is_newly_claimed(on_hosts):
         silence = _seconds_since_sign_of_life(hosts, plan, on_hosts)
         is_in_progress = silence is not None and silence < LONGEST_SILENCE
         last_sign = format_timestamp(history.lines[-1]["at"]) if silence is None else f"{duration(round(silence))} ago"
-        who_runs = f"{holder} may still be running this run. Last sign of life: {last_sign}."
+        who_runs = f"{holder} may still be working on this run. Last sign of life: {last_sign}."
 
     advice = [plan_runs.advise_takeover(plan, on_hosts)]
     if run_selection.find_local_run(on_hosts.id):

@@ -134,7 +134,7 @@ class RollbackData:
         ]
         if not choices:
             choices = [
-                NextStep(f"runbook status {self.active_run.inputs.run}", "shows how to go on with the data in place")
+                NextStep(f"runbook status {self.active_run.inputs.run}", "shows how to continue with the current data")
             ]
         if disagree:
             message = f"the hosts' {data_label} data differs, and nothing shows which is right:{host_lines}"
@@ -205,7 +205,8 @@ class RollbackData:
             )
             if has_uncertain_entries:
                 lines.append(
-                    f"Its entries {first} to {last} may or may not have been acknowledged to clients. They write:"
+                    f"Its entries {first} to {last} may or may not have been acknowledged to clients. They contain "
+                    "these writes:"
                 )
             lines += [f"  entry {write.index}: {write.verb} {write.key}" for write in uncertain.writes]
             if uncertain.writing > len(uncertain.writes):
@@ -215,11 +216,11 @@ class RollbackData:
                 "\n".join(lines),
                 NextStep(
                     f"{rollback_command} --keep-uncertain",
-                    "keeps uncertain entries: a write that failed for its client may come back",
+                    "keeps the uncertain entries: a write that was reported to its client as failed may take effect",
                 ),
                 NextStep(
                     f"{rollback_command} --drop-uncertain",
-                    "drops uncertain entries: a write that was acknowledged may be lost",
+                    "drops the uncertain entries: a write that was reported to its client as successful may be lost",
                 ),
             )
         if keep_uncertain or committed_index == last:
@@ -294,10 +295,11 @@ class RollbackData:
             or old_revision >= snapshot_revision
         ):
             return
-        reason = "it is of a new, empty cluster"
+        reason = "the old data belongs to a new, empty cluster"
         if active_run.generation.source_host in active_run.history.hosts_with_old_data:
             reason = (
-                f"{active_run.generation.source_host} was behind the member that gave the snapshot, or had diverged"
+                f"{active_run.generation.source_host} was behind the member from which the snapshot was taken, or had "
+                "diverged"
             )
         raise CannotPrepareRollback(
             "the old data is older than the snapshot",

@@ -104,8 +104,8 @@ class SetAsideData:
             is_behind_unknown_log = standing is Standing.BEHIND and not any(log_ends[first_election.winner])
             if standing in OUTSIDE_HISTORY or is_behind_unknown_log:
                 message = (
-                    f"the data of {first_election.winner} cannot be restored, "
-                    f"and that of {election.winner} is no substitute"
+                    f"the data of {first_election.winner} cannot be restored, and the data of {election.winner} "
+                    "cannot take its place"
                 )
                 raise Refused(message, reference="members-disagree")
             if first_election.complete and log_ends[election.winner] == log_ends[first_election.winner]:

@@ -34,7 +34,8 @@ def warn_of_missing_scripts(plan: Plan, history: RunHistory) -> None:
         terminal.warn(
             printable(
                 f"the plan's local steps start in {directory.absolute()}, which lacks "
-                f"{listed(sorted(missing_scripts))}; after `runbook adopt PLAN`, they start beside that file"
+                f"{listed(sorted(missing_scripts))}; if you type `runbook adopt PLAN`, they start in the directory of "
+                "PLAN instead"
             )
         )
 

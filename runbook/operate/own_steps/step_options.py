@@ -38,7 +38,10 @@ class StepOptions:
         if self.pause_at and plan.repair:
             message = "--pause-at is only for a restore, and this plan is a repair"
         elif self.skip and has_approved_digest:
-            message = "--skip-step cannot go with --approve: the digest approves a run with all steps of the plan"
+            message = (
+                "--skip-step cannot be combined with --approve, because the digest approves a run with all steps of "
+                "the plan"
+            )
         else:
             return
         raise UsageError(message, reference="step-option", facts=NOTHING_CHANGED, next=(_preview_advice(plan),))
@@ -76,7 +79,7 @@ def resolve_skipped_steps(plan: Plan, names: Sequence[str]) -> list[str]:
     ids_by_name = {step.name: step.id for step in list_own_steps(plan.steps)}
     for name in names:
         if name not in ids_by_name:
-            hint = describe_choices(name, ids_by_name) if ids_by_name else "the plan has no steps of its own"
+            hint = describe_choices(name, ids_by_name) if ids_by_name else "the plan has no custom steps"
             message = f"--skip-step {short_repr(name)}: spec.steps has no such step; {hint}"
             raise UsageError(message, reference="step-option", facts=NOTHING_CHANGED, next=(_preview_advice(plan),))
     return [ids_by_name[name] for name in names]
@@ -136,7 +139,8 @@ def require_step_edits_allowed(run: Run, history: RunHistory, approved_plan: Pla
             meaning="--plan can correct only a command that has not succeeded; a finished step never runs again",
             next=(
                 NextStep(
-                    shlex.join(("diff", str(corrected_plan.file), str(current_plan.file))), "set these fields back"
+                    shlex.join(("diff", str(corrected_plan.file), str(current_plan.file))),
+                    "shows your edits; undo the edits to these fields",
                 ),
             ),
         )

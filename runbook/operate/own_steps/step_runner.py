@@ -31,7 +31,8 @@ from runbook.runs.step_logs import StepLogs
 
 RunLocally = Callable[[Command, Path], Result]
 _UNAPPROVED = HostAnswer(
-    ProbeVerdict.NO, (Reason(NOT_APPROVED, "the command came from a host, and was not approved here"),)
+    ProbeVerdict.NO,
+    (Reason(NOT_APPROVED, "the command came from a host's copy of the plan, and was not approved on this machine"),),
 )
 _ABSENT = HostAnswer(ProbeVerdict.NO, (Reason(NOT_DONE, "the node is absent"),))
 _MAY_HAVE_RUN = HostAnswer(
@@ -41,7 +42,7 @@ _MAY_HAVE_RUN = HostAnswer(
 _END_WAIT = 30.0
 """Seconds to wait for a command that is being ended."""
 _UNRECORDED = HostAnswer(
-    ProbeVerdict.UNKNOWN, (Reason(NO_ANSWER, "not started, because no host took a copy of the journal"),)
+    ProbeVerdict.UNKNOWN, (Reason(NO_ANSWER, "not started, because no host could store a copy of the journal"),)
 )
 
 

@@ -149,15 +149,15 @@ def _remove_unneeded_copies(copies: Collection[KeptCopy], findings: Sequence[Fin
                 copy.remove()
                 removed_count += 1
                 continue
-            reason = "its objects are not known to be back"
+            reason = "runbook cannot confirm that its objects are back"
             if any(copy == saved_copy.aside for saved_copy in copies):
-                reason = "it has other states of what was written during the deletion"
+                reason = "it has other versions of the objects that were written during the deletion"
             elif copy not in copies and copy.path.stem.endswith(RECENT_SUFFIX):
-                reason = "it has what else the namespace has lost, which this run did not bring back"
+                reason = "it has other deleted objects of the namespace, which this run did not bring back"
             elif copy not in copies:
-                reason = "it is of another deletion"
+                reason = "it belongs to another deletion"
             elif record.owed:
-                reason = f"these are not back: {printable(list_briefly(record.owed, 6))}"
+                reason = f"these objects are not back: {printable(list_briefly(record.owed, 6))}"
             elif record.runs:
                 reason = f"a rollback of {list_briefly(record.runs)} would need it"
             remove_command = shlex.join(("rm", str(copy.path)))

@@ -38,8 +38,8 @@ from runbook.undelete.kept_copy import KeptCopy
 from runbook.undelete.reading import ObjectReader
 
 _NEEDS_BACKUP_TEXT = (
-    "etcd forgets a deleted object at its next compaction, after five to ten minutes. If the name is right, take it "
-    "from a backup: --snapshot URL, which is `from:` in a plan."
+    "etcd forgets a deleted object at its next compaction, after five to ten minutes. If the name is right, take the "
+    "object from a backup: add --snapshot URL, or set `from:` in a plan."
 )
 
 

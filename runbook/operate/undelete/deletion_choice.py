@@ -151,7 +151,8 @@ class DeletionChooser:
             notes.append(_late_writes_note(selected))
         if selected.deletion.parcel:
             description = (
-                "a copy of 0.4.0 lacks field managers and former templates, so all pods get the newest version"
+                "a copy that runbook 0.4.0 saved lacks field managers and earlier pod templates, so all pods get the "
+                "newest version"
             )
             notes.append(ParcelNote("old-copy", description, "if a rollout was held back, decline, and name a backup"))
         alternatives = [candidate for candidate in candidates if candidate is not selected]
@@ -219,15 +220,17 @@ class DeletionChooser:
         chosen_digests = {pair for deletion in chosen for pair in self._object_digests(deletion).items()}
         if self._object_digests(alternative.deletion).items() <= chosen_digests:
             return ParcelNote(
-                note_ids.DELETED_TWICE, f"{description}, which took nothing else", copies=[str(alternative.copy.path)]
+                note_ids.DELETED_TWICE,
+                f"{description}, which deleted nothing else",
+                copies=[str(alternative.copy.path)],
             )
         self._save_copy(alternative)
         if alternative.copy.path.exists():
             source = str(alternative.copy.path)
         else:
             source = f"member://freshest?until={alternative.deletion.metadata.revision}"
-        remedy = f"for the other one, add --snapshot {shlex.quote(source)}, which is `from:` in a plan"
-        remedy += "; if this one is back already, roll its run back first"
+        remedy = f"to undo the other deletion, add --snapshot {shlex.quote(source)} (in a plan, that is `from:`)"
+        remedy += "; if this deletion is already undone, roll back that run first"
         return ParcelNote(note_ids.DELETED_TWICE, description, remedy, copies=[str(alternative.copy.path)])
 
     def _object_digests(self, deletion: Deletion) -> dict[str, str]:
@@ -364,15 +367,15 @@ def _late_writes_note(selected: DeletionCandidate) -> ParcelNote:
     names = sorted(set(selected.deletion.metadata.late))
     other_states_path = selected.copy.aside.path
     description = (
-        f"these were written while the deletion was under way: {list_briefly(names)}; "
-        "Secrets, ConfigMaps and claims are "
-        "taken as they were when they first went, and workloads and the rest as they were before the deletion"
+        f"these were written while the deletion was under way: {list_briefly(names)}; Secrets, ConfigMaps and claims "
+        "come back as they were when they were first deleted, and workloads and all other objects as they were "
+        "before the deletion"
     )
     if not other_states_path.exists():
         return ParcelNote(note_ids.MEANWHILE, description, "check them afterwards", names)
     remedy = (
-        "if one had another state that you want, delete it, "
-        f"and undelete it with --snapshot {shlex.quote(str(other_states_path))}"
+        "if you want another version of one of these objects, delete the object, and undelete it with --snapshot "
+        f"{shlex.quote(str(other_states_path))}"
     )
     return ParcelNote(note_ids.MEANWHILE, description, remedy, names, [str(other_states_path)])
 

@@ -172,13 +172,14 @@ class DeletionSources:
         remedy = "decline, unless you mean to create that cluster's objects and Secrets here"
         if not (cluster_uid and source_metadata.get("uid")):
             problem = (
-                f"it is unknown whether {entry.source} is of this cluster: the UIDs of kube-system cannot be compared"
+                f"it is unknown whether {entry.source} belongs to this cluster: the UIDs of kube-system cannot be "
+                "compared"
             )
             deletion.metadata.notes.append(vars(ParcelNote(note_ids.UNKNOWN_CLUSTER, problem, _VERIFY_ADVICE)))
         elif cluster_uid != source_metadata["uid"]:
             problem = (
-                f"{entry.source} is of another cluster: "
-                f"its kube-system has the UID {source_metadata['uid']}, and not {cluster_uid}"
+                f"{entry.source} belongs to another cluster: its kube-system has the UID {source_metadata['uid']}, "
+                f"and not {cluster_uid}"
             )
             deletion.metadata.notes.append(vars(ParcelNote(note_ids.OTHER_CLUSTER, problem, remedy)))
         return deletion
@@ -223,7 +224,10 @@ class DeletionSources:
         if early_database and early_database.compacted() < history.database.compacted():
             history = DeletionHistory(early_database, self.keys)
             if revision := history.revision_before(entry.target):
-                problem = f"etcd has just compacted, so {entry.target} is from one member alone, and was not compared"
+                problem = (
+                    f"etcd has just compacted, so {entry.target} was read from one member only, and was not compared "
+                    "with the other members"
+                )
                 self._warnings[history] = [ParcelNote("early-copy", problem, _VERIFY_ADVICE)]
                 self._longest_history = history
                 return history, revision

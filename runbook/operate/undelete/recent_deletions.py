@@ -38,7 +38,7 @@ class RecentDeletions:
                 recent_deletion = self._sources.find_recent_deletions(namespace, deletions)
             except Refused as error:
                 problem = f"other deletions in the namespace {namespace} are unknown, and not saved: {error.message}"
-                yield ParcelNote(NOTE_ID, problem, "if the accident took more, name those objects at once")
+                yield ParcelNote(NOTE_ID, problem, "if more objects were deleted by mistake, name them now")
                 continue
             if recent_deletion:
                 other_keys = [
@@ -70,10 +70,10 @@ class RecentDeletions:
     ) -> ParcelNote:
         names = sorted(map(label, other_keys))
         problem = (
-            f"the namespace {namespace} has lost these too, and this run does not bring them back: "
+            f"these objects in the namespace {namespace} were deleted too, and this run does not bring them back: "
             f"{list_briefly(names, 20)}"
         )
-        remedy = f"{_describe_retention(copy)}; if they went in the same accident, bring all back"
+        remedy = f"{_describe_retention(copy)}; if they were deleted by the same mistake, bring them all back"
         if copy:
             command = command_lines.undelete_command(
                 self._sources.plan, [recent_deletion.metadata.target], str(copy.path)

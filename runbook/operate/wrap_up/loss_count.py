@@ -116,7 +116,7 @@ def _keep_salvage_list(path: Path, history: RunHistory) -> Mapping[str, str]:
 def _describe_uncounted(loss: at_the_stop.LossAtStop, history: RunHistory) -> str:
     """Say what is not counted. A rollback expects data from a restore: this run's own."""
     if loss.changes is None:
-        return f"{loss.why}; that leaves out the absent {listed(history.absent)}" if history.absent else loss.why
+        return f"{loss.why}; absent hosts were not read: {listed(history.absent)}" if history.absent else loss.why
     counted = changes.without_heartbeats(loss.changes.summary())
     claims_nothing = not (loss.why or counted["created"] or counted["changed"])
     if claims_nothing and loss.was_restored and not history.generation.is_rollback:

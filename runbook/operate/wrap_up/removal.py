@@ -71,12 +71,15 @@ def _require_correct_addresses(active_run: RunHandle, claim_results: Mapping[str
     if not misaddressed:
         return
     hosts = listed(misaddressed)
-    note = f"FILE: a copy of the plan with the own address of {hosts}, even if that host is gone"
+    note = f"FILE is a copy of the plan with the real address of {hosts}, even if that host is gone"
     raise Halted(
         f"the run's files cannot be removed: {'; '.join(group_hosts_by_message(misaddressed.items()))}",
         reference="removal-incomplete",
         facts="nothing was removed just now",
-        meaning=f"once the other node is clean, {hosts} would seem clean too, although the run's files stay there",
+        meaning=(
+            f"the address of {hosts} leads to another node; after cleaning that node, runbook would wrongly take "
+            f"{hosts} for clean too, although the run's files are still there"
+        ),
         next=(
             NextStep(f"runbook resume {active_run.inputs.run} --plan FILE", note),
             f"runbook finish {active_run.inputs.run}",
@@ -87,10 +90,10 @@ def _require_correct_addresses(active_run: RunHandle, claim_results: Mapping[str
 def _warn_of_missing_directory(target: Target) -> None:
     """After a `finish`, nothing tells a host that was installed anew from another node behind the same address."""
     print(
-        f"{target.host.host} has no directory of this run, so nothing was removed for {target.name}. "
-        f"If that address now leads to another machine, the real {target.name} may still have a copy of every Secret. "
-        f"Then log in to {target.name}, and "
-        f"remove {target.run_dir} and the hidden directories with the run's name in etcd's data directory.",
+        f"{target.host.host} has no directory of this run, so nothing was removed for {target.name}. If that address "
+        f"now leads to another machine, the real {target.name} may still have a copy of every Secret. In that case, "
+        f"log in to {target.name}, and remove {target.run_dir} and the hidden directories with the run's name in "
+        "etcd's data directory.",
         file=sys.stderr,
     )
 
@@ -190,7 +193,10 @@ def _require_data_of_this_run(active_run: RunHandle, nodes: Sequence[Target]) ->
         f"this run's data on {listed(answers)} was replaced by a later restore, or removed",
         reference="cluster-not-serving",
         facts="nothing was removed",
-        meaning="unless a later restore has succeeded, this run may keep the last good copy of the cluster's data",
+        meaning=(
+            "unless a later restore has succeeded, this run's files may contain the last good copy of the cluster's "
+            "data"
+        ),
         next=(
             NextStep("runbook runs", "shows whether there is a later run"),
             NextStep(accept, "only if a later restore has succeeded: removes what this run has kept"),

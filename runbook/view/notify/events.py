@@ -49,7 +49,7 @@ MESSAGES = {
 REPAIR_MESSAGES = {
     "complete": "the cluster is repaired and verified",
     "unverified": "the steps of the repair are done, but a check failed",
-    "rolled-back": "the repair was taken back, as far as its steps have an undo",
+    "rolled-back": "the repair was rolled back, apart from any steps that cannot be undone",
 }
 """The same, where a repair differs."""
 
@@ -135,7 +135,7 @@ class EventDetector:
         if seconds:
             summary += f"; API outage {'so far ' if history.in_outage else ''}{duration(seconds)}"
             summary += f"; {describe_controller_stop(history, entry.time)}"
-        details = f"runbook status {self._run} (on another machine, name the plan's file instead)"
+        details = f"runbook status {self._run} (on another machine, give the plan's file instead of the ID)"
         return Notification(
             event=event,
             plan=self._plan,
@@ -169,7 +169,7 @@ def _with_own_steps(history: RunHistory, usual: Mapping[str, str]) -> dict[str, 
     """Return the messages that differ because of a plan's own steps. They have no name and no output of a step."""
     messages = {}
     if history.current_step in history.own_steps:
-        messages["unverified"] = "the cluster is restored and verified, but one of the plan's own steps failed"
+        messages["unverified"] = "the cluster is restored and verified, but a custom step failed"
     if any(record.undo_failures for record in history.own_steps.values()):
-        messages["rolled-back"] = f"{usual['rolled-back']}, but the undo of one of the plan's steps is work by hand"
+        messages["rolled-back"] = f"{usual['rolled-back']}, but a custom step must be undone by hand"
     return messages

@@ -99,7 +99,7 @@ def describe_activity(tracker: Tracker, now: datetime) -> str:
     """Return the current work, or the reason for a wait; "" if there is nothing to say."""
     done, total = worker_batch_progress()
     if done:
-        return f"visiting the workers: {done} of {total}"
+        return f"going through the workers: {done} of {total}"
     if text := describe_silent_hosts(tracker, find_silent_hosts(tracker, now)):
         return text
     uploads = {

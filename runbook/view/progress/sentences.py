@@ -22,13 +22,13 @@ from runbook.view.progress.rows import StepRow, describe_objections
 STOPS = "this run stops"
 _PAUSE_WORDS = {StepState.BLOCKED: "paused", StepState.DONE: "the pause is over"}
 _COMMAND_WORDS = {
-    StepState.ACTING: "your step",
+    StepState.ACTING: "custom step",
     StepState.DONE: "done",
     StepState.SKIPPED: "already done",
     StepState.BLOCKED: "cannot start",
     StepState.FAILED: "FAILED",
     StepState.UNKNOWN: "result UNKNOWN",
-    StepState.UNDOING: "the undo of your step",
+    StepState.UNDOING: "undoing the custom step",
     StepState.UNDONE: "undone",
     StepState.STUCK: "not undone",
 }
@@ -43,7 +43,7 @@ def describe_silence(hosts: Mapping[str, float], *, acting: bool, then: str = ST
         return ""
     does, stays = ("does", "it stays") if len(hosts) == 1 else ("do", "they stay")
     longest = max(hosts.values())
-    later = describe_wait_limit(then, longest) if acting else f"if {stays} away, {then}"
+    later = describe_wait_limit(then, longest) if acting else f"if {stays} unreachable, {then}"
     return f"{', '.join(hosts)} {does} not answer ({duration(round(longest))}); {later}"
 
 
@@ -77,7 +77,11 @@ def _describe_finished_step(row: StepRow, entry: StepChange, title: str, *, with
     if not entry.saw:
         if row.state == StepState.SKIPPED:
             return f"skipped, because the plan has no host for it: {title}"
-        return "left as work by hand" if left_out else "nothing to do: the plan has no host for this step"
+        return (
+            "not done: you must do this step by hand"
+            if left_out
+            else "nothing to do: the plan has no host for this step"
+        )
     where = "" if entry.returning_node else _describe_hosts(row, entry, left_out, with_absent=with_absent)
     if row.state == StepState.SKIPPED:
         return f"already done{where}: {title}"
@@ -135,12 +139,14 @@ def describe_own_step(record: OwnStepRecord, entry: StepChange, label: str) -> l
     if entry.to in FINISHED:
         notes |= {
             **record.failures,
-            **dict.fromkeys(record.not_run_on_absent_nodes, "absent, so the step is work by hand there"),
+            **dict.fromkeys(
+                record.not_run_on_absent_nodes, "the host is absent, so you must run the step there by hand"
+            ),
         }
         if record.was_skipped:
             words = "skipped, as you asked"
         elif record.failures:
-            words = "failed, and the plan lets the run go on"
+            words = "failed, but the plan allows the run to continue"
         elif not record.has_begun:
             words = "not run"
     elif entry.to == StepState.STUCK:

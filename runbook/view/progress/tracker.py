@@ -59,13 +59,13 @@ SENTENCES: Mapping[str, str] = {
     Event.BEGUN: "",  # started before this view; the step's next line reports the result
     Event.MANUAL_COMMANDS: "",  # the error that follows shows the lines
     Event.COPY: "  ! {host} did not save its copy of the journal: {said}",
-    Event.COUNTING: "counting the lost changes in the replaced data; the cluster serves meanwhile",
+    Event.COUNTING: "counting the lost changes in the replaced data; the cluster keeps serving during the count",
     Event.LOCAL_APPROVED: "the plan's local commands were approved for this machine",
     Event.MANIFEST: "{host}: the changed {file} is accepted (sha256 {is}, was {was})",
     Event.OUTCOME_CHECKED: "the hosts were asked how the run ended",
     Event.PAUSES_ADDED: "`resume --pause-at` has added a pause",
     Event.SKIP: "",  # each of these steps says so in its turn
-    Event.SNAPSHOT_KEPT: "the source does not show that it still has the snapshot, so {host} keeps {path}",
+    Event.SNAPSHOT_KEPT: "runbook could not confirm that the source still has the snapshot, so {host} keeps {path}",
     Event.SUPERSEDED: "the hosts refuse commands from this machine: {said}",
 }
 
@@ -269,15 +269,17 @@ class Tracker:
         self._refresh_targets()
         generation = self.history.generation
         lifted = (
-            f"its revision, {generation.revision}, is raised by {generation.bump}, "
-            "above all revisions that clients have seen"
+            f"its revision, {generation.revision}, is raised by {generation.bump}, so that it is higher than any that "
+            "a client has seen"
         )
         return [f"the snapshot of the {generation.incoming_data} data has the sha256 {entry.line['sha256']}; {lifted}"]
 
     def _state(self, entry: StateChange) -> list[str]:
         if entry.back_to:
             self._rebuild_rows()
-            return [f"── {entry.to}: restoring the {entry.back_to} data, above all revisions that clients have seen ──"]
+            return [
+                f"── {entry.to}: restoring the {entry.back_to} data, at a higher revision than any client has seen ──"
+            ]
         if entry.abandoned:
             self._rebuild_rows()
             return [f"── the rollback was cancelled; the run is {entry.to}, as before ──"]
@@ -288,7 +290,7 @@ class Tracker:
         if self.history.pause:
             return ["── paused ──"]
         if entry.to == RunStatus.OUTAGE and self.history.outages and not self.history.in_outage:
-            return ["── the restore goes on ──"]
+            return ["── the restore continues ──"]
         why = entry.why
         if entry.reason:  # a step's own message was printed before
             why = "undoing the preparation" if entry.reason == PREPARING_FAILED else ""
@@ -469,7 +471,10 @@ def _describe_failed_command(entry: HostCommand, action: str) -> str:
     why = entry.cause or entry.said
     detail = f": {why}" if why else ""
     if entry.optional and (entry.cause or code is not None):
-        return f"  ! {host}: no action needed now; the step goes on without this: {why or f'exit code {code}'}"
+        return (
+            f"  ! {host}: an optional command did not succeed, and the step continues without it (no action needed "
+            f"now): {why or f'exit code {code}'}"
+        )
     if entry.cause:
         return f"  {'?' if code is None else '✗'} {host}{detail}"
     if code is None:

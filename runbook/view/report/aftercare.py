@@ -122,7 +122,7 @@ def _format_lost_history(history: RunHistory) -> list[str]:
     if not hosts:
         return []
     return _format_labelled(
-        "You lost:", f"the writes that only {listed(hosts)} had; that data stays there until `finish`"
+        "You lost:", f"the writes that only {listed(hosts)} had; that data is kept there until `runbook finish`"
     )
 
 
@@ -138,7 +138,11 @@ def _repair_tasks(history: RunHistory, plan: Plan | None) -> Iterator[str]:
     if hosts := _hosts_given_up(history):
         if plan and not plan.is_stacked:
             unit = plan.runs_as.unit_of(API_SERVER)
-            how = f"type `systemctl restart {quote(unit)}`" if unit else "stop its container, and the kubelet starts it"
+            how = (
+                f"type `systemctl restart {quote(unit)}`"
+                if unit
+                else "stop its container, and the kubelet starts it again"
+            )
             yield f"restart each API server, one at a time: it may have cached the data of {listed(hosts)}; {how}"
         yield advise_client_restart(hosts)
 
@@ -166,7 +170,7 @@ def _salvage_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
             yield {"why": printable(task["why"]), "on": "", "command": printable(task["command"]), "when": ""}
     lost = data_loss.find_run_loss(history)
     if lost.salvaged:
-        why = "review the objects that the salvage could not read, is unsure of, or has changed"
+        why = "review the objects that the salvage could not read, could not verify, or had to change"
         command = listing_command(lost.count) or f"runbook report {history.run_id}"
         yield {"why": why, "on": "", "command": command, "when": ""}
 
@@ -178,17 +182,20 @@ def _revocation_tasks(history: RunHistory) -> list[dict[str, str]]:
     is_unknown = isinstance(lost.count.amount, Uncounted)
     if lost.what != SINCE_SNAPSHOT or not (access.count or is_unknown):
         return []
-    why = "if you had revoked accounts, bindings or Secrets since the snapshot, delete or rotate them again"
+    why = (
+        "if you revoked any accounts, bindings or Secrets after the snapshot, they are valid again: delete or rotate "
+        "them"
+    )
     if access.count:
         names = list_first_few(access.names, 8, total=access.count)
-        why = f"if you had revoked any of these, delete or rotate them again with kubectl: {names}"
+        why = f"if you revoked any of these on purpose, delete or rotate them again with kubectl: {names}"
     return [{"why": why, "on": "", "command": "", "when": ""}]
 
 
 def _growth_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
     file = Run(state_path() / "runs" / history.run_id).grow_plan_path
     if file.exists():
-        why = "grow the cluster again: this plan adds them as members, also after `kubeadm reset`"
+        why = "add those hosts as members again with this plan, which also works after `kubeadm reset`"
         when = "once the hosts of the other control planes answer"
         yield {"why": why, "on": "", "command": f"runbook run {quote(str(file))}", "when": when}
 
@@ -339,7 +346,7 @@ def format_summary(history: RunHistory) -> list[str]:
         *([describe_last_seen(history), explanation.OLD_DATA_KEPT] if works else []),
     ]
     statements = explanation.list_statements(history)
-    meaning = "; ".join(statement for statement in statements if statement not in shown_elsewhere)
+    meaning = explanation.join_statements(statement for statement in statements if statement not in shown_elsewhere)
     return [*_format_labelled("Verified:", "; ".join(works)), *format_closing("", meaning, ())]
 
 
@@ -366,15 +373,15 @@ def format_loss(history: RunHistory, plan: Plan | None) -> list[str]:
     counted = lost.discarded if history.generation.is_rollback else lost.count
     if counted and counted.listing_path and (history.generation.is_rollback or not lost.salvaged):
         note = (
-            "names every object"
+            "lists every object"
             if isinstance(counted.amount, Counted)
-            else "names the objects that runbook could count"
+            else "lists the objects that runbook could count"
         )
         if command := listing_command(counted):
             lines += Screen.current().commands([NextStep(command, note)])
         else:
             path = printable(counted.listing_path)
-            lines += _format_labelled("", f"the objects were listed on the machine that counted them, in {path}")
+            lines += _format_labelled("", f"the list of objects is on the machine that counted them, in {path}")
     return lines
 
 

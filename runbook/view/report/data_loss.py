@@ -199,7 +199,9 @@ def _is_better(on_disk: LossCount, first: LossCount) -> bool:
 def _list_uncounted_writes(history: RunHistory, copies: Sequence[NewerCopy], *, final: bool) -> list[str]:
     """Name the writes that the count itself cannot know of. The first checks have named the newer copies."""
     later = "" if final else "any writes between the first checks and the outage"
-    again = "the writes while the old data was back" if _has_uncounted_return(history) else ""
+    again = (
+        "the writes between the rollback and the return to the restored data" if _has_uncounted_return(history) else ""
+    )
     outside = "any writes to the members outside the plan" if may_have_second_cluster(history) else ""
     return [later, again, outside, describe_writes_in(copies) if final else ""]
 
@@ -238,7 +240,7 @@ def _explain_open_loss(history: RunHistory) -> str:
     if history.status == RunStatus.ROLLED_BACK:
         return "a copy of the journal says that the run was rolled back, but runbook has not checked that on the hosts"
     if history.status in UNFINISHED_ROLLBACK or history.generation.is_rollback:
-        return "the rollback is not over"
+        return "the rollback has not finished"
     return ""
 
 

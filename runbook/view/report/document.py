@@ -255,7 +255,7 @@ def _remains_of_restore(history: RunHistory, plan: Plan | None, data_dirs: str, 
             lines.append(f"{run_dir}/discarded.db on {host}: a snapshot of the restored data, if etcd still answered")
         return lines
     if history.is_on_fresh_hosts:
-        return [f"{run_dir}/in-the-way: the files that the bundle's have replaced, if any"]
+        return [f"{run_dir}/in-the-way: any files that were replaced by files from the bundle"]
     if history.has_effect_begun(Effect.REPLACES_DATA):
         return [f"{HiddenDirectory.OLD.name_for(run)} in {data_dirs}: {_describe_old_data(history)}"]
     has_restored = history.has_effect_begun(Effect.RESTORES_DATA)

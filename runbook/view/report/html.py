@@ -42,7 +42,7 @@ REPAIR_TITLES = {
     RunStatus.VERIFYING: "In progress: verifying the repair",
     RunStatus.COMPLETE: "Repaired and verified",
     RunStatus.UNVERIFIED: "Repaired, but not verified",
-    RunStatus.ROLLED_BACK: "The repair was taken back",
+    RunStatus.ROLLED_BACK: "The repair was rolled back",
 }
 """The same, where a repair differs."""
 QUOTED = re.compile(r"`([^`]+)`")

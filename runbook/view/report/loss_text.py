@@ -45,11 +45,14 @@ def loss_headline(lost: RunLoss) -> str:
 def describe_loss(lost: RunLoss) -> str:
     """Return the lost changes in one sentence."""
     if lost.other_data_dirs:
-        return f"any write that {listed(lost.other_data_dirs)} lacks, which runbook has not counted"
+        return f"any write that is missing from {listed(lost.other_data_dirs)}; runbook has not counted such writes"
     if lost.what == REPAIR and lost.warned_of:
         return f"the data on {listed(lost.warned_of)} may have writes that the cluster lacks"
     if lost.what == REPAIR and lost.dropped:
-        return f"the cluster keeps all that it has stored; only the copy on {listed(lost.dropped)} is given up"
+        return (
+            f"the cluster keeps all that it has stored; only the copy of the data on {listed(lost.dropped)} is "
+            "discarded"
+        )
     if lost.what == REPAIR:
         return "no object: this repair replaces no member's data"
     if lost.what == NOTHING:
@@ -61,7 +64,10 @@ def describe_loss(lost: RunLoss) -> str:
     if lost.what == SINCE_RESTORE:
         return f"everything written since the restore{describe_discarded_objects(lost)}"
     if lost.discarded:
-        also = f"also all changes while the old data was back{describe_discarded_objects(lost)}"
+        also = (
+            "also all changes between the rollback and the return to the restored "
+            f"data{describe_discarded_objects(lost)}"
+        )
         return f"{_describe_loss_since_snapshot(lost)}; {also}"
     return _describe_loss_since_snapshot(lost)
 
@@ -87,10 +93,10 @@ def _describe_loss_since_snapshot(lost: RunLoss) -> str:
     gap = describe_gap(lost.count.amount)
     counts = objects_found(lost.count.amount)
     if counts is None:
-        everything = f"all changes {_describe_since(lost)}, which runbook could not count"
+        everything = f"all changes {_describe_since(lost)}; runbook could not count them"
         if gap:
             everything += f": {gap}"
-        return "; ".join(filter(None, (everything, copies and f"among them {copies}", *other_clusters)))
+        return "; ".join(filter(None, (everything, copies and f"they include {copies}", *other_clusters)))
     parts = [*_describe_lost_objects(lost, counts), *other_clusters] or [_describe_no_change(lost)]
     if counts.deleted:
         parts.append(f"{plural(counts.deleted, 'deleted object is', 'deleted objects are')} back")
@@ -99,7 +105,7 @@ def _describe_loss_since_snapshot(lost: RunLoss) -> str:
     if gap:
         parts.append(f"not counted: {gap}")
     if lost.estimate:
-        parts.append("the final count follows after the outage")
+        parts.append("runbook makes the final count after the outage")
     return "; ".join(parts)
 
 

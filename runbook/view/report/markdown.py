@@ -54,9 +54,9 @@ def render_report(report: Mapping[str, Any], *, with_record: bool = True) -> str
     ]
     lines += _section("Steps", table(("step", "", "result", "began", "took", "waited", "commands"), _step_rows(report)))
     own_steps = [(step["name"], step["at"], step["outcome"]) for step in report["own_steps"]]
-    lines += _section("The plan's own steps", table(("step", "point", "outcome"), own_steps))
+    lines += _section("Custom steps", table(("step", "point", "outcome"), own_steps))
     output_files = [(output["step"], output["file"]) for output in report["step_output"]]
-    lines += _section("Their output", table(("step", "file"), output_files))
+    lines += _section("Output of the custom steps", table(("step", "file"), output_files))
     lines += _section("Hosts", table(("host", "state", "commands", "failed"), _host_rows(report)))
     lines += _section("Findings", table(("time", "host", "severity", "check", "seen", "do"), _finding_rows(report)))
     lines += _section(
@@ -92,7 +92,7 @@ def _format_outcome(report: Mapping[str, Any]) -> list[str]:
         state_name = "paused"
         where = f" at {code(pause['step'])}"
         why = f": {escape(pause['message'])}"
-    state = f"**{escape(state_name)}**{where}{marks}{why}"
+    state = f"State: **{escape(state_name)}**{where}{marks}{why}"
     downtimes = []
     if stops_services(report["header"]):
         downtimes.append(NOT_MEASURED)
@@ -102,17 +102,21 @@ def _format_outcome(report: Mapping[str, Any]) -> list[str]:
         downtimes += [_describe_downtime(services, period, superseded=outcome["superseded"]) for period in report[key]]
     notes = [line for note in outcome["notes"] for line in (f"Note: {escape(note)}.", "")]
     purpose = [line for statement in outcome["purpose"] for line in (escape(statement), "")]
-    return [state, "", *purpose, f"{escape(outcome['means'])}.", "", *downtimes, "", *notes]
+    statements = [f"- {escape(statement)}" for statement in outcome["statements"]]
+    return [state, "", *purpose, *statements, "", *downtimes, "", *notes]
 
 
 def _describe_downtime(services: str, outage: Mapping[str, Any], *, superseded: bool) -> str:
     took = f"**{duration(outage['seconds'])}**"
     if outage["to"]:
         period = f"from {_format_time(outage['from'])} until {_format_time(outage['to'])}"
-        return f"This run stopped {services} {period}: {took}."
+        return f"This run stopped {services} {period}, for {took}."
     if superseded:
-        return f"This run stopped {services} at {_format_time(outage['from'])}: {took}, as far as this machine knows."
-    return f"This run stopped {services} at {_format_time(outage['from'])}, and they are still stopped: {took}."
+        return (
+            f"This run stopped {services} at {_format_time(outage['from'])}. As far as this machine knows, they were "
+            f"stopped for {took}."
+        )
+    return f"This run stopped {services} at {_format_time(outage['from'])}, and they are still stopped after {took}."
 
 
 def list_details(report: Mapping[str, Any]) -> list[tuple[str, str]]:
@@ -244,7 +248,7 @@ def _format_loss_and_tasks(report: Mapping[str, Any]) -> list[str]:
     if lost.discarded:
         counted += lost.discarded.details
     if counted and lost.accepted.loss and lost.accepted.loss.has_objects:
-        counted.append(f"the responder had agreed to lose {lost.accepted.loss}")
+        counted.append(f"the person who confirmed the run had agreed to lose {lost.accepted.loss}")
     details = [*(f"- {escape(saw)}" for saw in counted), ""] if counted else []
     lines = _section("What was lost", [f"{escape(loss_text.describe_loss(lost))}.", "", *details])
     work = []

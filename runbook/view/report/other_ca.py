@@ -21,12 +21,15 @@ def list_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, str
     node = next(host for host in plan.api_hosts if host.name not in history.absent)
     kubeconfig = ("--kubeconfig", node.paths.kubeconfig)
     if findings[-1].has_mark(OLD_CLUSTER_INFO):
-        why = "write the hosts' CA and address into kube-public/cluster-info, or kubeadm join fails"
+        why = "write the hosts' CA and address into kube-public/cluster-info; otherwise kubeadm join fails"
         command = ("kubeadm", "init", "phase", "bootstrap-token", "--skip-token-print", *kubeconfig)
         yield _task("publish-ca", why, node, command)
         why = "reset each node that still has the snapshot's CA, and join it again with the command that this prints"
         yield _task("join-again", why, node, ("kubeadm", "token", "create", "--print-join-command", *kubeconfig))
-    why = "create the Secrets with old service account tokens again, and restart their pods; this command lists them"
+    why = (
+        "recreate the Secrets that contain old service account tokens, and restart the pods that use them; this "
+        "command lists the Secrets"
+    )
     tokens = ("get", "secrets", "-A", "--field-selector", "type=kubernetes.io/service-account-token")
     yield _task("replace-tokens", why, node, ("kubectl", *kubeconfig, *tokens))
 

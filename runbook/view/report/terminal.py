@@ -20,7 +20,9 @@ LONGEST_CELL = 60
 def render_report(report: Mapping[str, Any], screen: Screen) -> str:
     """Return the report without its record, and the command that gives all of it."""
     lines = render(markdown.render_report(report, with_record=False), screen)
-    whole_report = NextStep(f"runbook report {report['run']} > report.md", "writes Markdown, with every message")
+    whole_report = NextStep(
+        f"runbook report {report['run']} > report.md", "saves the full report as Markdown, including the timeline"
+    )
     return "\n".join([*lines, "", *screen.commands([whole_report], "")])
 
 

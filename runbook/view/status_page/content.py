@@ -236,10 +236,10 @@ def _describe_unusual_own_step(row: StepRow, record: OwnStepRecord) -> Item | No
             str(Mark.NO),
             _step_title(row),
             "",
-            f"{listed(record.failures)}: failed; the plan lets the run go on",
+            f"{listed(record.failures)}: failed, but the plan allows the run to continue",
         )
     if row.state in FINISHED and record.not_run_on_absent_nodes:
-        note = f"{listed(record.not_run_on_absent_nodes)}: absent, so the step is work by hand"
+        note = f"{listed(record.not_run_on_absent_nodes)}: absent, so you must run the step there by hand"
         return "open", str(Mark.ABSENT), _step_title(row), "", note
     return None
 
@@ -247,7 +247,7 @@ def _describe_unusual_own_step(row: StepRow, record: OwnStepRecord) -> Item | No
 def _next_items(history: RunHistory, engine: EngineProcess | None, report: Mapping[str, Any]) -> Iterator[Item]:
     """Yield what people do next: a command, and a note on it."""
     if engine:
-        yield "", "", "None while runbook works on this run."
+        yield "", "", "Nothing to type while runbook is working on this run."
         return
     for line in history.manual_instructions:
         yield "", line, "by hand"

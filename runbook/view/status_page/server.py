@@ -151,11 +151,15 @@ class PageHandler(BaseHTTPRequestHandler):
         path, _, query = self.path.partition("?")
         hosts = self.headers.get_all("Host", [])
         if len(hosts) != 1 or not access.is_expected_host(hosts[0]):
-            self.send_error(403, explain="The page has another name. Open the URL that `runbook serve` printed.")
+            self.send_error(
+                403, explain="This page is not served under that host name. Open the URL that `runbook serve` printed."
+            )
         elif path == "/" and query and access.has_token(query):
             self._answer(303, "", {"Location": "/", "Set-Cookie": access.cookie})
         elif query or not access.has_session(self.headers.get("Cookie", "")):
-            self.send_error(403, explain="Open the URL that `runbook serve` printed. It has a token.")
+            self.send_error(
+                403, explain="Open the URL that `runbook serve` printed. That URL contains the access token."
+            )
         elif path == "/":
             text, policy = render_page(self.server.latest())
             self._answer(200, text, {"Content-Type": "text/html; charset=utf-8", "Content-Security-Policy": policy})
@@ -169,7 +173,7 @@ class PageHandler(BaseHTTPRequestHandler):
     def send_error(self, code: int, message: str | None = None, explain: str | None = None) -> None:
         """Answer with a line of text. The base class also calls this, for requests that it cannot read."""
         if code == HTTPStatus.NOT_IMPLEMENTED:
-            self._answer(405, "This page can only be read.", {"Allow": "GET, HEAD"})
+            self._answer(405, "This page is read-only.", {"Allow": "GET, HEAD"})
             return
         self._answer(code, explain or f"{HTTPStatus(code).phrase}.")
 
@@ -194,7 +198,7 @@ class PageHandler(BaseHTTPRequestHandler):
     def _stream(self) -> None:
         """Send the whole content, then each change, until the run ends or the reader leaves."""
         if not self.server.streams.acquire(blocking=False):
-            text = f"{MAX_STREAMS} open pages are updated already, which is the maximum. Reload the page for its state."
+            text = f"At most {MAX_STREAMS} open pages can get live updates. Reload this page to see the current state."
             self._answer(503, text, {"Retry-After": "10"})
             return
         try:

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.slow
 
 def test_a_task_mentions_a_command_without_backticks(tmp_path, monkeypatch):
     responder = FakeResponder(tmp_path, monkeypatch)
-    task = {"id": "grow", "why": "also after `kubeadm reset`", "on": "", "command": "true", "when": ""}
+    task = {"id": "grow", "why": "also works after `kubeadm reset`", "on": "", "command": "true", "when": ""}
     monkeypatch.setattr(aftercare, "list_follow_up_tasks", lambda *_: [task])
     assert '"kubeadm reset"' in responder.type("run", str(responder.plan_path), "--yes").out
     assert '"kubeadm reset"' in responder.type("status").out

@@ -24,7 +24,7 @@ def said(entries, last):
 def test_a_member_whose_data_is_dropped_takes_nothing_from_the_cluster(entries, last):
     headline, sentence, page = said(entries, last)
     assert headline == "Nothing of the cluster's data"
-    assert "copy on m2 is given up" in sentence
+    assert "copy of the data on m2 is discarded" in sentence
     assert page == (headline, sentence)
 
 
