@@ -122,7 +122,7 @@ def _advise_on_colleagues_run(lock_holder: LockHolder, target: Target) -> list[s
     if leads_to_run(plan, target.host, lock_holder):
         status_command = shlex.join(("runbook", "status", str(plan.file), "--run", lock_holder.run))
         look = NextStep(status_command, "shows that run, and changes nothing")
-    takes_over = f"takes that run over, and locks {owner} out: ask first, if you can"
+    takes_over = f"takes over that run, and locks out {owner}. Ask first, if you can"
     return [look, NextStep(adopt_command_for_lock(plan, target.host, lock_holder), takes_over)]
 
 

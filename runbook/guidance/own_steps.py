@@ -113,7 +113,7 @@ def with_approved_rollback(history: RunHistory, steps: tuple[NextStep, ...]) -> 
     for step in steps:
         if step.verb == "rollback" and "--to-restored" not in step.command.split():
             approval_note = (
-                "also runs the plan's local undo commands on this machine; read them first, because they came from a "
+                "also runs the plan's local undo commands on this machine. Read them first, because they came from a "
                 "host"
             )
             note = f"{step.note}; {approval_note}" if step.note else approval_note

@@ -232,7 +232,7 @@ def _init_restore_command(history: RunHistory) -> NextStep:
     command = command_lines.init_command(plan, source) if plan else f"runbook init --host HOST --snapshot '{source}'"
     return NextStep(
         command,
-        "afterwards: writes a plan that restores the cluster's own data; leave out any host on which etcd is not "
+        "afterwards: writes a plan that restores the cluster's own data. Leave out any host on which etcd is not "
         "configured",
     )
 
@@ -253,6 +253,6 @@ def advice_for_repair(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         return report, finish
     if history.status == RunStatus.UNVERIFIED and not history.unapproved_digest:
         accept = NextStep(f"{finish.command} --accept", "closes the run in its current state")
-        triage = _triage_command(history, "shows which problems remain; the hosts are no longer locked")
+        triage = _triage_command(history, "shows which problems remain. The hosts are no longer locked")
         return NextStep(f"runbook resume {run_id}", "runs the checks again"), triage, accept
     return ()

@@ -280,7 +280,7 @@ def _unfinished_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, 
         )
     elif history.reason == BUMP_TOO_SMALL:  # it is pinned: resuming cannot fix it
         rollback_step = NextStep(
-            rollback_command(history, run_id), "returns to the old data; then raise bumpRevision, and start a new run"
+            rollback_command(history, run_id), "returns to the old data. Then raise bumpRevision, and start a new run"
         )
         return rollback_step, NextStep(f"runbook resume {run_id}")
     rollback_steps = [rollback_command(history, run_id)]
@@ -324,7 +324,7 @@ def _approval_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     if not history.unapproved_digest:
         return ()
     noun = "commands" if history.own_steps else "checks"
-    note = f"runs the plan's local {noun} on this machine; read them first, because they came from a host"
+    note = f"runs the plan's local {noun} on this machine. Read them first, because they came from a host"
     return (NextStep(f"runbook resume {run_id} --approve-local {history.unapproved_digest}", note),)
 
 
@@ -332,7 +332,7 @@ def advice_without_hosts(
     history: RunHistory,
     command: str,
     silent_hosts: Sequence[str],
-    note: str = "continues now; once the host is back, repeat the command without --without",
+    note: str = "continues now. Once the host is back, repeat this, but leave out --without",
 ) -> list[NextStep]:
     """The same command without these hosts, if they are a minority of the members."""
     other_member_count = len(history.members) - 1

@@ -31,7 +31,7 @@ class RunRow(NamedTuple):
     last_activity: str = EMPTY_CELL
 
 
-HEADING = RunRow("RUN", "STATE", "STEP", "TOTAL OUTAGE", "CONTROLLERS STOPPED", "LAST ACTIVITY")
+HEADING = RunRow("RUN", "STATE", "STEP", "OUTAGE (TOTAL)", "CONTROLLERS STOPPED", "LAST ACTIVITY")
 
 
 def build_row(history: RunHistory, *, is_running: bool) -> RunRow:

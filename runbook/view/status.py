@@ -242,7 +242,7 @@ def _warn_if_outdated(document: Mapping[str, Any], history: RunHistory) -> list[
     """Another machine may have adopted a run that has stopped, and only the hosts know that."""
     if document["engine"] or exit_code(history, None) != Halted.code:
         return []
-    return ["the hosts were not asked; add --from-hosts to see whether a colleague has taken over"]
+    return ["no host was asked; --from-hosts shows if a colleague has taken over"]
 
 
 def _describe_age(history: RunHistory) -> str:

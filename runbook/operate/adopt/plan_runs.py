@@ -110,7 +110,7 @@ def advise_takeover(plan: Plan, on_hosts: RunOnHosts) -> NextStep:
         command = adopt_command(answering_targets(plan, on_hosts)[0].host, on_hosts.id)
     else:
         command = format_command("adopt", plan, on_hosts.id if on_hosts.has_namesakes else "")
-    return NextStep(command, "takes over the run, and locks out its owner; ask the owner first, if you can")
+    return NextStep(command, "takes over the run, and locks out its owner. Ask the owner first, if you can")
 
 
 def answering_targets(plan: Plan, on_hosts: RunOnHosts) -> list[Target]:

@@ -140,7 +140,7 @@ def require_step_edits_allowed(run: Run, history: RunHistory, approved_plan: Pla
             next=(
                 NextStep(
                     shlex.join(("diff", str(corrected_plan.file), str(current_plan.file))),
-                    "shows your edits; undo the edits to these fields",
+                    "shows your edits. Undo the edits to these fields",
                 ),
             ),
         )

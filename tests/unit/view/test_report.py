@@ -92,7 +92,7 @@ def test_an_undisturbed_run() -> None:
     assert simulation.session("forward") == "complete"
     history = replay(simulation.lines)
     text = report.markdown(simulation.lines, history, simulation.plan)
-    assert text.startswith(f"# Restore {RUN}\n\n**complete**")
+    assert text.startswith(f"# Restore {RUN}\n\nState: **complete**")
     for told in ("ops@laptop", "0.2.0", "ab" * 32, "cd" * 32, "ef" * 32, r"INC-4711 \| x", "plans/fake.yaml"):
         assert told in text
     steps = rows_of(text, "Steps")

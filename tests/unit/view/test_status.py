@@ -274,8 +274,8 @@ def test_five_equal_hosts_fit_a_small_screen(monkeypatch: pytest.MonkeyPatch, ki
     text = shown(lines)
     assert len(text.splitlines()) < 24, text
     assert "m1, m2, m3, m4, m5: " in text
-    assert text.splitlines()[1].startswith("Nobody")
-    assert "nobody" in listed(lines)
+    assert text.splitlines()[1].startswith("No runbook process")
+    assert "no process" in listed(lines)
 
 
 def test_a_host_that_does_not_answer_the_command_is_shown() -> None:
