@@ -648,5 +648,8 @@ def test_in_a_pipe_every_wait_is_one_short_line_that_names_its_reason(one: Any) 
 @pytest.mark.parametrize("detail", [{"said": "no etcd server"}, {"cause": "no etcd server"}])
 def test_the_failure_of_an_optional_command_says_that_it_needs_no_action(detail: dict[str, str]) -> None:
     entry = HostCommand({"code": 1}, host="m1", optional=True, **detail)
-    expected = "  ! m1: an optional command did not succeed, and the step continues without it (no action needed now): no etcd server"
+    expected = (
+        "  ! m1: an optional command did not succeed, and the step continues without it (no action needed now): "
+        "no etcd server"
+    )
     assert _describe_failed_command(entry, "keep a server") == expected
