@@ -142,7 +142,10 @@ class EtcdOperation(Operation):
         self._loss_counter.wait_and_record()
 
     def count_loss_again(self) -> None:
-        """The node's old data may have writes that no other member had."""
+        """Count the lost data again and journal it, because a node that was absent has set its data aside.
+
+        That node's old data may have writes that no other member had.
+        """
         self._loss_counter.start(recount=True)
         self._loss_counter.wait_and_record()
 
@@ -150,7 +153,10 @@ class EtcdOperation(Operation):
         return newer_writes.find_objections(self.active_run, step, nodes)
 
     def find_hosts_for_manual_work(self, step: Step, answers: HostAnswers) -> Collection[str]:
-        """These are the workers that fail, and were not seen to work before the run."""
+        """Return the hosts whose part of the step is left to a person, and journal findings about them.
+
+        These hosts are the workers that fail now, and that were not seen to work before the run.
+        """
         run = self.active_run
         not_seen_working = self.unjournalled_hosts.union(workers.workers_before_outage(run.history).unfit)
         failures = {

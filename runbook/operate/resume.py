@@ -107,7 +107,11 @@ def resume(run: runs.Run, options: ResumeOptions, progress: ProgressView, consen
 
 
 def warn_of_unused_edits(run: runs.Run, named_plan: Plan) -> None:
-    """``resume PLAN`` only names the run. Whoever has corrected that file must hear that it takes ``--plan``."""
+    """Warn if the named plan file has edits that the run will not use.
+
+    ``resume PLAN`` only names the run. Somebody who has corrected that file must hear that the correction needs
+    ``--plan``.
+    """
     run_plan = try_load_plan(run, replace(replay_run(run), unapproved_digest=""))
     if run_plan is None:
         return
@@ -137,7 +141,10 @@ def _save_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, hist
 
 
 def _record_approval_and_logins(run: runs.Run, journal: Journal, options: ResumeOptions) -> None:
-    """These options count even if there is nothing to resume."""
+    """Record the approval of ``--approve-local``, and the logins of ``--plan`` for a run that cannot go on.
+
+    These options take effect even if there is nothing to resume.
+    """
     if options.approve_local and local_checks.accept_approval(replay(journal.lines), options.approve_local, run.id):
         local_checks.record_approval(journal, options.approve_local)
     if options.settings_file and preconditions.only_finish_or_rollback_remains(replay(journal.lines)):

@@ -122,7 +122,10 @@ def rollback(run: runs.Run, options: RollbackOptions, progress: ProgressView, co
 
 
 def _require_consent_after_revival(engine: Engine, options: RollbackOptions, consent: Consent) -> None:
-    """The journal has allowed this rollback, but somebody else may have let clients use the data that it discards."""
+    """Look at the outage again, and require consent if the rollback now turns out to discard writes.
+
+    The journal has allowed this rollback, but somebody else may have let clients use the data that it discards.
+    """
     had_served = engine.history.may_have_served
     engine.look_at_outage()
     history = engine.history

@@ -85,9 +85,10 @@ def _check_and_ask(prepared: PreparedRun, plan: Plan, consent: Consent) -> Seque
 def _start_repair(
     prepared: PreparedRun, make_progress: Callable[[], ProgressView], confirm: Callable[[str], None] | None
 ) -> Finished | NoRunNeeded:
-    """With ``confirm``, the checks run before the question.
+    """Create the run of a repair and carry it out, unless there is nothing to undelete.
 
-    Those of an undelete always run first, because its objects may exist.
+    With ``confirm``, the checks run before the question. The checks of an undelete always run first, because its
+    objects may already exist.
     """
     plan = capture_deleted_objects(prepared.plan, f"runbook run {prepared.arguments}", sys.stderr)
     prepared = approval.require_approved_content(prepared, plan)

@@ -84,7 +84,10 @@ def _host_fields(plan: Plan) -> dict[str, object]:
 
 
 def _snapshot_fields(plan: Plan) -> dict[str, object]:
-    """Every first line has the field ``snapshot``, also a repair's."""
+    """Return the fields of the journal's first line that describe the snapshot.
+
+    The field ``snapshot`` is always present, and is empty for a repair.
+    """
     if not isinstance(plan, RestorePlan):
         return {"snapshot": ""}
     fields: dict[str, object] = {"snapshot": plan.snapshot.source}

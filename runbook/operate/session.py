@@ -161,7 +161,7 @@ def _report_session(session: Session, procedure: Procedure, progress: ProgressVi
 
 
 def _add_advice_to_ignore(failure: RunbookError, session: Session, history: RunHistory) -> None:
-    """If only predictions have stopped this command, add the one that passes them."""
+    """If only checks that predict have stopped this command, advise the command that ignores those checks."""
     results = [result for result in history.entries(CheckResult) if result.epoch == session.journal.epoch]
     command = session.retry_command
     if history.was_refused and session.command != "run":
@@ -227,7 +227,11 @@ def _record_changed_steps(run: Run, journal: Journal, procedure: Procedure) -> N
 
 
 def _format_parting_line(session: Session) -> str:
-    """The line must hold at any moment. After a rollback that has not begun, `resume` would go forward."""
+    """Return the line that is printed when the command is interrupted twice.
+
+    The line must be true at any moment. It does not advise `resume` for a rollback, because `resume` would go forward
+    if the rollback has not begun.
+    """
     if session.command in ("run", "resume"):
         advice = f"the cluster may be down. To continue the run, type: runbook resume {session.run.id}"
     else:

@@ -31,7 +31,7 @@ def adopt(hosts: Sequence[str], login: LoginOptions, workspace: str, run_id: str
 
 
 def adopt_by_plan(plan: Plan, login: LoginOptions, run_id: str) -> tuple[dict[str, Any], str]:
-    """The same for the open run of the responder's own plan."""
+    """Take over the open run of the responder's own plan. Return the result as a document and as text."""
     return _report(takeover.take_over_by_plan(plan, login.as_plan_values(), run_id, connect_to_hosts))
 
 

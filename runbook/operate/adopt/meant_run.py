@@ -86,7 +86,10 @@ def is_gone(local: LocalRun, listing: RunListing) -> bool:
 
 
 def _find_locking_run(listing: RunListing) -> str:
-    """Return "" if no host is locked. Of several runs, this plan's comes first, and then the one with most hosts."""
+    """Return the ID of the run that has locked the hosts; "" if no host is locked.
+
+    If there are several runs, this plan's run comes first, and then the run that has locked the most hosts.
+    """
     lock_counts = Counter(runs.locked_run_id for runs in listing.known_runs.values() if runs.locked_run_id)
     locking_ids = [run_id for run_id in lock_counts if not _is_left_behind(run_id, listing)]
 
@@ -98,7 +101,10 @@ def _find_locking_run(listing: RunListing) -> str:
 
 
 def _is_left_behind(run_id: str, listing: RunListing) -> bool:
-    """A run that was closed without a host still has its lock there. That must not hide a later run."""
+    """Return True if most hosts lack this run, and the plan has a later run.
+
+    A run that was closed without a host still has its lock on that host. That lock must not hide a later run.
+    """
     start_time = plan_handle.start_time_in(run_id)
     has_successor = any(plan_handle.start_time_in(other) > start_time for other in listing.list_candidates())
     return has_successor and not listing.is_widespread(run_id)
@@ -110,7 +116,10 @@ def _is_over_here(run_id: str) -> bool:
 
 
 def _read_run(hosts: Hosts, listing: RunListing, run_id: str) -> MeantRun:
-    """Raises Halted or UsageError if neither the hosts nor this machine have a usable journal."""
+    """Read a run from the hosts and from this machine.
+
+    Raises Halted or UsageError if neither the hosts nor this machine have a usable journal.
+    """
     local = run_selection.find_local_run(run_id)
     try:
         return MeantRun(run_id, local, plan_runs.read_run(hosts, listing, run_id))
@@ -121,7 +130,7 @@ def _read_run(hosts: Hosts, listing: RunListing, run_id: str) -> MeantRun:
 
 
 def _read_locking_run(hosts: Hosts, listing: RunListing, run_id: str) -> MeantRun:
-    """Raises HostLocked if only its lock is known of the run."""
+    """Read the run that has locked the hosts. Raises HostLocked if nothing but its lock can be found."""
     try:
         return _read_run(hosts, listing, run_id)
     except RunbookError as error:

@@ -40,7 +40,10 @@ def select_run(name: str | None, verb: str, without: Sequence[str] = (), logins_
 
 
 def _with_logins(plan: Plan, logins_file: Path | None) -> Plan:
-    """What is wrong with that file is reported when the run reads it."""
+    """Return the plan with the nodes of ``logins_file``, if that file is given and valid.
+
+    Errors in the file are reported later, when the run reads it.
+    """
     if logins_file is None:
         return plan
     with contextlib.suppress(PlanErrors):
@@ -49,7 +52,10 @@ def _with_logins(plan: Plan, logins_file: Path | None) -> Plan:
 
 
 def _ask_hosts(plan: Plan, plan_with_logins: Plan, without: Sequence[str]) -> Run | None:
-    """Return None if the hosts name no run, so that the journals decide."""
+    """Return this machine's run that the hosts show for the plan.
+
+    Return None if the hosts cannot be asked or name no run, so that the journals on this machine decide.
+    """
     open_runs = run_selection.list_open_runs_of_plan(plan)
     with contextlib.ExitStack() as stack:
         try:
@@ -68,7 +74,7 @@ def _ask_hosts(plan: Plan, plan_with_logins: Plan, without: Sequence[str]) -> Ru
 
 
 def _require_own(hosts: Hosts, listing: RunListing, meant: MeantRun, open_ids: set[str]) -> Run:
-    """Raises HostLocked for a colleague's run, and for another plan's."""
+    """Return this machine's copy of the run. Raises HostLocked for a colleague's run, and for another plan's run."""
     if meant.local and not meant.is_taken_over:
         is_of_plan = meant.local.run.id in open_ids or (meant.on_hosts is not None and meant.on_hosts.is_of_plan)
         if is_of_plan:

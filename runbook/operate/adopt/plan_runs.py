@@ -72,7 +72,10 @@ class RunListing:
         return [name for name, answer in self.known_runs.items() if answer.locked_run_id == run_id]
 
     def is_widespread(self, run_id: str) -> bool:
-        """Return False if most hosts lack the run: it may be left on a host that `finish` did not reach."""
+        """Return True unless most hosts lack the run.
+
+        A run that most hosts lack may be left over on a host that `finish` did not reach.
+        """
         lacking_count = len(self.known_runs) - len(self.run_dirs(run_id))
         return lacking_count <= len(self.plan.nodes) / 2
 

@@ -89,7 +89,11 @@ def _require_meant_run(hosts: Hosts, listing: RunListing, open_runs: Sequence[Lo
 
 
 def _watch_meant_run(hosts: Hosts, plan: Plan, meant: MeantRun) -> Iterator[StatusReading]:
-    """The responder must hear of a damaged journal on this machine, although the hosts have a copy."""
+    """Yield the run's status again and again, from the hosts' copies or else from this machine's journal.
+
+    A damaged journal on this machine is read even if the hosts have a copy, because the responder must hear of the
+    damage.
+    """
     if meant.on_hosts and not (meant.local and meant.local.history is None):
         yield _read(hosts, plan, meant.on_hosts)
         time.sleep(POLL_INTERVAL)
@@ -152,7 +156,7 @@ def _advise_to_close(plan: Plan, run_id: str) -> list[NextStep]:
 
 
 def _read_if_owned_here(on_hosts: RunOnHosts) -> StatusReading | None:
-    """If this machine's journal continues that of the hosts, it is the better one."""
+    """Return the status from this machine's journal if it continues the hosts' journal; otherwise None."""
     run = Run(state_path() / "runs" / on_hosts.id)
     try:
         reading = read_local_status(run)
@@ -190,7 +194,10 @@ def _read_foreign_run(hosts: Hosts, plan: Plan, on_hosts: RunOnHosts) -> StatusR
 
 
 def _is_newly_claimed(on_hosts: RunOnHosts) -> bool:
-    """A `resume` claims the hosts at once, but their copies say "halted" until it sends its first command."""
+    """Return True if an engine has claimed the hosts, and their copies of the journal show nothing that it did.
+
+    A `resume` claims the hosts at once, but their copies say "halted" until it sends its first command.
+    """
     last_line = on_hosts.choice.history.lines[-1]
     return bool(on_hosts.choice.epoch > last_line["epoch"] or last_line["event"] == Event.ENGINE)
 
@@ -216,14 +223,20 @@ def _with_sources(reading: StatusReading, on_hosts: RunOnHosts) -> StatusReading
 
 
 def _seconds_since_sign_of_life(hosts: Hosts, plan: Plan, on_hosts: RunOnHosts) -> float | None:
-    """Each host measures it by its own clock. None if the run has no lock."""
+    """Return the seconds since any host last heard from the run's engine; None if no lock of the run shows that.
+
+    Each host measures the time by its own clock.
+    """
     locks = read_lock_holders(hosts, plan_runs.answering_targets(plan, on_hosts)).values()
     silences = [lock.silent_seconds for lock in locks if lock.run == on_hosts.id and lock.silent_seconds is not None]
     return min((max(0.0, seconds) for seconds in silences if math.isfinite(seconds)), default=None)
 
 
 def _replay_with_host_records(on_hosts: RunOnHosts) -> RunHistory:
-    """A copy of the journal ends before the last commands, which may have begun the outage. Add them, in memory."""
+    """Return the run's history, extended in memory by the commands that the hosts have recorded.
+
+    A copy of the journal ends before the last commands, and those commands may have begun the outage.
+    """
     history = on_hosts.choice.history
     commands = host_copies.started_commands(on_hosts.copies)
     steps = procedure_of_run(history.header).steps_of(history.generation)

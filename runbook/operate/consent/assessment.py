@@ -79,7 +79,10 @@ def ask_before_continuing(
 def connect_and_assess(
     assessor: Assessor, plan: Plan, inputs: RunInputs, history: RunHistory, without: Sequence[str]
 ) -> Assessment:
-    """Use connections of its own, because no engine has started."""
+    """Connect to the hosts, and return what ``assessor`` finds to be at stake.
+
+    This function opens its own connections, because no engine has started.
+    """
     inputs = replace(inputs, absent=tuple(dict.fromkeys((*history.non_participants, *without))))
     waiting.say(sys.stderr, "counting the writes that would be discarded")
     with (

@@ -45,7 +45,10 @@ class RunChecks:
     """The checks of one engine."""
 
     def __init__(self, active_run: RunHandle, early_findings: Sequence[Finding] | None, consent: Consent) -> None:
-        """``early_findings`` are those of the first checks, if they ran before a new run was created."""
+        """Set up the checks of a run.
+
+        ``early_findings`` are the findings of the first checks, if those checks ran before a new run was created.
+        """
         self.active_run = active_run
         self.findings: Sequence[Finding] = early_findings or ()
         self.began_before_run = early_findings is not None
@@ -78,7 +81,10 @@ class RunChecks:
         return answers
 
     def _repeat_lock_guards(self, step: CheckStep) -> None:
-        """The findings of the other checks stay, and so do those of the workers, which are not asked."""
+        """Run the checks that guard the lock again on the nodes, and replace their findings.
+
+        The findings of the other checks are kept. So are the findings about the workers, which are not asked again.
+        """
         checks = step.checks.only(lambda check: check.guards_lock)
         renewed = self._inspect(step, checks, self.active_run.executor.nodes)
         repeated = {check.id() for check in checks}
@@ -118,7 +124,10 @@ class RunChecks:
     def run_for_absent_node(
         self, checks: CheckList, plan: Plan, inputs: RunInputs, on: Sequence[Target]
     ) -> list[Finding]:
-        """The joining node is asked and counted like any other."""
+        """Run the checks for a node that was absent and now catches up, and return their findings.
+
+        The joining node is asked and counted like any other node.
+        """
         asked = checks.only(lambda check: not check.skip_on_catch_up)
         inputs = replace(inputs, returning_node="", workers=workers.workers_before_outage(self.active_run.history))
         return drop_follow_on_findings(inspect(asked, plan, inputs, self.active_run.hosts, on, self.active_run.clock))
@@ -229,6 +238,9 @@ def record_findings(
 
 
 def _identify_warning(finding: Finding) -> tuple[str, ...]:
-    """The loss stays the same warning while its age and its counts grow."""
+    """Return a key that is equal for findings that give the same warning.
+
+    The warning about lost data stays the same warning while its age and its counts grow.
+    """
     is_loss = finding.check == WhatIsLost.id() and "taken" in finding.data
     return finding.check, finding.host, "" if is_loss else finding.saw

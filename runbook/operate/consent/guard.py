@@ -44,7 +44,10 @@ class Guard:
             self.reconsider(step)
 
     def reconsider(self, step: Step) -> Sequence[Finding]:
-        """Return findings; if one blocks, the preparation must be undone. Raises Halted if consent is missing."""
+        """Before a step, look again at what is at stake if that is due, and return the findings.
+
+        If a finding blocks, the preparation must be undone. Raises Halted if consent is missing.
+        """
         is_first_step = not self._has_acted
         self._has_acted = True
         if is_first_step and self._has_unaccepted_revival():
@@ -80,7 +83,10 @@ class Guard:
         return consent.latest
 
     def _look_before_outage(self) -> Sequence[Finding]:
-        """The preparation can take long enough for hosts to boot, or for a colleague to bring the cluster back."""
+        """Repeat the checks directly before the outage, and require consent again if the stakes have changed.
+
+        The preparation can take long enough for hosts to boot, or for a colleague to bring the cluster back.
+        """
         assessment = self._last_look().without_wait(self._latest)
         self._checks.replace_findings(assessment.findings)
         if assessment.stakes == self._latest.stakes:
@@ -130,7 +136,10 @@ class Guard:
         return refusal or self._require_consent(self._look_closely(after_wait=consent.has_waited))
 
     def _will_outage_refuse(self, decision: Decision) -> bool:
-        """No answer lets a restore from plain ``member://freshest`` lose a write."""
+        """Return True if the copy is outdated, although the plan promises to keep all writes.
+
+        A restore from plain ``member://freshest`` must not lose a write, whatever the responder answers.
+        """
         is_outdated = any(change.id == COPY_OUTDATED for change in decision.worsenings)
         return is_outdated and newer_writes.promises_all_writes(self._active_run.plan)
 
@@ -153,7 +162,10 @@ class Guard:
         return ()
 
     def _is_unprompted_start(self) -> bool:
-        """`run --yes` and `run --approve` accept what their own checks find, but not what a resume finds later."""
+        """Return True if this engine is the first to run the checks, and the run began without accepted stakes.
+
+        `run --yes` and `run --approve` accept what their own checks find, but not what a resume finds later.
+        """
         history = self._active_run.history
         if not self._checks.has_run_all or run_stakes.ACCEPTED_STAKES_KEY in history.header:
             return False

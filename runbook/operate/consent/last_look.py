@@ -74,11 +74,14 @@ class LastLook:
         return self._look_closely(lambda check: bool(check.if_ignored) or _is_guard_or_sees_stakes(check))
 
     def after_change(self) -> Assessment:
-        """The same without the predictions."""
+        """Return what is at stake now, as :meth:`after_wait` does, but without repeating the checks that predict."""
         return self._look_closely(_is_guard_or_sees_stakes)
 
     def after_revival(self) -> Assessment:
-        """The same within an outage that does not hold. The other guards would mind the run's own stops."""
+        """Return what is at stake now that somebody else has started services during the outage.
+
+        Only some guards are repeated, because the others would object to the services that the run itself has stopped.
+        """
         wanted = (*WHO_ELSE_ACTS, Bump, RestoreNeeded)
         return self._look_closely(lambda check: check.reads_data or isinstance(check, wanted))
 
@@ -87,7 +90,10 @@ class LastLook:
         return not (self.plan.repair or self.plan.fresh_hosts)
 
     def _shows_change(self, findings: Sequence[Finding], earlier: Stakes) -> bool:
-        """A change is no proof that more is at stake, so the checks then decide."""
+        """Return True if the findings show that a service has appeared, or that a host's data files have changed.
+
+        A change does not prove that more is at stake, so the checks then decide.
+        """
         seen = {finding.check: finding.stakes for finding in findings if finding.stakes}
         data_in_place = seen.get(DataInPlace.id(), Stakes())
         # A rollback has no check of the API.
@@ -128,7 +134,11 @@ class LastLook:
         return Assessment(at_stake, findings, partial(consent_view.render_for_resume, plan, inputs, findings))
 
     def _judge_source(self, plan: RestorePlan, sha256: str) -> Finding | None:
-        """A changed source blocks only while a host needs it. ``sha256`` is its own, or "" if it cannot be read."""
+        """Return a finding if the source has changed or is lost; otherwise None.
+
+        A changed source blocks the run only while a host still needs it. ``sha256`` is the source's current checksum,
+        or "" if the source cannot be read.
+        """
         source = plan.snapshot
         is_lost = not source.needs_supply and sha256 != self.inputs.sha256
         if is_lost and approved_data.is_staged_everywhere(plan, self.inputs, self.history, self.hosts):
@@ -140,7 +150,10 @@ class LastLook:
         return SnapshotWhole().report_if_replaced(self.inputs, source.node or "", source.display_name, sha256)
 
     def _select(self, is_wanted: Callable[[Check], bool]) -> CheckList:
-        """A rollback's checks need its snapshot, so there is nothing to repeat until they have run."""
+        """Return the wanted ones among the first checks, without those whose answer cannot change during a run.
+
+        A rollback's checks need its snapshot, so there is nothing to repeat until they have run once.
+        """
         step = checking.first_check_step(self.history)
         is_ahead = self.history.generation.is_rollback and self.history.steps.get(step.id()) not in FINISHED
         return step.checks.only(lambda check: is_wanted(check) and not check.why_unchanging and not is_ahead)
@@ -158,7 +171,10 @@ class LastLook:
         return checking.inspect_nodes(checks, plan, inputs, self.hosts, self.clock)
 
     def _merge(self, earlier: Sequence[Finding], checks: CheckList, renewed: Sequence[Finding]) -> list[Finding]:
-        """A check that could not read the snapshot keeps its findings, and so do the workers, which are not asked."""
+        """Return the renewed findings, and the earlier findings that still apply and do not block.
+
+        A check that could not read the snapshot keeps its findings. So do the workers, which are not asked again.
+        """
         renewed = [finding for finding in renewed if not self._counts_own_files(finding)]
         repeated = {finding.check for finding in renewed} | {check.id() for check in checks if not is_slow(check)}
         workers = {worker.name for worker in self.plan.workers}
@@ -170,7 +186,10 @@ class LastLook:
         return [*renewed, *(finding for finding in kept if not finding.is_blocking)]
 
     def _counts_own_files(self, finding: Finding) -> bool:
-        """The room that the run needs must not be measured again once it has taken some."""
+        """Return True for a finding about disk space on a host where the run may already have put its files.
+
+        The space that the run needs must not be measured again once the run has used some of it.
+        """
         is_about_room = finding.check in (check_ids.WAY_BACK, check_ids.DISK_SPACE) and bool(finding.host)
         return is_about_room and not finding.silent and checking.has_own_files(self.history)
 

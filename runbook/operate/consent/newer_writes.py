@@ -73,6 +73,9 @@ def _objection(later: LaterWrites) -> HostAnswer:
 
 
 def _left_out_since_a_halt(history: RunHistory) -> list[str]:
-    """``resume --without`` must not hide the only host that has the writes."""
+    """Return the hosts that were left out after newer writes first halted the run.
+
+    ``resume --without`` must not hide the only host that has those writes.
+    """
     halt = next((change for change in history.entries(StateChange) if change.reason == NEWER_WRITES), None)
     return [name for absence in history.entries(Absence) if halt and absence.seq > halt.seq for name in absence.hosts]

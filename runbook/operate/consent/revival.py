@@ -242,7 +242,11 @@ def _probe_succeeded(target: Target, key: str) -> Probe:
 
 
 def _find_started(run: RunHandle, targets: Sequence[Target], service: str) -> list[str]:
-    """An enabled service may be between two crashes, and a running one may have another manifest."""
+    """Return the hosts on which the service is enabled or running.
+
+    Both are asked, because an enabled service may be between two crashes, and a running service may have been started
+    from another manifest.
+    """
     enabled = _find_confirming(run, targets, lambda target: supervisor(target).enabled(service))
     others = [target for target in targets if target.name not in enabled]
     return [*enabled, *_find_running(run, others, service)]
@@ -268,7 +272,10 @@ def _name_served_data(run: RunHandle, signs: Signs) -> list[str]:
 
 
 def _list_steps_to_repeat(run: RunHandle, signs: Signs) -> list[str]:
-    """No data may move while a service runs, and no member start under an API server."""
+    """Return the IDs of the steps that must run again because somebody else has started services.
+
+    No data may be moved while a service runs, and no member may start while an API server runs.
+    """
     history = run.history
     members = run.executor.members
     is_swap_finished = history.state_of_effect(Effect.REPLACES_DATA) in FINISHED

@@ -150,7 +150,10 @@ class RollbackData:
         )
 
     def _raise_hosts_silent(self, silent_reasons: Mapping[str, str], headline: str) -> NoReturn:
-        """Raises Halted until these hosts answer: they may have data that no other host has."""
+        """Halt the run and raise Halted, because these hosts do not answer.
+
+        They may have data that no other host has.
+        """
         active_run = self.active_run
         message = f"{headline}: {'; '.join(f'{host}: {reason}' for host, reason in silent_reasons.items())}"
         active_run.halt("", message)
@@ -359,7 +362,7 @@ class RollbackData:
         )
 
     def _retry_command(self) -> str:
-        """The same command with the responder's decisions so far, so that the next one adds to them."""
+        """Return the rollback command with the options given so far, so that the next decision adds to them."""
         return " ".join([self._first_command(), *self.options.as_arguments()])
 
     def _first_command(self) -> NextStep:
@@ -369,7 +372,7 @@ class RollbackData:
 
 
 def _original_restore_target(active_run: RunHandle) -> Target:
-    """Any member, as a target of the original restore."""
+    """Return the first member as a target of the original restore. Any member would do."""
     return Target(
         active_run.approved_plan,
         replace(active_run.inputs, generation=FIRST_GENERATION),

@@ -77,7 +77,7 @@ class SetAsideData:
 
     @property
     def usable_hosts(self) -> list[str]:
-        """Those of them whose data is not ruled out."""
+        """The hosts among :attr:`hosts_with_data` that have a log, and whose data is not ruled out."""
         return [
             disk.name
             for disk in self.disks

@@ -28,7 +28,11 @@ def should_start_beside(file_plan: Plan, approved_plan: Plan, history: RunHistor
 
 
 def warn_of_missing_scripts(plan: Plan, history: RunHistory) -> None:
-    """This only warns: a script must not keep a cluster down, and a step or undo that fails can be tried again."""
+    """Warn if the directory in which the plan's local steps start lacks their scripts.
+
+    This is only a warning, because a script must not keep a cluster down, and a step or an undo that fails can be tried
+    again.
+    """
     directory = step_directory(history)
     if missing_scripts := _find_missing_scripts(plan, directory):
         terminal.warn(

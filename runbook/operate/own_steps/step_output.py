@@ -21,7 +21,7 @@ class OutputRecorder:
     logs: StepLogs
 
     def record_start(self, host: str, key: str, action: Action) -> None:
-        """Pass it on."""
+        """Pass the start of a command on to the wrapped recorder."""
         self.recorder.record_start(host, key, action)
 
     def record_end(self, host: str, key: str, action: Action, result: Result) -> None:
@@ -31,7 +31,7 @@ class OutputRecorder:
         self.recorder.record_end(host, key, action, result)
 
     def record_lost_connection(self, host: str, key: str, why: str) -> None:
-        """Pass it on."""
+        """Pass the loss of a connection on to the wrapped recorder."""
         self.recorder.record_lost_connection(host, key, why)
 
 

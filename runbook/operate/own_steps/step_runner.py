@@ -136,7 +136,10 @@ class OwnStepRunner:
         return HostAnswer(ProbeVerdict.NO, (Reason(COMMAND_FAILED, f"{cause}: {end.get('said') or 'no output'}"),))
 
     def _hosts(self, state: StepState) -> StepHosts:
-        """They are chosen once: a runner serves one attempt, either of ``run`` or of ``undo``."""
+        """Return the hosts of the step.
+
+        They are chosen only once, because a runner serves one attempt, either of ``run`` or of ``undo``.
+        """
         if self._chosen_hosts is None:
             self._chosen_hosts = choose_hosts(self.active_run, self.step, is_undo=state in UNDO_STATES)
         return self._chosen_hosts
@@ -185,9 +188,10 @@ class OwnStepRunner:
             self._run_local_actions(step.undo, "undo")
 
     def _wait_for_rbac(self) -> None:
-        """A new API server is ready before it knows anybody's rights. Our kubectl waits for that, and a step's doesn't.
+        """Wait for the API servers to load their access rules, if the run has had an outage.
 
-        The answers do not matter: the step may be what mends the access.
+        A new API server is ready before it knows anybody's rights. Our own kubectl command waits for those rights, but
+        a step's kubectl does not. The answers are ignored, because the step may be what repairs the access.
         """
         if not self.active_run.history.outages:
             return
@@ -234,7 +238,10 @@ class OwnStepRunner:
     def _send_to_hosts(
         self, actions: Mapping[str, Sequence[Action]], key: str, recorder: CommandRecorder
     ) -> dict[str, Result]:
-        """The preparation has keys of its own, so that its success is never taken for the step's."""
+        """Run the preparation on each host, and then the step's command wherever the preparation has succeeded.
+
+        The preparation has keys of its own, so that its success is never taken for the success of the step.
+        """
         hosts = self.active_run.hosts
         results = hosts.act({host: actions[host][:-1] for host in actions}, f"{key}.{PREPARE}", recorder)
         commands = {
@@ -254,7 +261,11 @@ class OwnStepRunner:
     def _act_here(
         self, actions: Mapping[str, Sequence[Action]], key: str, recorder: CommandRecorder
     ) -> dict[str, Result]:
-        """Without an answer from any host, another machine may have the run. The result goes only to the journal."""
+        """Run the step's command on this machine, if at least one host is known to have a copy of the journal.
+
+        Without an answer from any host, another machine may have taken over the run. The command's result goes only to
+        the journal.
+        """
         command = with_live_output(actions[LOCAL][-1], self._logs, LOCAL, f"{key}.0")
         recorder = OutputRecorder(recorder, self._logs)
         if self.active_run.copies.bytes_on_host:

@@ -101,7 +101,10 @@ def _find_record(approved_digest: str, offline_digest: str, content_sha256: str)
 
 
 def _hash_deleted_objects(packed: bytes) -> str:
-    """The file itself would not do, because its notes say when it was made."""
+    """Return a SHA-256 of the identities and contents of the packed objects.
+
+    A hash of the file itself would not be stable, because the file's notes say when it was made.
+    """
     objects = {item.script_name: (item.uid, item.digests, item.annotations) for item in parcel.read_items(packed)}
     return hashlib.sha256(json.dumps(objects, sort_keys=True).encode()).hexdigest()
 

@@ -72,7 +72,7 @@ class PreflightResult:
 
     @property
     def snapshot_location(self) -> str:
-        """Location of that snapshot; "" for a file on this machine."""
+        """The location of a snapshot on a node or in a store; "" for a file on this machine."""
         if not isinstance(self.plan, RestorePlan):
             return ""
         source = self.plan.snapshot
@@ -225,7 +225,10 @@ def run_first_checks(
 
 
 def _is_rate_worth_measuring(findings: Sequence[Finding]) -> bool:
-    """The test data must not take longer than the snapshot itself."""
+    """Return True if the snapshot is larger than the data of a speed test, and no finding blocks the run.
+
+    Sending the test data must not take longer than sending the snapshot itself.
+    """
     is_large = (estimate.snapshot_bytes(findings) or 0) > throughput.MAX_BYTES
     return is_large and not finding_text.blocking_groups(findings)
 

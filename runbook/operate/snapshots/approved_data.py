@@ -19,7 +19,10 @@ CONTINUES_WITH_STAGED_COPY = "the run goes on with the approved snapshot, which 
 
 
 def source_sha256(plan: RestorePlan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> str:
-    """Return "" if the file is out of reach, as after an adoption. What a store gives is checked when it is fetched."""
+    """Return the current SHA-256 of the source's file; "" if the file is out of reach, as after an adoption.
+
+    The result is also "" for a snapshot that is fetched or built, because that snapshot is checked when it arrives.
+    """
     source = plan.snapshot
     if source.needs_supply or STORE_SNAPSHOT_URL_FIELD in history.header or source.node in inputs.absent:
         return ""

@@ -66,7 +66,10 @@ def keep_if_last(active_run: RunHandle) -> None:
 
 
 def _shows_snapshot_quickly(plan: RestorePlan, active_run: RunHandle) -> bool:
-    """Nothing is downloaded or built, so a snapshot that was built from a log is never shown."""
+    """Return True if a brief look proves that the source still has the run's snapshot.
+
+    Nothing is downloaded or built, so the answer is always False for a snapshot that was built from a log.
+    """
     inputs = active_run.inputs
     if plan.snapshot.needs_supply:
         return run_supply.is_shown_by_store(plan, active_run.history, inputs.sha256)

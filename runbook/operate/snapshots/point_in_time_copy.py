@@ -51,13 +51,13 @@ def keep_snapshot(plan: RestorePlan, stream: TextIO) -> None:
 
 
 def hold_for_resume(plan: Plan, run_id: str) -> None:
-    """Keep it for `resume` too."""
+    """Put this run's hold on the kept snapshot, so that `resume` can use it."""
     if cluster_key := _cluster_key(plan):
         shared_copy.hold(cluster_key, _revision(plan.as_restore), run_id)
 
 
 def release_if_unneeded(history: RunHistory) -> None:
-    """End that hold once no `resume` can need it."""
+    """Release the run's hold on the kept snapshot once no `resume` can need it."""
     is_staged = history.steps.get(history.step_with_effect(Effect.STAGES_SNAPSHOT)) in FINISHED
     if is_staged or history.closed or history.status == RunStatus.ROLLED_BACK:
         shared_copy.release(history.run_id)
@@ -106,7 +106,7 @@ def _revision(plan: RestorePlan) -> str:
 
 
 def _cluster_key(plan: Plan) -> str | None:
-    """Return None if no compaction threatens the plan's source."""
+    """Return the key under which this cluster's snapshots are kept; None if no compaction threatens the source."""
     recovery = plan.snapshot.recovery if isinstance(plan, RestorePlan) else None
     if not recovery or not recovery.until or recovery.base or recovery.directory or recovery.member_dir:
         return None

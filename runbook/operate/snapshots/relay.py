@@ -19,7 +19,7 @@ from runbook.stores.copying.host_files import HostFiles
 
 
 def relay_uploads(plan: Plan, actions: Mapping[str, Sequence[Action]]) -> dict[str, list[Action]]:
-    """Return the actions with that copy as their source.
+    """Return the actions, with each upload from another node changed to use a copy on this machine.
 
     Without a copy, an upload stays as it is. It then streams from node to node, which needs no room here, or says why
     it cannot.

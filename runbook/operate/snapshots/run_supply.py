@@ -37,7 +37,11 @@ class SnapshotSupply:
     """The snapshot of a resumed run: downloaded on demand, and kept until the block ends."""
 
     def __init__(self, history: RunHistory, sha256: str, retry_command: str) -> None:
-        """``sha256``: the snapshot that the run is bound to. ``retry_command``: the command that continues the run."""
+        """Set up the supply of one run's snapshot.
+
+        ``sha256`` identifies the snapshot that the run is bound to. ``retry_command`` is the command that continues the
+        run.
+        """
         self.history = history
         self.sha256 = sha256
         self.retry_command = retry_command
@@ -94,7 +98,10 @@ class SnapshotSupply:
             ) from error
 
     def _from_store_or_host(self, plan: RestorePlan, stream: TextIO | None) -> RestorePlan:
-        """Go on without the store only if all hosts have the snapshot. Raises SnapshotUnavailable."""
+        """Return the plan with its snapshot fetched from the store, or else from a host that has it staged.
+
+        The run goes on without the store only if all hosts have the snapshot. Raises SnapshotUnavailable.
+        """
         try:
             return fetch_snapshot(plan, self._stack, stream, self.sha256)
         except SnapshotUnavailable as error:

@@ -99,7 +99,10 @@ def _should_fetch(plan: Plan) -> bool:
 
 
 def _fetch_and_keep_snapshot(plan: RestorePlan, stack: contextlib.ExitStack, stream: TextIO | None) -> RestorePlan:
-    """Like :func:`fetch_snapshot`, but a point in time that one command has built outlasts a compaction."""
+    """Fetch the snapshot as :func:`fetch_snapshot` does, and keep it if it was built for a point in time.
+
+    A later command falls back on the kept snapshot if etcd has compacted its history meanwhile.
+    """
     try:
         fetched_plan = fetch_snapshot(plan, stack, stream)
     except SnapshotUnavailable as error:
@@ -230,7 +233,11 @@ def _build_on_stored_base(
 def _choose_bundle_for_end_of_log(
     plan: RestorePlan, log: restoring.StoredLog
 ) -> tuple[Bundle | None, tuple[ChoiceWarning, ...]]:
-    """The control plane may have changed since the base. If no bundle fits, the base's stays, and a check says why."""
+    """Return the bundle that fits the data at the end of the log, and warnings about that choice.
+
+    The control plane may have changed since the base was taken. If no bundle fits, the base's bundle is kept, and a
+    check says why it does not fit.
+    """
     store = log.base.store
     revision = plan.snapshot.recovery_report.revision if plan.snapshot.recovery_report else log.base.sidecar.revision
     candidates = bundles.snapshots_along_log(store, log.base.sidecar, revision, log.end, log.signed_by)
@@ -339,7 +346,7 @@ def fetch_snapshot(
 
 
 def _add_new_manifests(plan: RestorePlan, bundle: Bundle) -> Bundle:
-    """Raises SnapshotUnavailable."""
+    """Return the bundle with the manifests that are written for the new machines. Raises SnapshotUnavailable."""
     with contextlib.closing(host_connector(plan, READ_ONLY_CLAIM)(RunInputs())) as hosts:
         try:
             return new_manifests.add_to(bundle, hosts, [node.name for node in plan.nodes], plan.fresh_hosts)

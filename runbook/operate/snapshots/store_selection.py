@@ -128,7 +128,10 @@ def open_snapshot_store(plan: RestorePlan) -> Store:
 
 
 def wanted_cluster(plan: RestorePlan) -> WantedCluster:
-    """The addresses of new machines say nothing of a backup."""
+    """Return what identifies the cluster whose backups the plan wants.
+
+    The members are left out for new machines, because their addresses say nothing about a backup.
+    """
     return WantedCluster(() if plan.fresh_hosts else plan.members)
 
 

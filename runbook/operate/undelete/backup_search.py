@@ -75,7 +75,10 @@ def places_on_hosts(hosts: Sequence[HostFacts]) -> list[BackupPlace]:
 
 
 def _may_have_strangers_files(folder: str, listing: Listing) -> bool:
-    """A store is read with its subfolders and its shipped log, so one trusted snapshot does not vouch for all of it."""
+    """Return True if an unprivileged account could have written files in this folder.
+
+    A store is read with its subfolders and its shipped log, so one trusted snapshot does not vouch for all of it.
+    """
     return folder in WORK_DIRECTORIES or any(hit.exposed and is_within(hit.path, folder) for hit in listing.hits)
 
 
@@ -117,7 +120,10 @@ def _look_on_hosts(
 def _look_in(
     place: BackupPlace, entry: Undelete, sources: DeletionSources, stream: TextIO, *, is_planned: bool
 ) -> _Found | None:
-    """Return None if the place lacks the object. A backup that nobody has named must prove to be of this cluster."""
+    """Return the source in this place that has the entry's object, and its revision; None if there is none.
+
+    A backup that nobody has named is used only if it proves to be of this cluster.
+    """
     doubts = [note_ids.OTHER_CLUSTER]
     if not is_planned:
         doubts += [note_ids.UNKNOWN_CLUSTER, STRANGE_OWNER]
@@ -138,7 +144,10 @@ def _look_in(
 
 
 def _sources_in(place: BackupPlace, entry: Undelete) -> Iterator[str]:
-    """A shipped log has the object as it was at its deletion, and a snapshot only as it was earlier."""
+    """Yield the sources to try in this place: first a store's shipped log, and then the newest backup.
+
+    A shipped log has the object as it was at its deletion, and a snapshot has it only as it was earlier.
+    """
     if place.is_store:
         yield f"{place.url}?latest&until={quote(BEFORE_DELETE + entry.target, safe=':/')}"
     yield place.newest

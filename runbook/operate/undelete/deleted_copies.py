@@ -118,7 +118,10 @@ def release_copies(plan: Plan, history: RunHistory) -> Iterator[str]:
 
 
 def release_copies_without_run(findings: Sequence[Finding]) -> Iterator[str]:
-    """Do the same if no run is started, because the objects exist."""
+    """Remove the copies that are no longer needed when no run starts, because the objects already exist.
+
+    Yield what has become of the copies, as :func:`release_copies` does.
+    """
     copies = set(copies_by_entry(findings).values())
     _update_owed_objects(
         copies, _names_in_findings(finding for finding in findings if finding.data.get("about") == EXISTING), set()
@@ -174,12 +177,18 @@ def _remove_unneeded_copies(copies: Collection[KeptCopy], findings: Sequence[Fin
 
 
 def _copies_of_run(plan: Plan, findings: Sequence[Finding]) -> set[KeptCopy]:
-    """The journal of 0.4.0 names no copy."""
+    """Return the run's kept copies that still exist.
+
+    A journal of release 0.4.0 names no copy, so the copy is then found from the plan.
+    """
     return {copy for copy in copies_by_entry(findings).values() or [KeptCopy.for_plan(plan)] if copy.path.exists()}
 
 
 def _names_in_findings(findings: Iterable[Finding], key: str = "names") -> set[str]:
-    """An adopted journal may have any data."""
+    """Return the names that the findings list under ``key`` in their data.
+
+    A value that is neither a list nor a mapping is skipped, because an adopted journal may contain any data.
+    """
     return {
         str(name)
         for finding in findings

@@ -332,7 +332,11 @@ class DeletionChooser:
 
 
 def _copy_matches_entry(entry: Undelete, copy: KeptCopy, deletion: Deletion, legacy_copy: KeptCopy) -> bool:
-    """An entry with a source takes only what came from that. So does a copy of another cluster's objects."""
+    """Return True if this kept copy may supply the entry's objects.
+
+    An entry with a source takes only a copy that came from that source. A copy of another cluster's objects is used
+    only by an entry that names the copy's source.
+    """
     metadata = deletion.metadata
     name = parse_object(entry.target)
     if metadata.is_aside:

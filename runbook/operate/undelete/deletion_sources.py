@@ -215,7 +215,11 @@ class DeletionSources:
         return [vars(note) for note in (*self._warnings.get(history, ()), *recovery_notes)]
 
     def _find_state_before_deletion(self, entry: Undelete) -> tuple[DeletionHistory, int]:
-        """All entries share one copy of the members' data. The last resort also tries what runs have kept."""
+        """Return a history that has the entry's object before its deletion, and the revision of that state.
+
+        All entries share one copy of the members' data. The last resort is to build the state before the deletion,
+        which also tries the data that runs have kept. The returned revision is then 0.
+        """
         early_database = self._early_database
         history = self._open_history(_MEMBERS_URL, entry)
         self._longest_history = self._longest_history or history

@@ -234,7 +234,10 @@ class LossCounter:
 
 
 def _wait_for_count(future: Future[Mapping[str, Any]], timeout: float) -> Mapping[str, Any]:
-    """Raises TimeoutError, but not during a copy from a host, which ends by itself when its data stops."""
+    """Wait for the count, and return it.
+
+    Raises TimeoutError, but not during a copy from a host, because such a copy ends by itself when its data stops.
+    """
     while True:
         try:
             return future.result(timeout)

@@ -28,10 +28,14 @@ LOCAL_PATH_KEYS = ("identityFile", "knownHostsFile", "upload")
 
 
 def write_rejoin_plan(run: Run, history: RunHistory, plan: Plan) -> None:
-    """Write nothing if no control plane is missing, or the plan would be invalid. A plan that exists may be edited.
+    """Write the plan that adds the control planes which the restore has left out.
 
-    With ``new-directory``, the members have no common data directory that a newcomer could be given. With external
-    etcd, a missing control plane is no member. Those that a copy lacks belong to the original.
+    Nothing is written if no control plane is missing, or if the plan would be invalid. A plan that exists is kept,
+    because somebody may have edited it.
+
+    Nothing is written in three more cases. With ``new-directory``, the members have no common data directory that a
+    newcomer could be given. With external etcd, a missing control plane is not a member. If the restore makes a copy of
+    a cluster, the missing control planes belong to the original.
     """
     results = history.check_results if aftercare.has_restored(history) else ()
     missing_nodes = next(
@@ -103,7 +107,10 @@ def _find_issued_credentials(spec: Mapping[str, Any]) -> dict[str, str]:
 
 
 def _make_paths_absolute(value: Any, base_dir: Path, key: str = "") -> Any:
-    """The new plan is in another directory, so its paths on this machine must not be relative."""
+    """Return a value of the plan with its paths on this machine made absolute.
+
+    Relative paths would be wrong, because the new plan is in another directory.
+    """
     if isinstance(value, dict):
         return {name: _make_paths_absolute(item, base_dir, name) for name, item in value.items()}
     if isinstance(value, list):

@@ -88,7 +88,10 @@ def _require_correct_addresses(active_run: RunHandle, claim_results: Mapping[str
 
 
 def _warn_of_missing_directory(target: Target) -> None:
-    """After a `finish`, nothing tells a host that was installed anew from another node behind the same address."""
+    """Warn that nothing was removed for this node, because its host has no directory of the run.
+
+    After a `finish`, a host that was reinstalled looks the same as another node behind the same address.
+    """
     print(
         f"{target.host.host} has no directory of this run, so nothing was removed for {target.name}. If that address "
         f"now leads to another machine, the real {target.name} may still have a copy of every Secret. In that case, "
