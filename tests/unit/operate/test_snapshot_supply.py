@@ -541,8 +541,8 @@ def test_a_dry_run_reports_an_unavailable_snapshot_together_with_the_other_findi
     put(shelf, verified=False)
     checks(responder, Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
     typed = responder.type("preview", str(responder.plan_path), "--check", code=3)
-    golden(*(line for line in typed.out.splitlines() if shelf.url in line))
-    assert "swap is on" in typed.out
+    golden(*(line for line in typed.err.splitlines() if shelf.url in line))
+    assert "swap is on" in typed.err
 
 
 def checks(responder: FakeResponder, *others: Finding) -> None:
