@@ -47,7 +47,9 @@ def adopt(
     the run, type `runbook status PLAN`.
     """
     if plan and (hosts or workspace != Paths().workspace):
-        raise click.UsageError(f"{plan} gives the hosts and their workspace: name either a plan or those, not both")
+        raise click.UsageError(
+            f"{plan} already names the hosts and their workspace; give either a plan or these options, but not both"
+        )
     if plan:
         document, text = adopt_by_plan(load_handle(plan), login_options, run_id)
     elif hosts:

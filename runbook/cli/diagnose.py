@@ -47,7 +47,7 @@ def diagnose(
             f"name either {plan_or_run} or the hosts, not both: a plan and a run have their own hosts"
         )
     if not hosts and login_options != LoginOptions():
-        raise click.UsageError("the options for the login go with --host: a plan and a run have their own login")
+        raise click.UsageError("use the login options only with --host: a plan and a run have their own login settings")
     if file and hosts:  # before the survey, which takes a while
         require_new_path(file)
     subject = (

@@ -70,7 +70,7 @@ def _log_to_file(path: Path) -> Iterator[None]:
     try:
         file = open(path, "a", encoding="utf-8", errors="backslashreplace", opener=_open_private)  # noqa: SIM115
     except OSError as error:
-        click.echo(f"warning: there is no log in {path}: {error.strerror}", err=True)
+        click.echo(f"warning: cannot write the log to {path}: {error.strerror}", err=True)
         yield
         return
     try:

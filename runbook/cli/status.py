@@ -60,7 +60,9 @@ def _watch(name: str | None, run_id: str, *, from_hosts: bool) -> Generator[Stat
         running_run = None if from_hosts or run_id else run_selection.find_running_run(plan)
         return watch_journal(running_run) if running_run else _watch_hosts(plan, run_id, needs_hosts=from_hosts)
     if run_id:
-        raise click.UsageError("--run goes with a plan's file; for a run of this machine, type: runbook status RUN")
+        raise click.UsageError(
+            "--run can only be used with a plan's file; for a run of this machine, type: runbook status RUN"
+        )
     run = run_selection.select_run(name, "status")
     if not from_hosts:
         return watch_journal(run, was_named=bool(name))

@@ -126,7 +126,7 @@ def triage(
     PLAN, and --host adds a host.
     """
     if facts and (plan or hosts or snapshot or deep):
-        raise click.UsageError("--facts decides from that file alone: omit PLAN, hosts, --snapshot and --deep")
+        raise click.UsageError("--facts uses only that file, so leave out PLAN, hosts, --snapshot and --deep")
     if facts:
         report = replay(saved.read(facts), facts)
     else:

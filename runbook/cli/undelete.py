@@ -132,7 +132,11 @@ def undelete(
             _Undeletion(request, draft, yes, output).carry_out(entries)
             return
         output_file.write(out, draft.render(entries), force, bind(_retry_command, request))
-    note = "asks before it changes anything" if snapshot else "at once: etcd's next compaction drops the objects"
+    note = (
+        "asks before it changes anything"
+        if snapshot
+        else "do this at once, because etcd's next compaction removes the deleted objects"
+    )
     run_step = NextStep(f"runbook run {shlex.quote(str(out))}", note)
     document = {"plan": str(out), "next": [run_step.command], "next_notes": [note]}
     show(document, "\n".join([f"Wrote {out}. Nothing was changed.", *format_closing("", "", (run_step,))]), output)
@@ -246,7 +250,10 @@ class _Undeletion:
     def _step_with(self, place: BackupPlace) -> NextStep:
         note = "if the name is right: looks for the object in this backup"
         if self._requires_signature:
-            note += "; your plan requires a signature, but undelete checks none, so make sure that you can trust it"
+            note += (
+                "; your plan requires a signature, but undelete does not check signatures, "
+                "so make sure that you can trust it"
+            )
         return NextStep(replace(self.request, snapshot=place.newest).command_line(), note)
 
 

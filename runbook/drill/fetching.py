@@ -58,7 +58,10 @@ def fetch_etcd(host: Target, out: Path | None) -> tuple[Path, str]:
                 _copy(NodeFile(link, host_tools[name].path), Path(folder, name))
             version = programs.version_of(Path(folder, "etcd").absolute())
             if not version:
-                raise SourceError("its etcd does not run on this machine, which must be Linux of the same architecture")
+                raise SourceError(
+                    "the host's etcd does not run on this machine, "
+                    "which must be Linux with the same CPU architecture as the host"
+                )
             out = out or programs.cached_etcd(programs.series_of(version))
             out.mkdir(exist_ok=True)
             for name in toolchain.ETCD:

@@ -131,7 +131,7 @@ def _check_permissions(client: Client, record: DrillRecord) -> None:
     scheduler = allowed("system:kube-scheduler", "pods")
     stranger = allowed("runbook:stranger", "secrets")
     words = {True: "yes", False: "no", None: "no answer"}
-    saw = f"the scheduler can list pods: {words[scheduler]}; a stranger can list Secrets: {words[stranger]}"
+    saw = f"the scheduler can list pods: {words[scheduler]}; an unauthorised user can list Secrets: {words[stranger]}"
     record.judge("can-i", (scheduler, stranger) == (True, False), saw)
 
 

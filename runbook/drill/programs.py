@@ -86,5 +86,5 @@ def find_apiserver(given: Path | None) -> Program:
     for path in candidates:
         if path and (version := version_of(path.absolute())):
             return Program(path.absolute(), version)
-    saw = f"{given} does not run as one" if given else "this machine has none"
+    saw = f"{given} is not one, or cannot be run" if given else "this machine has none"
     raise Unavailable(f"this level needs a real {APISERVER}, and {saw}", reference="drill-apiserver-missing")

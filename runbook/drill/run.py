@@ -33,7 +33,7 @@ class DrillOutcome:
 def run(drill: Drill, emit: Callable[[Json], None], tell: Callable[[str], None]) -> DrillOutcome:
     """Run a drill. Raises UsageError before it starts; any later failure is part of the outcome."""
     if drill.includes_level("cluster") and os.geteuid() != 0:
-        raise UsageError("the level cluster boots a lab, which needs root", reference="drill-needs-root")
+        raise UsageError("a drill at the level cluster boots a lab, which needs root", reference="drill-needs-root")
     if drill.encryption_config:
         level_api.kms_sockets(drill.encryption_config)
     identities = snapshot.load_identities(drill)
@@ -108,7 +108,9 @@ def _run_levels(drill: Drill, identities: list[Any], record: DrillRecord, tell: 
             with record.phase("read"), contextlib.closing(Client(url, tls, level_data.REQUEST_TIMEOUT)) as client:
                 level_api.run_level(box, client, drill, verified, record)
         elif drill.secrets or drill.rbac or drill.checks:
-            record.note("verify", "warned", "spec.verify was not checked: the level data has no API server")
+            record.note(
+                "verify", "warned", "spec.verify was not checked, because a drill at the level data has no API server"
+            )
         if drill.includes_level("cluster") and not record.checks_with("failed"):
             box.stop()
             level_cluster.run_level(box, drill, etcd.path.parent, verified, record)
@@ -119,5 +121,7 @@ def _note_version(apiserver: programs.Program, record: DrillRecord) -> None:
     cluster_version = record.snapshot.get("kubernetes")
     if cluster_version and programs.series_of(cluster_version) != programs.series_of(apiserver.version):
         record.note(
-            "version", "warned", f"the cluster runs Kubernetes {cluster_version}, and this drill {apiserver.version}"
+            "version",
+            "warned",
+            f"the cluster runs Kubernetes {cluster_version}, but this drill uses {apiserver.version}",
         )

@@ -81,7 +81,7 @@ def _pod_faults(drill: Drill) -> Iterator[str]:
     if not drill.schedule.image:
         yield "spec.schedule.image: a CronJob needs an image with runbook; set it, or use --systemd"
     if drill.includes_level("cluster"):
-        yield "spec.level: the level cluster needs root on a machine; use --systemd"
+        yield "spec.level: a drill at the level cluster needs root, and cannot run in a pod; use --systemd"
     for key, url in (("spec.store.url", drill.store.url), ("spec.evidence.url", drill.evidence)):
         if url.startswith("file://"):
             yield f"{key}: a pod cannot reach this directory; use an object store, or --systemd"

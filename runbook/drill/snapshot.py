@@ -211,7 +211,8 @@ def _choose(drill: Drill, store: Store, record: DrillRecord) -> tuple[SelectedSn
             in_window = [name for name in in_window if name == selected.name or names.promises_snapshot(name)]
         if not in_window:
             raise Refused(
-                f"the newest snapshot, {selected.name}, is older than the window", reference="drill-no-snapshot"
+                f"the newest snapshot, {selected.name}, is older than spec.snapshot.within allows",
+                reference="drill-no-snapshot",
             )
         newest = selected
         selected = _find_acceptable(drill, store, secrets.choice(in_window), record)

@@ -83,7 +83,9 @@ def report_page(report: Json) -> Page:
     if not report["fleet"]:
         notes.append("A cluster without any evidence is not listed. Give the inventory to see such clusters.")
     if ignored := report["ignored"]:
-        notes.append(f"Renamed statements were ignored: {len(ignored)}, such as {ignored[0]}.")
+        notes.append(
+            f"Evidence files that were ignored because they were renamed: {len(ignored)}, such as {ignored[0]}."
+        )
     limit = duration(report["overdue_seconds"])
     notes.append(f"Read from {report['store']} at {format_timestamp(report['at'])}. A drill is overdue after {limit}.")
     title = f"{report['fleet'] or 'Fleet'}: {proven} of {plural(len(rows), 'cluster')} proven restorable"

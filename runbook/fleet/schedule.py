@@ -74,7 +74,10 @@ def _find_cluster_faults(drill: Drill, verb: str, keys: str) -> Iterator[str]:
         urls["spec.evidence.url"] = drill.evidence
         files |= {"spec.evidence.sign": drill.sign or Path(), "verify.encryptionConfig": drill.encryption_config}
         if drill.includes_level("cluster"):
-            yield "level: the level cluster needs root on a machine; use api, or run `runbook fleet drill` there"
+            yield (
+                "level: a drill at the level cluster needs root, and cannot run in a pod; use api, "
+                "or run `runbook fleet drill` on a machine"
+            )
         if drill.metrics:
             yield "spec.metrics: a pod has no textfile collector; remove the key"
     for key, url in urls.items():

@@ -52,7 +52,7 @@ def _verify(drill: Drill, tell: Callable[[str], None]) -> Json:
 
     error = run.catch_failure(read, record)
     if not error and not record.check_target("rpo", record.rpo, drill.rpo):
-        error = Unverified("the snapshot is intact, but older than the target for RPO", reference="snapshot-too-old")
+        error = Unverified("the snapshot is intact, but older than the RPO target allows", reference="snapshot-too-old")
     return make_result(
         error, snapshot=record.snapshot.get("name"), rpo_seconds=record.rpo, warnings=record.checks_with("warned")
     )

@@ -51,7 +51,7 @@ def require_local_node_is_here(plan: Plan) -> None:
     for node in places:
         if node.ssh.is_local and (reason := this_machine.why_not_this_machine(node)):
             raise Refused(
-                f"the plan is for use on {node.name} itself (ssh.transport: local), but {reason}",
+                f"this plan must be run on {node.name} itself (ssh.transport: local), but {reason}",
                 reference="local-node-elsewhere",
                 facts="no connection was made, and nothing was changed",
                 meaning=f"type the command on {node.name}; to work from here, remove `transport: local` from the plan, "

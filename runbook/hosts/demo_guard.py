@@ -83,6 +83,6 @@ def _demo_refusal(cause: str) -> Refused:
         f"this is the demo's shell, and {cause}",
         reference="outside-the-demo",
         facts="no connection was made, and nothing was changed",
-        meaning="here runbook works only on the demo's hosts and their directories",
+        meaning="in this shell, runbook works only on the demo's hosts and their directories",
         next=(_EXIT_STEP,),
     )

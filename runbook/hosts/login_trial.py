@@ -46,7 +46,7 @@ def try_login(link: Link, login: Login) -> FailedLogin | None:
     if user_id == "0" or (user_id is not None and login.user == "root"):
         return None
 
-    trouble = HostFailure(f"{login.user} gets no shell of root", HostFailureCause.SHELL_UNUSABLE)
+    trouble = HostFailure(f"{login.user} cannot get a root shell", HostFailureCause.SHELL_UNUSABLE)
     sudo_may_ask = login.keys_only and link.address.uses_sudo and sudo_passwords.are_available()
     unusable = Unreachable(link.address, trouble, Retry.NEVER)
     return FailedLogin(unusable, concerns_user=True, password_may_help=sudo_may_ask, is_unprivileged=True)

@@ -209,8 +209,8 @@ def _wrong_node_error(address: Address, recorded_node: str) -> Unreachable:
     text = (
         f"{address.host} now leads to the host that this run has locked as {recorded_node}, and not to {address.name}"
     )
-    check = f"that the plan has {address.name}'s own address, and no virtual IP"
-    check += "; `runbook resume --plan FILE` takes a corrected copy"
+    check = f"that the plan has {address.name}'s own address, and not a virtual IP"
+    check += "; to continue with a corrected copy of the plan, type `runbook resume --plan FILE`"
     return Unreachable(address, HostFailure(text, HostFailureCause.OTHER_NODE, check), Retry.NEVER)
 
 

@@ -159,7 +159,7 @@ def _settings_from_ssh(address: Address, overrides: Mapping[str, str]) -> Settin
     if program is None:
         raise _SshUnusable(NOT_INSTALLED)
     if not _SAFE_HOST_NAME.fullmatch(address.host):
-        raise _SshUnusable(f"{address.host!r} is not a name for ssh")
+        raise _SshUnusable(f"{address.host!r} is not a host name that ssh accepts")
     ssh_argv: tuple[str, ...] = (program,)
     home = _local_account().home
     if Path.home() != home and (Path.home() / ".ssh/config").is_file():  # ssh itself ignores $HOME

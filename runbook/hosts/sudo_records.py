@@ -10,7 +10,10 @@ from runbook.hosts.settings import local_user
 
 RECORDED = "recorded"
 """The code of the frame ``start`` in such a session; see ``scripts/prelude.sh``."""
-DANGER = "the records keep each snapshot and key that runbook copies, with the cluster's Secrets, unencrypted"
+DANGER = (
+    "these records contain an unencrypted copy of every snapshot and key that runbook transfers, "
+    "including the cluster's Secrets"
+)
 _RECORDED_USERS: dict[tuple[str, int], str] = {}
 """By host and port."""
 _LOCK = threading.Lock()

@@ -92,7 +92,7 @@ def peer_hosts(node: Node) -> list[str]:
 def why_not_this_machine(node: Node | Worker) -> str | None:
     """Return why the node is not this machine; None if it is. Two clusters may share names, and clones their ID."""
     if node.ssh.machine_id and node.ssh.machine_id != machine_id():
-        return f"this machine, {name()}, has another /etc/machine-id"
+        return f"this machine, {name()}, has a different /etc/machine-id"
     hosts = [node.host]
     if isinstance(node, Node) and is_loopback(node.host) and not node.ssh.machine_id:
         hosts = peer_hosts(node) or hosts

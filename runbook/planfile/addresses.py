@@ -44,7 +44,11 @@ def errors(plan: PlanView) -> Iterator[PathAndMessage]:
         moved_nodes.add(name)
     for where in (*restore_moves, *_locations_of_key(plan, REPAIRS, "readdress")):
         if plan.get(ETCD_RUNS_AS) == SYSTEMD or plan.get(API_HOSTS):
-            yield where, "runbook moves only kubeadm's stacked control plane; use the cluster's installer"
+            yield (
+                where,
+                "runbook can change the addresses only of a kubeadm control plane with stacked etcd; "
+                "use the cluster's installer",
+            )
         elif plan.get((*SPEC, "restore", "freshHosts")):
             yield where, "with freshHosts, each node gets its own address anyway; remove readdress"
         else:
@@ -53,7 +57,8 @@ def errors(plan: PlanView) -> Iterator[PathAndMessage]:
         if is_self_url(endpoint):
             yield (
                 ENDPOINT,
-                f"found {quote_value(endpoint)}, at which each host means itself; allowed: what all hosts reach",
+                f"found {quote_value(endpoint)}, which would lead each host to itself; "
+                "use an address that all hosts can reach",
             )
         elif not (plan.is_set(REPAIRS) or restore_moves):
             yield ENDPOINT, "a restore changes the endpoint only with restore.readdress, or in restore.freshHosts"
@@ -64,7 +69,8 @@ def _address_errors(plan: PlanView, where: KeyPath) -> Iterator[PathAndMessage]:
     if (old_address := plan.get(old_address_key)) and is_self_address(old_address):
         yield (
             old_address_key,
-            f"found {quote_value(old_address)}, which every host has; allowed: the address that the node gives up",
+            f"found {quote_value(old_address)}, which every host has; "
+            "write the address that the node had before it moved",
         )
     for node in plan.entries(NODES):
         peer_urls = list(plan.texts((*node, "peerURLs")))
@@ -84,4 +90,7 @@ def warnings(plan: PlanView) -> Iterator[PathAndMessage]:
         return
     for where in (ENDPOINT, (*SPEC, "workers")):
         if plan.get(where):
-            yield where, "this has an effect only with readdress, or with reissueCertificates and an endpoint"
+            yield (
+                where,
+                "this key has no effect, unless the plan uses readdress, or reissueCertificates with an endpoint",
+            )

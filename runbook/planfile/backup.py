@@ -87,9 +87,16 @@ def _bundle_errors(plan: PlanView) -> Iterator[PathAndMessage]:
     if not plan.get(where := (*SPEC, "bundle")):
         return
     if plan.get((*SPEC, "encrypt", "recipients"), []) == []:
-        yield where, "a bundle has the keys of all CAs, so it is always encrypted; add a key to spec.encrypt.recipients"
+        yield (
+            where,
+            "a bundle contains the keys of all CAs, so it must be encrypted; add a key to spec.encrypt.recipients",
+        )
     if plan.get(ETCD_RUNS_AS) == SYSTEMD:
-        yield where, "a bundle needs kubeadm's static pod of etcd, not a systemd service; remove the key"
+        yield (
+            where,
+            "runbook can make a bundle only if etcd is kubeadm's static pod, and not a systemd service; "
+            "remove this key",
+        )
 
 
 def _store_option_errors(plan: PlanView, scheme: str) -> Iterator[PathAndMessage]:

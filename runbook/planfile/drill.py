@@ -29,7 +29,7 @@ def errors(plan: PlanView) -> Iterator[PathAndMessage]:
     yield from encryption_errors(plan, str(plan.get((*SPEC, "store", "url"))).partition(":")[0])
     name = plan.get((*SPEC, "snapshot", "name"), "")
     if name and plan.get((*SPEC, "snapshot", "choose"), ""):
-        yield (*SPEC, "snapshot", "choose"), "name and choose exclude each other; remove one of them"
+        yield (*SPEC, "snapshot", "choose"), "name and choose cannot be used together; remove one of them"
     if until := plan.get((*SPEC, "snapshot", "until"), ""):
         if plan.get((*SPEC, "snapshot", "choose"), "") != "follow":
             yield (*SPEC, "snapshot", "until"), "until needs choose: follow; set both, or remove until"
@@ -38,14 +38,20 @@ def errors(plan: PlanView) -> Iterator[PathAndMessage]:
         except ValueError as error:
             yield (*SPEC, "snapshot", "until"), f"the plan {error}"
     if "/" in str(name):
-        yield (*SPEC, "snapshot", "name"), "found a path; give only the name, and the rest in spec.store.url"
+        yield (
+            (*SPEC, "snapshot", "name"),
+            "found a path; give only the file's name here, and put its directory in spec.store.url",
+        )
 
 
 def warnings(plan: PlanView) -> Iterator[PathAndMessage]:
     """Yield warnings about settings that are allowed but rarely intended."""
     for key in ("secrets", "rbac", "checks"):
         if plan.get((*SPEC, "level"), "data") == "data" and plan.get((*SPEC, "verify", key), []):
-            yield (*SPEC, "verify", key), "the level data has no API server to check this; set spec.level to api"
+            yield (
+                (*SPEC, "verify", key),
+                "this check needs an API server, and a drill at the level data has none; set spec.level to api",
+            )
 
 
 def build(data: Values, file: Path, text: bytes) -> Drill:

@@ -53,7 +53,7 @@ def other_kind_error(file: Path, fault: OtherKind, problems: Iterable[Problem]) 
     steps = [NextStep(Prose("repeat the command with such a file"))]
     if fault.kind == BACKUP and RESTORE in fault.allowed_kinds:
         init = command(("runbook", "init"), {"--snapshot": str(file), "-o": "restore.yaml"})
-        steps.append(NextStep(init, "if you have none: writes a restore plan for these hosts and backups"))
+        steps.append(NextStep(init, "writes a restore plan for these hosts and backups, if you have none"))
     error = PlanErrors(problems)
     error.advice = (f"this is {_NOUNS_BY_KIND[fault.kind]}, but the command needs {wanted}", tuple(steps))
     return error

@@ -50,20 +50,32 @@ def _systemd_etcd_errors(plan: PlanView) -> Iterator[PathAndMessage]:
         yield where, f"found {quote_value(strategy)}, but runbook does not edit a systemd service; allowed: swap"
     where = (*SPEC, "restore", "startKubelet")
     if plan.get(where):
-        yield where, "the kubelet does not run this etcd; start it yourself, and remove the key"
+        yield (
+            where,
+            "this etcd is a systemd service, so it does not need the kubelet; start the kubelet yourself, "
+            "and remove this key",
+        )
 
 
 def _external_etcd_errors(plan: PlanView) -> Iterator[PathAndMessage]:
     for entry in plan.entries(NODES):
         if plan.is_set(where := (*entry, "apiServer")):
-            yield where, "with spec.controlPlane.hosts, a node runs no API server; move the key to that list"
+            yield (
+                where,
+                "the API servers run on the hosts in spec.controlPlane.hosts, and not on the nodes; "
+                "move this key to that list",
+            )
 
 
 def _fresh_hosts_errors(plan: PlanView) -> Iterator[PathAndMessage]:
     defaults = {ETCD_RUNS_AS: STATIC_POD, API_HOSTS: [], (*SPEC, "restore", "strategy"): "swap"}
     for where, value in {**defaults, (*SPEC, "restore", "startKubelet"): False}.items():
         if plan.get(where, value) not in (value, None):
-            yield where, "with freshHosts, each node gets kubeadm's stacked control plane; remove the key"
+            yield (
+                where,
+                "this key cannot be used with freshHosts, which gives each node a kubeadm control plane with "
+                "stacked etcd; remove the key",
+            )
     source = plan.get(where := (*SPEC, "snapshot", "from"))
     if source and (source.startswith("host://") or not is_store_reference(snapshot_part(source))):
         yield (

@@ -21,7 +21,7 @@ def refuse_restore_plan(path: Path, command_name: str) -> None:
         f"{file_name(path)} is a restore plan, but `runbook {command_name}` takes a backup plan or a source",
         reference="plan-invalid",
         facts="nothing was changed",
-        meaning="give your backup plan, or the place of this plan's backups",
+        meaning="give your backup plan, or the location of this plan's backups",
         next=(_suggest_command(load(path).as_restore, path, command_name),),
     )
 

@@ -20,7 +20,10 @@ def describe_misread_source(source: str, nodes: Mapping[str, str] | None = None)
     ``nodes`` has the nodes' names, by name and by host.
     """
     if _VARIABLE.search(source):
-        return "looks like a variable, but runbook expands none; give `preview` and `run` the source with --snapshot"
+        return (
+            "looks like a variable, but runbook does not expand variables; "
+            "give `preview` and `run` the source with --snapshot"
+        )
     if (remote := _SCP_PATH.fullmatch(source)) and remote["host"] != "file":
         node = (nodes or {}).get(remote["host"].strip("[]"), "NODE")
         path = remote["path"] if remote["path"].startswith("/") else "/PATH"
@@ -33,14 +36,17 @@ def describe_misread_source(source: str, nodes: Mapping[str, str] | None = None)
         if moment := re.search(r"[?&]((until|at)=[^&]*)", source):
             query = f"latest&{moment[1]}" if moment[2] == "until" else moment[1]
         wanted = "that moment" if moment else "the newest good backup there"
-        return f"looks like a pattern, but runbook expands none; for {wanted}, write {directory}?{query}"
+        return f"looks like a pattern, but runbook does not expand wildcards; for {wanted}, write {directory}?{query}"
     return ""
 
 
 def describe_slip_in_options(source: str) -> str:
     """Return what is mistyped in the source's options, and the corrected source, to follow it in a sentence; or ""."""
     if lost := _LOST_QUESTION_MARK.fullmatch(source):
-        return f"has & before its first option, but that needs a ?; write {lost['location']}?{lost['query']}"
+        return (
+            "has & before its first option, but the first option must begin with ?; "
+            f"write {lost['location']}?{lost['query']}"
+        )
     location, _, query = source.partition("?")
     slips = ["has a second ?, but further options begin with &"] if "?" in query else []
     corrected = []

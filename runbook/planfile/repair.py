@@ -84,7 +84,10 @@ def _entry_errors(plan: PlanView, entry_key: KeyPath, names: Sequence[str]) -> I
         named_nodes = []
         if not repair.fits_api_host:
             allowed = ", ".join(kind.verb for kind in KINDS.values() if kind.fits_api_host)
-            yield (*entry_key, verb), f"found {quote_value(entry[verb])}, which has no member; allowed there: {allowed}"
+            yield (
+                (*entry_key, verb),
+                f"found {quote_value(entry[verb])}, which has no etcd member; allowed on that host: {allowed}",
+            )
     if entry.get("keepHistory"):
         named_nodes.append(((*entry_key, "keepHistory"), entry["keepHistory"]))
     yield from _layout_errors(plan, entry_key, repair)
@@ -133,13 +136,17 @@ def _order_errors(repairs: Sequence[Repair], names: Sequence[str]) -> Iterator[P
         elif fenced_starts:
             yield (
                 where,
-                f"found {quote_value(fenced_starts[0])}, which an earlier entry fences; only replace or add starts it",
+                f"found {quote_value(fenced_starts[0])}, which an earlier entry fences; "
+                "only replace or add can start a fenced node",
             )
         elif len(kinds_so_far) > 1 and exclusive_verbs:
-            yield where, f"found {exclusive_verbs[0]} beside another repair; write a plan for each"
+            yield (
+                where,
+                f"found {exclusive_verbs[0]} together with another kind of repair; write a separate plan for each",
+            )
         elif repair.adds_member and not repair.removes_member and is_member:
             yield where, f"found {name}, which an earlier entry has made a member; remove this entry"
         elif repair.needs_member and repair.target in names and not is_member:
-            yield where, f"found {name}, which is no member at this point of the plan; change the order, or use add"
+            yield where, f"found {name}, which is not a member at this point of the plan; change the order, or use add"
         elif repair.needs_quorum and not repair_order.choose_witness(names, repairs, index):
-            yield where, "this repair needs another member that serves; add one to spec.nodes, or restore the cluster"
+            yield where, "this repair needs another working member; add one to spec.nodes, or restore the cluster"

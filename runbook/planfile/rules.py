@@ -347,7 +347,9 @@ def _path_faults(paths: dict[str, _PathSetting], moves_whole_directory: bool) ->
         if left_key == "dataDir" and right_key != "workspace" and _is_beside_member(right.value, left.value):
             if not moves_whole_directory:
                 continue
-            advice = "new-directory would move it away with the old data, so set spec.restore.strategy to swap"
+            advice = (
+                "the strategy new-directory would move it away with the old data, so set spec.restore.strategy to swap"
+            )
         if relation := _describe_overlap(right.value, left.value):
             message = f"{right_key} ({right.value}) {relation} {left_key} ({left.value}); {advice}"
             if right.is_set_here:
@@ -416,7 +418,7 @@ def _node_reference_errors(plan: PlanView) -> Iterator[PathAndMessage]:
         if node not in (*names, FRESHEST):
             yield where, f"found the member {quote_value(node)}; {describe_choices(node, [FRESHEST, *names])}"
     if source and not snapshot_part(source) and plan.get(where := (*SPEC, "snapshot", "sha256"), ""):
-        yield where, "a member's data has no fixed checksum; remove sha256"
+        yield where, "a member's own data has no fixed checksum; remove sha256"
     api_only_entries = [entry for entry in distinct_machine_entries(plan) if entry[: len(API_HOSTS)] == API_HOSTS]
     names += [name for entry in api_only_entries if isinstance(name := plan.get((*entry, "name")), str)]
     yield from _place_errors(plan, (*SPEC, "verify", "checks"), ["local", "all", *names])
@@ -445,7 +447,7 @@ def _own_step_errors(plan: PlanView) -> Iterator[PathAndMessage]:
         if run == "" and pause == "":
             yield entry, "this step does nothing; add run, with a command, or pause, with a message"
         elif run and pause:
-            yield (*entry, "pause"), "a step has either run or pause; write two steps"
+            yield (*entry, "pause"), "a step cannot have both run and pause; write two steps"
         elif pause:
             for key, default in (("on", "local"), ("undo", ""), ("timeout", ""), ("onFailure", "halt")):
                 if plan.get((*entry, key)) not in (None, default):
@@ -477,13 +479,15 @@ def _bump_errors(plan: PlanView) -> Iterator[PathAndMessage]:
     if bump == 0 and mark is True:
         yield (
             bump_key,
-            "found 0, but markCompacted is true; etcdutl takes both or neither: set a bumpRevision above 0, or "
+            "found 0, but markCompacted is true; etcdutl needs both settings or neither: "
+            "set a bumpRevision above 0, or "
             "markCompacted: false",
         )
     elif mark is False and bump:
         yield (
             mark_key,
-            f"found false, but bumpRevision is {bump}; etcdutl takes both or neither: set markCompacted: true, or "
+            f"found false, but bumpRevision is {bump}; etcdutl needs both settings or neither: set markCompacted: "
+            "true, or "
             "bumpRevision: 0",
         )
 
@@ -509,7 +513,11 @@ def _webhook_errors(plan: PlanView) -> Iterator[PathAndMessage]:
             elif name != "urlFrom" and any(
                 PASTED_SECRET[key].search(plan.get((*where, key)) or "") for key in set_keys
             ):
-                yield where, "found what looks like the secret itself; allowed: the variable or file that has it"
+                yield (
+                    where,
+                    "found what looks like the secret itself; allowed: "
+                    "the name of the variable or file that contains the secret",
+                )
             elif name == "routingKeyFrom" and form == "pagerduty" and not set_keys:
                 yield (*entry, "as"), "found pagerduty, which needs a routing key; add routingKeyFrom"
             elif name == "routingKeyFrom" and form not in ("pagerduty", None) and set_keys:
@@ -591,7 +599,8 @@ def _warn_nodes(plan: PlanView) -> Iterator[PathAndMessage]:
     if count and count % 2 == 0:
         yield (
             NODES,
-            f"{count} nodes, an even number, tolerate no more failures than one node fewer; is a node missing here?",
+            f"{count} nodes is an even number, and tolerates no more failures than {count - 1}; "
+            "is a node missing here?",
         )
     if count > 7:
         yield NODES, f"{count} nodes; etcd recommends at most 7"
@@ -620,7 +629,8 @@ def _warn_restore(plan: PlanView) -> Iterator[PathAndMessage]:
     if plan.get(where, True) is False:
         yield (
             where,
-            "with false, clients' watches and caches miss changes or see them twice, without an error; true is safer",
+            "if this is false, clients' watches and caches can miss changes or see them twice, "
+            "without any error; true is safer",
         )
     where = (*SPEC, "cluster", "token")
     if isinstance(text := plan.get(where, "$RUN"), str) and "$RUN" not in text:
@@ -637,9 +647,9 @@ def _warn_restore(plan: PlanView) -> Iterator[PathAndMessage]:
     where = (*SPEC, "snapshot", "allowMissingTrailer")
     if plan.get(where, False) is True:
         proof = (
-            "with true, only sha256 verifies the file"
+            "if this is true, only sha256 verifies the file"
             if plan.get((*SPEC, "snapshot", "sha256"), "")
-            else "with true, and without sha256, nothing verifies the file: set sha256"
+            else "if this is true and sha256 is not set, nothing verifies the file, so set sha256"
         )
         yield where, f"{proof}; use true only for a raw copy of member/snap/db"
 
@@ -654,4 +664,8 @@ def signer_errors(plan: PlanView) -> Iterator[PathAndMessage]:
     if plan.get(signed_by_key, []) and plan.get(require_key, "") == "":
         yield signed_by_key, "these keys have no effect; add require: signed"
     if plan.get(require_key, "") and isinstance(source, str) and not is_store_reference(snapshot_part(source)):
-        yield require_key, "a plain file is read without its metadata; name its store in from, with ?latest= or ?at="
+        yield (
+            require_key,
+            "runbook cannot check the signature of a plain file, because it does not read its metadata file; "
+            "name the store in spec.snapshot.from, with ?latest or ?at=",
+        )

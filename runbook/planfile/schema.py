@@ -307,4 +307,5 @@ def _parents_by_key(kind: str) -> dict[str, list[str]]:
 
 
 def _trim_description(text: str) -> str:
-    return text.removesuffix(" Required.").rstrip(".")
+    """Return the first sentence, which says what the key is."""
+    return text.partition(". ")[0].rstrip(".")

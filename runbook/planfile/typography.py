@@ -30,9 +30,9 @@ def find_warnings(plan: PlanView, tree: Mapping, lines: Sequence[str]) -> Iterat
         character = match[0]
         kind, plain = ("quote", "\" or '") if match["quote"] else ("dash", "- or --")
         found = f"found {character} (U+{ord(character):04X}, {unicodedata.name(character).lower()})"
-        message = f"{found}, which is no plain {kind}: {effect}; unless you mean that, write {plain}"
+        message = f"{found}, which is not a plain {kind}, so {effect}; unless you mean that, write {plain}"
         if others := len(mistakes) - 1:
-            message += f", and check the {others} more in this value"
+            message += f", and check the rest of this value, which has {others} more"
         start = find_position(tree, where)
         places = _find_places(character, lines, start, text.count("\n") + 1)
         earlier_uses = text.count(character, 0, match.start())
@@ -53,7 +53,7 @@ def _list_texts(plan: PlanView) -> Iterator[tuple[KeyPath, str]]:
         yield (*entry, "from"), "it is read as a part of the name"
     for entry in (*plan.entries(STEPS), *plan.entries((*SPEC, "verify", "checks"))):
         for key in ("run", "undo"):
-            yield (*entry, key), "the command gets it as a letter"
+            yield (*entry, key), "the shell treats it as an ordinary letter"
 
 
 def _find_places(character: str, lines: Sequence[str], start: Position, more_lines: int) -> Iterator[Position]:

@@ -73,7 +73,7 @@ def _read_headers(source: SecretFrom) -> dict[str, str]:
         if not (header := _HEADER.fullmatch(line)):
             raise invalid(f"line {number} in {source.description} is not `Name: value` in ASCII")
         if header[1].lower() in (*_TRANSPORT_HEADERS, *map(str.lower, headers)):
-            raise invalid(f"line {number} in {source.description} sets a header that the post already has")
+            raise invalid(f"line {number} in {source.description} sets a header that the request already has")
         headers[header[1]] = header[2]
     return headers
 
@@ -81,7 +81,7 @@ def _read_headers(source: SecretFrom) -> dict[str, str]:
 def _read_routing_key(source: SecretFrom) -> str:
     key = _read_secret(source, Fault.SECRET_MISSING, "routingKeyFrom")
     if not re.fullmatch(r"[-A-Za-z0-9_.+/=]{1,255}", key):
-        why = f"{source.description} has other text than a routing key; nothing is posted"
+        why = f"{source.description} must contain only a routing key; nothing is posted"
         raise UnusableSecret(Fault.SECRET_INVALID, "routingKeyFrom", why)
     return key
 

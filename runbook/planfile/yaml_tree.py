@@ -151,7 +151,8 @@ def _convert_syntax_error(text: str, error: yaml.MarkedYAMLError) -> UnreadableY
         return UnreadableYaml(Position(error_position.line, tab.column), tab.message)
     if _BREAK.split(text)[error_position.line - 1].lstrip().startswith("```"):
         return UnreadableYaml(
-            error_position, "found ```, which frames code in Markdown; remove such lines before and after the plan"
+            error_position,
+            "found ```, which marks a code block in Markdown; remove such lines before and after the plan",
         )
     context = error.context or ""
     if context and context_mark and mark and _mark_position(context_mark) != _mark_position(mark):
@@ -289,7 +290,10 @@ class _Builder:
         if not isinstance(node, Scalar):
             message = "found a list or mapping as a key; a key must be text"
             if isinstance(node, Mapping) and start == Position(mapping.position.line, mapping.position.column + 1):
-                message = "found {{, which looks like a variable, but runbook expands none; write the value itself"
+                message = (
+                    "found "
+                    "{{, which looks like a variable, but runbook does not expand variables; write the value itself"
+                )
         elif node.text in mapping.key_positions:
             message = _describe_duplicate(mapping.key_positions[node.text], start, where)
             where = (*where, node.text)

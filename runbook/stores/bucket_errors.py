@@ -147,7 +147,9 @@ def _diagnose_request(error_text: str, response: _Response, *, removing: bool) -
         return _Diagnosis("archived", "the object is archived", do)
     is_bad_request = response.status == "400"
     if is_bad_request and not removing and _CHECKSUM.search(response.text):
-        return _Diagnosis("checksum", "the store refuses the upload's checksum, or its absence")
+        return _Diagnosis(
+            "checksum", "the store refuses the upload, because its checksum is missing or is not accepted"
+        )
     is_not_implemented = response.status == "501" or response.code == "NotImplemented"
     if is_not_implemented or (is_bad_request and _CONDITION.search(response.text)):
         return _Diagnosis("not-implemented", "the store does not support this request")
@@ -180,14 +182,14 @@ def _diagnose_access(
         do = "check that it is enabled, and allowed for these credentials"
         return _Diagnosis("kms-key", "the KMS key cannot be used", do)
     if response.code in _DENIED or response.status == "403" or "necessary privileges" in error_text:
-        do = f"allow this for the credentials in use, which come from {provider.CREDENTIALS}"
+        do = f"give this permission to the credentials in use, which come from {provider.CREDENTIALS}"
         return _Diagnosis("denied", "access denied", do)
     return None
 
 
 def _diagnose_other(error_text: str, response: _Response) -> _Diagnosis:
     if response.code or response.status:
-        return _Diagnosis("", "the store refuses")
+        return _Diagnosis("", "the store refuses the request")
     library_words = _library_words(error_text)
     if any(word in library_words for word in _UNREACHABLE):
         do = "check the endpoint, the network, the proxy and the certificate"

@@ -73,9 +73,9 @@ def find_nearest(store: Store, sidecar: Sidecar | None, signed_by: Sequence[str]
         return sidecar.bundle
     closest = _find_nearest_of_others(store, sidecar, signed_by) if sidecar else None
     if closest is None:
-        do = "new machines can also take a copy of /etc/kubernetes/pki beside the snapshot"
+        do = "to restore on new machines without a bundle, put a copy of /etc/kubernetes/pki beside the snapshot"
         if signed_by:
-            do += ", which nobody has signed: if you trust it, remove spec.snapshot.signedBy"
+            do += "; that copy is not signed, so if you trust it, remove spec.snapshot.signedBy"
         kind = "signed bundle" if signed_by else "bundle"
         raise NoBundle(f"{store.url} has no {kind} of this snapshot's cluster", do)
     return closest

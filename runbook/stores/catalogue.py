@@ -351,7 +351,11 @@ class _Reader:
             if cluster_of(entry.name) not in self._clusters_with_good:
                 raise error
             self._failures.append(error)
-        why = error.what if len(self._failures) <= _MAX_FAILURES else "the store failed on several newer ones"
+        why = (
+            error.what
+            if len(self._failures) <= _MAX_FAILURES
+            else "the store has already failed on several newer files"
+        )
         self._items[entry.name] = CatalogueItem(entry, None, f"unreadable metadata file: {why}", trouble=error)
 
 

@@ -17,7 +17,8 @@ from runbook.stores.sidecar import Sidecar, cluster_of
 STOCK_NAMES = ("kubernetes", "cluster-local")
 """The names that kubeadm and Kubespray give to every cluster."""
 HOW_TO_CHOOSE = (
-    "choose a snapshot by name, or the cluster: with --plan, `init --name`, or metadata.name in a restore plan"
+    "choose a snapshot by its name, or choose the cluster with --plan, `init --name`, "
+    "or metadata.name in a restore plan"
 )
 _DIGITS = 6
 _MAX_NAME_LENGTH = 40

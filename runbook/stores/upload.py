@@ -142,11 +142,13 @@ def _write_sidecar(store: Store, sidecar: Sidecar) -> None:
         if store.read_small(name, MAX_BYTES) == text:
             return  # the first attempt arrived, and only its answer was lost
     except StoreTrouble as error:
-        kept = f"{sidecar.name} itself is stored and stays, but ?latest does not find it without its metadata file"
+        kept = f"{sidecar.name} itself is stored, but ?latest does not find it without its metadata file"
         do = f"{error.do}; then take another snapshot, or unpack this one by hand (age, zstd) and push it"
         raise StoreTrouble(f"{error.what}. {kept}", do, error.reason) from None
     store.remove(sidecar.name)  # the other sidecar would describe it wrongly
-    raise AlreadyThere(f"{store.url} already has {name}, of another snapshot", "nothing was overwritten; try again")
+    raise AlreadyThere(
+        f"{store.url} already has {name}, which belongs to another snapshot", "nothing was overwritten; try again"
+    )
 
 
 @contextlib.contextmanager

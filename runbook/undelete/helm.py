@@ -18,7 +18,8 @@ def rollback_note(body: Json) -> ParcelNote | None:
         return None
     return ParcelNote(
         "helm-uninstalling",
-        f"the Helm release {labels['name']} comes back as uninstalling, and Helm upgrades no such release",
-        "once its objects are back, make it deployed again",
+        f"the Helm release {labels['name']} comes back with the status uninstalling, "
+        "and Helm refuses to upgrade such a release",
+        "once its objects are back, set its status to deployed again",
         command=shlex.join(("helm", "rollback", labels["name"], labels["version"], "-n", metadata["namespace"])),
     )

@@ -140,7 +140,7 @@ class KeptCopy:
         """Return the deletion in a copy that somebody has named. Raises Refused."""
         if deletion := self.open_deletion(secret):
             return deletion
-        why = "the host's key does not open it" if self.path.is_file() else "there is no such file"
+        why = "the host's key does not decrypt it" if self.path.is_file() else "there is no such file"
         raise Refused(f"{self.path}: {why}", reference="undelete-copy")
 
     def read_record(self) -> CopyRecord:

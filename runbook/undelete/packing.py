@@ -45,25 +45,31 @@ _MADE_ANEW = (controlled.CONTROLLED, roles.OPERATED, roles.EPHEMERAL)
 _BRIEF = (controlled.TRANSIENT, "copied-annotation")
 _NOTES = {
     **{reason: (f"left out ({why})", "") for reason, why in controlled.REASONS.items()},
-    roles.OPERATED: ("left to their operators, which may run their work again", "let the operators run afterwards"),
+    roles.OPERATED: (
+        "left out, because an operator created them, and may run their work again",
+        "let the operators run afterwards",
+    ),
     roles.EPHEMERAL: ("left out (their pods get new, empty volumes)", ""),
-    "copied-annotation": ("these lose their copy of another object's last applied configuration", ""),
+    "copied-annotation": (
+        "these lose their last-applied-configuration annotation, which was copied from another object",
+        "",
+    ),
     "spared": (
-        "these have outlived an owner, and the run does not point them to it again",
+        "these still exist although their owner was deleted, and the run does not link them to that owner again",
         "set their ownerReferences, unless a controller adopts them",
     ),
     UNREADABLE: ("left out, because they cannot be read", "create them by hand; an operator may make new ones"),
     "unsearched": (
-        "these cannot be read, so they are left out even if they went with their owner",
+        "these cannot be read, so they are left out even if they were deleted together with their owner",
         "check that they exist",
     ),
     "unknown-fields": (
         "these lose fields that this version of runbook does not know",
-        "use a later version, or check them",
+        "use a later version of runbook, or check these objects afterwards",
     ),
     "half-gone": (
-        "the source is from after the deletion of these began, so it may lack objects",
-        "prefer an earlier one",
+        "these were already being deleted at the time of the source, so some of their objects may be missing",
+        "use an earlier source if you have one",
     ),
     "earlier": ("these were deleted earlier, and do not come back", "if that was part of the accident, name them too"),
 }

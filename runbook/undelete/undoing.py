@@ -36,7 +36,9 @@ def describe_objection(view: ClusterObjects) -> str:
     doomed = _find_doomed(view)
     objections = []
     if lost := [volume.id for volume in view.of_kind(VOLUME) if _is_lost(volume, doomed)]:
-        objections.append(f"delete {list_briefly(lost)}, or the data there (set the reclaim policy to {RETAIN} first)")
+        objections.append(
+            f"delete {list_briefly(lost)}, or the data on that volume (set the reclaim policy to {RETAIN} first)"
+        )
     if others := [
         live.id for live in doomed.values() if live.uid not in created_uids and not _is_derived(view, live, doomed)
     ]:
@@ -49,7 +51,7 @@ def describe_objection(view: ClusterObjects) -> str:
     ]:
         objections.append(f"run the finalizer {list_briefly(finalizers)}")
     if unrecorded := [live.id for live in _find_unrecorded(view) if live.uid not in doomed]:
-        do = "delete them yourself if they are this run's"
+        do = "delete them yourself if this run created them"
         objections.append(
             f"leave objects that this run may have created, but has no record of: {list_briefly(unrecorded)} ({do})"
         )

@@ -90,7 +90,7 @@ def describe_pending_deletions(view: ClusterObjects) -> str:
         for condition in conditions
         if condition.get("status") == "True" and condition.get("type") != explained
     ]
-    message = f"the deletion of {list_briefly((live.id for live in dying), 3)} is not over"
+    message = f"the deletion of {list_briefly((live.id for live in dying), 3)} has not finished"
     return f"{message}; it waits for: {list_briefly(blockers)}" if blockers else message
 
 
@@ -114,7 +114,7 @@ def describe_setting_aside(view: ClusterObjects, kubeconfig: str) -> str:
     kubectl = shlex.join(("kubectl", f"--kubeconfig={kubeconfig}"))
     file = "apiservices.yaml"
     aside = f"{kubectl} get {names} -o yaml > {file} && {kubectl} delete -f {file}"
-    return f"set the APIService aside: `{aside}`; after the run, put it back: `{kubectl} create -f {file}`"
+    return f"save and remove the APIService: `{aside}`; after the run, put it back: `{kubectl} create -f {file}`"
 
 
 def _kubectl_name(api: LiveObject) -> str:

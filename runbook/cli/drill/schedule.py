@@ -32,7 +32,7 @@ def schedule(plan: Path, systemd: bool, only: str | None, output: str) -> None:
     if systemd:
         units.require_no_other_plan(plan, [f"etcd-drill-{drill.name}.service"])
     if systemd and not drill.metrics:
-        print_notice("warning: without spec.metrics, no alert can watch this timer")
+        print_notice("warning: the plan has no spec.metrics, so no alert can tell you when this timer's drills fail")
     kind = "systemd" if systemd else only or "kubernetes"
     text = render(drill, kind, find_service_executable(plan, warn=systemd and not drill.includes_level("cluster")))
     show({"kind": kind, "text": text}, text.rstrip("\n"), output)

@@ -96,8 +96,8 @@ def push(
         raise Refused(
             f"{location.store.url}/{sidecar.name} has no write after {sidecar.at}",
             reference="snapshot-stale",
-            facts="the snapshot is stored with that date, so it hides no newer one",
-            meaning="the cluster's later writes may be in no backup",
+            facts="the snapshot is stored under that date, so ?latest still prefers any newer snapshot",
+            meaning="the cluster's later writes may not be in any backup",
             next=(location.command_line("list"),),
         )
     text = (

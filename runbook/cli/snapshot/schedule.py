@@ -20,7 +20,8 @@ from runbook.model.backup_plan import Backup
 from runbook.model.snapshot_url import OBJECT_STORE_SCHEMES
 
 NO_BUNDLE_WARNING = (
-    "warning: the CronJob gets no key of a CA, so it stores no bundle. To store one, type `{}` now, and after each "
+    "warning: the CronJob has no access to the CAs' keys, so it stores no bundle. To store one, type `{}` now, "
+    "and after each "
     "upgrade or change of the control plane's files. A restore on new machines takes the bundle that is nearest in time"
 )
 SHARED_CREDENTIALS_WARNING = (
@@ -60,7 +61,7 @@ def schedule(
     """Print a CronJob and alerts for a backup plan, or a systemd timer. This command does not connect to any host."""
     if check:
         if out or only:
-            raise click.UsageError("--check writes and prints nothing, so it takes neither -o nor --only")
+            raise click.UsageError("--check writes and prints nothing, so you cannot use it with -o or --only")
         unit_files.require_no_other_plan(load_backup_plan(Path(plan), print_notice))
         show({"kind": "systemd"}, "no other plan has units of this name", output)
         return

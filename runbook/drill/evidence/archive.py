@@ -47,7 +47,7 @@ def store_files(drill: Drill, contents: Mapping[str, bytes], tell: Callable[[str
         folder.mkdir(exist_ok=True)
         return _write(LocalStore(folder), contents), trouble
     except (StoreTrouble, OSError) as error:
-        return "", f"{trouble}; and not on this machine: {error}"
+        return "", f"{trouble}; it could not be saved on this machine either: {error}"
 
 
 def _write(store: Store, contents: Mapping[str, bytes]) -> str:

@@ -94,7 +94,7 @@ def _parse_facts(name: str, data: bytes) -> Json:
     if later := _describe_if_later(data, valid=is_valid):
         raise Refused(f"{name} is {later}", reference="later-release", next=(formats.UPGRADE,))
     if not is_valid:
-        raise Refused(f"{name} is not the statement of a drill", reference="evidence-invalid")
+        raise Refused(f"{name} is not the evidence of a drill", reference="evidence-invalid")
     return facts
 
 
@@ -122,7 +122,7 @@ def _require_acceptable(name: str, facts: Json, policy: AuditPolicy) -> None:
     if facts["missed"]:
         raise Refused(f"{name} says that the drill missed a target", reference="drill-target-missed")
     if LEVELS.index(facts["level"]) < LEVELS.index(policy.level):
-        raise Refused(f"{name} is only of the level {facts['level']}", reference="evidence-level-too-low")
+        raise Refused(f"{name} is from a drill at the lower level {facts['level']}", reference="evidence-level-too-low")
 
 
 def audit_store(location: StoreLocation, policy: AuditPolicy, name: str = "") -> list[AuditResult]:

@@ -97,6 +97,7 @@ def advice() -> str:
     if left < SLOW_COPY_SECONDS:
         return ""
     return (
-        f"This copy takes about {duration(round(left))} on this connection, and a restore sends as much to each host. "
+        f"This copy takes about {duration(round(left))} on this connection, "
+        "and a restore sends the same amount of data to each host. "
         "runbook is faster if you run it on a control plane or on the bastion."
     )

@@ -84,7 +84,7 @@ class KeepingCommand:
         if self.used_directories:
             note = (
                 f"An encrypted copy of the data is kept in {copies_directory()} for a day, "
-                "so that it travels only once."
+                "so that it does not have to be copied again."
             )
             note += " `runbook finish` removes it."
             holders = set.intersection(*(set(spare_keys.holders(directory)) for directory in self.used_directories))
@@ -92,10 +92,13 @@ class KeepingCommand:
             if holders - local:
                 yield note  # a host gives the key again, even after a reboot here
             elif holders:
-                yield f"{note} A reboot destroys its key."
+                yield f"{note} A reboot of this machine destroys its key."
             else:
                 yield note
-                yield "warning: no host has given a key for this copy, so a logout or a reboot here can destroy it"
+                yield (
+                    "warning: the key of this copy is only on this machine, "
+                    "so a logout or a reboot can make the copy unreadable"
+                )
         if self.failure:
             yield (
                 f"New data cannot be kept in {copies_directory()}, "

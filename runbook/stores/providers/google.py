@@ -46,7 +46,7 @@ def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
     raise StoreTrouble(
         f"cannot use {location.url}: {file} has credentials of the type {server_message(kind)}, "
         "and gcloud is not on PATH",
-        "install gcloud, which gets a token with them, or use a service account's key",
+        "install gcloud, which can log in with such credentials, or use a service account's key",
         "no-credentials",
     )
 

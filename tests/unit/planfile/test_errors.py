@@ -33,9 +33,9 @@ def test_the_plan_that_these_tests_modify_is_valid() -> None:
 
 
 def description(part: str, key: str) -> str:
-    """As the schema has it, without the mark for required keys."""
+    """The first sentence of the key's description in the schema."""
     parts = {**schema()["$defs"], **schema()["properties"]}
-    return str(parts[part]["properties"][key]["description"]).removesuffix(". Required.")
+    return str(parts[part]["properties"][key]["description"]).partition(". ")[0]
 
 
 def allowed(name: str) -> str:
