@@ -20,6 +20,8 @@ runbook \\- restore etcd on self\\-managed Kubernetes control planes
 .RI [ OPTIONS ]
 .RI [ ARGUMENTS ]
 .SH DESCRIPTION"""
+KEEP_LINES = "\b"
+"""click's mark for a paragraph that must not be wrapped."""
 FILES = {
     "~/.local/state/runbook/runs/": (
         "The journal, plan and debug log of each run. Set RUNBOOK_STATE_DIR to keep them elsewhere."
@@ -58,10 +60,19 @@ def _command(context: click.Context) -> Iterator[str]:
 
 def _paragraphs(command: click.Command) -> Iterator[str]:
     for paragraph in inspect.cleandoc(command.help or "").split("\n\n"):
-        yield from (".P", _plain(paragraph))
+        first_line, *other_lines = paragraph.splitlines() or [""]
+        if first_line == KEEP_LINES:
+            yield from (".P", ".nf", *map(_escaped, other_lines), ".fi")
+        else:
+            yield from (".P", _plain(paragraph))
 
 
 def _plain(text: str) -> str:
     """Text on one line, without anything that troff would take for a request."""
-    line = " ".join(text.split()).replace("\\", "\\e").replace("-", "\\-").replace("'", "\\(aq").replace("`", "\\(ga")
+    return _escaped(" ".join(text.split()))
+
+
+def _escaped(text: str) -> str:
+    """One line with its spaces kept, without anything that troff would take for a request."""
+    line = text.replace("\\", "\\e").replace("-", "\\-").replace("'", "\\(aq").replace("`", "\\(ga")
     return f"\\&{line}" if line.startswith(".") else line

@@ -137,15 +137,25 @@ class _RootGroup(LazyGroup):
 def cli() -> None:
     """Repair or restore etcd on self-managed Kubernetes control planes. You can preview, resume and roll back a run.
 
-    Exit codes: 0 success · 1 runbook has a bug · 2 the command or the plan is wrong · 3 a check failed, and no host was
-    changed · 4 the run has halted, so resume it or roll it back · 5 the run is in progress (`status --exit-code`) · 6
-    another run has locked a host · 7 the run is done, but not verified · 8 `drill`, `fleet` or `snapshot follow` could
-    not reach a store or another dependency · 9 there is a fault, 10 there are only risks (both with `triage
-    --exit-code`) · 130 the command was interrupted.
+    \b
+    Exit codes:
+      0    The command has succeeded.
+      1    runbook has a bug.
+      2    The command or the plan is wrong, or you have not confirmed.
+      3    A check has failed. No host was changed.
+      4    The run has halted. Resume it or roll it back.
+      5    The run is in progress (only `status --exit-code`).
+      6    Another run has locked a host.
+      7    The run is done, but it is not verified.
+      8    A store or another dependency did not answer (only `drill`,
+           `fleet` and `snapshot follow`).
+      9    There is a fault (only `triage --exit-code`).
+      10   There are risks, but no fault (only `triage --exit-code`).
+      130  The command was interrupted.
 
     Environment variables: RUNBOOK_STATE_DIR (the directory where runs are stored), RUNBOOK_AGE_IDENTITY (the key file
     that decrypts snapshots), NO_COLOR and TMPDIR.
-    """
+    """  # noqa: D301 # click keeps the lines of a paragraph that begins with a backspace
     _remove_expired_copies()
 
 
