@@ -115,7 +115,10 @@ class Backups:
 
     @cached_property
     def records(self) -> SwapRecord:
-        """Those of the host with the last swap. Another one may have been absent."""
+        """The record of the last swap that any host shows.
+
+        The hosts can differ, because one of them may have been absent from the last swap.
+        """
         of_hosts = (SwapRecord.from_markers(host.data.hits_of_kind("swap")) for host in self.hosts)
         return max(of_hosts, key=lambda records: records.at, default=SwapRecord())
 

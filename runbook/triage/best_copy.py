@@ -102,7 +102,10 @@ def with_copies_beside_members(cluster: ClusterFacts, ranked: ClusterFacts) -> C
 
 
 def _date_named_store(backups: Backups, offers: Sequence[CopyOffer]) -> None:
-    """A store whose only backups are copies of a data directory has a usable backup too."""
+    """Give the named store the date of its newest usable copy of a data directory, if the store has no date yet.
+
+    A store whose only backups are such copies has a usable backup too.
+    """
     store = backups.given.store
     dates = [
         one.copy.last_write for one in offers if one.disk and not one.copy.unusable and backups.is_in_named_store(one)
@@ -176,7 +179,10 @@ def _apply_ca_and_run_records(offers: Sequence[CopyOffer], backups: Backups) -> 
 
 
 def _reconsider_other_ca(copy: Copy, fitting: Sequence[Copy]) -> Copy:
-    """Another CA alone makes no other cluster. It does together with another UID than that of data which fits."""
+    """Return the copy as withheld instead of unusable, if only its CA suggests that it is of another cluster.
+
+    The copy stays unusable if its UID also differs from the UID of the data that fits.
+    """
     if copy.unusable != OTHER_CA:
         return copy
     uids = {other.uid for other in fitting if other.evidence >= copy.evidence}

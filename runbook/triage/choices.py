@@ -30,7 +30,7 @@ class HistoryChoice:
 
     @property
     def plan_name(self) -> str:
-        """That of its plan."""
+        """The name of the plan for this choice."""
         return f"history-{self.history.hosts[0]}"
 
 
@@ -171,7 +171,10 @@ def _describe_outage(situation: Situation) -> str:
 
 
 def _plan_replacement(situation: Situation) -> Work:
-    """Fences come first, so that the other clusters take no more writes. Then all members that stay must run."""
+    """Return the work that replaces the broken members, or the manual work that must be done first.
+
+    Fences come first, so that the other clusters take no more writes. Then all members that stay must run.
+    """
     cluster = situation.cluster
     replacing = ReplaceMembers().plan_replacement(situation, situation.cluster.broken_members)
     staying = (member for member in cluster.members if not (member.is_broken or member.is_silent))

@@ -218,7 +218,10 @@ def _judge_disk(disk: Disk, wanted: WantedCluster, *, is_named: bool = False) ->
 
 
 def _why_withheld(set_aside: SetAsideDirectory, survivor: Disk | None) -> str:
-    """A restore by hand leaves the unwanted data in member.bak, and a repair sets aside what has diverged."""
+    """Return why a directory that was set aside is withheld as a source; "" if it is not withheld.
+
+    A restore by hand leaves the unwanted data in member.bak, and a repair sets aside data that has diverged.
+    """
     if set_aside.withheld or not (survivor and survivor.log):
         return set_aside.withheld
     related = relate_logs(set_aside.disk.candidate(), survivor.candidate())

@@ -70,7 +70,7 @@ class DiskVisit:
 
     @property
     def prefix(self) -> str:
-        """That of Kubernetes' objects in etcd."""
+        """The prefix of the keys of Kubernetes' objects in etcd."""
         return etcd_prefix(self.seen)
 
     @cached_property
@@ -133,7 +133,10 @@ def with_disks(cluster: ClusterFacts, visit: DiskVisit) -> ClusterFacts:
 
 
 def _needs_objects(cluster: ClusterFacts, visit: DiskVisit) -> bool:
-    """Only the members' objects show whether a copy of another log has writes that they lack."""
+    """Return True if the members' objects must be read before the copies can be judged.
+
+    Only those objects show whether a copy from another log has writes that the members lack.
+    """
     members_copy = cluster.copy_of(cluster.survivor)
     for copy in cluster.copies_lacked_by(cluster.survivor, Timing.NEWER, Timing.OLDER):
         reached = members_copy.revision if members_copy else None
@@ -257,7 +260,10 @@ def _with_copies(cluster: ClusterFacts, visit: DiskVisit, disks: Sequence[HostDi
 def _with_newer_data(
     cluster: ClusterFacts, hosts: Hosts, nodes: Sequence[Target], disks: Sequence[Disk], prefix: str
 ) -> ClusterFacts:
-    """This is the last look at the disks, because the comparison keeps only the end of a log."""
+    """Mark the former members whose disks have writes that the cluster lacks.
+
+    This must be the last look at the disks, because the comparison keeps only the end of a log.
+    """
     targets = {target.name: target for target in nodes}
     read = {disk.name: disk for disk in disks}
     return mark_members_with_own_writes(

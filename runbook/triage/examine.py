@@ -231,5 +231,8 @@ def _run_collectors(hosts: Hosts, visits: Sequence[collecting.Visit], tell: Prog
 
 
 def _has_database(host: HostFacts | None) -> bool:
-    """Return False for a missing or empty file. If the look has failed, a member is taken to have one."""
+    """Return True if the host is a member whose database file exists and is not empty.
+
+    If the look at its disk has failed, a member is assumed to have a database.
+    """
     return bool(host and host.setup.member and (host.disks is None or host.disks.database))

@@ -42,7 +42,10 @@ def read_content(cluster: ClusterFacts, disks: Sequence[Disk]) -> Content | None
 
 
 def _open_given_snapshot(cluster: ClusterFacts, disks: Sequence[Disk]) -> OpenedSnapshot | Flaw | None:
-    """Return None if it is out of reach, or would have to be downloaded although no restore is due."""
+    """Return the given snapshot opened for reading, or the flaw that prevents that.
+
+    Return None if the snapshot is out of reach, or would have to be downloaded although no restore is due.
+    """
     if not (cluster.snapshot.url and _is_worth_opening(cluster)):
         return None
     with contextlib.suppress(SourceError), contextlib.ExitStack() as stack:

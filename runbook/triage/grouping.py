@@ -71,7 +71,10 @@ def describe_evidence(finding: ProblemGroup, *, all_figures: bool = True) -> lis
 
 
 def _statement_key(problem: Problem) -> Hashable:
-    """Problems that say the same of one subject are one, in whichever pod's words."""
+    """Return a key that is equal for problems that say the same about one subject on one host.
+
+    The quote is left out of the key, because different pods report the same problem in different words.
+    """
     if not problem.subject:
         return problem
     return problem.host, problem.subject, problem.evidence.replace(problem.quote, "")

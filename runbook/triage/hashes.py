@@ -41,7 +41,10 @@ def vote_on_revisions(cluster: ClusterFacts, points: Mapping[str, RevisionPoint]
 
 
 def vote_on_statuses(cluster: ClusterFacts, points: Mapping[str, RevisionPoint]) -> ClusterFacts:
-    """Like :func:`vote_on_revisions`, for a difference that no disk has shown. So no objects can be compared."""
+    """Vote like :func:`vote_on_revisions` on a difference that only the members' statuses show.
+
+    No disk has shown the difference, so no objects can be compared.
+    """
     sides = divergence.group_into_sides(points)
     voted = vote_on_revisions(cluster, points)
     minority = [Holdings(member.name, points[member.name]) for member in voted.broken_members if member.name in points]

@@ -118,7 +118,10 @@ def _compare_with_others(content: _HistoryContent, others: Sequence[_HistoryCont
 
 
 def _summarize_objects(keys: Sequence[bytes]) -> ObjectSample:
-    """Rare kinds come first, so that pods do not hide a namespace."""
+    """Return the number of these keys, their commonest kinds, and a few of their names.
+
+    Names of rare kinds come first, so that pods do not hide a namespace.
+    """
     kinds = Counter(map(kind_of, keys))
     first = sorted(keys, key=lambda key: kinds[kind_of(key)])[:MAX_NAMES]
     return ObjectSample(len(keys), tuple(kinds.most_common(MAX_NAMES)), tuple(printable_names(first)))

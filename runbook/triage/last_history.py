@@ -19,7 +19,10 @@ from runbook.triage.ways.restoring import why_no_restore
 
 
 def with_last_history(cluster: ClusterFacts, disks: Sequence[Disk]) -> ClusterFacts:
-    """Enter that history if all others are proven lost. The copies were ranked. Raises OSError for this machine."""
+    """Record the only readable history in the facts, if all the competing histories are proven to be lost.
+
+    The copies must have been ranked already. Raises OSError for a failure on this machine.
+    """
     readable = [history for history in cluster.rivals if history.read_from]
     if len(readable) != 1 or not _was_all_read(cluster):
         return cluster

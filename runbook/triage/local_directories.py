@@ -39,7 +39,10 @@ def offer_directories(urls: Sequence[str], wanted: WantedCluster, setup: Setup, 
 
 
 def _why_not_permitted(directory: Path) -> str:
-    """A copy often keeps etcd's owner and modes. A log that cannot be listed must not pass for a missing one."""
+    """Return why the database or the log in this directory cannot be read; "" if nothing prevents that.
+
+    A copy often keeps etcd's owner and modes. A log that cannot be listed must not be taken for a missing log.
+    """
     try:
         for folder in (directory / "member/snap", directory / "member/wal", directory / "wal"):
             with contextlib.suppress(FileNotFoundError, NotADirectoryError):

@@ -221,7 +221,7 @@ def _make_candidates(cluster: ClusterFacts, disks: Sequence[Disk], configured: M
 
 
 def _hold_election(candidates: Sequence[Candidate], snapshot: ClusterMarks) -> Election | None:
-    """Return None if no disk has more than an empty cluster."""
+    """Return the election of the freshest disk; None if it is refused, or no disk has more than an empty cluster."""
     try:
         election = elect(candidates, FRESHEST, snapshot)
     except Refused:
@@ -298,7 +298,10 @@ def _with_disk(
 
 
 def _mark_emptied(member: MemberFacts) -> MemberFacts:
-    """On an emptied disk, etcd creates a database before it finds out that it cannot start."""
+    """Return the member with its data marked as missing, because it has only an empty database and no log.
+
+    On an emptied disk, etcd creates a database before it finds out that it cannot start.
+    """
     return replace(
         member, data=MemberDataState.MISSING, fault=EMPTIED, why="its database is empty, and it has no log", revision=0
     )
@@ -317,7 +320,10 @@ def _mark_copied(member: MemberFacts, source: str) -> MemberFacts:
 
 
 def _with_exit(member: MemberFacts) -> MemberFacts:
-    """Etcd knows more than its disk shows, for example that its log lacks entries which it had acknowledged."""
+    """Return the member with the fault for which its etcd has refused to start, if that refusal still counts.
+
+    Etcd knows more than its disk shows, for example that its log lacks entries which it had acknowledged.
+    """
     refusal = member.refusal
     if not refusal or member.is_broken or member.is_silent:
         return member
@@ -347,7 +353,11 @@ def _member_to_name(disks: Sequence[Disk], election: Election, databases: Sequen
 
 
 def _build_member_list(winner: Disk, disks: Sequence[Disk], election: Election) -> tuple[MemberListEntry, ...]:
-    """The election knows who is a member. Names and addresses are in the databases, the newest ones in the log."""
+    """Return the member list of the elected history; empty if an address, or every name, is unknown.
+
+    The election says who is a member. Names and addresses come from the databases, and the log supplies addresses that
+    no database has yet.
+    """
     changes = winner.log.changes if winner.log else ()
     urls = {change.node: change.peer_urls for change in changes if change.peer_urls}
     names: dict[int, str] = {}

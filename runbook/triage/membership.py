@@ -140,7 +140,10 @@ def _find_list_entry(member: MemberFacts, roster: Sequence[MemberListEntry]) -> 
 def _apply_list_entry(
     member: MemberFacts, entry: MemberListEntry, seen: Sequence[HostFacts], cluster: ClusterFacts, is_list_current: bool
 ) -> MemberFacts:
-    """The members that were read may see the etcd of a host without a login."""
+    """Return the member with what its entry in the member list and the serving members say about it.
+
+    The members that were read may see the etcd of a host to which runbook has no login.
+    """
     serving = {other.name for other in cluster.members if other.serves}
     statuses = [status for host in seen if host.setup.name in serving for status in host.roster.all_statuses]
     sighted = [status for status in statuses if status.member_id == entry.id and status.leader]

@@ -29,7 +29,7 @@ class NewerOption:
 
     @property
     def warning(self) -> tuple[str, str]:
-        """ID and text for programs."""
+        """The ID and the text of the warning about this copy, for programs."""
         if self.timing is not Timing.NEWER:
             return "older-history", f"the writes of an older history are in {self.copy}: {self.copy.reason}"
         warning_id = "set-aside-newer" if self.copy.kind is CopyKind.SET_ASIDE else "snapshot-newer"

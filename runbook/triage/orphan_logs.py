@@ -88,7 +88,11 @@ def _may_reach(disk: Disk, copy: Copy) -> bool:
 
 
 def _as_snapshot_source(base: CopyOffer) -> SnapshotCandidate | None:
-    """A directory's database is a snapshot without a checksum. A shipped log has its base as a copy of its own."""
+    """Return the snapshot that this copy offers as a base for a log; None if it offers none.
+
+    A directory's database counts as a snapshot without a checksum. A shipped log offers none, because its base is
+    listed as a separate copy.
+    """
     if base.copy.kind is not CopyKind.MEMBER and (disk := base.disk):
         is_local = base.copy.source.startswith("file://")
         url = Path(disk.database_path).as_uri() if is_local else f"host://{disk.name}{disk.database_path}"
@@ -135,7 +139,10 @@ def _replay_log(copy: Copy, file: IO[bytes], disk: Disk, prefix: str) -> Copy | 
 
 
 def _estimate_replay(copy: Copy, disk: Disk) -> Copy | None:
-    """For a snapshot that cannot be read yet, go by the revisions that the log's requests show."""
+    """Return the copy as it would be after the log is replayed on it; None if the log does not reach back to it.
+
+    This is for a snapshot that cannot be read yet, so the estimate uses the revisions that the log's requests show.
+    """
     first = last = 0
     for event in read_events(disk, uncertain=True):
         first = first or event.revision

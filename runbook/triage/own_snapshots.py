@@ -230,7 +230,11 @@ def _find_last_of_other_clusters(items: Sequence[catalogue.CatalogueItem]) -> li
 
 
 def _is_overtaken(copy: Copy, known: Sequence[Copy]) -> bool:
-    """A metadata file has no Raft index, so only a bump and the cluster ID tell it from what a restore has given up."""
+    """Return True if a known copy that can be used continues the log of this copy.
+
+    A metadata file has no Raft index, so only a bump and the cluster ID distinguish its snapshot from data that a
+    restore has given up.
+    """
     for later in known:
         has_same_cluster_id = copy.raft.cluster_id == later.raft.cluster_id != ""
         is_comparable = not later.is_restored or (copy.is_restored and has_same_cluster_id)

@@ -122,7 +122,10 @@ def _steps_to_unblock(blockers: Sequence[Blocker]) -> list[NextStep]:
 
 
 def _hints_to_ignore(blockers: Sequence[Blocker]) -> list[NextStep]:
-    """These are sentences, so that a program which types triage's commands ignores nothing."""
+    """Return a hint on how to ignore each blocking check; none if any of these checks cannot be ignored.
+
+    The hints are sentences and not commands, so that a program which types triage's commands ignores no check.
+    """
     if has_unignorable(blockers):
         return []
     risks = {blocker.id: blocker.if_ignored for blocker in blockers}

@@ -49,7 +49,7 @@ class PlanWriter:
         return self.with_work(way, WAYS[way.id].plan_work(self.situation), way.id)
 
     def with_work(self, way: Way, work: Work, name: str) -> Way:
-        """The same for this work. ``name`` is that of the plan's file."""
+        """Give the way the plan and the steps for this work. ``name`` is the name of the plan's file."""
         way = self.with_run(way, work.repairs, name, "checks the hosts, and asks before it changes anything")
         if way.blocked_by:  # the work is for after the run
             return way
@@ -149,7 +149,11 @@ def render_plan(
 
 
 def _select_plan_members(repairs: Sequence[Repair], cluster: ClusterFacts) -> list[MemberFacts]:
-    """A newcomer must know every member, also one whose host was not read. Otherwise only hosts with a login count."""
+    """Return the members that the plan for these repairs must list.
+
+    A newcomer must know every member, also one whose host was not read. In other plans, a member that the repairs do
+    not need is listed only if its host has a login.
+    """
     targets = {repair.target for repair in repairs}
     adds_member = any(repair.adds_member for repair in repairs)
     targets |= set(repair_order.required_nodes(repairs))

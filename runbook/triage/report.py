@@ -129,7 +129,11 @@ def _problem_document(analysis: Analysis, problem: Problem) -> dict[str, Any]:
 
 
 def _way_document(way: Way) -> dict[str, Any]:
-    """A program has no terminal on which to answer the question of a repair, which is the way's first `run`."""
+    """Return a way as a document for programs.
+
+    If the way has a digest, its first `run` gets ``--approve``, because a program has no terminal on which to answer
+    the question of a repair.
+    """
     steps = [vars(step) for step in way.steps]
     if way.digest:
         index = next(index for index, step in enumerate(way.steps) if step.verb == "run")

@@ -73,7 +73,7 @@ def with_plan(
 def with_blocked_plan(
     way: Way, writer: PlanWriter, request: InitRequest, seen: Sequence[HostFacts], plan_name: str
 ) -> Way | None:
-    """Like :func:`with_plan`, but only if checks refuse the plan, and all of them can be ignored."""
+    """Add the plan as :func:`with_plan` does, if checks refuse it and all of them can be ignored; else return None."""
     situation = writer.situation
     setting = _decide_setting(way, writer, seen)
     if not writer.checks or setting.preparation != Work():

@@ -102,7 +102,10 @@ class _Planner:
 
     @property
     def situation(self) -> Situation:
-        """After :meth:`plan_ways`, its facts also say what blocks each plan."""
+        """The situation for which the plans are written.
+
+        After :meth:`plan_ways`, its facts also say what blocks each plan.
+        """
         return self.writer.situation
 
     def plan_ways(self) -> tuple[list[Way], tuple[HistoryChoice, ...]]:
@@ -139,7 +142,10 @@ class _Planner:
         return replace(self.situation, facts=facts)
 
     def _make_writer(self, plan_name: str, *, is_shown: bool) -> PlanWriter:
-        """A plan that the verdict does not show gets only brief checks, and none beside a healthy cluster."""
+        """Return the writer for one plan, with the checks that this plan gets.
+
+        A plan that the verdict does not show gets only brief checks, and no checks at all if the cluster needs nothing.
+        """
         if self.decided[0].id is Cure.NOTHING and not is_shown:
             return self.writer
         checks = replace(self.checks, plan_name=plan_name, is_brief=not is_shown)
@@ -279,7 +285,11 @@ def _collect_facts(
 
 
 def _select_hosts_for_plan(seen: Sequence[HostFacts]) -> Sequence[HostFacts]:
-    """A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others."""
+    """Return the hosts from which a restore plan is written: the members, silent hosts and any needed API hosts.
+
+    All hosts are returned if none is a member. In triage, a host that has lost its etcd.yaml is a finding, and not a
+    reason to refuse the other hosts.
+    """
     has_external_etcd = any(host.setup.unit for host in seen) or api_hosts.has_external_etcd(seen)
     has_stacked_host = any(host.setup.member and host.setup.api and not host.setup.unit for host in seen)
     needs_api_hosts = has_external_etcd and not has_stacked_host

@@ -350,7 +350,10 @@ class VerdictScreen:
         yield from self._format_labelled(label, listed(map(_describe_with_plan, others)))
 
     def _omits_plan(self, way: Way) -> bool:
-        """If only some options kept their plans, those would look like the way forward."""
+        """Return True if the screen is too brief for this way's plan, because other steps must come before that plan.
+
+        If only some options kept their plans, those options would look like the way forward.
+        """
         own_work = [step for step in _steps_before_plan(way) if step not in self.ways[0].steps]
         return bool(own_work) and self.brevity >= Brevity.OTHER_PLANS
 
@@ -407,7 +410,10 @@ def _name_copy(newer: NewerOption) -> str:
 
 
 def _describe_with_plan(newer: NewerOption) -> str:
-    """A plan that needs a fetch first is not named without that command."""
+    """Return the name of a newer copy, followed by its plan if that plan can be run at once.
+
+    A plan for which the copy must first be fetched is not named without the command that fetches it.
+    """
     place = _name_copy(newer)
     if newer.way and newer.way.plan and not newer.copy.unplanned_host:
         return f"{place} (plan {newer.way.plan})"

@@ -91,7 +91,10 @@ def _describe_missing_config(cluster: ClusterFacts) -> str:
 
 
 def _warn_by_revisions(cluster: ClusterFacts) -> Iterator[tuple[str, str]]:
-    """The saved facts of an older release have no ranking."""
+    """Yield the ID and text of a warning for each copy with a higher revision than the members' data.
+
+    This is for the saved facts of an older release, which have no ranking of the copies.
+    """
     highest = max((member.revision for member in cluster.members), default=0)
     if cluster.survivor and not cluster.has_quorum and (cluster.snapshot.revision or 0) > highest:
         yield "snapshot-newer", "the snapshot has a higher revision than every database: preview both plans"

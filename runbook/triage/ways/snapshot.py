@@ -111,7 +111,10 @@ def _describe_loss(cluster: ClusterFacts) -> str:
 
 
 def _is_newer_than_the_disks(cluster: ClusterFacts) -> bool:
-    """The saved facts of an older release have no ranking, but only revisions."""
+    """Return True if the members' disks offer a source too, but the snapshot is newer.
+
+    The saved facts of an older release have no ranking of the copies, so their revisions are compared instead.
+    """
     source = cluster.replay or cluster.snapshot
     if copy := cluster.copy_of(source.url):
         return copy.chosen and bool(cluster.survivor or cluster.other_source)

@@ -72,7 +72,11 @@ def _find_working_host(situation: Situation) -> str:
 
 
 def _make_undelete(cluster: ClusterFacts, deletion: NamespaceDeletion, via: str) -> Undelete | None:
-    """Other ConfigMaps may have gone with kubeadm's. Those that exist are not touched."""
+    """Return the repair that undoes this deletion; None if no source has the objects from before it.
+
+    If kubeadm's ConfigMap was deleted, the repair covers all ConfigMaps of the namespace, because others may have been
+    deleted with it. ConfigMaps that exist are not touched.
+    """
     target = f"configmaps -n {deletion.namespace}" if deletion.key else deletion.target
     base = find_source_before(cluster, deletion)
     if base.startswith("member://") and not deletion.key:
