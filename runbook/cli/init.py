@@ -270,7 +270,11 @@ def _generate(request: InitRequest) -> GeneratedPlan:
 
 
 def _plan_as_json(generated: GeneratedPlan) -> dict[str, Any]:
-    """Programs rely on the key bumpRevision. The text leaves the default out, because a written number never grows."""
+    """Return the plan as a document for programs, with the default bumpRevision filled in.
+
+    Programs rely on that key. The plan's text leaves the default out, because a number that is written there never
+    grows.
+    """
     plan = copy.deepcopy(dict(generated.document))
     if "cluster" in plan["spec"]:
         plan["spec"]["cluster"].setdefault("bumpRevision", Cluster.bump_revision)

@@ -74,7 +74,11 @@ class LazyGroup(click.Group):
         return super().resolve_command(ctx, args)
 
     def _guess_verb(self, typed_verb: str, known_verbs: Sequence[str]) -> str | None:
-        """A typo of another program's verb is nearer to that verb than to one of ours that happens to look alike."""
+        """Return the verb that the user probably meant; None if nothing is close.
+
+        Other programs' verbs are candidates too, so that a typo of such a verb does not lead to one of ours that
+        happens to look alike.
+        """
         meanings = {verb: verb for verb in known_verbs} | {"help": "--help", **self.suggestions}
         completions = [verb for verb in known_verbs if verb.startswith(typed_verb)]
         if len(completions) == 1:

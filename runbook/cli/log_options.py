@@ -25,7 +25,7 @@ Verb = TypeVar("Verb", bound=Callable[..., object])
 
 
 def with_log_options(verb: Verb) -> Verb:
-    """Add both options to a command."""
+    """Add ``--verbose`` and ``--log-file`` to a command."""
 
     @functools.wraps(verb)
     def with_log(*args: Any, verbose: bool, log_file: Path | None, **kwargs: Any) -> object:
@@ -82,7 +82,10 @@ def _log_to_file(path: Path) -> Iterator[None]:
 
 
 def _open_private(path: str, flags: int) -> int:
-    """Opener for a new file that only the responder can read. It does not wait for the reader of a pipe."""
+    """Open a file, and create it so that only the responder can read it.
+
+    This is an opener for :func:`open`. It does not wait for the reader of a pipe.
+    """
     return os.open(path, flags | os.O_NONBLOCK, 0o600)
 
 

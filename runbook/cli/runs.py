@@ -44,7 +44,10 @@ def runs_(every: bool, output: str) -> None:
 
 
 def _read_history(run: runs.Run) -> RunHistory:
-    """If `status` has seen that another machine went on with the run, the journal's clocks stop at its last line."""
+    """Return the run's history from its journal.
+
+    If `status` has seen that another machine went on with the run, the run's clocks stop at the journal's last line.
+    """
     history = replay_run(run)
     if history.lines and not history.superseded_at and run.takeover_marker_path(history.lines).exists():
         return replace(history, superseded_at=line_time(history.lines[-1]))

@@ -31,7 +31,10 @@ def with_team_plan(request: InitRequest, file: Path, typed_login: LoginOptions) 
 
 
 def _load_restore_plan(file: Path) -> RestorePlan:
-    """Its source need not exist, and may be left to ``--snapshot``. Raises PlanErrors, also for another kind."""
+    """Load a restore plan, whose source need not exist and may be left to ``--snapshot``.
+
+    Raises PlanErrors, also for a plan of another kind.
+    """
     try:
         return planfile.load(file).as_restore
     except planfile.PlanErrors:

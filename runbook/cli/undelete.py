@@ -194,7 +194,11 @@ class _Undeletion:
         return bool((snapshot.base or snapshot).signed_by)
 
     def _may_search(self, error: NotFound) -> bool:
-        """After a likely typo, the user must hear of it at once, because etcd may compact during a search."""
+        """Return True if the backups may be searched for objects that etcd's history no longer has.
+
+        After a likely typo there is no search: the user must hear of the typo at once, because etcd may compact its
+        history during a search.
+        """
         return bool(error.forgotten) and not error.nearest and not self._requires_signature
 
     def _search_backups(self, entries: Sequence[Undelete], error: NotFound) -> dict[str, str]:

@@ -27,7 +27,10 @@ def find_problems(paths: Sequence[Path]) -> tuple[list[Problem], list[Problem]]:
 
 
 def _why_not_ignorable(reference: str) -> str | None:
-    """Import the steps and the checks only for a plan that names one."""
+    """Return why this check cannot be ignored; None if it can be.
+
+    The import is inside the function, so that the steps and the checks are loaded only for a plan that names a check.
+    """
     from runbook.guidance.ignored_checks import why_not_ignorable  # noqa: PLC0415
 
     return why_not_ignorable(reference)
