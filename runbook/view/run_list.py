@@ -60,7 +60,10 @@ def build_row(history: RunHistory, *, is_running: bool) -> RunRow:
 
 
 def _format_time(seconds: float, *, is_cut: bool) -> str:
-    """``is_cut``: only another machine knows when this time has ended."""
+    """Format a duration, with "at least" in front if ``is_cut``.
+
+    ``is_cut`` means that only another machine knows when this period has ended.
+    """
     return f"at least {duration(seconds)}" if is_cut else duration(seconds)
 
 

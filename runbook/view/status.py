@@ -239,7 +239,10 @@ def describe_progress(document: Mapping[str, Any], history: RunHistory) -> str:
 
 
 def _warn_if_outdated(document: Mapping[str, Any], history: RunHistory) -> list[str]:
-    """Another machine may have adopted a run that has stopped, and only the hosts know that."""
+    """Return a warning that no host was asked, if the run has halted and no engine works on it.
+
+    Another machine may have adopted such a run, and only the hosts know that.
+    """
     if document["engine"] or exit_code(history, None) != Halted.code:
         return []
     return ["no host was asked; --from-hosts shows if a colleague has taken over"]

@@ -52,7 +52,11 @@ def list_size_rows(findings: Sequence[Finding]) -> list[SummaryRow]:
 
 
 def _is_routine(plan: Plan, note: Finding) -> bool:
-    """The row with the age has the revision. How it was found matters only if the plan names a moment."""
+    """Return True for a note about the snapshot that needs no row in the summary.
+
+    The row with the snapshot's age already has the revision. How that revision was found matters only if the plan names
+    a moment.
+    """
     recovery = plan.as_restore.snapshot.recovery
     if note.data["note"] == "moment":
         return not (recovery and recovery.until)

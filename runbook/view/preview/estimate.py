@@ -74,7 +74,10 @@ def find_earlier_timings(plan: Plan) -> RunTimings | None:
 
 
 def _read_timings(history: RunHistory) -> RunTimings | None:
-    """Only the first engine's lines count: the time of a halt is no measurement."""
+    """Return the size and the durations that a run has measured; None if its journal lacks them.
+
+    Only the first engine's lines count, because the time of a halt would distort the measurement.
+    """
     first_epoch = next((engine.epoch for engine in history.entries(EngineStart)), None)
     times = {
         (change.step, change.to): change.time

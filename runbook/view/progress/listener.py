@@ -39,22 +39,28 @@ class ProgressView(Protocol):
     """A listener. It never raises: a broken view must not stop a run."""
 
     def start(self, start: RunStart) -> None:
-        """Called before the first line."""
+        """Begin to show a run. This is called before the first line."""
 
     def __call__(self, line: Line) -> None:
-        """Called after each line has been fsynced, from several threads, one at a time."""
+        """Show one line of the journal.
+
+        This is called after each line has been fsynced, from several threads, one at a time.
+        """
 
     def answered(self, host: str, command: Command, result: Result) -> None:
-        """Called with a host's answer to a question, which shows the reason for a wait."""
+        """Take a host's answer to a question, which shows the reason for a wait."""
 
     def missed(self, count: int) -> None:
-        """Called before the next line if this view was too slow and ``count`` lines were dropped."""
+        """Note that ``count`` lines were dropped because this view was too slow.
+
+        This is called before the next line.
+        """
 
     def last_read_at(self) -> float:
         """Return when this view's reader last took something (``time.monotonic``); 0 if unknown."""
 
     def stop(self, error: RunbookError | None, history: RunHistory) -> None:
-        """Called after the last line. The caller prints the error's text, not this view."""
+        """End the view after the last line. The error's text is printed by the caller, and not by this view."""
 
 
 def make_dropped_event(count: int) -> dict[str, Any]:
@@ -87,7 +93,10 @@ class WatchedHosts:
         self.on_answer = hear
 
     def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
-        """See :meth:`runbook.model.transport.Hosts.ask`."""
+        """Run read-only commands on the hosts, pass each result to ``on_answer``, and return the results.
+
+        See :meth:`runbook.model.transport.Hosts.ask`.
+        """
         answers = self.hosts.ask(asks)
         for host, results in answers.items():
             for command, result in zip(asks[host], results, strict=False):
@@ -95,19 +104,25 @@ class WatchedHosts:
         return answers
 
     def act(self, actions: Mapping[str, Sequence[Action]], key: str, recorder: CommandRecorder) -> dict[str, Result]:
-        """See :meth:`runbook.model.transport.Hosts.act`."""
+        """Carry out each host's actions; see :meth:`runbook.model.transport.Hosts.act`."""
         return self.hosts.act(actions, key, recorder)
 
     def wait_idle_and_claim(self, hosts: Sequence[str], wait: float) -> dict[str, Result]:
-        """See :meth:`runbook.model.transport.Hosts.wait_idle_and_claim`."""
+        """Wait until the hosts are idle, and claim them.
+
+        See :meth:`runbook.model.transport.Hosts.wait_idle_and_claim`.
+        """
         return self.hosts.wait_idle_and_claim(hosts, wait)
 
     def write_copies(self, copies: Mapping[str, Sequence[FileChunk]]) -> dict[str, Result]:
-        """See :meth:`runbook.model.transport.RunHosts.write_copies`."""
+        """Write pieces of files into each host's run directory.
+
+        See :meth:`runbook.model.transport.RunHosts.write_copies`.
+        """
         return self.hosts.write_copies(copies)
 
     def fetch(self, hosts: Sequence[str], name: str) -> dict[str, bytes | None]:
-        """See :meth:`runbook.model.transport.RunHosts.fetch`."""
+        """Read a file from each host's run directory; see :meth:`runbook.model.transport.RunHosts.fetch`."""
         return self.hosts.fetch(hosts, name)
 
     def close(self) -> None:

@@ -47,7 +47,10 @@ class LiveView:
     """The live listener. Text from hosts is shown as plain text, without control characters or markup."""
 
     def __init__(self, stream: TextIO, console: Console | None = None, terminal: int | None = None) -> None:
-        """``terminal``: the number of the file from which keys are read; None for none."""
+        """Set up a view that draws on ``stream``.
+
+        ``terminal`` is the file descriptor from which keys are read, or None if no keys are to be read.
+        """
         self.console = console or Console(file=stream)
         self.tracker: Tracker | None = None
         self.run = ""

@@ -172,10 +172,7 @@ class Relay:
         self._queue: DropQueue[Callable[[], None]] = DropQueue("view", lambda call: call(), view.missed)
 
     def start(self, start: RunStart) -> None:
-        """See :meth:`runbook.view.progress.listener.ProgressView.start`.
-
-        ``earlier_lines`` is copied, since the journal grows meanwhile.
-        """
+        """Queue the start of the view. ``earlier_lines`` is copied, because the journal grows meanwhile."""
         copy = replace(start, earlier_lines=tuple(start.earlier_lines))
         self._queue.put(lambda: self._view.start(copy))
 
@@ -189,7 +186,7 @@ class Relay:
         self._queue.put(lambda: self._view.answered(host, command, result), size, counts=False)
 
     def missed(self, count: int) -> None:
-        """See :meth:`runbook.view.progress.listener.ProgressView.missed`."""
+        """Queue the notice to the view that ``count`` lines were dropped."""
         self._queue.put(lambda: self._view.missed(count))
 
     def last_read_at(self) -> float:

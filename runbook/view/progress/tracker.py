@@ -496,7 +496,10 @@ def _describe_first_reason(reasons: Mapping[str, str]) -> str:
 
 
 def _abbreviate_hosts(hosts: Sequence[str]) -> str:
-    """A long host name loses its domain, so that there is room for the reason."""
+    """Return a short phrase that names these hosts, or names the first one and counts the others.
+
+    A long host name loses its domain, so that there is room for the reason.
+    """
     hosts = [host.partition(".")[0] if len(host) > MAX_PHRASE_LENGTH // 4 else host for host in hosts]
     many = len(hosts) > 1 and len(listed(hosts)) > MAX_PHRASE_LENGTH // 3
     return f"{hosts[0]} and {len(hosts) - 1} more" if many else listed(hosts)

@@ -96,7 +96,10 @@ def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, 
 
 
 def _cluster_api_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
-    """A halted run still needs the pause. Cluster API may remove a member for which it has no Machine."""
+    """Yield the tasks that resume Cluster API, once the run has ended.
+
+    A halted run still needs the pause, because Cluster API may remove a member for which it has no Machine.
+    """
     closed_itself = history.status == RunStatus.ROLLED_BACK and not history.has_effect_begun(Effect.BEGINS_OUTAGE)
     has_ended = history.status in (RunStatus.COMPLETE, RunStatus.UNVERIFIED, RunStatus.ROLLED_BACK)
     if closed_itself or (has_ended and not history.closed):
@@ -148,7 +151,11 @@ def _repair_tasks(history: RunHistory, plan: Plan | None) -> Iterator[str]:
 
 
 def _undelete_tasks(history: RunHistory) -> list[dict[str, str]]:
-    """The checks may have run twice. The objects come back before Helm is told of them, so the last note is first."""
+    """Return the tasks that an undelete leaves to a person, if it has ended and is not closed.
+
+    Each command is listed once, although the checks may have run twice. The last note comes first, because the objects
+    must be back before Helm is told of them.
+    """
     if history.status not in UNDELETE_ENDED or history.closed:
         return []
     tasks = {}
@@ -330,7 +337,11 @@ def count_tasks_and_warnings(history: RunHistory, plan: Plan | None) -> str:
 
 
 def _warnings_to_read(history: RunHistory) -> list[dict[str, str]]:
-    """If no rollback is possible, the summary says that, and it does not matter what else one would need."""
+    """Return the open warnings that still matter.
+
+    If a complete run cannot be rolled back, the summary says so, and the warnings about what a rollback would need are
+    left out.
+    """
     moot: set[str] = set()
     if history.status == RunStatus.COMPLETE and has_no_way_back(history):
         moot = set(map(reference_of_check, ROLLBACK_CHECK_IDS))

@@ -84,7 +84,11 @@ def _cut_at_last_consent(history: RunHistory) -> RunHistory:
 
 
 def _find_accepted_amount(history: RunHistory, accepted: Stakes) -> LossAmount:
-    """The findings may be from just after the answer to a prompt, so the accepted counts take the place of theirs."""
+    """Return the amount of lost data that the responder has accepted.
+
+    The findings may be from just after the answer to a prompt, so the accepted counts replace the counts in the
+    findings.
+    """
     figures = stakes.find_loss_finding(history.findings)
     amount = stakes.amount_in_journal(history, figures.data if figures else {})
     if accepted.loss and isinstance(amount, Counted):

@@ -177,7 +177,10 @@ def describe_writes_in(copies: Sequence[NewerCopy]) -> str:
 
 
 def _first_count(history: RunHistory, figures: Mapping[str, Any], results: Sequence[CheckResult]) -> LossCount:
-    """The first checks name each kind of objects in a finding of its own."""
+    """Return the count of the lost data that the first checks have made.
+
+    Those checks name the objects of each kind in a separate finding.
+    """
     named = {str(result.data.get("about")): result.data for result in results}
     count = LossCount.from_stored({**figures, "named": named})
     return replace(
@@ -189,7 +192,10 @@ def _first_count(history: RunHistory, figures: Mapping[str, Any], results: Seque
 
 
 def _is_better(on_disk: LossCount, first: LossCount) -> bool:
-    """If the old data is gone, an etcd that the checks could still ask knows more, unless it had started empty."""
+    """Return True if the count from the old data on disk should be shown instead of the first checks' count.
+
+    If the old data is gone, an etcd that the checks could still ask knows more, unless that etcd had started empty.
+    """
     if not isinstance(on_disk.amount, Uncounted):
         return True
     asked_empty = any(first.member in cluster.hosts for cluster in on_disk.other_clusters)
@@ -214,7 +220,10 @@ def _count_of_rollback(history: RunHistory) -> LossCount | None:
 
 
 def _has_uncounted_return(history: RunHistory) -> bool:
-    """The result shows the count of only the newest rollback."""
+    """Return True if a return to the restored data has discarded writes that the result does not count.
+
+    The result shows the count of only the newest rollback.
+    """
     is_counted = _count_of_rollback(history) and len(history.earlier_generations) == 2
     return history.generation.is_rollback and history.generation.data_to_restore != OLD_DATA and not is_counted
 

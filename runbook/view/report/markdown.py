@@ -173,7 +173,10 @@ def _host_rows(report: Mapping[str, Any]) -> list[Sequence[object]]:
 
 
 def _finding_rows(report: Mapping[str, Any]) -> list[Sequence[object]]:
-    """A check that was ignored, or can be, has the ID that ``--ignore-check`` takes."""
+    """Return a table row for each finding of the report.
+
+    A check that was ignored, or can be ignored, is shown with the ID that ``--ignore-check`` takes.
+    """
     return [
         (
             _format_time(finding["at"]),

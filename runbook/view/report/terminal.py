@@ -54,7 +54,10 @@ def _strip_markup(line: str) -> str:
 
 
 def _split_cells(line: str) -> list[str]:
-    """A bar within a cell follows a backslash, and never a space."""
+    """Split a row of a Markdown table into its cells, without their markup.
+
+    Splitting at " | " is safe, because a bar within a cell always follows a backslash, and never a space.
+    """
     return [_strip_markup(cell) for cell in line[2:-2].split(" | ")]
 
 

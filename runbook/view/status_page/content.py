@@ -130,7 +130,10 @@ def build_content(
 
 
 def _as_of(history: RunHistory, engine: EngineProcess | None) -> str:
-    """Without an engine, the page knows nothing later than the journal does."""
+    """Return the phrase that says how current the page is.
+
+    Without an engine, the page knows nothing later than the journal does.
+    """
     now = f"{datetime.now(UTC):%H:%M:%S} UTC"
     if engine or not history.lines:
         return f"As of {now}"

@@ -45,7 +45,7 @@ class ContentCache:
     """The current content of the page, read at most once a second for all readers together."""
 
     def __init__(self, read: Callable[[], PageContent]) -> None:
-        """Raises RunbookError if the journal cannot be read."""
+        """Read the page's content for the first time. Raises RunbookError if the journal cannot be read."""
         self._read = read
         self._content = read()
         self._read_at = time.monotonic()
