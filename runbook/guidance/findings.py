@@ -84,7 +84,10 @@ def drop_follow_on_findings(findings: Sequence[Finding]) -> list[Finding]:
 
 
 def _rank_bump_warnings(findings: Sequence[Finding]) -> list[Finding]:
-    """A doubt about the revision bump is minor only if nothing suggests that an earlier restore has used a bump."""
+    """Return the findings, with minor warnings about the revision bump promoted if a host has an earlier run's data.
+
+    A doubt about the bump is minor only if nothing suggests that an earlier restore has used a bump.
+    """
     if not any(finding.has_mark(EARLIER_RUN_DATA) for finding in findings):
         return list(findings)
     evidence = "a host has data of an earlier run, so the cluster may have been restored before"
@@ -164,9 +167,11 @@ def problems_to_read(findings: Sequence[Finding], other_findings: Sequence[Findi
 
 
 def _mark_for_passed(passed: Finding) -> str:
-    """A disk that cannot be used gets no tick. If the restore loses something by it, a warning says so.
+    """Return the mark that is shown in front of a finding that has passed.
 
-    Nor does the state of the members before a repair, which may be bad news, or a count of the loss that has a gap.
+    A disk that cannot be used gets no tick. If the restore loses something because of that disk, a warning says so. The
+    state of the members before a repair gets no tick either, because it may be bad news. Nor does an incomplete count
+    of the loss.
     """
     is_doubtful = passed.data.get("usable") is False or "down" in passed.data or passed.data.get("at_least")
     return UNUSED_MARK if is_doubtful else MARKS["ok"]

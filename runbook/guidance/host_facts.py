@@ -130,7 +130,11 @@ def gather_facts(lines: Sequence[Line], history: RunHistory) -> dict[str, HostFa
 
 
 def _mention_own_steps(facts: dict[str, HostFact], history: RunHistory, procedure: Procedure) -> None:
-    """No host counts as unchanged while a command of the plan is in effect: even a local one can reach them all."""
+    """Add to the state of each seemingly unchanged host that the plan's own steps may have changed it.
+
+    No host counts as unchanged while a command of the plan is in effect, because even a local command can reach all
+    hosts.
+    """
     if history.generation.is_rollback or not any(record.is_in_effect for record in history.own_steps.values()):
         return
     prepare_step_ids = {step.id() for step in procedure.steps if step.phase is Phase.PREPARE}
@@ -199,7 +203,10 @@ class _FactCollector:
             self._apply_command(entry, facts.setdefault(entry.host, HostFact()))
 
     def _apply_own_step(self, entry: Entry) -> None:
-        """A plan's own step shows only whether a host answers."""
+        """Record which hosts have answered during one of the plan's own steps.
+
+        Such a step shows nothing else about a host.
+        """
         answers = entry.saw if isinstance(entry, StepChange) else {}
         for host in answers.keys() - {LOCAL}:
             fact = self.facts.setdefault(host, HostFact())
@@ -300,7 +307,10 @@ def _apply_serving(entry: Serving, facts: dict[str, HostFact]) -> None:
 
 
 def _apply_removal(entry: HostCommand, fact: HostFact) -> None:
-    """Data that `finish` removes counts as gone, also during the removal or if it was interrupted."""
+    """Record in a host's fact that `finish` is removing, or has removed, the data that the run kept.
+
+    That data counts as gone even during the removal, or if the removal was interrupted.
+    """
     is_removed = entry.event == Event.END and entry.code == 0
     outcome = "was removed" if is_removed else "is being removed, or was removed already"
     fact.kept_text = f"the data kept by this run {outcome}"

@@ -21,7 +21,7 @@ PLAN_KEY = "spec.ignoreChecks"
 
 
 def _checks_by_reference() -> dict[str, Check]:
-    """A finding's more exact reference leads to its check too."""
+    """Return all known checks by their references. The more exact reference of a finding leads to its check too."""
     checks = {check.reference(): check for check in known_checks().values()}
     for check in known_checks().values():
         for code in check.codes:

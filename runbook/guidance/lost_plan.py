@@ -31,7 +31,7 @@ def quoted_plan_path(history: RunHistory) -> str:
 
 
 def plan_arguments(history: RunHistory) -> str:
-    """The same with the run's ``--snapshot``, for a command that starts it anew."""
+    """Return the quoted path of the plan, and the run's ``--snapshot`` if it had one, for starting a new run."""
     if not history.header.get(SNAPSHOT_GIVEN):
         return quoted_plan_path(history)
     return f"{quoted_plan_path(history)} --snapshot {shlex.quote(str(history.header.get('snapshot')))}"

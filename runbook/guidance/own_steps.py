@@ -218,7 +218,10 @@ def manual_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, s
 def _build_task(
     history: RunHistory, plan: Plan | None, record: OwnStepRecord, host: str, shell_text: str, reason: str
 ) -> dict[str, str]:
-    """Reports and pages show the task too, so a secret in its command is masked."""
+    """Return the task that asks a person to run a step's command by hand.
+
+    A secret in the command is masked, because reports and pages show the task too.
+    """
     masked = redact(shell_text)
     if masked != shell_text:
         reason += "; a secret in this command is masked, so take it from the plan"

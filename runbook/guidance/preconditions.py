@@ -49,7 +49,7 @@ class NoWork(StrEnum):
 
 
 def why_nothing_to_resume(history: RunHistory) -> NoWork | None:
-    """Return None if `resume` has work, or must refuse."""
+    """Return why `resume` has nothing to do; None if it has work, or must refuse."""
     if history.ended_elsewhere:
         return NoWork.ENDED_ELSEWHERE
     if history.status == RunStatus.COMPLETE and not history.absent:
@@ -104,7 +104,7 @@ def only_finish_or_rollback_remains(history: RunHistory) -> bool:
 
 
 def why_nothing_to_roll_back(history: RunHistory, data_to_restore: str = OLD_DATA) -> NoWork | None:
-    """Return None if `rollback` has work, or must refuse."""
+    """Return why `rollback` has nothing to do; None if it has work, or must refuse."""
     if history.ended_elsewhere:
         return NoWork.ENDED_ELSEWHERE
     if data_to_restore == RESTORED_DATA:
@@ -187,7 +187,10 @@ def _consent_needed_error(history: RunHistory, run_id: str) -> UsageError:
 
 
 def _require_return_allowed(history: RunHistory, run_id: str, *, discard: bool) -> None:
-    """A run can return to the restored data only after a rollback that restored the old data."""
+    """Raise UsageError if the run cannot return to the restored data, or lacks the consent to do so.
+
+    A run can return to the restored data only after a rollback that has restored the old data.
+    """
     if not history.generation.is_rollback:
         sentences = next_steps.describe_from_journal(history, run_id)
         if history.is_on_fresh_hosts:
@@ -210,7 +213,7 @@ def _require_return_allowed(history: RunHistory, run_id: str, *, discard: bool) 
 
 
 def why_nothing_to_finish(history: RunHistory) -> NoWork | None:
-    """Return None if `finish` has work, or must refuse."""
+    """Return why `finish` has nothing to do; None if it has work, or must refuse."""
     if history.ended_elsewhere:
         return NoWork.ENDED_ELSEWHERE
     if history.closed and not history.closed_without:

@@ -39,7 +39,10 @@ def _repair_steps(history: RunHistory) -> list[Step]:
 
 
 def _has_acted(history: RunHistory, step: Step) -> bool:
-    """A step that was found done has changed nothing, whatever a rollback has made of its state since."""
+    """Return True if the journal shows that the step has acted, or may have acted.
+
+    A step that was found to be done already has changed nothing, whatever state a rollback has given it since.
+    """
     step_changes = (change for change in history.entries(StepChange) if change.step == step.id())
     return any(
         change.to in (StepState.ACTING, StepState.DONE, StepState.FAILED, StepState.UNKNOWN) for change in step_changes
@@ -47,7 +50,10 @@ def _has_acted(history: RunHistory, step: Step) -> bool:
 
 
 def _is_undone_everywhere(history: RunHistory, step: Step) -> bool:
-    """The step's state says nothing about a host that the rollback has left out."""
+    """Return True if the step was undone, and none of the nodes that it names is absent.
+
+    The step's state alone says nothing about a host that the rollback has left out.
+    """
     left_out = step.on is Scope.NAMED and any(name in history.absent for name in step.nodes)
     return history.steps[step.id()] == StepState.UNDONE and not left_out
 
@@ -224,7 +230,10 @@ def _triage_command(history: RunHistory, note: str) -> NextStep:
 
 
 def _init_restore_command(history: RunHistory) -> NextStep:
-    """A restore gives the members a new log, so that newcomers get the database."""
+    """Return the `init` command that writes a plan to restore the cluster from the witness's data.
+
+    A restore gives the members a new log, so that newcomers get the database.
+    """
     entry_index = procedure_of_run(history.header).step(history.current_step).repair_index
     witness = repair_order.choose_witness(history.members, history.repairs, entry_index, history.absent)
     source = f"member://{witness}?force=true"

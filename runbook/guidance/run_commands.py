@@ -334,7 +334,11 @@ def advice_without_hosts(
     silent_hosts: Sequence[str],
     note: str = "continues now. Once the host is back, repeat this, but leave out --without",
 ) -> list[NextStep]:
-    """The same command without these hosts, if they are a minority of the members."""
+    """Return ``command`` with ``--without`` for each silent host; nothing if the run cannot do without them.
+
+    A restore can do without a minority of the members, but not without a host that runs only an API server. A repair
+    needs at least one member.
+    """
     other_member_count = len(history.members) - 1
     missing_members = {*silent_hosts, *history.absent} - {*history.api_only_hosts}
     needs_silent_api_host = {*silent_hosts} & {*history.api_only_hosts} and not history.repairs

@@ -57,7 +57,7 @@ class LocalRun(NamedTuple):
 
     @property
     def is_left_for_snapshot(self) -> bool:
-        """True if the journal says so."""
+        """True if the journal says that the rollback is done everywhere, and has kept the snapshot."""
         return self.history is not None and self.history.is_left_for_snapshot
 
     @property
@@ -175,7 +175,10 @@ def load_named_plan(name: str | None) -> Plan | None:
 
 
 def _list_run_directories() -> list[Run]:
-    """Unlike ``all_runs``, this creates no directory: a look at a colleague's run leaves nothing here."""
+    """Return the runs on this machine.
+
+    Unlike ``all_runs``, this creates no directory, so that a look at a colleague's run leaves nothing on this machine.
+    """
     return runs.all_runs() if os.path.exists(state_path() / "runs") else []
 
 
@@ -193,7 +196,7 @@ def list_runs_of_plan(plan: Plan, *, with_refused: bool = False) -> list[LocalRu
 
 
 def list_open_runs_of_plan(plan: Plan) -> list[LocalRun]:
-    """Those of them that are open."""
+    """Return the plan's open runs on this machine, newest first."""
     return _keep_open_runs(list_runs_of_plan(plan))
 
 
@@ -204,14 +207,21 @@ def find_running_run(plan: Plan) -> Run | None:
 
 
 def _keep_open_runs(local_runs: Sequence[LocalRun]) -> list[LocalRun]:
-    """A run that is left for its snapshot needs its ID. After an outage, it also has data for a plain `finish`."""
+    """Return the runs that count as open.
+
+    A run that is left only for its snapshot must usually be named by its ID. After an outage, such a run also has data
+    for a plain `finish` to remove, so it counts if no other run is open.
+    """
     unclosed = [local_run for local_run in local_runs if not local_run.is_closed]
     open_runs = [local_run for local_run in unclosed if not local_run.is_left_for_snapshot]
     return open_runs or [local_run for local_run in unclosed if local_run.history and not local_run.history.is_over]
 
 
 def _counts_for_plan(local_run: LocalRun, plan: Plan) -> bool:
-    """A run with damaged files counts, so that the responder hears of the damage."""
+    """Return True if the run belongs to this plan.
+
+    A run with damaged files counts too, so that the responder hears of the damage.
+    """
     history = local_run.history
     if history is None:
         return True
@@ -249,7 +259,10 @@ def select_by_plan(plan: Plan, verb: str) -> Run:
 
 
 def _has_work_after_closing(closed_run: LocalRun, verb: str) -> bool:
-    """A closed run still has a report, and perhaps files on a host that was away."""
+    """Return True if this verb still has something to do for a closed run.
+
+    A closed run still has a report, and `finish` may have files to remove on a host that was absent.
+    """
     history = closed_run.history
     if history and verb == "finish":
         return bool(history.closed_without)

@@ -119,7 +119,11 @@ def amount_in_journal(history: RunHistory, figures: Mapping[str, Any]) -> LossAm
 
 
 def _stakes_from_findings(findings: Sequence[Finding], members: Sequence[str]) -> Stakes:
-    """A check states its parts in ``Finding.stakes``. No journal has that, so it is also worked out from the data."""
+    """Return what is at stake according to these findings.
+
+    A check states its part in ``Finding.stakes``. The journal does not keep that field, so the stakes are also worked
+    out from the findings' data.
+    """
     loss_finding = find_loss_finding(findings)
     figures = loss_finding.data if loss_finding else {}
     stated = Stakes()

@@ -71,7 +71,11 @@ def _describe_loss_beyond_consent(history: RunHistory) -> list[str]:
 
 
 def _describe_uncounted_members(history: RunHistory) -> list[str]:
-    """A member's data is uncounted if it has returned after the count, or if that admits a gap."""
+    """Return a sentence about the members whose writes were not counted; nothing if there are none.
+
+    A member's data is uncounted if the member has returned after the count, or if the count is incomplete and was made
+    on another member.
+    """
     count = history.set_aside_writes or LossCount()
     uncounted = []
     for line in history.lines:
