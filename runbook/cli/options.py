@@ -64,7 +64,7 @@ def namespace_option(help_text: str) -> Callable[[Any], Any]:
 
 
 def _parse_snapshot_source(_ctx: click.Context, _param: click.Parameter, text: str | None) -> str:
-    """Return the option's source with its path made absolute; "" if the option was not given.
+    """Return the option's source with its path and its times made absolute; "" if the option was not given.
 
     An empty value is refused, because it comes from an unset variable, and must not fall back on the plan's source.
     """

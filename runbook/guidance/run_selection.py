@@ -209,8 +209,8 @@ def find_running_run(plan: Plan) -> Run | None:
 def _keep_open_runs(local_runs: Sequence[LocalRun]) -> list[LocalRun]:
     """Return the runs that count as open.
 
-    A run that is left only for its snapshot must usually be named by its ID. After an outage, such a run also has data
-    for a plain `finish` to remove, so it counts if no other run is open.
+    A run that is left only for its snapshot must usually be named by its ID. If such a run had begun to replace data,
+    it also has data for a plain `finish` to remove, so it counts if no other run is open.
     """
     unclosed = [local_run for local_run in local_runs if not local_run.is_closed]
     open_runs = [local_run for local_run in unclosed if not local_run.is_left_for_snapshot]
