@@ -472,7 +472,7 @@ def test_a_fork_that_ended_earlier_is_passed_to_the_plan_as_an_older_copy(tmp_pa
     served = cluster_data.real_cluster_keys() | {b"/registry/secrets/a/only-served": b"{}"}
     write(tmp_path / "b", {"fork.db": taken(5, forked), "served.db": taken(1, served)})
     report = triage(tmp_path, snapshot=tmp_path / "b")
-    way = next(way for way in report.ways if way.source.endswith("served.db"))
+    way = next(option.way for option in report.newer_options if option.copy.source.endswith("served.db"))
     source = find_source(report.situation.cluster, way)
     assert source.newer_copies == ()
     assert [Path(copy.source).name for copy in source.older_copies] == ["fork.db"]
