@@ -322,7 +322,7 @@ def test_a_rollback_needs_no_room_for_streams(set_aside, monkeypatch):
     monkeypatch.setattr(scratch, "has_room", lambda _: False)
     monkeypatch.delattr(rollback_source, "HostDisk")
     with set_aside as kept:
-        assert kept.source().disk.name == "m1"
+        assert kept.choose_source().disk.name == "m1"
 
 
 @pytest.mark.slow
