@@ -20,7 +20,7 @@ class Laptop:
     home: Path
 
     def run(self, release, name):
-        """Bring the run of this name here, such as refused, killed or closed."""
+        """Copy the release's stored run of this name, such as "killed", into the state directory, and return it."""
         (source,) = (release.stored / name / "runs").iterdir()
         return Run(shutil.copytree(source, self.home / "state/runs" / source.name))
 
@@ -31,14 +31,14 @@ class Laptop:
         return shutil.copytree(release.stored / below / "store", self.home / "store"), ("--identity-file", key)
 
     def type(self, *words, code=0):
-        """Type a command; fails if its exit code is another one."""
+        """Run a runbook command, and assert that it exits with ``code``."""
         env = {"RUNBOOK_STATE_DIR": str(self.home / "state"), "NO_COLOR": "1"}
         done = CliRunner().invoke(cli, list(map(str, words)), prog_name="runbook", env=env)
         assert done.exit_code == code, f"{words}: exit {done.exit_code}\n{done.stdout}\n{done.stderr}"
         return done
 
     def document(self, *words, code=0):
-        """Return what a command prints for programs; of a stream of events, the last one."""
+        """Run a command with ``--output json`` and return the parsed output. Of a stream of events, return the last."""
         out = self.type(*words, "--output", "json", code=code).stdout
         return json.loads(out if out.startswith("{\n") else out.splitlines()[-1])
 

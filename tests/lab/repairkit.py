@@ -19,6 +19,7 @@ from tests.faults.triage.kit import Responder
 
 MANIFESTS = "/etc/kubernetes/manifests"
 LEFT = f"find /var/lib/etcd {MANIFESTS} /var/lib -maxdepth 1 -name '.lab-*' -o -name '*-runbook*' -o -name '.*.yaml*'"
+"""A command that lists the files that a run has left on a host."""
 SSH_CLIENT = os.environ.get("RUNBOOK_TEST_SSH") or "auto"
 """The release gate gives each sweep of kills another one."""
 
@@ -49,6 +50,7 @@ def members(responder: Responder, host: str = "m1") -> dict[str, dict[str, Any]]
 
 
 def on(responder: Responder, host: str, script: str) -> str:
+    """Run a shell script on a host of the lab, and return its output. Fails if the script fails."""
     return responder.lab.exec(host, ["sh", "-c", script], check=True).stdout
 
 

@@ -1,4 +1,8 @@
-"""kubeadm's external etcd: three members, and two API servers on hosts of their own."""
+"""kubeadm's external etcd: three members (m1 to m3), and two API servers on hosts of their own (a1 and a2).
+
+`responder.runbook` types a command and asserts its exit code: 0 by default, 2 for a wrong command, 3 for a failed
+check. `on` runs a shell script on a host, and `do` damages hosts. The tests share one lab.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ API_HOSTS = [{"name": "a1", "host": "10.0.1.30"}, {"name": "a2", "host": "10.0.1
 
 
 @pytest.fixture(scope="module")
-def external() -> Iterator[Lab]:
+def external_lab() -> Iterator[Lab]:
     try:
         yield enlarged(Lab.up(f"{NAME}-external", api_hosts=2, wait=180))
     finally:
@@ -31,12 +35,16 @@ def external() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def responder(external: Lab, tmp_path: Path) -> Responder:
-    responder = Responder(external, tmp_path)
-    external.wait_healthy(180)
+def responder(external_lab: Lab, tmp_path: Path) -> Responder:
+    """Take a snapshot and write a plan that restores it.
+
+    The etcd key `era` shows which data the cluster has: it is "snapshot" in the snapshot, and "later" afterwards.
+    """
+    responder = Responder(external_lab, tmp_path)
+    external_lab.wait_healthy(180)
     eventually("both API servers have a lease", lambda: len(leases(responder)) == 2, every=1)
     responder.put("era", "snapshot")
-    external.snapshot(responder.snapshot)
+    external_lab.snapshot(responder.snapshot)
     responder.put("era", "later")
     responder.write_plan(controlPlane={"hosts": API_HOSTS})
     return responder
@@ -47,9 +55,10 @@ def leases(responder: Responder) -> list[str]:
 
 
 def init(responder: Responder, *hosts: str, code: int = 0) -> str:
+    """Let `runbook init` write the plan from these hosts, and return its JSON output."""
     words = [f"--host=root@{responder.lab.host(name).ip}" for name in hosts]
     words += [
-        *responder.logins()[-2:],
+        *responder.logins()[-2:],  # the SSH key and the known hosts
         f"--snapshot={responder.snapshot}",
         "-o",
         responder.plan,
@@ -60,25 +69,29 @@ def init(responder: Responder, *hosts: str, code: int = 0) -> str:
 
 
 def assert_serves(responder: Responder, era: str) -> None:
+    """Assert that the cluster is healthy, and that all members have this value in the key `era`."""
     responder.lab.wait_healthy(180)
     assert [responder.get(node.name, "era") for node in responder.lab.nodes] == [era] * 3
 
 
 def finish(responder: Responder) -> None:
+    """Close the run, and assert that it has left no files on any host."""
     responder.runbook("finish", "--yes")
     assert {on(responder, host.name, f"{LEFT} 2> /dev/null; :") for host in responder.lab.hosts} == {""}
 
 
-def at(step: str):
+def at_start_of(step: str):
+    """Return a predicate for the journal line at which this step begins."""
     return lambda line: (line.get("step"), line.get("to")) == (step, "ACTING")
 
 
 @pytest.mark.parametrize("first", ["a2", "m2"])
 def test_init_names_all_other_hosts_from_any_one(responder: Responder, first: str) -> None:
+    """Given only one host, init refuses. Its advice leads to an init command that lists all five hosts."""
     refusal = json.loads(init(responder, first, code=3))
     assert refusal["reference"] == "etcd-external"
-    said = responder.runbook(*shlex.split(refusal["next"][0])[1:])
-    (command,) = re.findall(r"runbook init --host.*", said.stdout + said.stderr)
+    advice = responder.runbook(*shlex.split(refusal["next"][0])[1:])
+    (command,) = re.findall(r"runbook init --host.*", advice.stdout + advice.stderr)
     responder.runbook(*shlex.split(command, comments=True)[1:])
     spec = yaml.safe_load(responder.plan.read_text())["spec"]
     assert sorted(node["name"] for node in spec["nodes"]) == ["m1", "m2", "m3"]
@@ -88,11 +101,14 @@ def test_init_names_all_other_hosts_from_any_one(responder: Responder, first: st
 def test_the_plan_of_init_restores_and_is_rolled_back(responder: Responder) -> None:
     init(responder, "m1", "m2", "m3", "a1", "a2")
     assert "WARNING" not in responder.plan.read_text()
-    responder.kill_at(("run", responder.plan, "--yes"), at("SwapData"))
+    responder.kill_at(("run", responder.plan, "--yes"), at_start_of("SwapData"))
+    # The run was killed during the outage, so nothing runs on the API hosts.
     assert [on(responder, host, "crictl ps -q") for host in ("a1", "a2")] == ["", ""]
     responder.runbook("resume")
     assert_serves(responder, "snapshot")
+    # The restore has raised the revision by BUMP.
     assert json.loads(responder.etcdctl("m1", "get", "era", "-w", "json"))["header"]["revision"] > BUMP
+    # These commands only have to succeed.
     for words in (
         ("report",),
         ("report", "--output=html"),
@@ -105,18 +121,25 @@ def test_the_plan_of_init_restores_and_is_rolled_back(responder: Responder) -> N
     finish(responder)
 
 
-def test_an_api_server_outside_the_plan_is_found(responder: Responder) -> None:
+def test_a_run_that_would_leave_out_a_host_is_refused(responder: Responder) -> None:
+    # The plan lacks a2.
     responder.write_plan(controlPlane={"hosts": API_HOSTS[:1]})
     responder.runbook("run", responder.plan, "--yes", code=3)
     assert responder.blocker("ApiServersListed", "10.0.1.31")
+
+    # The plan lists only m1, but the API servers also use m2.
     responder.write_plan(
         controlPlane={"hosts": API_HOSTS}, nodes=yaml.safe_load(responder.plan.read_text())["spec"]["nodes"][:1]
     )
     responder.runbook("run", responder.plan, "--yes", code=3)
     assert responder.blocker("ApiServerManifest", "10.0.1.11")
+
+    # The plan lists no API hosts, so the API servers' manifests are expected on the members.
     responder.write_plan()
     responder.runbook("run", responder.plan, "--yes", code=3)
     assert responder.blocker("Manifests", "kube-apiserver.yaml")
+
+    # The plan is complete, but an API host cannot be left out with --without.
     responder.write_plan(controlPlane={"hosts": API_HOSTS})
     responder.runbook("run", responder.plan, "--yes", "--without", "a2", code=2)
     assert_serves(responder, "later")
@@ -125,21 +148,22 @@ def test_an_api_server_outside_the_plan_is_found(responder: Responder) -> None:
 def test_another_machine_takes_over_and_rolls_back(
     responder: Responder, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    other = Responder(responder.lab, tmp_path_factory.mktemp("other"))
-    responder.kill_at(("run", responder.plan, "--yes"), at("StartEtcd"))
-    other.runbook("adopt", "--host=10.0.1.31", *responder.logins()[-2:])
-    other.runbook("rollback")
+    other_machine = Responder(responder.lab, tmp_path_factory.mktemp("other"))
+    responder.kill_at(("run", responder.plan, "--yes"), at_start_of("StartEtcd"))
+    other_machine.runbook("adopt", "--host=10.0.1.31", *responder.logins()[-2:])  # a2, with the SSH options
+    other_machine.runbook("rollback")
     assert_serves(responder, "later")
-    finish(other)
+    finish(other_machine)
 
 
 def test_an_api_host_gets_crictl_and_its_kubelet_is_started(responder: Responder) -> None:
+    """The plan uploads crictl to a host that lacks it, and lets the run start the stopped kubelet."""
     (tools := responder.home / "tools").mkdir()
     (tools / "crictl").write_text('#!/bin/sh\nexec /opt/runbook-lab/bin/crictl "$@"\n')
     (tools / "crictl").chmod(0o755)
     on(responder, "a2", "mv /usr/local/bin/crictl /root; systemctl stop kubelet")
-    more = {"tools": {"upload": str(tools)}, "restore": {"startKubelet": True}}
-    responder.write_plan(controlPlane={"hosts": API_HOSTS}, **more)
+    settings = {"tools": {"upload": str(tools)}, "restore": {"startKubelet": True}}
+    responder.write_plan(controlPlane={"hosts": API_HOSTS}, **settings)
     responder.runbook("run", responder.plan, "--yes")
     assert_serves(responder, "snapshot")
     finish(responder)
@@ -155,30 +179,32 @@ def test_a_backup_needs_only_the_members(responder: Responder) -> None:
     responder.runbook("snapshot", "verify", f"file://{store}?latest=verified")
 
 
-def mend(responder: Responder) -> list[str]:
-    """Run triage's plans until it recommends nothing, and return its ways."""
-    ways: list[str] = []
-    apart = [f"--host=root@{host['host']}" for host in API_HOSTS]
-    while (said := responder.triage(*apart, "-o", "plans"))["recommended"] != "nothing" and len(ways) < 4:
-        ways.append(said["recommended"])
-        responder.runbook("run", responder.home / said["ways"][ways[-1]]["plan"], "--yes")
+def follow_triage(responder: Responder) -> list[str]:
+    """Run the plans that triage recommends until it recommends nothing. Return the IDs of those recovery options."""
+    chosen: list[str] = []
+    api_hosts = [f"--host=root@{host['host']}" for host in API_HOSTS]
+    while (report := responder.triage(*api_hosts, "-o", "plans"))["recommended"] != "nothing" and len(chosen) < 4:
+        chosen.append(report["recommended"])
+        responder.runbook("run", responder.home / report["ways"][chosen[-1]]["plan"], "--yes")
         finish(responder)
-    return ways
+    return chosen
 
 
 def test_triage_restarts_an_api_server_and_replaces_a_member(responder: Responder) -> None:
     do(responder, "stop m2", "wipe m2", "start m2")
     on(responder, "a2", "systemctl stop kubelet; crictl stop $(crictl ps -q --name kube-apiserver)")
-    untouched = on(responder, "a1", "crictl ps -q --name kube-apiserver")
-    assert sorted(mend(responder)) == ["replace-member", "restart"]
+    container_on_a1 = on(responder, "a1", "crictl ps -q --name kube-apiserver")
+    assert sorted(follow_triage(responder)) == ["replace-member", "restart"]
     assert_serves(responder, "later")
-    assert on(responder, "a1", "crictl ps -q --name kube-apiserver") == untouched
+    assert on(responder, "a1", "crictl ps -q --name kube-apiserver") == container_on_a1
 
 
 def test_triage_restores_from_the_last_disk(responder: Responder) -> None:
-    # Not m2: once it has been replaced, it joins again with an empty disk, and the quorum is back.
+    """Two of three members lose their data, so the cluster is restored from the data of the third."""
+    # m2 must be the survivor. An earlier test replaces m2, and a replaced member joins again by itself with an empty
+    # disk, which would bring the quorum back.
     do(responder, "stop m1 m3", "wipe m1 m3", "start m1 m3")
-    assert mend(responder) == ["survivor"]
+    assert follow_triage(responder) == ["survivor"]
     assert_serves(responder, "later")
 
 

@@ -31,6 +31,7 @@ from tests.support.healthy_cluster import (
 
 BLOCKS, WARNS, HELD = Severity.BLOCKS, Severity.WARNS, Severity.LOCKED_BY_OTHER_RUN
 THERE = replace(PLAN, snapshot=Snapshot("host://m2/opt/etcd.db", Path("/opt/etcd.db"), node="m2"))
+"""A plan whose snapshot is a file on the node m2."""
 
 
 def ends_with(*words: str) -> Callable[[tuple[str, ...]], bool]:
@@ -100,6 +101,7 @@ def with_unplanned_member(living: bool) -> list[Change]:
 
 
 def no_etcd() -> Change:
+    """Let every query of etcd's members or status time out, on all hosts."""
     dead = fixed_answer("", 1, "Error: context deadline exceeded")
     return change_answer(lambda w: "member" in w or ("endpoint" in w and "status" in w), dead, on="")
 

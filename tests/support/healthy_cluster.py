@@ -677,7 +677,7 @@ def findings(
     hosts: FakeHosts | None = None,
     fetching: Fetching | None = None,
 ) -> list[Finding]:
-    """All findings of the group on hosts that answer so."""
+    """Run the group's checks on healthy fake hosts, altered by ``changes``. The hosts in ``silent`` do not answer."""
     inputs = replace(inputs, workers=replace(inputs.workers, required=group == "verify"))
     fake = hosts or FakeHosts(plan, changes, silent)
     targets = [Target(plan, inputs, p) for p in plan_hosts(plan) if p.name not in inputs.absent]

@@ -1,4 +1,18 @@
-"""What the releases really wrote (tests/compat/stored) opens, whole, in today's program."""
+"""Today's program can read everything that earlier releases wrote. Their real files are in tests/compat/stored.
+
+`release.stored` is one release's directory. FIRST is 0.1.0, SECOND is 0.2.0, and so on. Only FIRST did not sign its
+journals. A list such as WITH_REPAIRS has the releases with that feature. Each stored run is named after its scenario,
+such as "killed"; tests/compat/record.py has the scenarios.
+
+The fixture `laptop` is a user's machine with today's program:
+
+- `laptop.run(release, name)` copies a stored run to it, and `laptop.store(release)` copies a backup store.
+- `laptop.type(...)` runs a runbook command, and asserts that the exit code is `code`, by default 0.
+- `laptop.document(...)` does the same, and returns the parsed JSON output.
+
+`options.broken` and `shapes.broken` list the incompatible changes in the command line and in the structure of JSON
+output. docs/terms.md explains the product's words, such as journal, hold, bundle and drill.
+"""
 
 import contextlib
 import gzip
@@ -59,14 +73,29 @@ each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
 each_resumable = pytest.mark.parametrize("release", RESUMABLE, ids=str)
 each_with_own_steps = pytest.mark.parametrize("release", WITH_OWN_STEPS, ids=str)
 each_with_facts = pytest.mark.parametrize("release", WITH_FACTS, ids=str)
+# Each of these lists has pairs of a release and the name of a stored run.
 RESTORES = [(release, name) for release in RELEASES for name in ("refused", "killed", "closed")]
-OTHERS = [(release, name) for release in WITH_REPAIRS for name in ("replace", "renewal", "units", "new-machines")]
-INCIDENTS = [(one, name) for one in WITH_FACTS for name in ("undelete", "reissue", "revert", "readdress", "fence")]
-OTHERS += INCIDENTS
-OTHERS += [(release, "own-steps") for release in WITH_OWN_STEPS]
+OTHER_RUNS = [(release, name) for release in WITH_REPAIRS for name in ("replace", "renewal", "units", "new-machines")]
+INCIDENTS = [
+    (release, name) for release in WITH_FACTS for name in ("undelete", "reissue", "revert", "readdress", "fence")
+]
+OTHER_RUNS += INCIDENTS
+OTHER_RUNS += [(release, "own-steps") for release in WITH_OWN_STEPS]
 PAUSED = [(release, "paused") for release in WITH_OWN_STEPS]
 KEPT_SNAPSHOTS = [(release, "kept-snapshot") for release in WITH_KEPT_SNAPSHOTS]
-SAME = ("run", "state", "refused", "closed", "step", "step_state", "steps", "outage_seconds", "absent", "updated")
+# The keys of a status whose values must be what the release itself printed.
+STABLE_KEYS = (
+    "run",
+    "state",
+    "refused",
+    "closed",
+    "step",
+    "step_state",
+    "steps",
+    "outage_seconds",
+    "absent",
+    "updated",
+)
 
 
 @pytest.fixture
@@ -75,7 +104,7 @@ def laptop(tmp_path, monkeypatch):
     return Laptop(tmp_path)
 
 
-def until(run, **fields):
+def cut_journal_after(run, **fields):
     """Cut the journal after the first line with these fields."""
     cut(run, next(line["seq"] for line in run.read_lines() if fields.items() <= line.items()))
 
@@ -103,15 +132,15 @@ def test_plans_are_valid_and_can_be_previewed(release, laptop):
     assert laptop.document("preview", release.stored / "plans/restore.yaml")["steps"]
 
 
-@pytest.mark.parametrize(("release", "name"), RESTORES + PAUSED + KEPT_SNAPSHOTS + OTHERS, ids=str)
+@pytest.mark.parametrize(("release", "name"), RESTORES + PAUSED + KEPT_SNAPSHOTS + OTHER_RUNS, ids=str)
 def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name, laptop):
-    run, said = laptop.run(release, name), (release.stored / name / "status.json").read_text()
+    run, recorded = laptop.run(release, name), (release.stored / name / "status.json").read_text()
     shown = laptop.type("status", run.id, "--output", "json").stdout
     (listed,) = laptop.document("runs")["runs"]
     for document in (json.loads(shown), listed):
-        assert {key: document[key] for key in SAME} == {key: json.loads(said)[key] for key in SAME}
+        assert {key: document[key] for key in STABLE_KEYS} == {key: json.loads(recorded)[key] for key in STABLE_KEYS}
         assert document["unsigned"] is (release is FIRST)
-    assert shapes.broken(shapes.of_output(said), shapes.of_output(shown)) == []
+    assert shapes.broken(shapes.of_output(recorded), shapes.of_output(shown)) == []
     reported = laptop.document("report", run.id)
     assert reported["journal"]["lines"] == run.journal_path.read_bytes().count(b"\n")
     assert reported["journal"]["head"] == journal.line_sha256(run.journal_path.read_bytes().splitlines()[-1])
@@ -124,13 +153,16 @@ def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name,
     assert bool(reported["outcome"]["notes"]) is (release is FIRST)
 
 
-@pytest.mark.parametrize(("release", "name"), [*((release, "closed") for release in RESUMABLE), *OTHERS], ids=str)
+@pytest.mark.parametrize(("release", "name"), [*((release, "closed") for release in RESUMABLE), *OTHER_RUNS], ids=str)
 def test_a_run_keeps_its_steps_and_its_plan(release, name, laptop):
-    """A resume would repeat a step that has another ID, and a rollback would not undo it."""
+    """Step IDs and the plan's digest must not change.
+
+    A resume would repeat a step whose ID has changed, and a rollback would not undo that step.
+    """
     run = laptop.run(release, name)
     lines = run.read_lines()
-    first = next(number for number, line in enumerate(lines) if line.get("to") == "complete")
-    assert {step.id() for step in procedure_of_run(lines[0]).steps} >= set(replay(lines[:first]).steps)
+    completed_at = next(number for number, line in enumerate(lines) if line.get("to") == "complete")
+    assert {step.id() for step in procedure_of_run(lines[0]).steps} >= set(replay(lines[:completed_at]).steps)
     assert laptop.document("preview", run.path / "plan.yaml")["steps"]
     plan = planfile.load(run.path / "plan.yaml", repairs=True)
     assert plan_digest(plan) == lines[0]["plan_digest"]
@@ -145,7 +177,8 @@ def test_a_run_keeps_its_steps_and_its_plan(release, name, laptop):
         ("own-steps", ["undone", "undone", "done", "done", "done"]),
     ],
 )
-def test_own_steps_stand_where_their_release_left_them(release, name, outcomes, laptop):
+def test_custom_steps_have_the_outcomes_that_their_release_recorded(release, name, outcomes, laptop):
+    """The custom steps of a plan are called "own steps" in the JSON."""
     run, recorded = laptop.run(release, name), json.loads((release.stored / name / "status.json").read_text())
     shown = laptop.document("status", run.id)
     assert [step["outcome"] for step in shown["own_steps"]] == outcomes
@@ -168,6 +201,7 @@ def test_a_snapshot_that_a_rollback_kept_is_still_named(release, name, laptop):
 
 @each_with_own_steps
 def test_a_hold_forbids_pruning(release, laptop):
+    """The listing recognizes the hold's file (it is not "foreign"), and nothing is pruned until it is removed."""
     store, _ = laptop.store(release, "hold")
     (hold,) = store.glob("*.hold.json")
     written = set(store.iterdir())
@@ -193,10 +227,12 @@ def test_a_plan_keeps_its_digest(release):
 
 
 def content(path):
+    """Return the file's bytes, decompressed if it is a .gz file."""
     return gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
 
 
 def leaves(value, path=()):
+    """Return each scalar of a JSON value with its path, so that `<=` tests whether one value contains another."""
     if not isinstance(value, dict | list):
         return {(path, value)}
     items = value.items() if isinstance(value, dict) else enumerate(value)
@@ -204,14 +240,18 @@ def leaves(value, path=()):
 
 
 @pytest.mark.parametrize(("release", "name"), INCIDENTS, ids=str)
-def test_facts_open_whole_and_give_the_same_answer(release, name, laptop):
-    kept, file = release.stored / name / "triage", laptop.home / "facts.json"
-    file.write_bytes(content(kept / "facts.json.gz"))
-    again = json.loads(saved.serialize(saved.read(file)))
-    assert leaves(json.loads(file.read_text())["facts"]) - leaves(again["facts"]) == set()
-    said, today = content(kept / "report.json.gz"), laptop.type("triage", "--facts", file, "--output", "json").stdout
-    assert json.loads(today)["recommended"] == json.loads(said)["recommended"]
-    assert shapes.broken(shapes.of_output(said), shapes.of_output(today)) == []
+def test_saved_facts_load_without_loss_and_give_the_same_recommendation(release, name, laptop):
+    """Facts are what triage has collected from the hosts. They can be saved, and given to `triage --facts` later."""
+    directory, file = release.stored / name / "triage", laptop.home / "facts.json"
+    file.write_bytes(content(directory / "facts.json.gz"))
+    saved_again = json.loads(saved.serialize(saved.read(file)))
+    assert leaves(json.loads(file.read_text())["facts"]) - leaves(saved_again["facts"]) == set()
+    recorded, today = (
+        content(directory / "report.json.gz"),
+        laptop.type("triage", "--facts", file, "--output", "json").stdout,
+    )
+    assert json.loads(today)["recommended"] == json.loads(recorded)["recommended"]
+    assert shapes.broken(shapes.of_output(recorded), shapes.of_output(today)) == []
 
 
 @each_with_facts
@@ -220,13 +260,18 @@ def test_the_plans_of_triage_are_valid(release, laptop):
 
 
 def bring_kept_copies(release, laptop):
-    """Return their keys. The files get today's date, because old ones are removed."""
+    """Copy the release's kept copies to the laptop, and return their keys.
+
+    A kept copy is encrypted data that runbook has downloaded and keeps in its state directory for a later command. The
+    files get today's date, because runbook removes old ones.
+    """
     shutil.copytree(release.stored / "kept/state", laptop.home / "state", copy_function=shutil.copy)
     (laptop.home / "state").chmod(0o700)
     return json.loads((release.stored / "kept/keys.json").read_text())
 
 
 def test_a_kept_parcel_is_found_by_its_plan(laptop):
+    """A parcel is the file with the deleted objects that an undelete sends to a host."""
     secret = bring_kept_copies(FOURTH, laptop)["deleted"]
     packed = KeptCopy.for_plan(planfile.load(FOURTH.stored / "kept/undelete.yaml", repairs=True)).read(secret.encode())
     assert {item.id.name for item in parcel.read_items(packed)} >= {"shop", "web", "db", "data"}
@@ -235,6 +280,7 @@ def test_a_kept_parcel_is_found_by_its_plan(laptop):
 
 @pytest.mark.parametrize("release", WITH_SPARE_KEYS, ids=str)
 def test_the_record_of_a_deletion_says_what_is_not_back(release, laptop):
+    """`owed` lists the deleted objects that are not known to be back in the cluster."""
     bring_kept_copies(release, laptop)
     (copy,) = KeptCopy.list_all()
     assert {"namespace/shop", "secret/shop/db"} <= set(copy.read_record().owed)
@@ -242,7 +288,11 @@ def test_the_record_of_a_deletion_says_what_is_not_back(release, laptop):
 
 @pytest.mark.parametrize("release", WITH_SPARE_KEYS, ids=str)
 def test_a_hosts_files_open_the_spare_key(release, laptop):
-    """Of etcd's private key, only the checksum is stored."""
+    """A kept copy's key is also stored encrypted with a secret that is derived from a host's files.
+
+    The test derives that secret from the stored files. Only the checksum of etcd's private key is stored, so the script
+    is changed to read the checksum instead of computing it.
+    """
     keys = bring_kept_copies(release, laptop)
     for name, text in keys["host"].items():
         (laptop.home / name).write_text(text)
@@ -263,14 +313,17 @@ def test_the_kept_objects_of_an_undelete_are_found_and_decrypted(release, laptop
 
 
 @each_with_facts
-def test_a_kept_moment_is_found_and_decrypted(release, laptop, monkeypatch):
+def test_a_kept_point_in_time_snapshot_is_found_and_decrypted(release, laptop, monkeypatch):
+    """The kept copy is a snapshot that was built for a point in time. Its .order file is named after the revision."""
     keys = bring_kept_copies(release, laptop)["copies"]
     monkeypatch.setattr(boot_key, "read", lambda name: bytes.fromhex(keys[name]))  # they were in the laptop's memory
-    (hold,), (order,) = (laptop.home.glob(f"state/copies/*/*.{suffix}") for suffix in ("held", "order"))
-    with contextlib.ExitStack() as held:
-        plan = point_in_time_copy.reopen_snapshot(planfile.load(release.stored / "kept/moment.yaml"), held, hold.stem)
+    (held_file,), (order_file,) = (laptop.home.glob(f"state/copies/*/*.{suffix}") for suffix in ("held", "order"))
+    with contextlib.ExitStack() as stack:
+        plan = point_in_time_copy.reopen_snapshot(
+            planfile.load(release.stored / "kept/moment.yaml"), stack, held_file.stem
+        )
         file = shutil.copyfile(plan.snapshot.path, laptop.home / "moment.db")
-    assert laptop.document("snapshot", "verify", file)["revision"] == int(order.stem)
+    assert laptop.document("snapshot", "verify", file)["revision"] == int(order_file.stem)
     assert "replicas: 2" in laptop.type("snapshot", "extract", file, "deployment/shop/web").stdout
 
 
@@ -286,7 +339,7 @@ def test_a_bundle_has_the_files_of_its_plan(release, laptop):
     laptop.type("snapshot", "verify", f"file://{store}/{item.sidecar.name}", "--identity-file", key)
 
 
-@pytest.mark.parametrize(("release", "name"), [*((release, "closed") for release in RELEASES), *OTHERS], ids=str)
+@pytest.mark.parametrize(("release", "name"), [*((release, "closed") for release in RELEASES), *OTHER_RUNS], ids=str)
 def test_a_run_can_be_shown_wherever_it_stopped(release, name, laptop):
     lines = laptop.run(release, name).read_lines()
     for end in (line["seq"] for line in lines if line["event"] in ("state", "step")):
@@ -298,9 +351,10 @@ def test_a_run_can_be_shown_wherever_it_stopped(release, name, laptop):
 
 
 def test_the_outage_of_the_first_release_begins_with_its_controllers(laptop):
+    """In 0.1.0, the outage has begun once the controllers are stopped. `means` is the explanation in the status."""
     run = laptop.run(FIRST, "closed")
     untouched = replay(run.read_lines()[:5])
-    until(run, event="step", step="StopControllers", to="DONE")
+    cut_journal_after(run, event="step", step="StopControllers", to="DONE")
     shown = laptop.document("status")
     assert shown["outage_running"]
     assert shown["means"] != status.document([], untouched)["means"]
@@ -308,15 +362,16 @@ def test_the_outage_of_the_first_release_begins_with_its_controllers(laptop):
 
 @pytest.mark.parametrize("words", [("resume",), ("rollback", "--discard-writes")])
 def test_only_the_first_release_continues_its_run(words, laptop):
+    """Today's program refuses an unfinished run of 0.1.0, and prints how to install 0.1.0 and repeat the command."""
     run = laptop.run(FIRST, "closed")
-    until(run, event="end", step="SwapData")
+    cut_journal_after(run, event="end", step="SwapData")
     before = run.journal_path.read_bytes()
     refusal = laptop.document(*words, code=2)
-    install, again = refusal["next"]
+    install, repeat = refusal["next"]
     assert refusal["reference"] == "other-version"
     assert FIRST.commit in install
-    assert again.split()[1:3] == [words[0], run.id]
-    assert again.removesuffix(f"runbook {words[0]} {run.id}") in install
+    assert repeat.split()[1:3] == [words[0], run.id]
+    assert repeat.removesuffix(f"runbook {words[0]} {run.id}") in install
     assert laptop.document("status")["next"][0] == install
     assert run.journal_path.read_bytes() == before
 
@@ -329,6 +384,7 @@ def test_a_closed_run_of_the_first_release_is_not_open_again(laptop):
 
 
 def test_a_journal_of_the_first_release_grows_unsigned_and_its_chain_is_still_checked(laptop):
+    """Each line contains the hash of the line before it, so an edit is noticed even without signatures."""
     run = laptop.run(FIRST, "killed")
     with run.locked() as opened:
         assert "sig" not in opened.append("closed")
@@ -352,7 +408,8 @@ def test_a_signed_journal_cannot_continue_without_signatures(laptop):
     assert laptop.document("status", code=4)["reference"] == "journal-damaged"
 
 
-def on_the_host(release):
+def read_host_copy(release):
+    """Return the host's copy of the release's killed run, as `runbook adopt` reads it."""
     return host_copies.build_copy(
         {path.name: path.read_bytes() for path in host_copy(release).iterdir() if path.is_file()}
     )
@@ -361,14 +418,14 @@ def on_the_host(release):
 @each_resumable
 def test_a_run_is_taken_from_its_host(release):
     chosen = journal_choice.choose_journal(
-        {"m1": on_the_host(release)}, host_copy(release).name, host_copies.AdoptRequest()
+        {"m1": read_host_copy(release)}, host_copy(release).name, host_copies.AdoptRequest()
     )
     assert chosen.journal == (host_copy(release) / "journal.jsonl").read_bytes()
     assert chosen.history.status == "preparing"
 
 
 def test_an_unsigned_journal_is_never_taken_from_a_host():
-    copies = dict.fromkeys(("m1", "m2", "m3"), on_the_host(FIRST))
+    copies = dict.fromkeys(("m1", "m2", "m3"), read_host_copy(FIRST))
     with pytest.raises(UsageError) as refused:
         journal_choice.choose_journal(copies, host_copy(FIRST).name, host_copies.AdoptRequest(("m1",)))
     assert refused.value.reference == "other-version"
@@ -376,7 +433,7 @@ def test_an_unsigned_journal_is_never_taken_from_a_host():
 
 
 def test_one_unsigned_copy_does_not_block_a_signed_run():
-    copies = {"m1": on_the_host(FIRST), "m2": on_the_host(SECOND)}
+    copies = {"m1": read_host_copy(FIRST), "m2": read_host_copy(SECOND)}
     assert journal_choice.choose_journal(copies, host_copy(SECOND).name, host_copies.AdoptRequest()).source == "m2"
 
 
@@ -394,42 +451,48 @@ def test_a_stored_snapshot_is_listed_decrypted_and_verified(release, laptop):
     assert (listed["newest"], listed["foreign"]) == (written["name"], [])
     proof = laptop.document("snapshot", "verify", f"file://{store}?latest=verified", *key)
     assert (proof["sha256"], proof["revision"]) == (written["sha256"], written["revision"])
-    again = json.loads(next(store.glob("*.age.json")).read_text())
-    assert {key: again[key] for key in written} == written | {"verified": again["verified"]}
+    # Verifying rewrites the metadata file. Only `verified` may have changed.
+    rewritten = json.loads(next(store.glob("*.age.json")).read_text())
+    assert {field: rewritten[field] for field in written} == written | {"verified": rewritten["verified"]}
 
 
 @each_resumable
-def test_a_signed_and_followed_log_gives_the_writes_after_its_snapshot(release, laptop):
+def test_a_signed_shipped_log_is_replayed_on_top_of_its_snapshot(release, laptop):
+    """A restore from a store with a shipped log includes the writes that came after the snapshot."""
     store, (_, key) = laptop.store(release)
     plan = (release.stored / "plans/restore.yaml").read_text()
     snapshot = {"from": f"file://{store}?latest", "identityFile": str(key), "require": "signed"}
     snapshot["signedBy"] = [(release.stored / "signer.pub").read_text().strip()]
     plan = re.sub(r"(?m)^  snapshot:.*\n(    .*\n)+", f"  snapshot: {json.dumps(snapshot)}\n", plan)
     (laptop.home / "plan.yaml").write_text(plan)
-    with contextlib.ExitStack() as held:
-        built = supply.fetch_snapshot_for_reading(planfile.load(laptop.home / "plan.yaml"), held, io.StringIO())
+    with contextlib.ExitStack() as stack:
+        built = supply.fetch_snapshot_for_reading(planfile.load(laptop.home / "plan.yaml"), stack, io.StringIO())
         assert b"the snapshot" in built.path.read_bytes()
     assert built.recovery_report.revision > json.loads(next(store.glob("*.age.json")).read_text())["revision"]
 
 
 @each_resumable
-def test_pruning_keeps_a_log_with_its_base_for_follow_keep(release, laptop):
+def test_pruning_keeps_a_shipped_log_and_its_base_snapshot_for_48_hours(release, laptop):
+    """`spec.follow.keep` is 48 hours by default. After that, only the drill's evidence is left of the old files."""
     path, _ = laptop.store(release)
-    shelf = FilledStore(path)
+    filled_store = FilledStore(path)
     written = set(path.iterdir())
-    (base,) = catalogue.read(shelf.store, datetime.now(UTC)).items
+    (base,) = catalogue.read(filled_store.store, datetime.now(UTC)).items
     end = datetime.fromtimestamp(max(file.stat().st_mtime for file in path.glob("*.log")), UTC)
-    for hours, left in ((47, written), (49, set(path.glob("*.drill.*")))):
+    for hours, expected_files in ((47, written), (49, set(path.glob("*.drill.*")))):
         now = end + timedelta(hours=hours)
-        shelf.put(now=now, cluster=base.sidecar.cluster)
-        judged = pruning.decide(catalogue.read(shelf.store, now), base.sidecar.cluster, RetentionCounts(last=1), now)
-        list(pruning.carry_out(shelf.store, judged))
-        assert written & set(path.iterdir()) == left
+        filled_store.put(now=now, cluster=base.sidecar.cluster)
+        decision = pruning.decide(
+            catalogue.read(filled_store.store, now), base.sidecar.cluster, RetentionCounts(last=1), now
+        )
+        list(pruning.carry_out(filled_store.store, decision))
+        assert written & set(path.iterdir()) == expected_files
 
 
 @pytest.mark.slow
 @each_resumable
-def test_evidence_is_proven(release, laptop):
+def test_the_evidence_of_a_drill_still_passes_the_audit(release, laptop):
+    """Evidence is the signed report of a drill."""
     store, _ = laptop.store(release)
     (statement,) = store.glob("*.drill.json")
     policy = audit.AuditPolicy(b"drill " + (release.stored / "signer.pub").read_bytes())
@@ -437,7 +500,7 @@ def test_evidence_is_proven(release, laptop):
 
 
 @each_release
-def test_the_files_are_small_and_name_no_machine(release):
+def test_the_stored_files_are_small_and_contain_no_local_path_or_pem_key(release):
     files = [path for path in release.stored.rglob("*") if path.is_file()]
     runs = list(release.stored.glob("*/runs/*"))
     assert sum(path.stat().st_size for path in files) < 75_000 * len(runs)
@@ -448,6 +511,7 @@ def test_the_files_are_small_and_name_no_machine(release):
 def test_a_complete_run_with_a_journal_of_the_first_release_is_finished(tmp_path, monkeypatch):
     """The run is on the fake hosts, so its journal is rewritten here. tests/compat does this with the real 0.1.0."""
     responder = FakeResponder(tmp_path, monkeypatch)
+    # Strip the signatures from a new run's journal, and rebuild its chain of hashes.
     run, raw, prev = responder.restore(), b"", journal.FIRST_PREV
     for line in run.read_lines():
         line = {key: value for key, value in line.items() if key not in ("format", "public_key", "sum", "sig")}

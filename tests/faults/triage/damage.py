@@ -25,6 +25,7 @@ PKI, NAMESPACE = "/etc/kubernetes/pki", "/registry/namespaces/payments"
 
 
 def do(responder: LabResponder, *lines: str) -> None:
+    """Apply lines of the form "ACTION HOST...", such as "stop m1 m3". Without a host, the action applies to m1."""
     for action, *hosts in map(str.split, lines):
         for host in hosts or ["m1"]:
             if action in ACTIONS:

@@ -16,7 +16,7 @@ from tests.lab.kit import LabResponder
 
 class Responder(LabResponder):
     def logins(self, user: str = "root", hosts: str = "") -> list[str]:
-        """The options that name the hosts."""
+        """Return one --host option for each node, followed by the two options for the SSH key and the known hosts."""
         lab = self.lab
         words = [f"--host={user}@{node.ip}" for node in lab.nodes if not hosts or node.name in hosts]
         return [*words, f"--identity-file={lab.identity}", f"--known-hosts-file={lab.known_hosts}"]
@@ -47,7 +47,7 @@ class Responder(LabResponder):
                 self.paste(step["command"])
 
     def assert_whole(self, era: str = "kept") -> None:
-        """All members are in one cluster, take writes, and have the data."""
+        """Assert that all members are in one cluster, accept writes, and have this value in the key ``era``."""
         self.lab.wait_healthy(180)  # a member that has just come back may take a write before it can serve a read
         for node in self.lab.nodes:
             takes_writes(self, node.name)

@@ -1,4 +1,8 @@
-"""Who waits for a store that says nothing is told so, seldom, and only of what the store keeps waiting."""
+"""When a backup store does not respond, the user gets a warning, at growing intervals.
+
+Only the time spent waiting for the store counts. In `silence.waiting(symptom, timeout)`, the symptom is the wording for
+the warning, and the timeout is the number of seconds after which runbook would give up.
+"""
 
 from __future__ import annotations
 
@@ -18,22 +22,25 @@ URL = "s3://bucket/prod"
 
 
 class Clock:
-    """Seconds that pass only when they are told to."""
+    """A fake clock that advances only when the test says so."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.now = 1000.0
         monkeypatch.setattr(stall_warning, "time", SimpleNamespace(monotonic=lambda: self.now))
 
-    def passes(self, still: Silence, seconds: int) -> None:
+    def advance(self, silence: Silence, seconds: int) -> None:
+        """Advance second by second, and let the silence warn after each second."""
         for _ in range(seconds):
             self.now += 1
-            still.report_if_long()
+            silence.report_if_long()
 
 
-def failed(clock: Clock, still: Silence, nothing: str, most: float, seconds: int, error: StoreTrouble) -> None:
-    """So long a wait, which then ends with that error."""
-    with contextlib.suppress(StoreTrouble), still.waiting(nothing, most):
-        clock.passes(still, seconds)
+def wait_and_fail(
+    clock: Clock, silence: Silence, symptom: str, timeout: float, seconds: int, error: StoreTrouble
+) -> None:
+    """Wait for the store for ``seconds``, and end the wait with ``error``."""
+    with contextlib.suppress(StoreTrouble), silence.waiting(symptom, timeout):
+        clock.advance(silence, seconds)
         raise error
 
 
@@ -43,57 +50,64 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 
 
 def test_a_word_after_fifteen_seconds_and_then_ever_more_seldom(clock: Clock) -> None:
-    told: list[str] = []
-    still = Silence(URL, told.append)
-    with still.waiting("not confirmed any data", 240):
-        clock.passes(still, 14)
-        assert told == []
-        clock.passes(still, 236)
-    assert len(told) == 5
-    golden(*told)
+    """The warnings come after 15, 30, 60, 120 and 240 seconds."""
+    warnings: list[str] = []
+    silence = Silence(URL, warnings.append)
+    with silence.waiting("not confirmed any data", 240):
+        clock.advance(silence, 14)
+        assert warnings == []
+        clock.advance(silence, 236)
+    assert len(warnings) == 5
+    golden(*warnings)
 
 
 def test_progress_resets_the_silence_and_time_spent_elsewhere_is_not_counted(clock: Clock) -> None:
-    told: list[str] = []
-    still = Silence(URL, told.append)
+    warnings: list[str] = []
+    silence = Silence(URL, warnings.append)
     for _ in range(10):
-        with still.waiting("not confirmed any data", 240):
-            clock.passes(still, 14)
-        clock.now += 100  # for the next piece, which a host is slow to give
-    failed(clock, still, "not answered", 30, 14, NotThere("no such file", ""))  # which is an answer
-    with still.waiting("not answered", 30):
-        clock.passes(still, 14)
-    assert told == []
+        with silence.waiting("not confirmed any data", 240):
+            clock.advance(silence, 14)
+        clock.now += 100  # spent waiting for a host, not for the store
+    wait_and_fail(clock, silence, "not answered", 30, 14, NotThere("no such file", ""))  # this error is an answer
+    with silence.waiting("not answered", 30):
+        clock.advance(silence, 14)
+    assert warnings == []
 
 
 def test_a_failure_that_is_tried_again_is_the_same_silence(clock: Clock) -> None:
-    told: list[str] = []
-    still = Silence(URL, told.append)
-    silent = StoreTrouble("it does not answer", "")
-    failed(clock, still, "sent nothing", 180, 14, silent)
-    failed(clock, still, "not answered", 120, 2, silent)
-    golden(*told)
-    clock.now += 60  # much later, something else is asked
-    with still.waiting("not answered", 120):
-        clock.passes(still, 14)
-    assert len(told) == 1
+    """14 seconds and a retry of 2 seconds add up, so they pass the threshold of 15 seconds."""
+    warnings: list[str] = []
+    silence = Silence(URL, warnings.append)
+    no_answer = StoreTrouble("it does not answer", "")
+    wait_and_fail(clock, silence, "sent nothing", 180, 14, no_answer)
+    wait_and_fail(clock, silence, "not answered", 120, 2, no_answer)
+    golden(*warnings)
+    clock.now += 60  # a request after a pause begins a new silence
+    with silence.waiting("not answered", 120):
+        clock.advance(silence, 14)
+    assert len(warnings) == 1
 
 
 @pytest.mark.slow
 def test_each_kind_of_wait_calls_its_callback_while_it_lasts() -> None:
-    looks = threading.Semaphore(0)
+    """The warning is printed from this callback, so a wait that never called it would never warn."""
+    callbacks = threading.Semaphore(0)
 
-    def two_looks() -> bytes:
-        assert all(looks.acquire(timeout=60) for _ in range(2))
+    def slow_work() -> bytes:
+        """Block until the waiting side has called its callback twice."""
+        assert all(callbacks.acquire(timeout=60) for _ in range(2))
         return b"at last"
 
-    assert await_result(run_in_thread(two_looks), looks.release) == b"at last"
+    # Waiting for the result of a thread.
+    assert await_result(run_in_thread(slow_work), callbacks.release) == b"at last"
 
-    looks, feed = threading.Semaphore(0), Feed(1)
-    taker = run_in_thread(two_looks)
-    assert feed.put(b"taken", taker, pytest.fail)
-    assert not feed.put(b"not taken", taker, looks.release)
-    assert taker.result() == b"at last"
+    # Waiting for room in a queue of one item. The receiver never reads, so only the second `put` waits.
+    callbacks, feed = threading.Semaphore(0), Feed(1)
+    receiver = run_in_thread(slow_work)
+    assert feed.put(b"taken", receiver, pytest.fail)
+    assert not feed.put(b"not taken", receiver, callbacks.release)
+    assert receiver.result() == b"at last"
 
-    looks = threading.Semaphore(0)
-    assert list(read_ahead((two_looks() for _ in range(1)), 2, looks.release)) == [b"at last"]
+    callbacks = threading.Semaphore(0)
+    # Waiting for the next piece of a stream.
+    assert list(read_ahead((slow_work() for _ in range(1)), 2, callbacks.release)) == [b"at last"]
