@@ -128,7 +128,7 @@ LEARNER = Cause(
 TWO_VOTERS = Cause(
     id="two-voters",
     layer=Layer.ETCD,
-    title="The cluster has two voters, and stops if either fails",
+    title="The cluster has two voting members, and stops if either fails",
     remedy="add a third member soon",
     severity=ProblemSeverity.RISK,
 )
