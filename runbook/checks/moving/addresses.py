@@ -81,7 +81,7 @@ OLD_ADDRESS_USE = Fact(
 
 
 class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
-    """A moved host has its new address, and no copy of it runs at the old one."""
+    """A moved host answers at its new address, and not at the old one."""
 
     advice = (
         "Correct the address in the plan or on the host. If the host can get its old address back, "
@@ -232,7 +232,7 @@ def _find_move_faults(
 
 
 class Signing(Surveyed, id="Signing"):
-    """The hosts can sign certificates for their new names, and their clocks are right."""
+    """The hosts can sign new certificates, and their clocks are right."""
 
     advice = "Correct the clock, or have the owner of the CA add the names to the certificates."
     if_ignored = "the signing fails, or the other hosts reject the dates of the new certificates"

@@ -150,7 +150,7 @@ def _is_blocking(plan: Plan, inputs: RunInputs, node: Node, flaw: CertificateFla
 
 
 class NamedCertificates(CertificatesValid, id="NamedCertificates"):
-    """The certificates that the services are configured with are valid."""
+    """The certificates that the services use are valid."""
 
     advice = "Issue the certificate again with the tool that installed the cluster, or correct the plan."
 

@@ -126,7 +126,7 @@ ENCRYPTION = Fact(
 
 
 class Encryption(ContentCheck, id="Encryption"):
-    """Every API server has the encryption keys and KMS plugins that the snapshot needs."""
+    """Every API server can decrypt the snapshot's encrypted objects."""
 
     rank = Rank.DATA
     advice = "Give the API server the encryption keys from the time of the snapshot, and start its KMS plugins."
