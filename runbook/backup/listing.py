@@ -169,10 +169,12 @@ def _build_table(
     notes = [f"{item.name}: {item.why or 'never verified'}" for item in contents.items if not item.is_good]
     usable = {item.name for item in contents.items if item.is_good}
     notes += [
-        f"the shipped log that follows {base} cannot be restored without that snapshot"
+        f"the log that was shipped after {base} cannot be restored without that snapshot"
         for base in contents.logs
         if base not in usable
     ]
+    if usable:
+        notes.append("a snapshot marked with + was verified, and has no known problem")
     if plain := sum(not item.sidecar.stored.recipients for item in contents.items if item.sidecar):
         notes.append(f"snapshots that are not encrypted: {plain} of {len(contents.items)}")
     notes += _notes_about_bundles(contents)

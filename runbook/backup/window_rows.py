@@ -70,7 +70,7 @@ def _describe_newest(window: RecoveryWindow, end: datetime, now: datetime) -> It
     if window.is_foreign:
         place = f"another tool's file {window.source}"
     elif window.snapshot and window.snapshot.taken_at < end:
-        place = f"the shipped log that follows {window.source}"
+        place = f"the log that was shipped after the snapshot {window.source}"
     else:
         place = window.source
     yield f"{_format_age(end, now)} old, in {place}"

@@ -41,7 +41,7 @@ MAX_POLL_SECONDS = 5.0
 STAGES = {
     0: "connections",
     1: "locks and clocks",
-    2: "all other checks",
+    2: "the main checks",
 }
 """The progress message of each round; see ``Check.round``."""
 

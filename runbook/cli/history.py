@@ -29,7 +29,7 @@ SSH_WINDOW_SIZE = 1 << 18
 HINT = """The log has no timestamps, so TIME is the last Lease renewal before the change.
 ~ marks an estimate.
 To go back, add ?until=before-delete:OBJECT or ?until=REVISION to spec.snapshot.from.
-?until=REVISION keeps that revision, so give one less than that of the first unwanted change."""
+?until=REVISION includes that revision: take the first unwanted revision, and subtract 1."""
 
 
 @click.command(epilog="Example: runbook history plan.yaml --deleted --since 2h")

@@ -37,8 +37,8 @@ BUMP_SINCE = (3, 5, 10)
 KNOWN_BUGS: tuple[tuple[Version, Version, str], ...] = (
     ((3, 5, 0), (3, 5, 2), "data may become inconsistent after a crash"),
     ((3, 5, 0), (3, 5, 5), "a crash during defragmentation corrupts data"),
-    ((3, 5, 0), (3, 5, 22), "a snapshot applied during defragmentation corrupts data"),
-    ((3, 6, 0), (3, 6, 4), "a snapshot applied during defragmentation corrupts data"),
+    ((3, 5, 0), (3, 5, 22), "receiving the leader's snapshot during defragmentation corrupts data"),
+    ((3, 6, 0), (3, 6, 4), "receiving the leader's snapshot during defragmentation corrupts data"),
     ((3, 5, 20), (3, 5, 23), "a learner's promotion may be lost"),
 )
 """First affected version, last affected version, and the bug, from etcd's changelogs."""

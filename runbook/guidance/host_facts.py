@@ -88,7 +88,7 @@ class HostFact:
         """The host's state, as far as known."""
         confirmed = "; ".join(part for part in (self.state_text, self.kept_text) if part)
         if self.unconfirmed_action:
-            return f"{self.unconfirmed_action}, and the result is not confirmed; before that: {confirmed}"
+            return f"{self.unconfirmed_action}, and the result is not confirmed; last confirmed state: {confirmed}"
         return confirmed
 
     def __str__(self) -> str:

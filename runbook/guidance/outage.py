@@ -96,7 +96,7 @@ def describe_last_seen(history: RunHistory) -> str:
             f"the {data_label} cluster is not confirmed to work on {hosts}, which you accepted with `finish --accept`"
         )
     if history.served_at:
-        return f"the {data_label} cluster served on all checked hosts at {format_timestamp(history.served_at)}"
+        return f"the {data_label} cluster was working on all checked hosts at {format_timestamp(history.served_at)}"
     if done_at := history.done_at(history.step_with_effect(Effect.VERIFIES)):
         return f"the {data_label} cluster was verified at {format_timestamp(done_at)}"
     if done_at := history.done_at(history.step_with_effect(Effect.ENDS_OUTAGE)):

@@ -171,7 +171,7 @@ def _format_way(way: Way, screen: Screen) -> Iterator[str]:
     text_by_label = {
         "Why:": way.why,
         "Why not:": way.why_not,
-        "Lost:": way.loses,
+        "Loses:": way.loses,
         "Outage:": way.outage,
         "Plan:": way.plan,
     }

@@ -140,7 +140,7 @@ class VerdictScreen:
             yield from self._format_labelled("Outage:", way.outage)
         yield from self._format_next_steps()
         if changes_hosts:
-            yield from self._format_labelled("Lost:", way.loses)
+            yield from self._format_labelled("Loses:", way.loses)
         if not options_above:
             yield from self._format_options()
         yield from self._format_rival_copies()
@@ -209,7 +209,7 @@ class VerdictScreen:
         if usual := listed(name for gap_id, name in _USUAL_GAPS.items() if any(gap.id == gap_id for gap in gaps)):
             parts.append(usual)
         others = [way for way in self.ways[1:] if way.open and way.id is not Cure.INVESTIGATE]
-        hint = f"For {'all options' if others else 'details'}, add --explain."
+        hint = f"For {'other ways to recover' if others else 'details'}, add --explain."
         yield from self.screen.wrap(f"Not checked: {'; '.join(parts)}. {hint}" if parts else hint, "", "  ")
 
     def _format_notes_and_risks(self, notes: Sequence[str]) -> Iterator[str]:
@@ -398,11 +398,11 @@ class VerdictScreen:
         if undelete := _first_open(self.ways, Cure.UNDELETE):
             yield from self.screen.wrap("If that was an accident, this undoes it, with no outage:")
             yield from self._format_commands(undelete.steps[:1])
-            yield from self._format_labelled("Lost:", undelete.loses)
+            yield from self._format_labelled("Loses:", undelete.loses)
         elif restore := _first_open(self.ways, Cure.POINT, Cure.SNAPSHOT):
             yield from self.screen.wrap("If that was an accident, this restore undoes it:")
             yield from self._format_commands(restore.steps)
-            yield from self._format_labelled("Lost:", restore.loses)
+            yield from self._format_labelled("Loses:", restore.loses)
 
 
 def _name_copy(newer: NewerOption) -> str:
@@ -490,5 +490,5 @@ def _describe_lost_quorum(cluster: ClusterFacts) -> str:
     ):
         return ""
     if not cluster.roster:  # a manifest names only the members that joined before its own
-        return "no quorum was seen, and etcd's member list could not be read"
+        return "no member reports a quorum, and etcd's member list could not be read"
     return f"the cluster has no quorum: it needs {cluster.majority} of its {cluster.voters} members to work"

@@ -69,7 +69,9 @@ def find_warnings(situation: Situation) -> Iterator[tuple[str, str]]:
 
 def _describe_empty_cluster(situation: Situation, empty: list[MemberFacts]) -> str:
     if FenceEmpty().judge(situation).open:
-        danger = "kubelets that read from it may delete their pods: follow the steps above now to stop it"
+        danger = (
+            "kubelets that read from it may delete their pods: follow the instructions above now to stop that cluster"
+        )
     elif situation.cluster.stacked:
         danger = (
             "kubelets that reach its API server may delete their pods: take that API server out of the load balancer "

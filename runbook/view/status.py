@@ -245,7 +245,7 @@ def _warn_if_outdated(document: Mapping[str, Any], history: RunHistory) -> list[
     """
     if document["engine"] or exit_code(history, None) != Halted.code:
         return []
-    return ["no host was asked; --from-hosts shows if a colleague has taken over"]
+    return ["local records only; --from-hosts shows if a colleague has taken over"]
 
 
 def _describe_age(history: RunHistory) -> str:

@@ -45,7 +45,7 @@ class _RunningMember(NamedTuple):
 RunningMembers = Sequence[_RunningMember]
 """The members that have listed keys, the highest revision first."""
 SAVE_FIRST = (
-    "to keep these changes, save the objects first (kubectl get KIND -A -o yaml); "
+    "save the new or changed objects that you need (kubectl get KIND -A -o yaml); "
     "if kubectl fails, `runbook triage` says why"
 )
 TRIAGE_FIRST = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"

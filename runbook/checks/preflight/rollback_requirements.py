@@ -125,8 +125,8 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
         :class:`KeptServer` says whether a copy was kept after all.
         """
         saw = (
-            "cannot keep a copy of the etcd program for a rollback: etcd is not running, and neither an image "
-            "on this host nor the PATH has the program"
+            "cannot keep a copy of the etcd program for a rollback: etcd is not running, and the program was not "
+            "found on the PATH or in a container image"
         )
         do = (
             "install the `etcd` program, in the version of the cluster's etcd, on this host's PATH; without "

@@ -86,7 +86,7 @@ def snapshot_status_question(target: Target) -> Command:
 
 
 class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
-    """The snapshot is complete, undamaged, and the planned one."""
+    """The snapshot is complete, undamaged, and matches the plan."""
 
     rank = Rank.DATA
     advice = "Use another copy, or another snapshot."
@@ -238,7 +238,7 @@ def _describe_damage(plan: Plan, facts: Mapping[str, str]) -> str:
     if not facts.get("magic"):
         return file_kind.NOT_BOLT.saw
     if octets % 512 not in (0, TRAILER):
-        size_is = f"it has {octets} bytes, but a snapshot has a multiple of 512, or 32 more"
+        size_is = f"it has {octets} bytes, which is not a possible size for a snapshot"
         return f"the file is truncated, or something was added: {size_is}"
     if octets % 512 == 0 and not plan.as_restore.snapshot.allow_missing_trailer:
         return (

@@ -216,10 +216,10 @@ class _Inspection:
 
     def _require_valid_size(self) -> None:
         if self.size % 512 not in (0, TRAILER) and 0 < self._database_size() < self.size - TRAILER:
-            saw = f"it has {self.size} bytes: more than its database needs, but not a multiple of 512, or 32 more"
+            saw = f"it has {self.size} bytes, which is more than its database needs, and not a possible size"
             raise self._damage_error("truncated", f"truncated, or something was appended: {saw}", INTERRUPTED)
         if self.size % 512 not in (0, TRAILER) or self.size < _MIN_SIZE:
-            saw = f"truncated: it has {self.size} bytes, but a complete snapshot has a multiple of 512, or 32 more"
+            saw = f"truncated: it has {self.size} bytes, which is not a possible size for a complete snapshot"
             if self.size % 512 in (0, TRAILER):
                 saw = f"truncated: it has {self.size} bytes, but an etcd database has at least {_MIN_SIZE}"
             raise self._damage_error("truncated", saw, INTERRUPTED)

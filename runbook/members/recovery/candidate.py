@@ -141,7 +141,10 @@ class Candidate:
         if not log:
             applied = f"term {database.term}, entry {database.applied}" if database.applied else ""
             return listed(filter(None, [self.why, stored, applied]))
-        end = f"term {log.last_term}, entries {log.first_index} to {log.last_index}, commit {log.known_commit}"
+        end = (
+            f"log entries {log.first_index} to {log.last_index} "
+            f"(Raft term {log.last_term}, committed up to {log.known_commit})"
+        )
         size = len(membership(self).voters)
         members = f"cluster {log.cluster_id:x} of {size} member{'' if size == 1 else 's'}" if size else ""
         origin = "restored from a snapshot" if log.restored else ""

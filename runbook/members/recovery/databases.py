@@ -75,8 +75,11 @@ class ChosenDatabase:
             saw = f"the database of {name} is verified, and has the same data as that of {listed(self.confirmed_by)}"
             report.add_note("verified", saw, name=name, confirmed_by=self.confirmed_by)
         else:
-            saw = f"the database of {name} has all of its revisions, but there is no second one to compare it with, so "
-            report.add_note("verified", saw + "a changed value may go unnoticed", name=name, confirmed_by=[])
+            saw = (
+                f"the database of {name} has all of its revisions, but there is no second database to compare it with, "
+                "so a corrupt value may go unnoticed"
+            )
+            report.add_note("verified", saw, name=name, confirmed_by=[])
 
 
 @contextlib.contextmanager

@@ -51,7 +51,10 @@ class DiscardedWrites:
             return f"{revisions_sentence} runbook could not count the objects."
         kinds = describe_by_kind(self.objects.summary())
         objects_sentence = f"Objects, by kind: {kinds}." if kinds else "No object was created or changed."
-        not_counted = "That count of objects leaves out deletions, Leases, events and changes to existing Nodes."
+        not_counted = (
+            "The writes may also include deletions, Leases, events and changes to existing Nodes, "
+            "which are not counted as objects."
+        )
         return f"{revisions_sentence} {objects_sentence}\n{not_counted}"
 
 

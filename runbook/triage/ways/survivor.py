@@ -101,7 +101,7 @@ def _describe_loss(cluster: ClusterFacts) -> tuple[str, tuple[LostWrites, ...]]:
     if cluster.complete and cluster.passed_over.names:
         return "no write that a majority has acknowledged", ()
     if cluster.complete:
-        return "no acknowledged write, because a majority of the members have intact logs", ()
+        return "no acknowledged write, because a majority of the members have intact write-ahead logs", ()
     if len(started) < len(cluster.voting_members) and all(member.data is MemberDataState.INTACT for member in started):
         return "no acknowledged write, because the log of every member that has ever run is intact", ()
     if with_damaged_log := [member for member in cluster.members if member.fault == "log-damaged"]:

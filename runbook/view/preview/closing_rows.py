@@ -77,7 +77,7 @@ def _describe_whole_loss(
     if data.get("salvaged"):
         loss = "whatever is damaged on that disk, which may be more than runbook can list"
     if at_stake.service in (ServiceLevel.ETCD, ServiceLevel.API):
-        loss += "; you also lose anything written between now and when the API stops"
+        loss += "; anything written between now and when the API stops will be lost"
     if hosts := listed(separate_hosts):
         return f"the writes on {hosts}; apart from those, {loss}"
     return loss

@@ -193,7 +193,9 @@ def describe_checksum(outline: RunOutline, checked: PreviewChecks | None) -> str
         sha256 = checked.snapshot_sha256
         place = checked.snapshot_location
         built = outline.plan.as_restore.snapshot.recovery
-        return f"{sha256}, of the file built from the data {place}" if built else f"{sha256}, as found {place} just now"
+        if built:
+            return f"{sha256}, of the snapshot that runbook built from the data {place}"
+        return f"{sha256}, as found {place} just now"
     if outline.inputs.stored_sha256 and not outline.plan.as_restore.snapshot.recovery:
         return "not known before the file is unpacked; the digest covers the file as it is stored"
     unknown = "not known before the run, so the digest does not cover the snapshot's content"

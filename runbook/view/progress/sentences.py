@@ -110,7 +110,7 @@ def _describe_undo(row: StepRow, entry: StepChange, *, with_absent: bool) -> str
 
 def _describe_open_step(row: StepRow, entry: StepChange, title: str) -> str:
     if row.state == StepState.ACTING:
-        again = "again: " if entry.trigger == "resume" else ""
+        again = "retrying: " if entry.trigger == "resume" else ""
         done = [host for host, answer in entry.saw.items() if answer == "yes"]
         already = f" (already done on {', '.join(done)})" if done else ""
         return f"{again}{title}{already}"

@@ -390,10 +390,10 @@ class Tracker:
     def _serving(self, entry: Serving) -> list[str]:
         failures = [(host, answer) for host, answer in entry.saw.items() if answer != "yes"]
         if not failures:
-            return [f"the cluster serves on {', '.join(entry.saw)}"]
+            return [f"the cluster is working on {', '.join(entry.saw)}"]
         accepted = " (accepted)" if entry.accepted else ""
         return [
-            "the cluster does not serve on every host:",
+            "the cluster is not confirmed to work on every host:",
             *(f"  ✗ {message}{accepted}" for message in group_hosts_by_message(failures)),
         ]
 

@@ -118,7 +118,7 @@ def test_a_resume_marks_repeated_steps_and_continues_the_outage() -> None:
     before = len(simulation.lines)
     assert simulation.session("forward") == "complete"
     text = plain(simulation.lines[before:], earlier_lines=simulation.lines[:before])
-    assert "again: " in text
+    assert "retrying: " in text
     assert "OUTAGE BEGINS" not in text
     assert "OUTAGE ENDS" in text
     assert "[API down" in text
