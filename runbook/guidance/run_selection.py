@@ -182,6 +182,14 @@ def _list_run_directories() -> list[Run]:
     return runs.all_runs() if os.path.exists(state_path() / "runs") else []
 
 
+def list_runs_if_any() -> list[LocalRun]:
+    """Return all runs on this machine, newest first, or none if they cannot be listed. Creates no directory."""
+    try:
+        return [_load_local_run(run) for run in _list_run_directories()]
+    except (OSError, RunbookError):
+        return []
+
+
 def find_local_run(run_id: str) -> LocalRun | None:
     """Return the run with exactly this ID, if this machine has it."""
     return next((_load_local_run(run) for run in _list_run_directories() if run.id == run_id), None)

@@ -19,6 +19,7 @@ from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.etcd import ClusterFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import membership, restores, unnamed_hosts
+from runbook.triage.awaited_nodes import with_open_run_first
 from runbook.triage.choices import HistoryChoice, find_only_choice, list_choices
 from runbook.triage.decision import RESTORES, WAYS, decide, with_fence_first
 from runbook.triage.examine import ProgressCallback, TriageOptions, examine, examine_without_plan, require_unlocked
@@ -85,7 +86,8 @@ def run_triage(
         facts_file = str(planner.writer.save_facts(keeps_older=bool(out) and not options.monitor))
     except (OSError, RunbookError) as error:
         notes.append(("facts-not-saved", f"the facts could not be saved: {describe_write_error(error)}"))
-    return TriageReport(planner.situation, tuple(ways), tuple(notes), histories, facts_file, newer_copies)
+    situation, ways = with_open_run_first(planner.situation, ways, next_triage)
+    return TriageReport(situation, tuple(ways), tuple(notes), histories, facts_file, newer_copies)
 
 
 @dataclass
