@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NoReturn
 
-from runbook.base.errors import Halted
+from runbook.base.errors import Halted, NextStep
 from runbook.engine import undoing
 from runbook.engine.active_run import ActiveRun
 from runbook.engine.executor import Executor
@@ -22,7 +22,7 @@ from runbook.model.check import CheckList, CheckStep
 from runbook.model.events import Event
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan, Snapshot
-from runbook.model.reason import HOST_LOCKED, Reason
+from runbook.model.reason import HOST_LOCKED, PLACE_LOST, Reason
 from runbook.model.states import HostAnswer, HostAnswers, ProbeVerdict, StepState, answers_other_than_yes
 from runbook.model.step import Phase, RunInputs, Scope, Target
 
@@ -67,6 +67,7 @@ class CatchUp:
     def run_pending_steps(self) -> None:
         """Run the node's pending steps, then release its lock. Raises HostLocked, Halted."""
         self._require_cluster_to_join()
+        self._require_place_is_kept()
         pending = [step_run for step_run in self.steps if not step_run.is_finished]
         self._staged_snapshot = self.run.operation.supply_snapshot([step_run.step for step_run in pending])
         self._require_first_checks_pass()
@@ -118,6 +119,27 @@ class CatchUp:
         if ProbeVerdict.NO in verdicts and ProbeVerdict.YES not in verdicts:
             message = f"{self.name} cannot run its pending steps: no other host has this run's data any more"
             self._raise_not_caught_up(message, answers)
+
+    def _require_place_is_kept(self) -> None:
+        """Raise Halted if the node's member was removed or replaced. etcd would refuse the data that the run has."""
+        members = [target for target in self._list_present_nodes() if target.node.is_member]
+        probes = {target.name: self.run.procedure.probe_place_is_kept(target) for target in members}
+        reasons = (answer.find_reason(PLACE_LOST) for answer in ask_once(self.run.hosts, probes).values())
+        reason = next(filter(None, reasons), None)
+        if reason is None:
+            return
+        raise Halted(
+            f"this run can no longer restore {self.name}: {reason}",
+            reference="absent-node-replaced",
+            facts=f"{self.name} was not changed just now",
+            meaning=f"the pending steps would stop etcd on {self.name}, and give it data with which it cannot join",
+            next=(
+                NextStep(
+                    f"runbook finish {self.run.inputs.run} --accept",
+                    f"leaves {self.name} as it is, and closes the run, which makes a rollback impossible",
+                ),
+            ),
+        )
 
     def _require_first_checks_pass(self) -> None:
         """Before the node's first change, run the preflight checks that concern a host. Raises HostLocked, Halted.

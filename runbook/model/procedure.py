@@ -64,6 +64,8 @@ class Procedure:
     """Asks the host that made a generation's snapshot for its SHA-256, its size and its status."""
     probe_data_is_from_this_run: Callable[[Target], Probe] = lambda _: EMPTY_PROBE
     """No later run has put other data in place."""
+    probe_place_is_kept: Callable[[Target], Probe] = lambda _: EMPTY_PROBE
+    """Asked of each member before a node catches up. Only a "no" with the code ``PLACE_LOST`` keeps that node out."""
     past_participle: str = "restored"
     """What a complete run has done to the cluster, for messages."""
 

@@ -18,7 +18,7 @@ from runbook.cluster.clients import etcdctl, hashing_timeout
 from runbook.cluster.commands import path_in_generation_dir, script
 from runbook.cluster.member_view import bind_judge
 from runbook.cluster.ports import client_port
-from runbook.model.reason import BUMP_TOO_SMALL, Reason
+from runbook.model.reason import BUMP_TOO_SMALL, PLACE_LOST, Reason
 from runbook.model.step import EMPTY_PROBE, Command, Probe, Result, Target, probe
 from runbook.procedures.etcd import scripts
 
@@ -92,6 +92,47 @@ def probe_planned_members(target: Target) -> Probe:
         bind_judge(member_view.judge_members, target),
         slow=True,
     )
+
+
+def probe_place_is_kept(target: Target) -> Probe:
+    """Return a probe that fails if this host's etcd shows that the returning node's member was removed or replaced.
+
+    An etcd that does not answer is no objection, because the cluster may need the returning node for its quorum. That
+    node is asked for its own status, which etcd reports even without a quorum.
+    """
+    if target.name == target.inputs.returning_node:
+        subcommand, judge = ("endpoint", "status"), _judge_own_place
+    else:
+        subcommand, judge = ("member", "list"), _judge_listed_place
+    command = etcdctl(target, *subcommand, "-w", "json", timeout=REQUEST_TIMEOUT, early=True)
+    return probe("the returning node still has its place in the cluster", command, bind_judge(judge, target))
+
+
+def _judge_own_place(target: Target, result: Result) -> str | Reason:
+    if not result.ok:
+        return ""
+    cluster_id, nodes = member_view.planned_cluster(target)
+    for status in etcd.parse_endpoint_status(result.out):
+        if status.cluster_id == cluster_id and status.member_id not in nodes:
+            return Reason(PLACE_LOST, f"{target.name} has already joined the cluster as a new etcd member")
+    return ""
+
+
+def _judge_listed_place(target: Target, result: Result) -> str | Reason:
+    if not result.ok:
+        return ""
+    node = target.plan.node(target.inputs.returning_node)
+    listing = etcd.parse_member_list(result.out)
+    cluster_id, nodes = member_view.planned_cluster(target)
+    is_address_listed = any(set(member.peer_urls) & set(node.peer_urls) for member in listing.members)
+    if listing.cluster_id != cluster_id:
+        if is_address_listed:
+            return Reason(PLACE_LOST, f"{target.name} runs another etcd cluster now, and {node.name} is a member of it")
+        return ""
+    if any(nodes.get(member.id) == node for member in listing.members):
+        return ""
+    change = "replaced by a new member" if is_address_listed else "removed from the cluster"
+    return Reason(PLACE_LOST, f"the etcd member that this run made for {node.name} was {change}")
 
 
 def probe_same_data_everywhere(target: Target, *, brief: bool = False) -> Probe:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from runbook.model.procedure import Procedure
 from runbook.model.services import ETCD
 from runbook.model.step import EMPTY_PROBE, Probe, Target
-from runbook.procedures.etcd import data, manual, old_data, serving
+from runbook.procedures.etcd import data, manual, member_probes, old_data, serving
 from runbook.procedures.etcd.host import probe_large_file
 from runbook.procedures.etcd.outage_questions import OUTAGE_QUESTIONS
 from runbook.procedures.etcd.steps import ROLLBACK_STEPS, STEPS
@@ -74,6 +74,7 @@ PROCEDURE = Procedure(
     etcd_status=old_data.etcd_status_command,
     snapshot_stats=old_data.snapshot_stats_command,
     probe_data_is_from_this_run=probe_not_replaced,
+    probe_place_is_kept=member_probes.probe_place_is_kept,
 )
 
 WITH_UNITS = replace(

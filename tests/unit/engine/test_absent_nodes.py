@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 
 import pytest
 
-from runbook.base.errors import Halted, UsageError
+from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.guidance import explanation, host_facts
 from runbook.model.check import CheckList
 from runbook.model.finding import Finding, Severity
@@ -14,6 +15,7 @@ from runbook.model.step import EMPTY_PROBE, Phase, Step
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.procedures.replay import replay
 from tests.fake.hosts import FaultInjector
+from tests.fake.machine import FakeHost
 from tests.fake.sessions import RUN, Simulation, plan
 from tests.fake.sweep import count_moments
 from tests.support.check_lists import all_checks
@@ -330,6 +332,33 @@ def test_a_node_that_is_back_does_not_leave_a_later_runs_cluster() -> None:
     assert simulation.session("forward").startswith("Halted")
     assert simulation.world.hosts["m3"].tree() == before
     assert list(replay(simulation.lines).absent) == GONE
+
+
+@pytest.mark.parametrize("change", ["removed", "replaced", "in another cluster"])
+def test_a_node_that_has_lost_its_place_in_the_cluster_is_left_as_it_is(
+    change: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulation = Simulation(plan())
+    assert simulation.session("forward", silent=GONE, without=GONE) == "complete"
+
+    def list_members(host: FakeHost, argv: list[str]) -> str:
+        listing = json.loads(simulation.world._member_list(host, argv))
+        if change == "removed":
+            del listing["members"][2]
+        elif change == "replaced":
+            listing["members"][2]["ID"] = 7
+        elif host.name == "m2":
+            listing["header"]["cluster_id"] = 7
+        return json.dumps(listing)
+
+    monkeypatch.setitem(simulation.world.etcdctl, "member list", list_members)
+    before = simulation.world.hosts["m3"].tree()
+    simulation.session("forward")
+    assert simulation.world.hosts["m3"].tree() == before
+    assert isinstance(simulation.error, Halted)
+    assert simulation.error.reference == "absent-node-replaced"
+    assert NextStep(simulation.error.next[0]).command == f"runbook finish {RUN} --accept"
+    assert not any("resume" in step for step in simulation.error.next)
 
 
 def test_the_node_with_the_snapshot_may_be_gone_when_an_absent_one_is_back() -> None:
