@@ -197,6 +197,8 @@ def _notes_about_bundles(contents: catalogue.Catalogue) -> Iterator[str]:
     for name, bundle in bundles.items():
         if name not in contents.bundled:
             yield f"{name}: its bundle is missing from the store"
+        elif (listed_size := contents.bundle_sizes[name]) != bundle.size:
+            yield f"{name}: its bundle is damaged: it has {plural(listed_size, 'byte')} instead of {bundle.size}"
         elif bundle.is_incomplete:
             yield f"{name}: its bundle is incomplete; `snapshot verify` says why"
         elif not bundle.external_ca:

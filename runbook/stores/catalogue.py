@@ -85,6 +85,8 @@ class Catalogue:
     """The names of the snapshots and orphans whose bundles are there."""
     unread: int = 0
     """How many snapshots are not among the ``items``, because their sidecars were not asked for."""
+    bundle_sizes: Mapping[str, int] = field(default_factory=dict)
+    """The size in bytes that the store lists for each bundle, by the name of its snapshot."""
 
     @cached_property
     def _not_good(self) -> list[CatalogueItem]:
@@ -334,9 +336,9 @@ class _Reader:
             known.update(entry.name for entry in log)
         foreign = [name for name in self._files if not (name in known or EVIDENCE_MARK in name or is_hold(name))]
         items = _with_misdated(_sort_by_state(list(self._items.values())))
-        return Catalogue(
-            tuple(items), tuple(orphans), tuple(foreign), self.logs, bundled, len(self.snapshots) - len(items)
-        )
+        unread = len(self.snapshots) - len(items)
+        bundle_sizes = {name: self._files[name + BUNDLE_SUFFIX].size for name in bundled}
+        return Catalogue(tuple(items), tuple(orphans), tuple(foreign), self.logs, bundled, unread, bundle_sizes)
 
     def _start_reading(self, entry: StoreEntry) -> Callable[[], CatalogueItem]:
         """Start a read, and return the function that waits for it."""

@@ -13,7 +13,8 @@ import pyrage
 import pytest
 
 from runbook.backup import pruning
-from runbook.backup.arguments import SnapshotRequest, StoreLocation
+from runbook.backup.arguments import SnapshotRequest, StoreArgument, StoreLocation
+from runbook.backup.listing import list_store
 from runbook.backup.verify import verify
 from runbook.etcd_files.format import content
 from runbook.model.bundle import File
@@ -168,3 +169,16 @@ def test_the_last_complete_bundle_outlasts_pruning_and_completes_a_later_one(sto
     )
     found = read_completed(store, newest, newest.bundle, [IDENTITY])
     assert (found.content(f"{TOP}/pki/keys.yaml"), found.content(f"{TOP}/pki/sa.pub")) == (keys(), b"newer")
+
+
+@pytest.mark.parametrize("size", [0, 100, 1 << 20])
+def test_the_list_names_a_bundle_of_the_wrong_size_and_does_not_count_it(
+    store: LocalStore, tmp_path: Path, size: int
+) -> None:
+    intact, damaged = put(store, 2), put(store, 1)
+    os.truncate(tmp_path / damaged.bundle.name, size)
+    argument = StoreArgument(store.url, StoreLocation(store.url), store)
+    text = " ".join(list_store(argument, NOW, lambda *_: None, read_all=False).text.split())
+    assert "for restoring on new machines: 1 of 2" in text
+    assert f"{damaged.name}: its bundle is damaged" in text
+    assert f"{intact.name}:" not in text
