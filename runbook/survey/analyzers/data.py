@@ -236,6 +236,25 @@ def data_directory(facts: Facts) -> Iterator[Problem]:
 
 
 @Analyzer
+def named_backup(facts: Facts) -> Iterator[Problem | NotChecked]:
+    """Report a single backup that the user has named, if it cannot be used. One that is out of reach may be intact.
+
+    If the cluster does not serve its data, the verdict deals with that backup.
+    """
+    cluster = facts.etcd
+    if not cluster or cluster.snapshot.store or not cluster.serves_its_data:
+        return
+    unread = cluster.unread_source or cluster.snapshot.unreadable
+    if not unread:
+        return
+    if unread.is_damaged or not cluster.snapshot.url:
+        remedy = "if you have named the right file, find out why it cannot be used, and take a new snapshot"
+        yield BACKUP_FAILED.report("", f"the backup that you named cannot be used: {unread.why}", remedy=remedy)
+    else:
+        yield NotChecked("backups", "", unread.why)
+
+
+@Analyzer
 def newest_backup(facts: Facts) -> Iterator[Problem | NotChecked]:
     """Report a backup that is unusable, old or missing. A store that does not answer may still have one."""
     store = facts.etcd.snapshot.store if facts.etcd else None

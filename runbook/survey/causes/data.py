@@ -23,7 +23,7 @@ BACKUP_FAILED = Cause(
     id="backup-failed",
     layer=Layer.ETCD,
     severity=ProblemSeverity.RISK,
-    title="The newest backup cannot be used.",
+    title="The newest or the named backup cannot be used.",
     remedy="read the log of the job that wrote it, correct the cause, and take a snapshot",
 )
 WENT_BACK = Cause(
