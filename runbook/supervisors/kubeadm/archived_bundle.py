@@ -67,6 +67,9 @@ def read_bundle(store: Store, selected: SelectedSnapshot, packed_files: Sequence
     if all(is_foreign for (is_foreign, _), _ in usable):
         files = backup_files.read_loose_files(store, selected, packed_files, faults)
         found = _identify_keys(files, snapshot)
+        if found.missing:  # subfolders come last, because they may have the backups of other clusters
+            files += backup_files.read_archives_in_subfolders(store, selected, faults)
+            found = _identify_keys(files, snapshot)
         if not found.missing:
             usable = [((False, 0), _bundle_of_scattered_keys(store, found, files, snapshot))]
         elif not usable:

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from datetime import timedelta
 
 from runbook.base.errors import Refused
+from runbook.base.text import list_first_few
 from runbook.model.bundle import File
 from runbook.planfile.locations import check_host_path
 from runbook.sources.copies.in_store import StoreFiles
@@ -51,12 +52,7 @@ def read_loose_files(
 
     Each has its path in the store, in which an archive counts as a folder.
     """
-    files = [
-        File(posixpath.normpath(f"/{name}/{file.path}"), file.content, file.mode)
-        for name, packed in _read_archives(store, selected, packed_files, faults)
-        for file in packed
-        if ".." not in file.path.split("/")
-    ]
+    files = _with_store_paths(_read_archives(store, selected, packed_files, faults))
     try:
         entries = sorted(store.tree(), key=lambda entry: _time_apart(entry, selected))
     except StoreTrouble as error:
@@ -66,6 +62,27 @@ def read_loose_files(
     entries.sort(key=lambda entry: not f"/{entry.name}".startswith(f"{directory}/"))
     by_path = {f"/{entry.name}": entry for entry in entries if entry.name != selected.name}
     return [*files, *_read_files(store, by_path, faults, _LIKE_A_KEY)]
+
+
+def read_archives_in_subfolders(store: Store, selected: SelectedSnapshot, faults: list[str]) -> list[File]:
+    """Return the small files of the archives in subfolders, which :func:`read_loose_files` leaves out."""
+    in_store = StoreFiles.from_store(store)
+    near = {backup.entry.name for backup in in_store.backups_near(selected.name)}
+    directory = posixpath.dirname(f"/{selected.name}").rstrip("/")
+    below = [backup.entry for backup in in_store.backups if f"/{backup.entry.name}".startswith(f"{directory}/")]
+    entries = _likely_first([entry for entry in below if entry.name not in near], selected)
+    if beyond_limit := [entry.name for entry in entries[_MAX_PLACES:]]:
+        faults.append(f"these files were not unpacked, because there are too many: {list_first_few(beyond_limit, 3)}")
+    return _with_store_paths(_unpack(store, entries[:_MAX_PLACES], faults))
+
+
+def _with_store_paths(archives: Iterable[tuple[str, Sequence[File]]]) -> list[File]:
+    return [
+        File(posixpath.normpath(f"/{name}/{file.path}"), file.content, file.mode)
+        for name, packed in archives
+        for file in packed
+        if ".." not in file.path.split("/")
+    ]
 
 
 def files_around(ca_path: str, files: Sequence[File]) -> list[File]:
@@ -94,8 +111,15 @@ def _read_archives(
         for neighbour in StoreFiles.from_store(store).backups_near(selected.name)
         if neighbour.entry.name != selected.name
     ]
-    others.sort(key=lambda entry: (names.promises_snapshot(entry.name), _time_apart(entry, selected)))
-    for entry in others[:_MAX_PLACES]:
+    yield from _unpack(store, _likely_first(others, selected)[:_MAX_PLACES], faults)
+
+
+def _likely_first(entries: Iterable[StoreEntry], selected: SelectedSnapshot) -> list[StoreEntry]:
+    return sorted(entries, key=lambda entry: (names.promises_snapshot(entry.name), _time_apart(entry, selected)))
+
+
+def _unpack(store: Store, entries: Iterable[StoreEntry], faults: list[str]) -> Iterator[tuple[str, Sequence[File]]]:
+    for entry in entries:
         try:
             with contextlib.closing(Backup(store, entry).read_pieces()) as pieces:
                 files = read_small_files(pieces, entry.name)

@@ -173,6 +173,9 @@ SCATTERED = {
     "KubeOne's two folders": keys_at(as_kubeone),
     "those in the snapshot's archive": {"etcd.db": tar(keys_at(as_kubeone) | {"snapshot.db": data()})},
     "two archives": {"a.tgz": tar(keys_at(str, without=KEY_NAMES[4:6])), "b.tgz": tar(pki("", OURS) | {"sa.key": b""})},
+    "an archive in a subfolder": keys_at(lambda name: f"a/{name}", without=KEY_NAMES[4:6])
+    | {"c/etcd-certs.tgz": tar(pki("", {name: OURS[name] for name in ("pki/etcd/ca.crt", "pki/etcd/ca.key")}))},
+    "all in an archive in a subfolder": {"keys/pki.tgz": tar(pki("pki/"))},
     "names that say nothing": keys_at(lambda name: f"secrets/{KEY_NAMES.index(name)}"),
     "no sa.pub": keys_at(lambda name: f"pki/{name}", without=["sa.pub"]),
     "each certificate in one file with its key": {
@@ -210,3 +213,9 @@ def test_a_doubtful_service_account_key_is_named_and_not_taken(tmp_path: Path, o
     with pytest.raises(Refused, match=r"it lacks sa\.key;") as caught:
         read(tmp_path, ours | others)
     assert passed_over in caught.value.message.partition("passed over")[2]
+
+
+def test_archives_beyond_the_limit_are_named(tmp_path: Path) -> None:
+    archives = {f"c/{number}.tgz": tar({"note": b"no key"}) for number in range(21)}
+    with pytest.raises(Refused, match=r"these files were not unpacked.*c/\d+\.tgz"):
+        read(tmp_path, archives)
