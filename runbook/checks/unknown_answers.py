@@ -14,7 +14,13 @@ from runbook.model.durations import MAX_WAIT_SECONDS, format_duration
 from runbook.model.finding import UNKNOWN_ANSWER, Finding, TriageAdvice
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
-from runbook.model.time_limit import COMMAND_TIMEOUT_KEY, COMMAND_TIMEOUT_OPTION, DEFAULT_COMMAND_TIMEOUT
+from runbook.model.time_limit import (
+    COMMAND_TIMEOUT_KEY,
+    COMMAND_TIMEOUT_OPTION,
+    COMMAND_TIMEOUT_OPTION_OR_KEY,
+    DEFAULT_COMMAND_TIMEOUT,
+    setting_of,
+)
 from runbook.model.unknown_answer import UnknownAnswer
 
 SUGGESTED_FACTOR = 5
@@ -63,11 +69,22 @@ def _refuses_host(finding: Finding, host: str) -> bool:
 def _advise(plan: Plan, unknown: UnknownAnswer) -> str:
     if not unknown.has_timed_out:
         return f"fix that failure on {unknown.host} (look for a lack of memory, or a broken program), then try again"
-    for_triage = f"type this command again with {COMMAND_TIMEOUT_OPTION} {_suggest_timeout(plan)}"
-    return TriageAdvice(_advise_more_time(plan), for_triage)
+    return TriageAdvice(_advise_more_time(plan), _advise_option(plan))
+
+
+def _advise_option(plan: Plan) -> str:
+    return f"type this command again with {COMMAND_TIMEOUT_OPTION} {_suggest_timeout(plan)}"
 
 
 def _advise_more_time(plan: Plan) -> str:
+    setting = setting_of(plan.timeouts.command)
+    if setting == COMMAND_TIMEOUT_OPTION:
+        return _advise_option(plan)
+    if setting == COMMAND_TIMEOUT_OPTION_OR_KEY:
+        return (
+            f"{_advise_option(plan)} (for a run that has halted or is unverified: raise {COMMAND_TIMEOUT_KEY} in its "
+            "plan, and type `runbook resume --plan FILE`)"
+        )
     return (
         f"set {COMMAND_TIMEOUT_KEY}: {_suggest_timeout(plan)} in the plan, and try again (for a run that has halted or "
         "is unverified: `runbook resume --plan FILE`)"

@@ -20,12 +20,14 @@ from runbook.cli.output import listener_for, show_nothing_to_do, show_run_result
 from runbook.cli.preview import show_preview
 from runbook.guidance import later_refusal
 from runbook.model.plan import Plan
+from runbook.model.time_limit import COMMAND_TIMEOUT_OPTION_OR_KEY
 from runbook.operate.outcome import NoRunNeeded
 from runbook.operate.own_steps.step_options import NO_OPTIONS, StepOptions
 from runbook.operate.planning import approval
 from runbook.operate.planning.prepare import PreparedRun, prepare_run
 from runbook.operate.run import start_run
 from runbook.planfile import load as planfile
+from runbook.planfile.builder import naming_timeout_option
 from runbook.undelete import cluster_objects
 from runbook.view.preview.own_steps import format_announcement
 
@@ -105,10 +107,18 @@ def run_plan(
     snapshot: str = "",
     options: StepOptions = NO_OPTIONS,
     ignored_checks: tuple[str, ...] = (),
+    *,
+    has_timeout_option: bool = False,
 ) -> None:
-    """Load the plan, ask, and carry it out. ``retry_command`` is the command that was typed, if that is not `run`."""
+    """Load the plan, ask, and carry it out.
+
+    ``retry_command`` is the command that was typed, if that is not `run`. ``has_timeout_option`` says whether that
+    command takes ``--command-timeout``.
+    """
     with later_refusal.noting_refusal(plan):
         loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
+        if has_timeout_option:
+            loaded_plan = naming_timeout_option(loaded_plan, COMMAND_TIMEOUT_OPTION_OR_KEY)
         for warning in warnings:
             click.echo(visible("\n".join(Screen.current().wrap(str(warning)))), err=True)
         options.require_usable(loaded_plan, has_approved_digest=approve is not None)

@@ -32,6 +32,7 @@ from runbook.model.repairs import Undelete
 from runbook.operate.undelete import backup_search
 from runbook.operate.undelete.backup_search import BackupPlace
 from runbook.planfile import load as planfile
+from runbook.planfile.builder import naming_timeout_option
 from runbook.runs.directory import state_dir
 
 _FILE = click.Path(path_type=Path)
@@ -171,7 +172,7 @@ class _Undeletion:
         file = _default_plan_path()
         output_file.write(file, self.draft.render(entries), False, bind(_retry_command, self.request))
         try:
-            run_plan(file, self.yes, None, (), self.output, _retry_command(self.request, None))
+            run_plan(file, self.yes, None, (), self.output, _retry_command(self.request, None), has_timeout_option=True)
         except NotFound:
             file.unlink(missing_ok=True)
             raise
@@ -216,7 +217,7 @@ class _Undeletion:
             if entry.target in error.forgotten
         ]
         plan, _ = planfile.read(self.draft.render(entries).encode(), _default_plan_path(), repairs=True)
-        search = bind(backup_search.find_sources, plan, forgotten, planned, on_hosts, sys.stderr)
+        search = bind(backup_search.find_sources, naming_timeout_option(plan), forgotten, planned, on_hosts, sys.stderr)
         try:
             sources = run_in_thread(search).result()
         except (Refused, UsageError) as trouble:

@@ -9,6 +9,8 @@ TIMED_OUT = 124
 DEFAULT_COMMAND_TIMEOUT = 60.0
 COMMAND_TIMEOUT_KEY = "spec.timeouts.command"
 COMMAND_TIMEOUT_OPTION = "--command-timeout"
+COMMAND_TIMEOUT_OPTION_OR_KEY = f"{COMMAND_TIMEOUT_OPTION}, or {COMMAND_TIMEOUT_KEY} for `resume --plan`,"
+"""For a command that has the option and starts a run. `resume` does not have the option."""
 STEP_TIMEOUT_SETTING = "the step's `timeout`"
 CONNECT_TIMEOUT_SETTING = "--connect-timeout or spec.ssh.connectTimeout"
 

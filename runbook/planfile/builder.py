@@ -46,11 +46,12 @@ from runbook.model.recovery_url import parse_recovery
 from runbook.model.repair import Repair
 from runbook.model.services import ETCD, STATIC_POD, SYSTEMD
 from runbook.model.snapshot_url import is_store_reference, parse_reference
-from runbook.model.time_limit import STEP_TIMEOUT_SETTING, TimeLimit
+from runbook.model.time_limit import COMMAND_TIMEOUT_OPTION, STEP_TIMEOUT_SETTING, TimeLimit
 from runbook.model.webhook import EVENTS, SECRET_KEYS, SecretFrom, Webhook
 from runbook.planfile.sources import absolute_local_path, route_through_store
 
 Values = dict[str, Any]
+AnyPlan = TypeVar("AnyPlan", bound=Plan)
 Host = TypeVar("Host", Node, Worker)
 
 
@@ -140,6 +141,13 @@ def _build_timeouts(values: Values) -> Timeouts:
 def with_command_timeout(hosts: Iterable[Host], timeouts: Timeouts) -> tuple[Host, ...]:
     """Return the hosts with the plan's command timeout, so that every connection to them applies it."""
     return tuple(replace(host, ssh=replace(host.ssh, command_timeout=timeouts.command)) for host in hosts)
+
+
+def naming_timeout_option(plan: AnyPlan, setting: str = COMMAND_TIMEOUT_OPTION) -> AnyPlan:
+    """Return the plan with the same limits, for a command whose ``--command-timeout`` overrides the plan's key."""
+    timeouts = replace(plan.timeouts, command=TimeLimit(plan.timeouts.command, setting))
+    nodes = with_command_timeout(plan.nodes, timeouts)
+    return replace(plan, timeouts=timeouts, nodes=nodes, workers=with_command_timeout(plan.workers, timeouts))
 
 
 def build_runs_as(spec: Values) -> RunsAs:

@@ -27,6 +27,7 @@ from runbook.model.step import Target
 from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.operate.planning.run_inputs import inputs_from_plan
 from runbook.planfile import load as planfile
+from runbook.planfile.builder import naming_timeout_option
 from runbook.procedures.registry import procedure_for_plan
 from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts
@@ -63,6 +64,7 @@ class PlanChecks:
         Only hosts that have answered triage are asked: the run does without the others, and their login needs consent.
         """
         plan, _ = planfile.read(text.encode(), file, repairs=True)
+        plan = naming_timeout_option(plan)
         is_remote = isinstance(plan, RestorePlan) and bool(plan.snapshot.node or plan.snapshot.needs_supply)
         checks = procedure_for_plan(plan).first_checks.only(
             lambda check: self._should_run(check, plan, is_remote=is_remote)

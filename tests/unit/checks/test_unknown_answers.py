@@ -6,13 +6,16 @@ from dataclasses import replace
 import pytest
 
 from runbook.checks.preflight.host_locks import RUNNING_JOBS_SCRIPT
+from runbook.checks.preflight.unlisted_members import Peers
+from runbook.checks.unknown_answers import report_unknown
 from runbook.cluster import member_database, outside_members
 from runbook.model.finding import UNKNOWN_ANSWER
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.step import Result
 from runbook.model.unknown_answer import UnknownAnswer
+from runbook.planfile.builder import naming_timeout_option
 from tests.support.check_cases import command_names
-from tests.support.healthy_cluster import RUN_INPUTS, change_answer, findings, fixed_answer
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, findings, fixed_answer
 from tests.support.unlisted_members import M4
 
 ROLLBACK = Generation(1, OLD_DATA, previous_status="complete", token="t", source_host="m1")
@@ -41,6 +44,12 @@ def test_a_peer_that_no_host_could_ask_blocks_and_is_not_called_silent():
     assert "it is unknown whether" in finding.saw
     assert "spec.timeouts.command: 300s" in finding.do
     assert "--command-timeout 300s" in finding.for_triage.instead
+
+
+def test_a_command_that_has_the_option_advises_the_option():
+    plan = naming_timeout_option(PLAN)
+    finding = report_unknown(Peers(), plan, RUN_INPUTS, UnknownAnswer("m1", Result(124)))
+    assert finding.do.startswith("type this command again with --command-timeout 300s")
 
 
 def test_a_failure_is_named_and_needs_no_longer_timeout():

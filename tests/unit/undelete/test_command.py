@@ -15,6 +15,8 @@ from runbook.base.errors import Refused
 from runbook.checks.undelete.beforehand import Undeletable
 from runbook.cli.main import cli
 from runbook.members.recovery.rebuild import open_database
+from runbook.model.time_limit import describe_limit
+from runbook.model.timeouts import scale_limit
 from runbook.operate.undelete import backup_search
 from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.planfile import load as planfile
@@ -96,6 +98,16 @@ def test_without_a_terminal_the_objects_are_saved_and_the_copy_is_named(tmp_path
     (copy,) = tmp_path.glob("deleted/*")
     assert (result["reference"], str(copy) in done.stderr) == ("no-terminal", True)
     assert result["next"] == ["runbook undelete ns/shop --host cp1 --yes"]
+
+
+def test_a_timeout_names_the_option(monkeypatch):
+    def time_out(plan, _, **options):
+        limits = (3 * plan.timeouts.command, scale_limit(10, plan.nodes[0].ssh.command_timeout))
+        raise Refused("\n".join(map(describe_limit, limits)), reference="host-unreachable")
+
+    monkeypatch.setattr("runbook.operate.run.run_first_checks", time_out)
+    _, result = undelete("ns/shop", "--yes", "--command-timeout=2s")
+    assert result["message"].count("raise --command-timeout") == 2
 
 
 PLANNED, ON_HOST = "file:///srv/planned.db", "host://m1/var/backups/etcd.db"
