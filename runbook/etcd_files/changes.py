@@ -100,11 +100,17 @@ class Changes:
         Text for people is made from :func:`without_heartbeats`.
         """
         changed_nodes = sum(key.startswith(NODES) for key in self.changed)
+        created_again = set(self.created).intersection(self.deleted)
+        gone = [key for key in self.created if key not in created_again]
+        back = [key for key in self.deleted if key not in created_again]
+        replaced = sorted(created_again)
         lists = {
-            "namespaces-gone": _summarize_kind(self.created, "namespaces"),
-            "namespaces-back": _summarize_kind(self.deleted, "namespaces"),
-            "volumes-gone": _summarize_kind(self.created, "persistentvolumes"),
-            "volumes-back": _summarize_kind(self.deleted, "persistentvolumes"),
+            "namespaces-gone": _summarize_kind(gone, "namespaces"),
+            "namespaces-back": _summarize_kind(back, "namespaces"),
+            "namespaces-replaced": _summarize_kind(replaced, "namespaces"),
+            "volumes-gone": _summarize_kind(gone, "persistentvolumes"),
+            "volumes-back": _summarize_kind(back, "persistentvolumes"),
+            "volumes-replaced": _summarize_kind(replaced, "persistentvolumes"),
             "jobs": count_and_name(self.jobs),
             "access-back": count_and_name(self._find_access_objects(self.deleted)),
             "access-changed": count_and_name(self._find_access_objects(self.changed)),

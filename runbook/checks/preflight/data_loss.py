@@ -56,6 +56,10 @@ ADVICE_BY_TOPIC = {
         "save their objects first: kubectl get all,configmap,secret -n NAME -o yaml",
     ),
     "namespaces-back": ("these deleted namespaces will be back", "no action needed if that is why you restore"),
+    "namespaces-replaced": (
+        "these namespaces were deleted and created again, and the restore returns them to their earlier state",
+        "if you need their present objects, save those first: kubectl get all,configmap,secret -n NAME -o yaml",
+    ),
     "volumes-gone": (
         "these PersistentVolumes are newer than the restored data, so the restored cluster will not know them",
         "save the objects before the restore (kubectl get pv,pvc -A -o yaml); the data on the volumes is not changed",
@@ -63,6 +67,11 @@ ADVICE_BY_TOPIC = {
     "volumes-back": (
         "the restore brings back the objects of these deleted PersistentVolumes",
         "the data on these volumes may be gone: check which pods use them, then delete the volumes again",
+    ),
+    "volumes-replaced": (
+        "these PersistentVolumes were deleted and created again, and the restore returns them to their earlier state",
+        "save the objects before the restore (kubectl get pv,pvc -A -o yaml); "
+        "afterwards, check that each one points to the right disk",
     ),
     "jobs": (
         "these Jobs and CronJobs may run again, because the restored data has no record that they ran",

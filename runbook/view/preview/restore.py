@@ -33,8 +33,13 @@ EFFECT_LABELS = {"created": "Will be deleted", "changed": "Will be reverted", "d
 NAMED_OBJECT_ROWS = {
     "namespaces-gone": ("Namespaces", "these will be deleted: {}"),
     "namespaces-back": ("Namespaces", "these come back: {}"),
+    "namespaces-replaced": ("Namespaces", "these were deleted and created again, and get their earlier state back: {}"),
     "volumes-gone": ("Volumes", "these PersistentVolumes will be deleted from Kubernetes, but their data stays: {}"),
     "volumes-back": ("Volumes", "these PersistentVolumes come back, but their data may be gone: {}"),
+    "volumes-replaced": (
+        "Volumes",
+        "these PersistentVolumes were deleted and created again, and get their earlier state back: {}",
+    ),
     "jobs": ("May run again", "{}"),
     "access-back": ("Access", "these come back, and grant access again: {}"),
     "access-changed": ("Access", "these get their earlier content back: {}"),
@@ -91,7 +96,7 @@ def _describe_uncounted(amount: LossAmount) -> str:
 
 def _list_urgent_advice(loss_findings: Sequence[Finding], advice: str) -> list[str]:
     """Return the advice on the loss that comes too late after the run."""
-    urgent = {"volumes-gone": "volumes", "jobs": "Jobs"}
+    urgent = {"volumes-gone": "volumes", "volumes-replaced": "volumes", "jobs": "Jobs"}
     named = [
         f"{urgent[finding.data['about']]}: {finding.do}"
         for finding in loss_findings

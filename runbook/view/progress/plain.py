@@ -123,7 +123,8 @@ class PlainView:
                 self._print_held_lines()
                 self._say(f"ended: {describe_ending(error, history, seconds_between(self.began, self.time.now()))}")
             elif self._warnings:
-                self._say(printable(" ".join(describe_findings(self._warnings, brief=True))))
+                for warning in describe_findings(self._warnings, brief=True):
+                    self._say(printable(warning))
         drain(self.stream)
 
     def tick(self, now: datetime) -> None:

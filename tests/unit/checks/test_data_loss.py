@@ -116,6 +116,24 @@ def test_access_that_comes_back_also_if_it_was_revoked_by_creating_it_anew(plan:
     }
 
 
+@pytest.mark.parametrize(("kind", "topic"), [("namespaces", "namespaces"), ("persistentvolumes", "volumes")])
+def test_an_object_that_was_created_again_is_in_one_list_only(kind: str, topic: str) -> None:
+    new, again, old = (f"/registry/{kind}/{name}".encode() for name in ("new", "again", "old"))
+    lists = Changes(created=[again, new], deleted=[again, old]).summary()["named"]
+    assert {name: objects["names"] for name, objects in lists.items()} == {
+        f"{topic}-gone": ["new"],
+        f"{topic}-back": ["old"],
+        f"{topic}-replaced": ["again"],
+    }
+
+
+def test_an_undeleted_namespace_gets_one_warning(plan: Plan) -> None:
+    found = findings_of_check("WhatIsLost", plan, serves(UNCHANGED | {"namespaces old": (60, 60)}))
+    (warning,) = (finding for finding in found if finding.data.get("about", "").startswith("namespaces"))
+    assert "created again" in warning.saw
+    assert warning.saw.endswith(": old")
+
+
 def test_keys_are_listed_as_etcdctl_quotes_them() -> None:
     live_keys = running_keys.parse_live_keys(Result(0, 'plain\nroles 2 3 a/b \\"c\\\\ é\\u00a0\\xff\npage 9 1 end'))
     assert live_keys

@@ -605,6 +605,20 @@ def test_without_a_plan_only_real_undos_are_reported() -> None:
     ]
 
 
+def test_a_refused_run_prints_each_warning_on_its_own_line() -> None:
+    texts = ("swap is on", "the clock is wrong")
+    found: dict[str, Any] = {"step": "CheckEverything", "host": "m1", "severity": "warns", "check": "Swap", "do": ""}
+    lines = [
+        line("engine", command="run"),
+        *(line("finding", saw=text, **found) for text in texts),
+        step("FAILED", {"m1": "no: full"}, step="CheckEverything"),
+        {**line("state", to="rolling-back", why="Check everything, …", reason=PREPARING_FAILED), "from": "preparing"},
+        {**line("state", to="rolled-back", why=""), "from": "rolling-back"},
+    ]
+    printed = plain(lines, error=Halted("refused", reference="internal-error")).splitlines()[1:]
+    assert sorted(row.partition("m1: ")[2] for row in printed) == sorted(texts)
+
+
 @pytest.mark.parametrize("to", ["DONE", "UNKNOWN"])
 def test_the_first_checks_are_shown_unless_they_refuse(to: str) -> None:
     found = line("finding", step="CheckEverything", host="m1", severity="warns", check="Swap", saw="swap is on", do="")
