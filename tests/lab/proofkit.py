@@ -91,9 +91,10 @@ def clause_of(question: Question) -> str:
 
 
 def objection(probe: Probe, clause: str = "", code: int = 1) -> str:
-    """What a clause, or else the first question, objects to a command that ends with this code and prints nothing."""
+    """Return how a clause, or else the first question, objects to a failed command, up to the command's own error."""
+    own_error = "the command's own error"
     question = next(q for q in probe.questions if not clause or clause_of(q) == clause)
-    text = judge_answer(question, Result(code)).reason_text.strip()
+    text = judge_answer(question, Result(code, err=own_error)).reason_text.partition(own_error)[0].strip()
     assert text
     return text
 
