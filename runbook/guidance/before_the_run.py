@@ -48,6 +48,11 @@ def was_salvaged(history: RunHistory) -> bool:
     return not history.generation.is_rollback and any(finding.data.get("salvaged") for finding in history.findings)
 
 
+def hosts_with_damaged_data(history: RunHistory) -> list[str]:
+    """Return the members on which the checks of a restore found damaged old data."""
+    return stakes.latest_stakes(history).hosts_with_data(DataState.DAMAGED)
+
+
 def has_no_way_back(history: RunHistory) -> bool:
     """Return True if a rollback would have to restore the old data, and no host has any that it could read."""
     if history.repairs or history.is_on_fresh_hosts or history.generation.is_rollback or not history.may_have_served:

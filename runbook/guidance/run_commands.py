@@ -8,11 +8,12 @@ from collections.abc import Iterable, Sequence
 
 from runbook.base.errors import NextStep
 from runbook.base.pasting import Prose
+from runbook.base.text import listed
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.cluster import admission
 from runbook.cluster.admission import REENABLE_ADVICE
-from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs
-from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
+from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs, stakes
+from runbook.guidance.before_the_run import had_no_data, has_no_way_back, hosts_with_damaged_data, was_salvaged
 from runbook.guidance.lost_plan import plan_arguments, quoted_plan_path
 from runbook.guidance.outage import may_have_second_cluster
 from runbook.model import check_ids
@@ -366,11 +367,16 @@ def rollback_command(history: RunHistory, run_id: str) -> NextStep:
         return NextStep(f"runbook rollback {run_id} --to-restored --discard-writes", note)
     if history.may_have_served or history.generation.is_rollback:
         note = "returns to the old data, and discards all writes since the restore"
+        if damaged := stakes.latest_stakes(history).damaged_beside_readable:
+            note += f"; the old data on {listed(damaged)} is damaged, so the old data of another host is used"
         return NextStep(f"runbook rollback {run_id} --discard-writes", note)
     if not history.has_effect_begun(Effect.BEGINS_OUTAGE):
         return NextStep(f"runbook rollback {run_id}", "removes the prepared files")
     if had_no_data(history):
         return NextStep(f"runbook rollback {run_id}", "undoes the run, which leaves etcd without data again")
+    if damaged := hosts_with_damaged_data(history):
+        note = f"returns to the old data, which puts the damaged files back on {listed(damaged)}"
+        return NextStep(f"runbook rollback {run_id}", note)
     return NextStep(f"runbook rollback {run_id}", "returns to the old data")
 
 

@@ -183,6 +183,17 @@ class Stakes:
         """True if it is known that no rollback can bring old data back."""
         return self.rollback in (RollbackProspect.DATA_DAMAGED, RollbackProspect.NO_DATA)
 
+    def hosts_with_data(self, state: DataState) -> list[str]:
+        """Return the members whose old data is known to be in this state."""
+        return sorted(host for host, data in self.old_data.items() if data.state is state)
+
+    @property
+    def damaged_beside_readable(self) -> list[str]:
+        """The members with damaged old data, if a late rollback can use the old data of another member instead."""
+        if self.is_final or not self.hosts_with_data(DataState.READABLE):
+            return []
+        return self.hosts_with_data(DataState.DAMAGED)
+
     def find_appeared(self, accepted: Stakes) -> list[Worsening]:
         """Return the serving cluster and the data that were not there."""
         worsenings = []

@@ -80,13 +80,14 @@ def run_triage(
     )
     ways, histories = planner.plan_ways()
     newer_copies = planner.plan_newer_copies(ways)
-    notes = [*find_warnings(planner.situation), *finder.notes(), *_suggest_extracts(ways)]
+    notes = [*finder.notes(), *_suggest_extracts(ways)]
     facts_file = ""
     try:
         facts_file = str(planner.writer.save_facts(keeps_older=bool(out) and not options.monitor))
     except (OSError, RunbookError) as error:
         notes.append(("facts-not-saved", f"the facts could not be saved: {describe_write_error(error)}"))
     situation, ways = with_open_run_first(planner.situation, ways, next_triage)
+    notes = [*find_warnings(planner.situation, ways[0]), *notes]
     return TriageReport(situation, tuple(ways), tuple(notes), histories, facts_file, newer_copies)
 
 

@@ -8,8 +8,10 @@ from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.cluster.kubeadm_objects import UPLOAD_CONFIG
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.triage.decision import WAYS
 from runbook.triage.deletions import choose_history_keeper, is_undo_window_closing, select_deletions_to_undo
 from runbook.triage.situation import Situation
+from runbook.triage.way import Way
 from runbook.triage.ways.fence import FenceEmpty
 from runbook.triage.ways.point_in_time import does_snapshot_reach
 
@@ -28,8 +30,8 @@ def find_problem_warnings(situation: Situation) -> Iterator[tuple[str, str]]:
             yield warning_id, f"{problem.evidence}: {problem.remedy}"
 
 
-def find_warnings(situation: Situation) -> Iterator[tuple[str, str]]:
-    """Yield ID and text of each warning."""
+def find_warnings(situation: Situation, recommended: Way | None = None) -> Iterator[tuple[str, str]]:
+    """Yield ID and text of each warning. ``recommended`` is the way that is shown above the warnings."""
     cluster = situation.cluster
     yield from cluster.notes
     empty = [
@@ -38,7 +40,7 @@ def find_warnings(situation: Situation) -> Iterator[tuple[str, str]]:
         if member.data is MemberDataState.EMPTY and not situation.process(member).is_fenced
     ]
     if empty:
-        yield "empty-cluster", _describe_empty_cluster(situation, empty)
+        yield "empty-cluster", _describe_empty_cluster(situation, empty, recommended)
     if snapshot := cluster.empty_snapshot:
         yield (
             "snapshot-empty",
@@ -67,11 +69,18 @@ def find_warnings(situation: Situation) -> Iterator[tuple[str, str]]:
     yield from _warn_of_deletions(situation)
 
 
-def _describe_empty_cluster(situation: Situation, empty: list[MemberFacts]) -> str:
+def _has_plan_that_stops_empty_cluster(situation: Situation, way: Way) -> bool:
+    if not way.plan or way.blocked_by:
+        return False
+    return way.id is FenceEmpty.id or WAYS[way.id].stops_empty_cluster(situation, way)
+
+
+def _describe_empty_cluster(situation: Situation, empty: list[MemberFacts], recommended: Way | None) -> str:
     if FenceEmpty().judge(situation).open:
-        danger = (
-            "kubelets that read from it may delete their pods: follow the instructions above now to stop that cluster"
-        )
+        advice = "that cluster must be stopped soon, so begin with the steps above now"
+        if recommended and _has_plan_that_stops_empty_cluster(situation, recommended):
+            advice = "the plan above stops that cluster, so run the plan now"
+        danger = f"kubelets that read from it may delete their pods: {advice}"
     elif situation.cluster.stacked:
         danger = (
             "kubelets that reach its API server may delete their pods: take that API server out of the load balancer "

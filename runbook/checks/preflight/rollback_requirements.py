@@ -159,10 +159,9 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
                 hosts_by_fault.setdefault(text, []).append(name)
             causes = "; ".join(f"{listed(names)}: {text}" for text, names in hosts_by_fault.items())
             saw = f"no host has readable old data, so a rollback is impossible once API servers have started ({causes})"
-            do = (
-                "make sure that you are restoring the right source; the old files stay on the hosts until `runbook "
-                "finish`"
-            )
+            do = "make sure that you are restoring the right source"
+            if set(faults.values()) != {NO_DATA}:
+                do += "; the old files stay on the hosts until `runbook finish`"
             obstacle = {OBSTACLE: f"no intact old data on {listed(faults)}"}
             warning = self.warns("", saw, do, NO_WAY_BACK if len(faults) == len(plan.members) else obstacle)
             yield replace(warning, stakes=stakes)

@@ -14,7 +14,7 @@ from pathlib import Path
 from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
 from runbook.base.text import columns, listed, printable
 from runbook.guidance import plan_handle
-from runbook.model.command_lines import adopt_command
+from runbook.model.command_lines import adopt_command, triage_command
 from runbook.model.host_lock import plan_name_in
 from runbook.model.login_options import LoginOptions, format_destination
 from runbook.model.plan import Plan
@@ -203,7 +203,10 @@ def no_run_error(listing: RunListing, run_id: str = "") -> UsageError:
     """Return the error if the hosts lack the run with this ID, or any open run of the plan."""
     plan = listing.plan
     known_runs = listing.known_runs
-    remarks = ["a run's files are removed from the hosts by `runbook finish`, or by a rollback before the outage"]
+    remarks = [
+        "a run's files are removed from the hosts by `runbook finish`, or by a rollback before the outage",
+        "a run may also never have reached the hosts",
+    ]
     if silent_hosts := [node.name for node in plan.nodes if node.name not in known_runs]:
         remarks.append(f"{listed(silent_hosts)} did not answer, and may have the run")
     if other_ids := listing.list_run_ids():
@@ -211,13 +214,16 @@ def no_run_error(listing: RunListing, run_id: str = "") -> UsageError:
     locking_ids = [other_id for other_id in other_ids if other_id != run_id and listing.list_locked_hosts(other_id)]
     shows = "shows the run that has locked the hosts, and how to take it over"
     looks = [NextStep(format_command("status", plan, other_id), shows) for other_id in locking_ids]
+    next_steps = [*looks, NextStep("runbook runs", "lists the runs on this machine, also the closed ones")]
+    if not (run_id or locking_ids or silent_hosts):
+        next_steps.append(NextStep(triage_command(plan), "if the cluster is down: shows how to recover"))
     subject = f"{run_id} is not" if run_id else f"no run of {plan.file} is"
     return UsageError(
         f"{subject} open on {listed(list(known_runs))}",
         reference="no-run-known",
         facts="nothing was changed",
         meaning="\n".join(remarks),
-        next=(*looks, NextStep("runbook runs", "lists the runs on this machine, also the closed ones")),
+        next=tuple(next_steps),
     )
 
 

@@ -8,7 +8,7 @@ from functools import partial
 
 from runbook.base.errors import RunbookError
 from runbook.base.layout import Screen
-from runbook.base.text import format_timestamp, plural
+from runbook.base.text import format_timestamp, listed, plural
 from runbook.checks.preflight.running_keys import (
     find_writes_since,
     key_listing_question,
@@ -16,6 +16,7 @@ from runbook.checks.preflight.running_keys import (
     revisions_at_stake,
 )
 from runbook.etcd_files.changes import Changes, describe_by_kind
+from runbook.guidance.stakes import latest_stakes
 from runbook.model.generation import OLD_DATA
 from runbook.model.plan import Plan
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
@@ -96,6 +97,14 @@ def count_discarded(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: H
     return DiscardedWrites()
 
 
+def _describe_damaged_old_data(history: RunHistory) -> list[str]:
+    """Return the sentence about the hosts whose old data the checks found damaged; nothing if there are none."""
+    damaged = latest_stakes(history).damaged_beside_readable
+    if not damaged:
+        return []
+    return [f"The old data on {listed(damaged)} is damaged, so every member is rebuilt from another host's old data."]
+
+
 def _rollback_question(history: RunHistory, writes: DiscardedWrites) -> str:
     data_label = history.generation.outgoing_data
     since = "the API servers were started"
@@ -104,6 +113,7 @@ def _rollback_question(history: RunHistory, writes: DiscardedWrites) -> str:
     lines = [
         name_cluster_and_run(history),
         f"{'Roll back' if data_label == OLD_DATA else 'Return'} to the {data_label} data?",
+        *_describe_damaged_old_data(history),
         f"All writes to the cluster since {since} will be discarded. So will anything that is written between now "
         "and when the API stops.",
         writes.describe(),

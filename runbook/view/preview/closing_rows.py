@@ -23,7 +23,13 @@ EVERY_NEWER_CHANGE = "every change that is newer than the source"
 
 
 def list_closing_rows(
-    findings: Sequence[Finding], at_stake: Stakes, amount: LossAmount, now: datetime, *, on_fresh_hosts: bool
+    findings: Sequence[Finding],
+    at_stake: Stakes,
+    amount: LossAmount,
+    now: datetime,
+    *,
+    on_fresh_hosts: bool,
+    is_dry_run: bool = False,
 ) -> list[SummaryRow]:
     """Return the rows for the findings of the first checks."""
     figures = find_loss_finding(findings)
@@ -34,11 +40,17 @@ def list_closing_rows(
         newer_row = newer_data_row(newer_warnings, (locate_newer_data(warning.data) for warning in newer_warnings))
     else:
         newer_row = _newer_in_cluster_row(amount, figures.do if figures else "")
+    rollback = _describe_rollback(at_stake, warnings, on_fresh_hosts=on_fresh_hosts)
+    if is_dry_run and (damaged := at_stake.damaged_beside_readable):
+        rollback += (
+            f". The old data on {listed(damaged)} is damaged: a rollback puts those damaged files back or, once the "
+            "API servers have started, rebuilds every member from another host's old data"
+        )
     return [
         SummaryRow("Age", _describe_age(data, find_revision(findings), now)),
         SummaryRow("You lose", _describe_whole_loss(at_stake, amount, data, newer_warnings)),
         newer_row,
-        SummaryRow("Rollback", _describe_rollback(at_stake, warnings, on_fresh_hosts=on_fresh_hosts)),
+        SummaryRow("Rollback", rollback),
     ]
 
 

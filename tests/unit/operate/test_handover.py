@@ -53,6 +53,9 @@ def test_a_colleague_sees_takes_over_and_ends_a_run_with_another_snapshot(team: 
     team.type("finish", FILE, "--yes")
     assert team.document("report", FILE)["run"] == run.id
     assert team.ends("status", FILE, code=2) == "no-run-known"
+    no_run = team.type("status", FILE, code=2)
+    assert "a run may also never have reached the hosts" in " ".join(no_run.err.split())
+    assert no_run.next[-1].startswith(f"runbook triage {FILE}" if source else "runbook triage --host")
 
 
 def test_the_first_machine_learns_of_the_takeover_and_of_the_end(team: Colleagues) -> None:

@@ -15,6 +15,7 @@ from runbook.survey import saved
 from runbook.survey.facts.snapshot import FoundCopy
 from runbook.triage import run
 from runbook.triage.grouping import merge_sentences
+from runbook.triage.warnings import find_warnings
 from tests.support import live_triage
 from tests.support.golden import golden
 from tests.support.live_triage import BACKUP, PLANS
@@ -133,3 +134,14 @@ def test_the_verdict_agrees_with_a_warning_to_restore(states):
     )
     assert warned.partition(".")[0] != usual.partition(".")[0]
     golden(f"Verdict:{warned}")
+
+
+def test_the_warning_of_an_empty_cluster_promises_a_stop_only_if_a_plan_can_run():
+    cluster = sketches.cluster("empty up up")
+    way = replace(sketches.decide(cluster)[0], plan="replace-member.yaml")
+
+    def warning(recommended):
+        return dict(find_warnings(sketches.situation(cluster), recommended))["empty-cluster"]
+
+    assert warning(way).endswith("the plan above stops that cluster, so run the plan now")
+    assert warning(replace(way, plan="")).endswith("must be stopped soon, so begin with the steps above now")
