@@ -143,7 +143,7 @@ class PreflightResult:
     def _summarize_stakes(self, screen: Screen, max_kinds: int) -> StakesSummary:
         if self.plan.repair:
             return repair.summarize_stakes(self.plan, self.inputs, procedure_for_plan(self.plan), self.findings, screen)
-        return restore.summarize_stakes(self.plan, self.inputs, self.findings, screen, max_kinds, is_dry_run=True)
+        return restore.summarize_stakes(self.plan, self.inputs, self.findings, screen, max_kinds)
 
     def document(self) -> dict[str, Any]:
         """Return the result for programs."""

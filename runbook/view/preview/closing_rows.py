@@ -23,13 +23,7 @@ EVERY_NEWER_CHANGE = "every change that is newer than the source"
 
 
 def list_closing_rows(
-    findings: Sequence[Finding],
-    at_stake: Stakes,
-    amount: LossAmount,
-    now: datetime,
-    *,
-    on_fresh_hosts: bool,
-    is_dry_run: bool = False,
+    findings: Sequence[Finding], at_stake: Stakes, amount: LossAmount, now: datetime, *, on_fresh_hosts: bool
 ) -> list[SummaryRow]:
     """Return the rows for the findings of the first checks."""
     figures = find_loss_finding(findings)
@@ -41,7 +35,7 @@ def list_closing_rows(
     else:
         newer_row = _newer_in_cluster_row(amount, figures.do if figures else "")
     rollback = _describe_rollback(at_stake, warnings, on_fresh_hosts=on_fresh_hosts)
-    if is_dry_run and (damaged := at_stake.damaged_beside_readable):
+    if damaged := at_stake.damaged_beside_readable:
         rollback += (
             f". The old data on {listed(damaged)} is damaged: a rollback puts those damaged files back or, once the "
             "API servers have started, rebuilds every member from another host's old data"

@@ -50,13 +50,7 @@ UNNAMED = "accounts, bindings and Secrets that were deleted since the snapshot b
 
 
 def summarize_stakes(
-    plan: Plan,
-    inputs: RunInputs,
-    findings: Sequence[Finding],
-    screen: Screen,
-    kinds: int = MAX_KINDS,
-    *,
-    is_dry_run: bool = False,
+    plan: Plan, inputs: RunInputs, findings: Sequence[Finding], screen: Screen, kinds: int = MAX_KINDS
 ) -> StakesSummary:
     """Sort the findings of the first checks. ``kinds``: the most rows for each effect in the table of objects."""
     loss_findings = [finding for finding in findings if finding.check == WhatIsLost.id()]
@@ -72,9 +66,7 @@ def summarize_stakes(
     summary = [
         cluster_row(plan, inputs),
         SummaryRow("Source", plan.as_restore.snapshot.display_name),
-        *list_closing_rows(
-            findings, at_stake, amount, datetime.now(UTC), on_fresh_hosts=bool(plan.fresh_hosts), is_dry_run=is_dry_run
-        ),
+        *list_closing_rows(findings, at_stake, amount, datetime.now(UTC), on_fresh_hosts=bool(plan.fresh_hosts)),
     ]
     return StakesSummary(other_warnings, summary, objects)
 
