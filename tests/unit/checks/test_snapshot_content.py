@@ -208,14 +208,15 @@ def test_created_changed_and_deleted_objects_are_counted_and_named() -> None:
             "services/specs 99 99 shop/web",
         ]
 
-    (finding, created, deleted, back, changed) = findings_of_check("WhatIsLost", lists(listing(edit)))
+    (finding, created, replaced, back, changed) = findings_of_check("WhatIsLost", lists(listing(edit)))
     assert (back.data["names"], changed.data["names"]) == (["roles/kube-system/x"], ["secrets/default/known"])
-    assert {f.severity for f in (finding, created, deleted)} == {WARNS}
+    assert {f.severity for f in (finding, created, replaced)} == {WARNS}
     assert "4 created (2 persistentvolumes, 1 certificates.cert-manager.io object, 1 service)" in finding.saw
     assert "1 changed (1 secret)" in finding.saw
     assert "2 deleted (1 persistentvolume, 1 role)" in finding.saw
-    assert created.saw.endswith(": pv-1, pv-2")
-    assert deleted.saw.endswith(": pv-1")
+    assert (created.data["about"], replaced.data["about"]) == ("volumes-gone", "volumes-replaced")
+    assert created.saw.endswith(": pv-2")
+    assert replaced.saw.endswith(": pv-1")
     counted = {"created": 4, "changed": 1, "deleted": 2, "at_least": False}
     assert finding.data.items() >= {"taken": "2026-04-09T14:00:00+00:00", **counted}.items()
 

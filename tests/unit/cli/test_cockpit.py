@@ -15,6 +15,7 @@ import pytest
 from click.shell_completion import ShellComplete
 
 from runbook.cli.main import cli
+from runbook.model.finding import Severity
 from runbook.runs.directory import Run
 from tests.bench.cockpit import FULL, ROOT, USUAL, commands, dead, lines, ways_out
 from tests.fake.responder import FakeResponder
@@ -31,9 +32,12 @@ def test_a_checked_preview_fits_on_a_page(responder: FakeResponder) -> None:
 
 @pytest.mark.slow
 def test_a_refusal_is_short_and_has_the_way_out(responder: FakeResponder) -> None:
+    warnings = [finding for finding in USUAL if finding.severity is Severity.WARNS]
     for found in (FULL, *dead("m3")):
-        assert lines(responder, [found], "run", "--yes", code=3) <= 11
-        assert lines(responder, [*USUAL, found], "run", "--yes", code=3) <= 12, "all warnings share one line"
+        without_warnings = lines(responder, [found], "run", "--yes", code=3)
+        with_warnings = lines(responder, [*USUAL, found], "run", "--yes", code=3)
+        assert without_warnings <= 11
+        assert with_warnings <= 11 + len(warnings), "each warning has one line"
     assert ways_out(responder, "--without m3", "m3") == ways_out(responder, "runbook triage", "m2", "m3") == "3 of 3"
 
 
