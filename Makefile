@@ -12,7 +12,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help help-all release-gate soak test-slow lint-code lab-tools real-tools soak-tools \
 	demo test test-more test-tutorial test-long lint shellcheck test-unit test-matrix test-stores test-lab test-lab-3.6 test-faults \
 	test-slice more-tools test-lab-3.7 etcd-3.7 kubernetes-types \
-	compat coverage mutation sweep broken-clusters meddler damage acks bench test-real real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
+	compat coverage mutation sweep broken-clusters meddler damage acks bench test-real real real-up real-down test-vm dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 USUAL = demo|test|test-more|release-gate|soak|lint|test-unit|docs|dist|help-all
 LIST = sed -n 's/^\([a-z][a-z0-9.-]*\):.*\#\# /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-16s %s\n", $$1, $$2 }'
@@ -178,6 +178,10 @@ real-up: setup tools ## boot the real cluster, and keep it between runs of make 
 
 real-down: setup ## remove the real cluster
 	$(BIN)/python -m tests.real down
+
+test-vm: setup tools ## restore and cut the power on emulated machines with SELinux (needs root and micromamba); S=one_machine runs one
+	@sh tools/packages.sh qemu-system-x86_64:qemu-system-x86 qemu-img:qemu-utils mmdebstrap:mmdebstrap mke2fs:e2fsprogs ip:iproute2 pgrep:procps
+	$(BIN)/pytest -v -s -m vm --target test-vm $(if $(S),-k $(S)) tests/vm
 
 dist: setup ## build a release in dist/: wheel, source, one-file programs, SBOM, checksums (2 minutes)
 	$(BIN)/python -m tools.dist

@@ -133,7 +133,7 @@ def _no_host_without_a_lab(request: pytest.FixtureRequest, monkeypatch: pytest.M
             raise OSError(errno.ENETUNREACH, "this test has no lab")
         connect(own, address)
 
-    if not any(map(request.node.get_closest_marker, ("lab", "real"))):
+    if not any(map(request.node.get_closest_marker, ("lab", "real", "vm"))):
         monkeypatch.setattr(socket.socket, "connect", guarded)
     yield
     assert not dialled

@@ -13,6 +13,7 @@ from runbook.lab.layout import GUEST, OPERATOR_IP, Host
 from tests.real.building import ON_HOSTS, Parts
 
 FILES = Path(__file__).with_name("host")
+POD_NETWORK_FILE = "/etc/cni/net.d/10-pods.conflist"
 SERVICES = ("containerd", "kubelet", "ssh")
 # They would change this machine, or look for what a host in namespaces does not have.
 MASKED = (
@@ -68,6 +69,11 @@ def write_host(disk: HostDisk, host: Host, everyone: tuple[Host, ...]) -> None:
     """What differs from host to host beyond names and keys: the network of its pods."""
     disk.write("/etc/fstab", "")
     (disk.upper / "var/log/journal").mkdir()  # journald keeps its files over a boot where this is there
+    disk.write(POD_NETWORK_FILE, pod_network(host, everyone))
+
+
+def pod_network(host: Host, everyone: tuple[Host, ...]) -> str:
+    """Return the CNI configuration of this host."""
     subnet = pod_subnet(host, everyone)
     bridge = {
         "type": "bridge",
@@ -76,7 +82,7 @@ def write_host(disk: HostDisk, host: Host, everyone: tuple[Host, ...]) -> None:
         "ipam": {"type": "host-local", "ranges": [[{"subnet": subnet}]], "routes": [{"dst": "0.0.0.0/0"}]},
     }
     network = {"cniVersion": "0.4.0", "name": "pods", "plugins": [bridge]}
-    disk.write("/etc/cni/net.d/10-pods.conflist", json.dumps(network, indent=2))
+    return json.dumps(network, indent=2)
 
 
 def pod_subnet(host: Host, everyone: tuple[Host, ...]) -> str:

@@ -30,19 +30,19 @@ LONGEST = 180.0
 """However slow this machine is: what works again after minutes did not work."""
 
 
-def judge(lab: Lab, since: datetime.datetime) -> dict[str, float]:
+def judge(lab: Lab, since: datetime.datetime, within: float = WITHIN) -> dict[str, float]:
     """Ask everything, `since` being when the restore was over; the seconds until each answer was right."""
     api, took = Api(lab), {}
 
     def asks(what: str, holds: Callable[[], str]) -> None:
-        took[what] = eventually(what, holds)
+        took[what] = eventually(what, holds, within)
 
     asks("each API server answers", lambda: servers_not_ready(lab))
     asks("nodes are Ready with a heartbeat since", lambda: silent_nodes(lab, api, since))
     asks("each API server reads a pod's log", lambda: unreadable_logs(lab, api))
     asks("controllers renew their leases", lambda: silent_controllers(api, since))
-    took["a new pod runs on each node"], took["deleted pods are gone"] = new_pods(lab, api)
-    took["a new Service answers on each node"] = new_service(lab, api)
+    took["a new pod runs on each node"], took["deleted pods are gone"] = new_pods(lab, api, within)
+    took["a new Service answers on each node"] = new_service(lab, api, within)
     asks("replicas are as wanted, on the hosts too", lambda: wrong_replicas(lab, api))
     asks("no pod on a host that the API does not know, and none missing", lambda: differing_pods(lab, api))
     return took

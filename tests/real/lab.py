@@ -75,7 +75,7 @@ def boot(parts: Parts, tools: Toolchain, hosts: tuple[Host, ...]) -> Lab:
             start_holder(lab, lock, DISK, hosts)
             _furnish(lab, parts, tools, hosts)
             lab._net(bridge_commands())
-            _route_pods(lab, hosts)
+            route_pods(lab, hosts)
             lab.boot_all(hosts)
         except BaseException:
             lab.remove()
@@ -91,7 +91,7 @@ def require_running(lab: Lab, host: Host) -> None:
         raise LabError(f"the first program of {host.name} has ended: {log.read_text().strip()[-1000:]}")
 
 
-def _route_pods(lab: Lab, hosts: tuple[Host, ...]) -> None:
+def route_pods(lab: Lab, hosts: tuple[Host, ...]) -> None:
     """The operator's network is each host's gateway. It has routes to the pods, and none to the outside."""
     routes = [f"ip route add {pod_subnet(host, hosts)} via {host.ip}" for host in hosts]
     lab.exec("operator", ["sh", "-ec", "\n".join(["echo 1 > /proc/sys/net/ipv4/ip_forward", *routes])], check=True)

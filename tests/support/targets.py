@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-TEST, MORE, LONG, REAL = "test", "test-more", "test-long", "real"
+TEST, MORE, LONG, REAL, VM = "test", "test-more", "test-long", "real", "test-vm"
 ALL = "*"
 Named = Mapping[str, tuple[str, ...]]
 """By file, how the names of tests begin after ``test_``. A parameter in brackets is part of the name."""
@@ -99,6 +99,8 @@ def target_of(item: pytest.Item) -> str:
     marks = {mark.name for mark in item.iter_markers()}
     if "real" in marks:
         return REAL
+    if "vm" in marks:
+        return VM
     if _never_in_ci(item) or is_named_in(COSTLY, item.nodeid) or is_named_in(SAMPLED, item.nodeid):
         return LONG
     if "lab" in marks:
@@ -140,7 +142,7 @@ def unknown_names(table: Named, tests: Sequence[str]) -> list[str]:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--target", choices=(TEST, MORE, LONG, REAL), help="only the tests of this Make target")
+    parser.addoption("--target", choices=(TEST, MORE, LONG, REAL, VM), help="only the tests of this Make target")
 
 
 def _lab_files(config: pytest.Config) -> list[str]:

@@ -23,6 +23,8 @@ def test_lab(): pass
 def test_long(): pass
 @pytest.mark.real
 def test_real(): pytest.skip("needs a cluster")
+@pytest.mark.vm
+def test_vm(): pass
 def test_lazy(): pytest.skip("needs a program")
 def test_excused(): pytest.skip("something traces already")
 """
@@ -47,6 +49,7 @@ def test_a_table_also_names_the_tests_of_a_class():
         ("test-more", "", {"slow[3.5]": "PASSED"}),
         ("test-long", "", {"slow[3.6]": "PASSED", "lab": "PASSED", "long": "PASSED"}),
         ("real", "", {"real": "FAILED"}),
+        ("test-vm", "", {"vm": "PASSED"}),
     ],
 )
 def test_each_test_runs_once_and_a_skip_needs_a_known_reason(tmp_path, monkeypatch, target, ci, outcomes):

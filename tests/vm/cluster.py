@@ -1,0 +1,89 @@
+"""A kubeadm cluster on the virtual machines, set up as the one of `tests/real` is, but for slow machines."""
+
+from __future__ import annotations
+
+import functools
+import secrets
+from typing import Any
+
+import yaml
+
+from runbook.lab.layout import Host
+from tests.real.building import COMPONENTS, Parts, ensure
+from tests.real.cluster import first_config, is_serving, join_config, kubeadm, not_ready, operator_files, said
+from tests.real.disks import POD_NETWORK_FILE, pod_network
+from tests.real.lab import start_beside, wait
+from tests.vm.disks import HOSTS, ensure_disks
+from tests.vm.machines import Machines
+
+PATCHES = "/root/patches"
+LONG_LEASES = [
+    {"name": "leader-elect-lease-duration", "value": "60s"},
+    {"name": "leader-elect-renew-deadline", "value": "55s"},
+    {"name": "leader-elect-retry-period", "value": "10s"},
+]
+
+
+def create_cluster(machines: Machines, nodes: int) -> None:
+    """Build what is missing, boot so many guests, and make each of them a complete control plane."""
+    parts = ensure()
+    built = ensure_disks(parts)
+    with said("the guests boot"):
+        machines.create(parts, built, HOSTS[:nodes])
+    start_beside(machines, "tests.real.balancer", "6443", *(host.ip for host in machines.hosts))
+    for host in machines.hosts:
+        _prepare(machines, host)
+    key = secrets.token_hex(32)
+    token = f"{secrets.token_hex(3)}.{secrets.token_hex(8)}"
+    first, *others = machines.hosts
+    with said(f"kubeadm init on {first.name}"):
+        kubeadm(machines, first, "init", _init_config(parts, first, token, key), "--upload-certs")
+    operator_files(machines)
+    for host in others:
+        with said(f"kubeadm join on {host.name}"):
+            (config,) = join_config(host, token, key)
+            kubeadm(machines, host, "join", [_for_slow_machine(config)])
+            wait(f"the API server on {host.name} is ready", functools.partial(is_serving, machines, host), 900, 5)
+    with said("all nodes are Ready"):
+        wait("all nodes are Ready", lambda: not not_ready(machines), 900, 5)
+
+
+def _prepare(machines: Machines, host: Host) -> None:
+    """Label etcd's empty disk, and write the pod network and the patches for kubeadm's manifests."""
+    files = {POD_NETWORK_FILE: pod_network(host, machines.hosts)}
+    for name in ("etcd", *COMPONENTS):
+        files[f"{PATCHES}/{name}.yaml"] = _patient_probes(name)
+    script = ["chmod 700 /var/lib/etcd", "restorecon -F /var/lib/etcd", f"mkdir {PATCHES}"]
+    script += [f"cat > {path} << 'END'\n{text}\nEND" for path, text in files.items()]
+    machines.exec(host.name, ["sh", "-e"], "\n".join(script) + "\n", check=True)
+
+
+def _patient_probes(name: str) -> str:
+    """Return a patch that keeps the kubelet from killing a slow program, and from probing it every second."""
+    container = {"name": name, "startupProbe": {"failureThreshold": 180}, "livenessProbe": {"failureThreshold": 60}}
+    if name != "kube-controller-manager":  # It has no readiness probe.
+        container["readinessProbe"] = {"periodSeconds": 10}
+    return yaml.safe_dump({"spec": {"containers": [container]}})
+
+
+def _init_config(parts: Parts, host: Host, token: str, key: str) -> list[dict[str, Any]]:
+    init, cluster, kubelet, proxy = first_config(parts, host, token, key)
+    cluster["encryptionAlgorithm"] = "ECDSA-P256"  # RSA keys take minutes to generate.
+    cluster["controllerManager"] = {"extraArgs": LONG_LEASES}
+    cluster["scheduler"] = {"extraArgs": LONG_LEASES}
+    kubelet = {"apiVersion": kubelet["apiVersion"], "kind": kubelet["kind"], "cgroupDriver": "systemd"}
+    return [_for_slow_machine(init), cluster, kubelet, proxy]
+
+
+def _for_slow_machine(config: dict[str, Any]) -> dict[str, Any]:
+    """Return the configuration of `init` or `join` with the patches and with longer timeouts."""
+    waits = ("controlPlaneComponentHealthCheck", "kubeletHealthCheck", "kubernetesAPICall", "etcdAPICall")
+    registration = config["nodeRegistration"] | {
+        "imagePullPolicy": "Never",
+        "kubeletExtraArgs": [{"name": "housekeeping-interval", "value": "60s"}],
+    }
+    return config | {
+        "nodeRegistration": registration,
+        "patches": {"directory": PATCHES},
+        "timeouts": dict.fromkeys(waits, "15m"),
+    }

@@ -1,0 +1,125 @@
+"""Restores and power cuts on machines with their own kernels, cgroup v2, the systemd cgroup driver and SELinux."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from tests.real.judge import eventually, servers_not_ready
+from tests.real.lab import wait
+from tests.real.responder import config
+from tests.real.writer import Writer
+from tests.vm.cluster import create_cluster
+from tests.vm.machines import Machines
+from tests.vm.responder import PATIENCE, VmResponder
+
+pytestmark = [pytest.mark.vm, pytest.mark.timeout(7200)]
+HALTED = 4
+DESCRIBE_HOST = """
+stat --file-system --format %T /sys/fs/cgroup
+getenforce
+grep --only-matching --max-count 1 cri-containerd- "/proc/$(pgrep --exact etcd)/cgroup"
+command -v etcdctl etcdutl
+"""
+PAUSING_MV = """#!/bin/sh
+# Until the next boot, this mv hangs after it has moved etcd's old data aside and that move is on the disk.
+/usr/bin/mv "$@" || exit
+case "$*" in *.old/member) [ ! -e /run/pause-swap ] || { sync; touch /run/swap-is-paused; sleep infinity; } ;; esac
+"""
+
+
+@pytest.fixture
+def responder(request, tmp_path):
+    machines = Machines()
+    assert not machines.is_up, "the virtual machines are up already: `runbook lab --name vm down` ends them"
+    try:
+        create_cluster(machines, nodes=request.node.get_closest_marker("nodes").args[0])
+        responder = VmResponder(machines, tmp_path)
+        responder.furnish()
+        require_the_promised_hosts(machines)
+        yield responder
+        require_the_promised_hosts(machines)
+    finally:
+        machines.down()
+
+
+def require_the_promised_hosts(machines):
+    """Each has cgroup v2, enforces SELinux, runs etcd in a scope of systemd, and has none of etcd's tools."""
+    for host in machines.hosts:
+        description = machines.exec(host.name, ["sh", "-c", DESCRIBE_HOST]).stdout
+        assert description.split() == ["cgroup2fs", "Enforcing", "cri-containerd-"]
+
+
+def is_end_of_swap(line):
+    return line["event"] == "step" and (line["step"], line["to"]) == ("SwapData", "DONE")
+
+
+def cut_power_between_the_renames(machines, host):
+    """Wait until the swap on this host has moved the old data aside, and cut the power before the new data moves in."""
+    is_paused = ["test", "-e", "/run/swap-is-paused"]
+    wait(f"the swap on {host} is paused", lambda: machines.exec(host, is_paused).returncode == 0, 2 * PATIENCE, 3)
+    machines.crash(host)
+
+
+@pytest.mark.nodes(1)
+def test_one_machine(responder):
+    """The power fails as soon as runbook has recorded the swap, so whatever it has not synced by then is lost."""
+    machines = responder.lab
+    labels, files = responder.labels(), responder.left()
+    assert responder.triage_report()["recommended"] == "nothing"
+    responder.back_up_and_plan_restore()
+
+    responder.kill_at(("run", responder.plan, "--yes"), is_end_of_swap)
+    machines.crash("m1")
+    machines.boot("m1")
+    assert "Verified:" in responder.runbook("resume").stdout
+    responder.judge("restore")
+    assert (responder.era(), responder.deployments()) == ("kept", {"kept"})
+    assert labels <= responder.labels()
+
+    responder.api.apply(config("discarded", "written after the restore"))
+    responder.seen = responder.revision_shown()
+    assert "Verified:" in responder.runbook("rollback", "--discard-writes").stdout
+    responder.judge("rollback")
+    assert (responder.era(), responder.deployments()) == ("lost", {"kept", "late"})
+    assert "discarded" not in responder.api.kubectl("get", "configmaps", "-o", "name")
+
+    responder.runbook("finish", "--yes")
+    assert responder.left() == files
+    assert responder.labels() == labels
+
+
+@pytest.mark.nodes(3)
+def test_three_machines(responder):
+    machines = responder.lab
+    labels, files = responder.labels(), responder.left()
+    responder.back_up_and_plan_restore()
+
+    install_mv = "cat > /usr/local/bin/mv; chmod 755 /usr/local/bin/mv; touch /run/pause-swap"
+    machines.exec("m2", ["sh", "-ec", install_mv], PAUSING_MV, check=True)
+    with ThreadPoolExecutor() as pool:
+        power_cut = pool.submit(cut_power_between_the_renames, machines, "m2")
+        responder.runbook("run", responder.plan, "--yes", code=HALTED)
+        power_cut.result()
+    machines.boot("m2")
+    assert machines.exec("m2", ["test", "-e", "/var/lib/etcd/member"]).returncode == 1
+    assert "Verified:" in responder.runbook("resume").stdout
+    responder.judge("restore")
+    assert (responder.era(), responder.deployments()) == ("kept", {"kept"})
+    responder.runbook("finish", "--yes")
+    assert responder.left() == files
+    assert responder.labels() == labels
+
+    with Writer(machines) as writer:
+        wait("100 writes are acknowledged", lambda: len(writer.acknowledged) >= 100, PATIENCE)
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(machines.crash, ("m1", "m2", "m3")))
+    machines.boot_all(machines.hosts)
+    # The first triage sees a cluster that is still starting. It must not advise anything that could lose a write.
+    assert responder.triage_report()["recommended"] in ("nothing", "investigate")
+    eventually("each API server is ready", lambda: servers_not_ready(machines), PATIENCE, 5)
+    responder.judge("power cut")
+    assert responder.triage_report()["recommended"] == "nothing"
+    assert not writer.lost()
+    print(f"all {len(writer.acknowledged)} acknowledged writes are on each API server")
