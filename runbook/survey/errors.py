@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from runbook.base.text import printable
-from runbook.base.untrusted import cut_middle
+import contextlib
+
+from runbook.base.text import listed, printable
+from runbook.base.untrusted import ParseError, cut_middle
+from runbook.cluster.kubernetes import parse_readyz
 from runbook.model.step import Result
 from runbook.model.time_limit import describe_timeout
 from runbook.model.timeouts import TIMED_OUT, has_timed_out
@@ -29,3 +32,15 @@ def describe_wait(result: Result) -> str:
     if result.timeout_text:
         return result.timeout_text
     return describe_timeout("the request", round(result.seconds)) if result.seconds >= 1 else "no answer in time"
+
+
+def parse_failed_checks(answer: Result) -> tuple[str, ...]:
+    """Return the checks that an API server's /readyz reports as failed; () if the answer has no list of checks."""
+    with contextlib.suppress(ParseError):
+        return tuple(map(printable, parse_readyz(answer.out + answer.err)))
+    return ()
+
+
+def summarize_failed_checks(failed_checks: tuple[str, ...]) -> str:
+    """Name the first few failed checks. An API server that is still starting fails dozens."""
+    return f"these checks of /readyz fail: {listed(failed_checks[:5])}"

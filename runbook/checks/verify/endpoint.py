@@ -14,7 +14,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
-from runbook.survey.errors import error_of
+from runbook.survey.errors import error_of, parse_failed_checks, summarize_failed_checks
 
 
 def _readyz_question(target: Target, server: str) -> Command:
@@ -64,6 +64,13 @@ class EndpointAnswers(Surveyed, id="EndpointAnswers"):
                 if answer.ok:
                     yield self.ok(node.name, f"the API answers at {server}")
                 else:
-                    saw = f"the API does not answer at its endpoint {server}: {answer.timeout_text or error_of(answer)}"
-                    do = "check the load balancer or virtual IP; `runbook triage` names the cause"
-                    yield replace(self.warns(node.name, saw, do), retry_seconds=GRACE_SECONDS)
+                    yield replace(self._warn_of_failure(node.name, server, answer), retry_seconds=GRACE_SECONDS)
+
+    def _warn_of_failure(self, host: str, server: str, answer: Result) -> Finding:
+        """Blame the way to the API server only if no API server has answered."""
+        if failed_checks := parse_failed_checks(answer):
+            summary = summarize_failed_checks(failed_checks)
+            saw = f"an API server answers at the endpoint {server}, but is not ready; {summary}"
+            return self.warns(host, saw, "if this lasts, `runbook triage` names the cause")
+        saw = f"the API does not answer at its endpoint {server}: {answer.timeout_text or error_of(answer)}"
+        return self.warns(host, saw, "check the load balancer or virtual IP; `runbook triage` names the cause")

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import contextlib
 import re
 
 from runbook.base.shell import load
-from runbook.base.text import listed, printable
-from runbook.base.untrusted import ParseError
-from runbook.cluster import clients, kubernetes
+from runbook.base.text import printable
+from runbook.cluster import clients
 from runbook.cluster.outside_members import addresses_of
 from runbook.hosts.commands import is_api_host, read_only_script
 from runbook.model.network_address import host_and_port, host_of, is_self_url
@@ -17,7 +15,7 @@ from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import has_timed_out
 from runbook.survey.causes.client import SECRETS_UNREADABLE
 from runbook.survey.collecting import Collecting, Collector, Cost, NamedAnswers, Visit
-from runbook.survey.errors import error_of
+from runbook.survey.errors import error_of, parse_failed_checks, summarize_failed_checks
 from runbook.survey.facts.client import ApiState, RequestAttempt
 from runbook.survey.requests import (
     PATIENT_TIMEOUT,
@@ -46,7 +44,7 @@ def _collect(visit: Visit) -> Collecting[ApiState]:
         readiness = closer_answers.get("ready", readiness)
     anonymous = closer_answers.get("anonymous", Result(1))
     is_ready = readiness.ok or anonymous.out.strip() == "ok"
-    failed_checks = () if is_ready else (_parse_failed_checks(readiness) or _parse_failed_checks(anonymous))
+    failed_checks = () if is_ready else (parse_failed_checks(readiness) or parse_failed_checks(anonymous))
 
     last_questions = _last_questions(visit, readiness, failed_checks, is_ready=is_ready)
     last_answers = (yield last_questions) if last_questions else {}
@@ -56,7 +54,7 @@ def _collect(visit: Visit) -> Collecting[ApiState]:
     config = visit.config.api
     lacks_keys_flag = bool(secret_error and config and not config.flag("encryption-provider-config"))
     if is_ready:
-        is_fault_of_admin = not (has_timed_out(readiness) or _parse_failed_checks(readiness))
+        is_fault_of_admin = not (has_timed_out(readiness) or parse_failed_checks(readiness))
         return ApiState(
             ready=True,
             admin_error=error_of(readiness) if is_fault_of_admin else "",
@@ -120,7 +118,7 @@ def _closer_questions(visit: Visit, answer: Result) -> dict[str, Command]:
         return {}
     if _may_have_etcd(visit) and may_run(visit.host_facts, API_SERVER):
         questions["ready"] = _readyz_question(target, PATIENT_TIMEOUT)
-        if not _parse_failed_checks(answer):
+        if not parse_failed_checks(answer):
             questions["anonymous"] = curl(
                 f"https://{target.node.api_server.socket}/readyz", PATIENT_TIMEOUT - 2, "--insecure"
             )
@@ -169,15 +167,9 @@ def _etcd_error(answer: Result) -> str:
     return error_of(answer) if answer.err.startswith("curl:") else ""
 
 
-def _parse_failed_checks(answer: Result) -> tuple[str, ...]:
-    with contextlib.suppress(ParseError):
-        return tuple(map(printable, kubernetes.parse_readyz(answer.out + answer.err)))
-    return ()
-
-
 def _describe_failed_checks(failed_checks: tuple[str, ...], first_check: Result | None) -> str:
     """Describe the failed checks. Their list withholds the reasons, which a question for a single check gets."""
-    summary = f"these checks of /readyz fail: {listed(failed_checks[:5])}"
+    summary = summarize_failed_checks(failed_checks)
     reason = _SERVER_ERROR.search(error_of(first_check)) if first_check else None
     return f"{summary} ({reason[1]})" if reason else summary
 

@@ -35,6 +35,7 @@ from tests.support.healthy_cluster import (
     nodes_json,
     not_ok,
     pods_json,
+    sample,
     status_json,
     with_bump,
 )
@@ -93,6 +94,18 @@ def test_an_endpoint_that_does_not_answer_is_one_warning_for_all_hosts() -> None
     assert {(finding.check, finding.severity) for finding in reported_findings} == {("EndpointAnswers", WARNS)}
     (group,) = group_problems(reported_findings)
     assert (group.hosts, balancer in group.observation) == (["m1", "m2", "m3"], True)
+
+
+def test_an_api_server_that_is_not_ready_is_not_blamed_on_the_load_balancer() -> None:
+    balancer = "https://api.internal:6443"
+    behind_it = change_answer(API_URLS_SCRIPT, fixed_answer(f"{balancer}\n{balancer}\n"), on="")
+    not_ready = fixed_answer(code=1, err=sample("kubectl-1.32.4-readyz.err"))
+    (group,) = group_problems(told(behind_it, change_answer(lambda words: balancer in words, not_ready, on="")))
+    assert group.observation.endswith(
+        f"answers at the endpoint {balancer}, but is not ready; "
+        "these checks of /readyz fail: etcd, poststarthook/rbac/bootstrap-roles"
+    )
+    assert "load balancer" not in str(group)
 
 
 def test_a_silent_host_is_reported_once() -> None:
