@@ -34,6 +34,19 @@ MANY_LEADER_CHANGES = 8
 """Changes of the leader, in all and in each hour. A restart of all members causes fewer."""
 
 
+def _is_etcd_stopped_or_starting(host: HostFacts) -> bool:
+    """Return True if this host's etcd may refuse connections without any firewall.
+
+    One host may still have connected: an etcd that crashes in a loop listens for a moment each time, and one that is
+    starting may open its port between two hosts' attempts.
+    """
+    if not may_run(host, ETCD):
+        return True
+    if not host.member or host.member.status:
+        return False
+    return any(connection.refused for connection in host.member.peers if connection.member == host.name)
+
+
 @Analyzer
 def peer_ports(facts: Facts) -> Iterator[Problem]:
     """Report the blocked connections to etcd's peer ports.
@@ -42,13 +55,11 @@ def peer_ports(facts: Facts) -> Iterator[Problem]:
     connections still work, so the problem is only a risk.
     """
     members = {host.name: host.member for host in facts.hosts if host.member}
-    stopped = {host.name for host in facts.hosts if not may_run(host, ETCD)}
+    not_listening = {host.name for host in facts.hosts if _is_etcd_stopped_or_starting(host)}
     groups: dict[str, list[tuple[HostFacts, PeerConnection]]] = {}
     for host in (host for host in facts.hosts if host.member):
         for connection in peers.find_blocked(host.name, members):
-            if (
-                connection.refused and connection.member in stopped
-            ):  # an etcd that crashes in a loop listens for a moment each time
+            if connection.refused and connection.member in not_listening:
                 continue
             is_cut_off = members[connection.member].has_leader and not members[host.name].has_leader
             groups.setdefault(host.name if is_cut_off else connection.member, []).append((host, connection))

@@ -69,6 +69,17 @@ def test_a_flood_of_one_error_displaces_no_other():
     assert logs.quote_decisive_line(last.log) == '"No moon"'
 
 
+@pytest.mark.parametrize(
+    "line",
+    [
+        "warn: found invalid file under data directory (filename .run-1.restored, data-dir /var/lib/etcd)",
+        'Resetting endpoints for master service "kubernetes" to [10.0.1.10 10.0.1.11]',
+    ],
+)
+def test_a_warning_that_healthy_services_log_is_not_quoted_as_a_cause(line):
+    assert logs.quote_decisive_line([line]) == ""
+
+
 def test_last_words_that_bypass_the_logger_count_for_more_than_an_earlier_error():
     last = ended(1, "E0409 14:03:00.0 1 status.go:71] a request timed out", "cannot start: no moon")
     assert exits.find_exit_cause(last).line == "cannot start: no moon"
