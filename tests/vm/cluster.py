@@ -23,6 +23,17 @@ LONG_LEASES = [
     {"name": "leader-elect-retry-period", "value": "10s"},
 ]
 
+# With etcd's default of one second, the busy members would keep losing their leader.
+SLOW_ELECTIONS = [
+    {"name": "heartbeat-interval", "value": "500"},
+    {"name": "election-timeout", "value": "10000"},
+]
+
+SLOW_ETCD_CHECKS = [
+    {"name": "etcd-healthcheck-timeout", "value": "30s"},
+    {"name": "etcd-readycheck-timeout", "value": "30s"},
+]
+
 
 def create_cluster(machines: Machines, nodes: int) -> None:
     """Build what is missing, boot so many guests, and make each of them a complete control plane."""
@@ -60,7 +71,11 @@ def _prepare(machines: Machines, host: Host) -> None:
 
 def _patient_probes(name: str) -> str:
     """Return a patch that keeps the kubelet from killing a slow program, and from probing it every second."""
-    container = {"name": name, "startupProbe": {"failureThreshold": 180}, "livenessProbe": {"failureThreshold": 60}}
+    container = {
+        "name": name,
+        "startupProbe": {"failureThreshold": 180},
+        "livenessProbe": {"periodSeconds": 60, "failureThreshold": 10},
+    }
     if name != "kube-controller-manager":  # It has no readiness probe.
         container["readinessProbe"] = {"periodSeconds": 10}
     return yaml.safe_dump({"spec": {"containers": [container]}})
@@ -69,6 +84,8 @@ def _patient_probes(name: str) -> str:
 def _init_config(parts: Parts, host: Host, token: str, key: str) -> list[dict[str, Any]]:
     init, cluster, kubelet, proxy = first_config(parts, host, token, key)
     cluster["encryptionAlgorithm"] = "ECDSA-P256"  # RSA keys take minutes to generate.
+    cluster["etcd"]["local"]["extraArgs"] = SLOW_ELECTIONS
+    cluster.setdefault("apiServer", {})["extraArgs"] = SLOW_ETCD_CHECKS
     cluster["controllerManager"] = {"extraArgs": LONG_LEASES}
     cluster["scheduler"] = {"extraArgs": LONG_LEASES}
     kubelet = {"apiVersion": kubelet["apiVersion"], "kind": kubelet["kind"], "cgroupDriver": "systemd"}

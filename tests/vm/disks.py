@@ -27,11 +27,11 @@ PACKAGES = (
     *("selinux-policy-default", "policycoreutils", "auditd"),
 )
 # The guests get only the modules that they need to find their root disk. A full initramfs is slow to unpack.
-SMALL_INITRAMFS = """
-mkdir -p "$1/etc/initramfs-tools/conf.d" "$1/usr/share/initramfs-tools/modules.d"
-echo MODULES=list > "$1/etc/initramfs-tools/conf.d/small"
-printf '%s\\n' virtio_pci virtio_blk ext4 > "$1/usr/share/initramfs-tools/modules.d/small"
-"""
+SMALL_INITRAMFS = (
+    'mkdir -p "$1/etc/initramfs-tools/conf.d" "$1/usr/share/initramfs-tools/modules.d"',
+    'echo MODULES=list > "$1/etc/initramfs-tools/conf.d/small"',
+    'printf "%s\\n" virtio_pci virtio_blk ext4 > "$1/usr/share/initramfs-tools/modules.d/small"',
+)
 ENTER_TREE = """
 mount --bind "$1" "$1"
 mount -t proc proc "$1/proc"
@@ -79,7 +79,7 @@ def _install_debian(tree: Path, apt: Path) -> None:
     options = [
         *("--quiet", "--mode=root", "--variant=apt", f"--include={','.join(PACKAGES)}"),
         *("--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/doc/*"),
-        f"--essential-hook={SMALL_INITRAMFS}",
+        *(f"--essential-hook={command}" for command in SMALL_INITRAMFS),
     ]
     subprocess.run(["mmdebstrap", *options, "trixie", tree, apt / "sources.list"], check=True)
     shutil.rmtree(apt)

@@ -1,4 +1,5 @@
 #!/bin/bash
+# shellcheck shell=bash
 # furnish.sh PAUSE_IMAGE sets up the guests' system.
 # It runs in a chroot on the building machine, because all of this is slow under emulation.
 # disks.py has put the images and the operator's public key into /staging.
@@ -33,6 +34,8 @@ END
 systemctl --quiet mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer \
   e2scrub_reap.service fstrim.timer xfs_scrub_all.timer getty.target systemd-networkd-wait-online.service user@.service
 systemctl --quiet enable kubelet systemd-networkd
+# disks.py has written the network's configuration, so nothing has to generate it at boot.
+systemctl --quiet mask systemd-network-generator.service
 
 useradd --create-home --shell /bin/bash --password '*' ops
 install -d -m 700 -o ops -g ops /home/ops/.ssh

@@ -62,6 +62,13 @@ def cut_power_between_the_renames(machines, host):
     machines.crash(host)
 
 
+def require_no_recovery(report):
+    """Triage must find all data intact, and advise no change. On such busy hosts, it may still report slow services."""
+    print(f"triage recommends `{report['recommended']}`; it found {[problem['id'] for problem in report['problems']]}")
+    assert report["recommended"] in ("nothing", "investigate")
+    assert [member["data"] for member in report["members"]] == ["intact", "intact", "intact"]
+
+
 @pytest.mark.nodes(1)
 def test_one_machine(responder):
     """The power fails as soon as runbook has recorded the swap, so whatever it has not synced by then is lost."""
@@ -116,10 +123,11 @@ def test_three_machines(responder):
         with ThreadPoolExecutor() as pool:
             list(pool.map(machines.crash, ("m1", "m2", "m3")))
     machines.boot_all(machines.hosts)
-    # The first triage sees a cluster that is still starting. It must not advise anything that could lose a write.
-    assert responder.triage_report()["recommended"] in ("nothing", "investigate")
+    require_no_recovery(responder.triage_report())  # The cluster is still starting.
     eventually("each API server is ready", lambda: servers_not_ready(machines), PATIENCE, 5)
     responder.judge("power cut")
-    assert responder.triage_report()["recommended"] == "nothing"
+    report = responder.triage_report()
+    require_no_recovery(report)
+    assert [member["serves"] for member in report["members"]] == [True, True, True]
     assert not writer.lost()
     print(f"all {len(writer.acknowledged)} acknowledged writes are on each API server")
