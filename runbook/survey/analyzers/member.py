@@ -34,35 +34,34 @@ MANY_LEADER_CHANGES = 8
 """Changes of the leader, in all and in each hour. A restart of all members causes fewer."""
 
 
-def _is_etcd_stopped_or_starting(host: HostFacts) -> bool:
-    """Return True if this host's etcd may refuse connections without any firewall.
-
-    One host may still have connected: an etcd that crashes in a loop listens for a moment each time, and one that is
-    starting may open its port between two hosts' attempts.
-    """
-    if not may_run(host, ETCD):
-        return True
-    if not host.member or host.member.status:
-        return False
-    return any(connection.refused for connection in host.member.peers if connection.member == host.name)
+def _may_be_starting(name: str, member: MemberState) -> bool:
+    """Return True if this etcd does not answer, and has refused even its own host on the peer port."""
+    return not member.status and any(connection.refused for connection in member.peers if connection.member == name)
 
 
 @Analyzer
-def peer_ports(facts: Facts) -> Iterator[Problem]:
+def peer_ports(facts: Facts) -> Iterator[Problem | NotChecked]:
     """Report the blocked connections to etcd's peer ports.
 
     A blocked connection is the problem of the end that has no leader. If both ends have a leader, their older
     connections still work, so the problem is only a risk.
     """
     members = {host.name: host.member for host in facts.hosts if host.member}
-    not_listening = {host.name for host in facts.hosts if _is_etcd_stopped_or_starting(host)}
+    stopped = {host.name for host in facts.hosts if not may_run(host, ETCD)}
+    starting: set[str] = set()
     groups: dict[str, list[tuple[HostFacts, PeerConnection]]] = {}
     for host in (host for host in facts.hosts if host.member):
         for connection in peers.find_blocked(host.name, members):
-            if connection.refused and connection.member in not_listening:
+            if connection.refused and connection.member in stopped:
+                continue  # An etcd that crashes in a loop listens for a moment each time.
+            if connection.refused and _may_be_starting(connection.member, members[connection.member]):
+                starting.add(connection.member)  # Its port may have opened between two hosts' attempts.
                 continue
             is_cut_off = members[connection.member].has_leader and not members[host.name].has_leader
             groups.setdefault(host.name if is_cut_off else connection.member, []).append((host, connection))
+    for name in sorted(starting):
+        why = "only some hosts could connect to etcd's peer port; etcd may still be starting, so run triage again"
+        yield NotChecked("peer-port", name, f"whether a firewall blocks {name}: {why}")
     for host in (host for host in facts.hosts if host.name in groups):
         source, connection = groups[host.name][0]
         sources = listed(

@@ -5,4 +5,5 @@ hosts:
 members: {m3: {serves: false, answers: false}}
 problems: [{id: no-leader, host: m3}]
 absent: [peer-unreachable]
+not_checked: [peer-port]
 way: investigate
