@@ -29,7 +29,7 @@ _PHRASES = {
     KUBE_PROXY: "kube-proxy",
     CNI: "a network plugin",
     GITOPS: "a GitOps tool",
-    OLD_ADDRESSES: "addresses of other API servers",
+    OLD_ADDRESSES: "records of API servers that are not in the plan",
 }
 
 

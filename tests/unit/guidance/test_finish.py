@@ -9,7 +9,7 @@ import pytest
 
 from runbook.base.errors import Halted
 from runbook.base.text import format_timestamp
-from runbook.guidance import explanation
+from runbook.guidance import explanation, host_facts
 from runbook.procedures.replay import replay
 from tests.fake.hosts import FaultInjector
 from tests.fake.sessions import RUN, Simulation, plan
@@ -141,6 +141,15 @@ def test_a_cluster_that_serves_is_finished_and_said_to_have_served(nodes: int, *
     assert history.served_at == simulation.lines[-1]["at"]
     assert not history.failures_accepted
     assert format_timestamp(history.served_at) in explanation.describe_meaning(history)
+
+
+def test_finish_does_not_say_that_a_host_with_an_edited_manifest_does_not_serve() -> None:
+    simulation = complete()
+    edited(simulation.world.hosts["m1"])
+    refused(simulation)
+    statements = str(host_facts.describe_hosts(simulation.lines, replay(simulation.lines)))
+    assert "did not pass the check of `runbook finish`" in statements
+    assert "did not serve" not in statements
 
 
 def test_finish_halts_if_a_host_is_silent() -> None:
