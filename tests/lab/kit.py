@@ -133,7 +133,10 @@ class LabResponder:
     ) -> subprocess.CompletedProcess[str]:
         """Type a command; fails where its exit code is another one."""
         process = self.popen(*args, cwd=cwd)
-        out, err = process.communicate(timeout=timeout)
+        try:
+            out, err = process.communicate(timeout=timeout)
+        finally:
+            process.kill()  # It has a session of its own, so Ctrl-C does not reach it.
         done = subprocess.CompletedProcess(args, process.returncode, out, err)
         assert code is None or done.returncode == code, f"{args}: exit {done.returncode}\n{out}\n{err}"
         check_events(args, out)

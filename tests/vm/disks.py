@@ -19,6 +19,7 @@ from tests.real.disks import FILES as REAL_HOST_FILES
 
 HOSTS = make_hosts(nodes=3, workers=0)
 FURNISH = Path(__file__).with_name("furnish.sh")
+KUBELET_UNIT = REAL_HOST_FILES / "kubelet.service"
 PROGRAMS = ("kubeadm", "kubelet", "kubectl", "crictl")
 PACKAGES = (
     *("linux-image-cloud-amd64", "initramfs-tools", "zstd", "systemd-sysv", "udev", "dbus", "libpam-systemd"),
@@ -32,6 +33,8 @@ SMALL_INITRAMFS = (
     'echo MODULES=list > "$1/etc/initramfs-tools/conf.d/small"',
     'printf "%s\\n" virtio_pci virtio_blk ext4 > "$1/usr/share/initramfs-tools/modules.d/small"',
 )
+# In namespaces of its own, a build that is interrupted leaves no process and no mount behind.
+ISOLATED = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
 ENTER_TREE = """
 mount --bind "$1" "$1"
 mount -t proc proc "$1/proc"
@@ -44,7 +47,8 @@ exec env -i PATH=/usr/sbin:/usr/bin chroot "$1" bash /staging/furnish.sh "$2"
 def ensure_disks(parts: Parts) -> Path:
     """Return the directory with the disks, the kernel and the SSH keys. Build them if their recipe has changed."""
     home = cache_dir() / "vm"
-    recipe = Path(__file__).read_text() + FURNISH.read_text() + parts.version + parts.etcd_version
+    recipe = "".join(path.read_text() for path in (Path(__file__), FURNISH, KUBELET_UNIT))
+    recipe += f"{parts.version} {parts.etcd_version} {PAUSE_IMAGE}"
     checksum = hashlib.sha256(recipe.encode()).hexdigest()
     built = home / "built"
     stamp = built / "recipe.sha256"
@@ -64,8 +68,7 @@ def _build(parts: Parts, built: Path) -> None:
     with said("the guests' disks are written"):
         _add_programs(tree, parts)
         _add_identities(tree, built)
-        namespaces = ["unshare", "--mount", "--net", "--pid", "--uts", "--fork"]
-        subprocess.run([*namespaces, "sh", "-ec", ENTER_TREE, "sh", tree, PAUSE_IMAGE], check=True)
+        subprocess.run([*ISOLATED, "--net", "--uts", "sh", "-ec", ENTER_TREE, "sh", tree, PAUSE_IMAGE], check=True)
         (tree / "staging/etcd.raw").rename(built / "etcd.raw")
         shutil.rmtree(tree / "staging")
         shutil.copy(tree / "vmlinuz", built / "kernel")
@@ -81,7 +84,7 @@ def _install_debian(tree: Path, apt: Path) -> None:
         *("--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/doc/*"),
         *(f"--essential-hook={command}" for command in SMALL_INITRAMFS),
     ]
-    subprocess.run(["mmdebstrap", *options, "trixie", tree, apt / "sources.list"], check=True)
+    subprocess.run([*ISOLATED, "mmdebstrap", *options, "trixie", tree, apt / "sources.list"], check=True)
     shutil.rmtree(apt)
 
 
@@ -89,7 +92,7 @@ def _add_programs(tree: Path, parts: Parts) -> None:
     """The guests have no etcdctl and no etcdutl outside etcd's image, like the hosts that kubeadm sets up."""
     for name in PROGRAMS:
         shutil.copy(parts.programs[name], tree / "usr/bin")
-    shutil.copy(REAL_HOST_FILES / "kubelet.service", tree / "usr/lib/systemd/system")
+    shutil.copy(KUBELET_UNIT, tree / "usr/lib/systemd/system")
     staging = tree / "staging"
     staging.mkdir()
     shutil.copy(FURNISH, staging)

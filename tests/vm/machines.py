@@ -104,6 +104,12 @@ class Machines(Lab):
             except LabError as error:
                 raise LabError(f"{error}. Its console:\n{self._console(host).read_text()[-2000:]}") from None
 
+    def crash(self, host: str) -> None:
+        """Kill the guest's qemu, and wait for its last thread. Until that has ended, the guest's disks stay locked."""
+        pid = self.host_pid(host)
+        super().crash(host)
+        wait(f"the qemu of {host} has ended", lambda: not Path(f"/proc/{pid}").exists(), 60, 0.05)
+
     def _accepts_login(self, host: Host) -> bool:
         if self.host_pid(host.name) is None:
             raise LabError(f"the qemu of {host.name} has ended")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shutil
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -21,7 +23,10 @@ stat --file-system --format %T /sys/fs/cgroup
 getenforce
 grep --only-matching --max-count 1 cri-containerd- "/proc/$(pgrep --exact etcd)/cgroup"
 command -v etcdctl etcdutl
+id --context | cut --delimiter : --fields 3
+for name in sshd kubelet containerd etcd; do ps -C "$name" -o label= | cut --delimiter : --fields 3; done
 """
+SELINUX_DOMAINS = ["unconfined_t", "sshd_t", "kubelet_t", "dockerd_t", "spc_t"]
 PAUSING_MV = """#!/bin/sh
 # Until the next boot, this mv hangs after it has moved etcd's old data aside and that move is on the disk.
 /usr/bin/mv "$@" || exit
@@ -42,23 +47,25 @@ def responder(request, tmp_path):
         require_the_promised_hosts(machines)
     finally:
         machines.down()
+        shutil.rmtree(tmp_path / "store", ignore_errors=True)
+        (tmp_path / "backup.key").unlink(missing_ok=True)
 
 
 def require_the_promised_hosts(machines):
-    """Each has cgroup v2, enforces SELinux, runs etcd in a scope of systemd, and has none of etcd's tools."""
+    """Each has cgroup v2, SELinux with the documented domains, etcd in a scope of systemd, and none of etcd's tools."""
     for host in machines.hosts:
         description = machines.exec(host.name, ["sh", "-c", DESCRIBE_HOST]).stdout
-        assert description.split() == ["cgroup2fs", "Enforcing", "cri-containerd-"]
+        assert description.split() == ["cgroup2fs", "Enforcing", "cri-containerd-", *SELINUX_DOMAINS]
 
 
 def is_end_of_swap(line):
     return line["event"] == "step" and (line["step"], line["to"]) == ("SwapData", "DONE")
 
 
-def cut_power_between_the_renames(machines, host):
+def cut_power_between_the_renames(machines, host, run_has_ended):
     """Wait until the swap on this host has moved the old data aside, and cut the power before the new data moves in."""
-    is_paused = ["test", "-e", "/run/swap-is-paused"]
-    wait(f"the swap on {host} is paused", lambda: machines.exec(host, is_paused).returncode == 0, 2 * PATIENCE, 3)
+    while machines.exec(host, ["test", "-e", "/run/swap-is-paused"]).returncode != 0:
+        assert not run_has_ended.wait(3), "the run has ended before the swap"
     machines.crash(host)
 
 
@@ -71,7 +78,7 @@ def require_no_recovery(report):
 
 @pytest.mark.nodes(1)
 def test_one_machine(responder):
-    """The power fails as soon as runbook has recorded the swap, so whatever it has not synced by then is lost."""
+    """The power fails as soon as runbook has recorded the swap, so whatever it has not synced by then may be lost."""
     machines = responder.lab
     labels, files = responder.labels(), responder.left()
     assert responder.triage_report()["recommended"] == "nothing"
@@ -83,7 +90,9 @@ def test_one_machine(responder):
     assert "Verified:" in responder.runbook("resume").stdout
     responder.judge("restore")
     assert (responder.era(), responder.deployments()) == ("kept", {"kept"})
-    assert labels <= responder.labels()
+    restored_labels = responder.labels()  # Until `finish`, they include those of the run's own files.
+    assert labels <= restored_labels
+    assert not [line for line in restored_labels - labels if "/var/lib/etcd/member" in line]
 
     responder.api.apply(config("discarded", "written after the restore"))
     responder.seen = responder.revision_shown()
@@ -105,9 +114,13 @@ def test_three_machines(responder):
 
     install_mv = "cat > /usr/local/bin/mv; chmod 755 /usr/local/bin/mv; touch /run/pause-swap"
     machines.exec("m2", ["sh", "-ec", install_mv], PAUSING_MV, check=True)
+    run_has_ended = threading.Event()
     with ThreadPoolExecutor() as pool:
-        power_cut = pool.submit(cut_power_between_the_renames, machines, "m2")
-        responder.runbook("run", responder.plan, "--yes", code=HALTED)
+        power_cut = pool.submit(cut_power_between_the_renames, machines, "m2", run_has_ended)
+        try:
+            responder.runbook("run", responder.plan, "--yes", code=HALTED)
+        finally:
+            run_has_ended.set()
         power_cut.result()
     machines.boot("m2")
     assert machines.exec("m2", ["test", "-e", "/var/lib/etcd/member"]).returncode == 1
@@ -123,7 +136,7 @@ def test_three_machines(responder):
         with ThreadPoolExecutor() as pool:
             list(pool.map(machines.crash, ("m1", "m2", "m3")))
     machines.boot_all(machines.hosts)
-    require_no_recovery(responder.triage_report())  # The cluster is still starting.
+    require_no_recovery(responder.triage_report())
     eventually("each API server is ready", lambda: servers_not_ready(machines), PATIENCE, 5)
     responder.judge("power cut")
     report = responder.triage_report()
