@@ -19,6 +19,7 @@ from tests.real.responder import RealResponder, config
 PATIENCE = 600.0
 """Seconds that an emulated cluster gets for anything that the test waits for."""
 LONGER_TIMEOUTS = ("--connect-timeout", "60s", "--command-timeout", "3m")
+LONGER_WAITS = {"stop": "5m", "quorum": "5m", "apiServer": "15m", "nodesReady": "10m"}
 LIST_LABELS = r"""
 find /etc/kubernetes /var/lib/etcd -type d -printf '%p %u:%g %m %Z\n'
 find /etc/kubernetes -type f -printf '%p %u:%g %m %Z\n'
@@ -59,6 +60,7 @@ class VmResponder(RealResponder):
         plan["spec"]["ssh"] = yaml.safe_load(self.backup.read_text())["spec"]["ssh"]
         plan["spec"]["snapshot"]["identityFile"] = str(self.home / "backup.key")
         plan["spec"]["verify"]["secrets"] = ["default/known"]
+        plan["spec"]["timeouts"] |= LONGER_WAITS
         self.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
         self.seen = self.revision_shown()
 

@@ -71,7 +71,9 @@ def cut_power_between_the_renames(machines, host, run_has_ended):
 
 def require_no_recovery(report):
     """Triage must find all data intact, and advise no change. On such busy hosts, it may still report slow services."""
-    print(f"triage recommends `{report['recommended']}`; it found {[problem['id'] for problem in report['problems']]}")
+    causes = sorted({problem["id"] for problem in report["problems"]})
+    print(f"triage recommends `{report['recommended']}`, and has found {causes}")
+    assert "peer-unreachable" not in causes, "the guests have no firewall"
     assert report["recommended"] in ("nothing", "investigate")
     assert [member["data"] for member in report["members"]] == ["intact", "intact", "intact"]
 
@@ -136,11 +138,14 @@ def test_three_machines(responder):
         with ThreadPoolExecutor() as pool:
             list(pool.map(machines.crash, ("m1", "m2", "m3")))
     machines.boot_all(machines.hosts)
-    require_no_recovery(responder.triage_report())
+    report_after_boot = responder.triage_report()
     eventually("each API server is ready", lambda: servers_not_ready(machines), PATIENCE, 5)
     responder.judge("power cut")
-    report = responder.triage_report()
-    require_no_recovery(report)
-    assert [member["serves"] for member in report["members"]] == [True, True, True]
     assert not writer.lost()
     print(f"all {len(writer.acknowledged)} acknowledged writes are on each API server")
+
+    require_no_recovery(report_after_boot)
+    last_report = responder.triage_report()
+    require_no_recovery(last_report)
+    assert last_report["quorum"]
+    assert [member["serves"] for member in last_report["members"]] == [True, True, True]
