@@ -35,20 +35,22 @@ case "$*" in *.old/member) [ ! -e /run/pause-swap ] || { sync; touch /run/swap-i
 
 
 @pytest.fixture
-def responder(request, tmp_path):
+def responder(request, tmp_path_factory):
+    home = tmp_path_factory.mktemp("vm")  # `tmp_path` fails with a KeyError if Ctrl-C interrupts a fixture.
     machines = Machines()
     assert not machines.is_up, "the virtual machines are up already: `runbook lab --name vm down` ends them"
     try:
         create_cluster(machines, nodes=request.node.get_closest_marker("nodes").args[0])
-        responder = VmResponder(machines, tmp_path)
+        responder = VmResponder(machines, home)
         responder.furnish()
         require_the_promised_hosts(machines)
         yield responder
         require_the_promised_hosts(machines)
     finally:
         machines.down()
-        shutil.rmtree(tmp_path / "store", ignore_errors=True)
-        (tmp_path / "backup.key").unlink(missing_ok=True)
+        shutil.rmtree(home / "store", ignore_errors=True)
+        (home / "backup.key").unlink(missing_ok=True)
+        print("the guests were removed")
 
 
 def require_the_promised_hosts(machines):
