@@ -25,12 +25,6 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 _TITLES = {KUBE_PROXY: "kube-proxy", CNI: "network plugin", GITOPS: "GitOps", OLD_ADDRESSES: "other API servers"}
-_PHRASES = {
-    KUBE_PROXY: "kube-proxy",
-    CNI: "a network plugin",
-    GITOPS: "a GitOps tool",
-    OLD_ADDRESSES: "records of API servers that are not in the plan",
-}
 
 
 def _list_api_server_leases(visit: Visit) -> Collecting[Result]:
@@ -81,8 +75,8 @@ class WorkByHand(Surveyed, id=check_ids.WORK_BY_HAND):
                 names_by_topic[OLD_ADDRESSES] = [
                     address for address in addresses if normalize_host(address) not in planned
                 ]
-        if unknown := [phrase for topic, phrase in _PHRASES.items() if topic not in names_by_topic]:
-            saw = f"runbook could not find out whether the cluster has {' or '.join(unknown)}"
+        if unknown := [title for topic, title in _TITLES.items() if topic not in names_by_topic]:
+            saw = f"runbook could not find out whether the cluster has any of these: {listed(unknown)}"
             do = "check this yourself, because some of the steps under `Do by hand` depend on it"
             yield self.warns("", saw, do, names_by_topic)
         else:
