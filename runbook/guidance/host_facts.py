@@ -38,7 +38,7 @@ REMOVED = "no files of this run are left"
 NOT_FOUND = "`runbook finish` found no directory of this run at this host's address, and removed nothing"
 AS_BEFORE_THE_RUN = "data and services are as before the run"
 APART_FROM_OWN_STEPS = "apart from what your plan's custom steps did"
-NOT_SERVING = "did not pass the check of `runbook finish` ({why})"
+FAILED_CHECK_OF_FINISH = "did not pass the check of `runbook finish` ({why})"
 SERVED = "served the cluster when `runbook finish` checked"
 CLUSTER_UNVERIFIED = "{achieved}; no problem was found on this host, but the cluster is not verified"
 """For hosts that passed the last check, while that check or an earlier step failed on another host."""
@@ -299,7 +299,7 @@ def _apply_serving(entry: Serving, facts: dict[str, HostFact]) -> None:
         fact.is_silent = verdict == "unknown"
         if fact.is_silent:
             continue
-        serving_text = SERVED if verdict == "yes" else NOT_SERVING.format(why=detail)
+        serving_text = SERVED if verdict == "yes" else FAILED_CHECK_OF_FINISH.format(why=detail)
         fact.confirm(HostState("", serving_text, fact.kept_text or fact.state_text))
         fact.answered_at = entry.at
         fact.unconfirmed_action = ""
