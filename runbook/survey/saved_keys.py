@@ -92,7 +92,9 @@ FORMS: Forms = {
     machine.DatabaseFile: Form("directory size ago"),
     services.FormerManifestChoice: Form("node chosen refused other_data"),
     services.FormerManifest: Form("component path saved_ago version present_version is_on_host"),
-    member.MemberState: Form("status said peers metrics quota logged_sync", left_out="answer"),
+    member.MemberState: Form(
+        "status said peers metrics quota logged_sync", when_set="was_silent_at_first", left_out="answer"
+    ),
     member.PeerConnection: Form("member host port error refused"),
     member.MemberMetrics: Form(
         "uptime leader_changes syncs sync_seconds syncs_over_64ms syncs_over_512ms pending recent_sync"

@@ -34,17 +34,15 @@ MANY_LEADER_CHANGES = 8
 """Changes of the leader, in all and in each hour. A restart of all members causes fewer."""
 
 
-def _may_be_starting(name: str, member: MemberState) -> bool:
-    """Return True if this etcd does not answer, and has refused even its own host on the peer port."""
-    return not member.status and any(connection.refused for connection in member.peers if connection.member == name)
-
-
 @Analyzer
 def peer_ports(facts: Facts) -> Iterator[Problem | NotChecked]:
     """Report the blocked connections to etcd's peer ports.
 
     A blocked connection is the problem of the end that has no leader. If both ends have a leader, their older
     connections still work, so the problem is only a risk.
+
+    A refused connection is tried again in a second round, which begins when all hosts have ended the first. So the
+    refusal points to a firewall only if etcd was seen to listen in the first round.
     """
     members = {host.name: host.member for host in facts.hosts if host.member}
     stopped = {host.name for host in facts.hosts if not may_run(host, ETCD)}
@@ -54,13 +52,13 @@ def peer_ports(facts: Facts) -> Iterator[Problem | NotChecked]:
         for connection in peers.find_blocked(host.name, members):
             if connection.refused and connection.member in stopped:
                 continue  # An etcd that crashes in a loop listens for a moment each time.
-            if connection.refused and _may_be_starting(connection.member, members[connection.member]):
-                starting.add(connection.member)  # Its port may have opened between two hosts' attempts.
+            if connection.refused and members[connection.member].was_silent_at_first:
+                starting.add(connection.member)
                 continue
             is_cut_off = members[connection.member].has_leader and not members[host.name].has_leader
             groups.setdefault(host.name if is_cut_off else connection.member, []).append((host, connection))
     for name in sorted(starting):
-        why = "only some hosts could connect to etcd's peer port; etcd may still be starting, so run triage again"
+        why = "etcd's peer port has refused connections, but etcd may have been starting; run triage again"
         yield NotChecked("peer-port", name, f"whether a firewall blocks {name}: {why}")
     for host in (host for host in facts.hosts if host.name in groups):
         source, connection = groups[host.name][0]

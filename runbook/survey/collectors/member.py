@@ -61,11 +61,14 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     answers = dict((yield questions))
     status = known_status or parse_member_state(answers["status"]).status
     first_samples = _parse_samples(answers.get("metrics"))
+    first_connections = peers.parse_connections(surveyed_members, answers.get("peers"))
+    accepts_own_host = any(not connection.error for connection in first_connections if connection.member == target.name)
+    was_silent_at_first = not status and not accepts_own_host
 
     repeated = {}
     if may_be_running and not (status and status.leader) and is_quorum_possible(visit):
         repeated["status"] = etcdctl(target, "endpoint", "status", timeout=PATIENT_TIMEOUT)
-    if _misses_running_peer(visit, peers.parse_connections(surveyed_members, answers.get("peers"))):
+    if _misses_running_peer(visit, first_connections):
         repeated["peers"] = questions["peers"]
     metrics = _to_metrics(first_samples)
     if metrics and metrics.pending and metrics.syncs_over_512ms:
@@ -87,6 +90,7 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
         metrics,
         _find_quota(visit, first_samples),
         logged_sync,
+        was_silent_at_first,
     )
 
 

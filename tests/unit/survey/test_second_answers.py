@@ -2,38 +2,17 @@
 
 import pytest
 
-from runbook.model.plan import Plan
-from runbook.model.step import Result, RunInputs, Target
-from runbook.survey.collecting import Visit
+from runbook.model.step import Result
 from runbook.survey.collectors.api import API
 from runbook.survey.collectors.certificates import CERTIFICATES
 from runbook.survey.collectors.member import MEMBER
 from runbook.survey.collectors.routes import ROUTES
 from runbook.survey.collectors.writes import WRITES
+from tests.support.collecting import collected, visit
 from tests.support.healthy_cluster import NODES, PLAN, certificate, certificates_text, status_json
-from tests.support.survey_cases import facts_of
 
 LATE = Result(124)
 NO_ETCD = {"services": {"services": {"etcd": {"running": False}}}}
-
-
-def visit(name="m1", **hosts):
-    facts = facts_of({"hosts": hosts})
-    plan = Plan("prod", tuple(host.place for host in facts.hosts))
-    return Visit(Target(plan, RunInputs(run="triage"), facts.host(name).place), known=facts)
-
-
-def collected(collector, answers, **hosts):
-    """Return the facts. A question in ``answers`` must be asked once for each answer, and all others succeed."""
-    running, got = collector.collect(visit(**hosts)), None
-    while True:
-        try:
-            got = {name: answers[name].pop(0) if name in answers else Result(0) for name in running.send(got)}
-        except StopIteration as end:
-            found = end.value
-            break
-    assert not any(answers.values())
-    return found
 
 
 def test_every_kubeconfig_with_a_server_that_fails_is_tried():
