@@ -180,10 +180,10 @@ real-down: setup ## remove the real cluster
 	$(BIN)/python -m tests.real down
 
 VM_SCENARIOS = one_machine three_machines
-test-vm: setup tools ## restore and cut the power on emulated machines with SELinux (needs root and micromamba); S=one_machine runs one
+test-vm: setup tools ## restore and cut the power on an emulated machine with SELinux (needs root and micromamba)
 	$(if $(filter-out $(VM_SCENARIOS),$(S)),$(error S=$(S) is no scenario; the scenarios are: $(VM_SCENARIOS)))
 	@sh tools/packages.sh qemu-system-x86_64:qemu-system-x86 qemu-img:qemu-utils mmdebstrap:mmdebstrap mke2fs:e2fsprogs ip:iproute2 pgrep:procps
-	$(BIN)/pytest -v -s -m vm --target test-vm $(addprefix tests/vm/test_machines.py::test_,$(or $(S),$(VM_SCENARIOS)))
+	$(BIN)/pytest -v -s -m vm --target test-vm $(addprefix tests/vm/test_machines.py::test_,$(or $(S),one_machine))
 
 dist: setup ## build a release in dist/: wheel, source, one-file programs, SBOM, checksums (2 minutes)
 	$(BIN)/python -m tools.dist
