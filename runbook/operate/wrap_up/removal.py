@@ -179,8 +179,7 @@ def _require_serving(
         error = _not_serving_error(
             active_run.history, active_run.inputs.run, not_serving, is_old_cluster=is_old_cluster
         )
-        failed_targets = [target for target in nodes if target.name in not_serving]
-        error.by_hand = tuple(_manifest_restore_commands(active_run, failed_targets))
+        _add_advice_on_manifests(error, active_run, [target for target in nodes if target.name in not_serving])
         raise error
 
 
@@ -239,20 +238,31 @@ def _hosts_accepted_as_not_serving(history: RunHistory) -> Mapping[str, str]:
     return history.not_serving if history.finishing and not history.closed else {}
 
 
-def _manifest_restore_commands(active_run: RunHandle, nodes: Sequence[Target]) -> list[str]:
-    """Return the shell lines that put saved manifests back, for hosts on which a manifest differs from its copy."""
+def _add_advice_on_manifests(error: Halted, active_run: RunHandle, nodes: Sequence[Target]) -> None:
+    """If a manifest is missing or was edited, add the commands that put its saved copy back, and the alternative."""
     manifests = changed_manifests.read_manifests(active_run, nodes)
     commands = []
+    edited_hosts = []
     for target in nodes:
-        names = [
-            manifest.name
+        differing = [
+            manifest
             for manifest in manifests.get(target.name, ())
             if manifest.saved is not None and manifest.current != manifest.saved
         ]
-        if names:
-            commands += [comment(f"as root on {target.name}, if the saved manifest is the right one:")]
-            commands += supervisor(target).restore_config_by_hand(names)
-    return commands
+        if not differing:
+            continue
+        if any(manifest.is_changed for manifest in differing):
+            edited_hosts.append(target.name)
+            commands.append(comment("this overwrites your edits without keeping a copy, and the service may restart"))
+        commands.append(comment(f"as root on {target.name}, if the saved manifest is the right one:"))
+        commands += supervisor(target).restore_config_by_hand([manifest.name for manifest in differing])
+    error.by_hand = tuple(commands)
+    if edited_hosts:
+        error.meaning += (
+            "\na host with edited settings fails this check even if it works; "
+            f"to keep the edits on {listed(edited_hosts)}, check for yourself that the cluster works, "
+            "and then finish with `--accept`"
+        )
 
 
 def _not_serving_error(
@@ -271,7 +281,7 @@ def _not_serving_error(
         cluster = f"the {history.generation.incoming_data} cluster"
         data_at_risk = "the run's snapshot" if had_no_data(history) else f"the {history.generation.outgoing_data} data"
     finish_command = f"runbook finish {run_id}"
-    commands = [NextStep(finish_command, f"after repairing {', '.join(answers)}"), f"runbook status {run_id}"]
+    commands = [NextStep(finish_command, f"once the problem on {listed(answers)} is gone"), f"runbook status {run_id}"]
     if len(silent) == len(answers):
         commands[0] = NextStep(finish_command, f"once {run_commands.format_hosts_answer(silent)} again")
         commands.append(next_steps.finish_without_command(run_id, silent))
@@ -281,7 +291,7 @@ def _not_serving_error(
         commands.append(
             NextStep(
                 f"{finish_command} --accept",
-                f"removes {data_at_risk}, even if the cluster does not serve on {', '.join(answers)}",
+                f"removes {data_at_risk}, although the check fails on {listed(answers)}",
             )
         )
     return Halted(

@@ -152,6 +152,22 @@ def test_finish_does_not_say_that_a_host_with_an_edited_manifest_does_not_serve(
     assert "did not serve" not in statements
 
 
+def test_finish_says_how_to_keep_an_edit_and_that_its_commands_would_overwrite_it() -> None:
+    simulation = complete()
+    edited(simulation.world.hosts["m1"])
+    error = refused(simulation)
+    golden(error.by_hand[0])
+    golden(error.meaning)
+
+
+def test_finish_speaks_of_no_edit_if_a_manifest_is_missing() -> None:
+    simulation = complete()
+    scheduler_off(simulation.world.hosts["m1"])
+    error = refused(simulation)
+    assert error.by_hand
+    assert "edit" not in error.by_hand[0] + error.meaning
+
+
 def test_finish_halts_if_a_host_is_silent() -> None:
     simulation = complete()
     simulation.session("finish", silent={"m2"})

@@ -13,7 +13,7 @@ for f in "$@"; do
   [ -e "$file" ] || file=$from/.$manifest_name.fenced
   [ -e "$file" ] || { echo "$from/$manifest_name is missing"; exit 1; }
   [ -e "$saved/$f" ] || { echo "the saved copy $saved/$f is missing"; exit 1; }
-  cmp -- "$file" "$saved/$f" > /dev/null || {
+  cmp -s -- "$file" "$saved/$f" || {
     echo "$file was changed since this run saved it ($saved/$f)"
     exit 1
   }

@@ -14,7 +14,7 @@ for f in "$@"; do
   [ -e "$file" ] || file=$from/.$manifest_name.fenced
   [ -e "$file" ] || { echo "$from/$manifest_name is missing"; exit 1; }
   [ -e "$saved/$f" ] || continue
-  cmp -- "$file" "$saved/$f" > /dev/null || {
+  cmp -s -- "$file" "$saved/$f" || {
     echo "$file was changed since this run saved it ($saved/$f)"
     exit 1
   }
