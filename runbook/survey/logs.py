@@ -20,7 +20,7 @@ _NOISE = re.compile(
     "|Failed to set rlimit|OOM notifications|checkpoint is not found|no imagefs label|may not have completed yet"
     "|Nameserver limits|Unable to read config path|manifest file is empty, ignoring|Flexvolume plugin directory"
     "|authentication configuration(?:[.] | lookup)|check file permission|has no resources|found stale data"
-    "|found invalid file under data directory|Resetting endpoints for master service"
+    "|found invalid file under data directory|Resetting endpoints for master service|ignoring common name in"
 )
 """What healthy services log too, or what only says that a request or a container has ended."""
 _VAGUE = re.compile(

@@ -15,7 +15,7 @@ from runbook.model.step import Command, Result
 from runbook.model.timeouts import TIMED_OUT
 from runbook.survey.facts.member import MemberState, PeerConnection
 
-REFUSED = "refused although etcd listens on this port: probably a firewall"
+REFUSED = "refused although etcd runs there: probably a firewall, or --listen-peer-urls lacks this address"
 
 
 def _list_peer_ports(members: Sequence[Node]) -> Iterator[PeerConnection]:
@@ -50,6 +50,12 @@ def _parse_error(words: list[str] | None) -> str:
     return printable("".join(words[3:]).rpartition(": ")[2]) or f"exit code {words[0]}"
 
 
+def prefer_successes(first: Sequence[PeerConnection], second: Sequence[PeerConnection]) -> tuple[PeerConnection, ...]:
+    """Return the second attempts, except where the first one succeeded: a member may have restarted in between."""
+    successes = {(connection.host, connection.port): connection for connection in first if not connection.error}
+    return tuple(successes.get((connection.host, connection.port), connection) for connection in second)
+
+
 def find_blocked(name: str, members: Mapping[str, MemberState]) -> Iterator[PeerConnection]:
     """Yield the connections from one member to the others that the network prevents.
 
@@ -64,7 +70,8 @@ def find_blocked(name: str, members: Mapping[str, MemberState]) -> Iterator[Peer
     for connection in members[name].peers:
         if not connection.error or connection.member == name or connection.member not in members:
             continue
+        peer = members[connection.member]
         if not connection.refused:
             yield connection
-        elif members[connection.member].status or (connection.host, connection.port) in connected:
+        elif peer.status or peer.metrics or (connection.host, connection.port) in connected:
             yield replace(connection, error=REFUSED)

@@ -35,6 +35,15 @@ MANY_LEADER_CHANGES = 8
 
 
 @Analyzer
+def changing_members(facts: Facts) -> Iterator[NotChecked]:
+    """Report the members that have answered, and were also seen stopped. One of these two facts is out of date."""
+    for host in facts.hosts:
+        if host.member and host.member.status and not may_run(host, ETCD):
+            why = "it has answered, but was also seen stopped; it may have just stopped or started, so run triage again"
+            yield NotChecked("etcd-state", host.name, f"whether etcd runs on {host.name} now: {why}")
+
+
+@Analyzer
 def peer_ports(facts: Facts) -> Iterator[Problem | NotChecked]:
     """Report the blocked connections to etcd's peer ports.
 
@@ -42,7 +51,8 @@ def peer_ports(facts: Facts) -> Iterator[Problem | NotChecked]:
     connections still work, so the problem is only a risk.
 
     A refused connection is tried again in a second round, which begins when all hosts have ended the first. So the
-    refusal points to a firewall only if etcd was seen to listen in the first round.
+    refusal points to a firewall only if etcd was seen to listen in the first round. An etcd that stops just after
+    that sighting can still be mistaken for one behind a firewall.
     """
     members = {host.name: host.member for host in facts.hosts if host.member}
     stopped = {host.name for host in facts.hosts if not may_run(host, ETCD)}
@@ -58,7 +68,10 @@ def peer_ports(facts: Facts) -> Iterator[Problem | NotChecked]:
             is_cut_off = members[connection.member].has_leader and not members[host.name].has_leader
             groups.setdefault(host.name if is_cut_off else connection.member, []).append((host, connection))
     for name in sorted(starting):
-        why = "etcd's peer port has refused connections, but etcd may have been starting; run triage again"
+        why = (
+            "etcd's peer port refused connections, but etcd may have been starting; "
+            "run triage again, and check the firewall if this message stays"
+        )
         yield NotChecked("peer-port", name, f"whether a firewall blocks {name}: {why}")
     for host in (host for host in facts.hosts if host.name in groups):
         source, connection = groups[host.name][0]

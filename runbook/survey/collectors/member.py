@@ -63,14 +63,14 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     first_samples = _parse_samples(answers.get("metrics"))
     first_connections = peers.parse_connections(surveyed_members, answers.get("peers"))
     accepts_own_host = any(not connection.error for connection in first_connections if connection.member == target.name)
-    was_silent_at_first = not status and not accepts_own_host
+    metrics = _to_metrics(first_samples)
+    was_silent_at_first = not (status or metrics or accepts_own_host)
 
     repeated = {}
     if may_be_running and not (status and status.leader) and is_quorum_possible(visit):
         repeated["status"] = etcdctl(target, "endpoint", "status", timeout=PATIENT_TIMEOUT)
     if _misses_running_peer(visit, first_connections):
         repeated["peers"] = questions["peers"]
-    metrics = _to_metrics(first_samples)
     if metrics and metrics.pending and metrics.syncs_over_512ms:
         yield {"pause": read_only_command("sleep", str(SAMPLE_INTERVAL))}
         repeated["metrics"] = questions["metrics"]
@@ -83,10 +83,11 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     if may_be_running and metrics_leave_doubt:
         logged_sync = yield from _collect_logged_sync(visit)
     status = parse_member_state(answers.get("status", Result(0))).status or status
+    last_connections = peers.parse_connections(surveyed_members, answers.get("peers"))
     return MemberState(
         status,
         "" if status else error_of(answers["status"]),
-        peers.parse_connections(surveyed_members, answers.get("peers")),
+        peers.prefer_successes(first_connections, last_connections),
         metrics,
         _find_quota(visit, first_samples),
         logged_sync,

@@ -55,7 +55,7 @@ class MemberState:
     logged_sync: float | None = None
     """The mean seconds of the slow syncs in its recent log, if the metrics could not tell, and they add up."""
     was_silent_at_first: bool = False
-    """In the first round of questions, it gave no status, and its own host could not connect to its peer port."""
+    """At first, it gave no status and no metrics, and its own host could not connect to its peer port."""
     answer: Result = field(default=Result(0), compare=False, repr=False)
     """All that etcdctl has printed. It is not saved."""
 

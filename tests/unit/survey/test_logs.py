@@ -74,6 +74,7 @@ def test_a_flood_of_one_error_displaces_no_other():
     [
         "warn: found invalid file under data directory (filename .run-1.restored, data-dir /var/lib/etcd)",
         'Resetting endpoints for master service "kubernetes" to [10.0.1.10 10.0.1.11]',
+        "warn: ignoring common name in gRPC-gateway proxy request (common-name m3, user-name m3, revision 1)",
     ],
 )
 def test_a_warning_that_healthy_services_log_is_not_quoted_as_a_cause(line):
