@@ -314,7 +314,7 @@ class Files:
         if a is None or b is None:
             err.append(f"cmp: {argv[-2] if a is None else argv[-1]}: No such file or directory\n")
             return 2
-        if a != b:
+        if a != b and "-s" not in argv:
             out.append(f"{argv[-2]} {argv[-1]} differ: byte 1, line 1\n")
         return int(a != b)
 
