@@ -12,13 +12,15 @@ from runbook.base.shell import load
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, brief, parse_digits
 from runbook.cluster import clients
+from runbook.cluster.etcd import EndpointStatus
 from runbook.hosts.commands import is_member, read_only_command, read_only_script
 from runbook.model.durations import parse_duration
 from runbook.model.network_address import host_and_port
+from runbook.model.plan import Node
 from runbook.model.services import ETCD
 from runbook.model.step import Command, Result
 from runbook.survey import peers
-from runbook.survey.collecting import Collecting, Collector, Cost, Visit
+from runbook.survey.collecting import Collecting, Collector, Cost, NamedAnswers, NamedQuestions, Visit
 from runbook.survey.errors import error_of
 from runbook.survey.facts.member import DatabaseUsage, KindUsage, MemberMetrics, MemberState, PeerConnection
 from runbook.survey.requests import (
@@ -47,52 +49,77 @@ PAGING_SECONDS = 20
 
 
 def _collect(visit: Visit) -> Collecting[MemberState]:
-    target = visit.target
-    may_be_running = may_run(visit.host_facts, ETCD)
-    if not may_be_running and (other_host := _other_host_at_its_url(visit)):
+    """Ask for the status, the peer ports and the metrics, and then repeat the questions that have left a doubt."""
+    if not may_run(visit.host_facts, ETCD) and (other_host := _other_host_at_its_url(visit)):
         return MemberState(None, f"its client URL leads to {other_host}")
-    surveyed_members = [node for node in target.plan.members if visit.known.host(node.name)]
     known_status = visit.host_facts.member.status if visit.host_facts.member and _all_have_just_served(visit) else None
-    questions = {} if known_status else {"status": etcdctl(target, "endpoint", "status")}
-    if len(surveyed_members) > 1:
-        questions["peers"] = peers.question(surveyed_members)
-    if may_be_running:
-        questions["metrics"] = _metrics_question(visit)
+    questions = _first_questions(visit, needs_status=not known_status)
     answers = dict((yield questions))
-    status = known_status or parse_member_state(answers["status"]).status
-    first_samples = _parse_samples(answers.get("metrics"))
-    first_connections = peers.parse_connections(surveyed_members, answers.get("peers"))
-    accepts_own_host = any(not connection.error for connection in first_connections if connection.member == target.name)
-    metrics = _to_metrics(first_samples)
-    was_silent_at_first = not (status or metrics or accepts_own_host)
+    first = _parse_state(visit, answers, known_status)
 
-    repeated = {}
-    if may_be_running and not (status and status.leader) and is_quorum_possible(visit):
-        repeated["status"] = etcdctl(target, "endpoint", "status", timeout=PATIENT_TIMEOUT)
-    if _misses_running_peer(visit, first_connections):
-        repeated["peers"] = questions["peers"]
-    if metrics and metrics.pending and metrics.syncs_over_512ms:
-        yield {"pause": read_only_command("sleep", str(SAMPLE_INTERVAL))}
-        repeated["metrics"] = questions["metrics"]
-    if repeated:
-        answers |= yield repeated
+    answers |= yield from _repeat_doubtful_questions(visit, questions, first)
+    last = _parse_state(visit, answers, first.status)
 
-    metrics = _with_recent_sync(metrics, _to_metrics(_parse_samples(answers.get("metrics"))))
-    metrics_leave_doubt = not metrics or (metrics.syncs_over_512ms and metrics.recent_sync is None)
-    logged_sync = None
-    if may_be_running and metrics_leave_doubt:
-        logged_sync = yield from _collect_logged_sync(visit)
-    status = parse_member_state(answers.get("status", Result(0))).status or status
-    last_connections = peers.parse_connections(surveyed_members, answers.get("peers"))
+    metrics = _with_recent_sync(first.metrics, last.metrics)
+    logged_sync = yield from _collect_logged_sync(visit, metrics)
+    return replace(
+        last,
+        peers=peers.prefer_successes(first.peers, last.peers),
+        metrics=metrics,
+        quota=first.quota,
+        logged_sync=logged_sync,
+        was_silent_at_first=not _is_seen_to_listen(visit.target.name, first),
+    )
+
+
+def _surveyed_members(visit: Visit) -> list[Node]:
+    return [node for node in visit.target.plan.members if visit.known.host(node.name)]
+
+
+def _first_questions(visit: Visit, *, needs_status: bool) -> NamedQuestions:
+    questions = {}
+    if needs_status:
+        questions["status"] = etcdctl(visit.target, "endpoint", "status")
+    members = _surveyed_members(visit)
+    if len(members) > 1:
+        questions["peers"] = peers.question(members)
+    if may_run(visit.host_facts, ETCD):
+        questions["metrics"] = _metrics_question(visit)
+    return questions
+
+
+def _parse_state(visit: Visit, answers: NamedAnswers, earlier_status: EndpointStatus | None) -> MemberState:
+    """Return what these answers show. If they have no status, the earlier one counts."""
+    status = parse_member_state(answers.get("status", Result(0))).status or earlier_status
+    samples = _parse_samples(answers.get("metrics"))
     return MemberState(
         status,
-        "" if status else error_of(answers["status"]),
-        peers.prefer_successes(first_connections, last_connections),
-        metrics,
-        _find_quota(visit, first_samples),
-        logged_sync,
-        was_silent_at_first,
+        said="" if status else error_of(answers["status"]),
+        peers=peers.parse_connections(_surveyed_members(visit), answers.get("peers")),
+        metrics=_to_metrics(samples),
+        quota=_find_quota(visit, samples),
     )
+
+
+def _repeat_doubtful_questions(visit: Visit, questions: NamedQuestions, first: MemberState) -> Collecting[NamedAnswers]:
+    """Ask again if the member had no leader, if it could not reach a running peer, or if its disk may be stalling."""
+    repeated = {}
+    if may_run(visit.host_facts, ETCD) and not first.has_leader and is_quorum_possible(visit):
+        repeated["status"] = etcdctl(visit.target, "endpoint", "status", timeout=PATIENT_TIMEOUT)
+    if _misses_running_peer(visit, first.peers):
+        repeated["peers"] = questions["peers"]
+    if first.metrics and first.metrics.pending and first.metrics.syncs_over_512ms:
+        yield {"pause": read_only_command("sleep", str(SAMPLE_INTERVAL))}
+        repeated["metrics"] = questions["metrics"]
+    if not repeated:
+        return {}
+    return (yield repeated)
+
+
+def _is_seen_to_listen(name: str, state: MemberState) -> bool:
+    """Return True if the member has given its status or its metrics, or its own host has reached its peer port."""
+    accepts_own_host = any(not connection.error for connection in state.peers if connection.member == name)
+    return bool(state.status or state.metrics or accepts_own_host)
 
 
 def _misses_running_peer(visit: Visit, connections: tuple[PeerConnection, ...]) -> bool:
@@ -122,8 +149,14 @@ def _all_have_just_served(visit: Visit) -> bool:
     )
 
 
-def _collect_logged_sync(visit: Visit) -> Collecting[float | None]:
-    """Ask the log instead: the metrics wait for a lock that etcd holds while it syncs the end of a lease."""
+def _collect_logged_sync(visit: Visit, metrics: MemberMetrics | None) -> Collecting[float | None]:
+    """Ask the log how slow the syncs are, if the metrics cannot tell.
+
+    The metrics wait for a lock that etcd holds while it syncs the end of a lease.
+    """
+    metrics_leave_doubt = not metrics or (metrics.syncs_over_512ms and metrics.recent_sync is None)
+    if not (metrics_leave_doubt and may_run(visit.host_facts, ETCD)):
+        return None
     service = visit.host_facts.services and visit.host_facts.services.named(ETCD)
     if not (service and service.recent_log):
         return None
