@@ -94,7 +94,8 @@ FIFTH = Release("0.5.0", "c063c494c37215526cb3e2f32e8a134291021a43", "requiremen
 SIXTH = Release("0.6.0", "0d7b90c0850f6052daad62549550b04cdd070dc3", "requirements.txt", "runbook.runs.journal")
 SEVENTH = Release("0.7.0", "542edfcfa709e54606286ead9bf8d3b4eceb9314", "requirements.txt", "runbook.runs.journal")
 EIGHTH = Release("0.8.0", "7efc46b8d4eef9bed7de5a96bb74e507ddbb02e0", "requirements.txt", "runbook.runs.journal")
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH)
+NINTH = Release("0.9.0", "3f7d208f959c40fa57b52f58792c915fdbe3007c", "requirements.txt", "runbook.runs.journal")
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH)
 RESUMABLE = RELEASES[1:]
 """The releases whose unfinished runs today's program continues. They also sign, follow and drill."""
 WITH_REPAIRS = RELEASES[2:]
