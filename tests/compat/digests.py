@@ -17,6 +17,7 @@ SNAPSHOTS = (
     {"from": "host://m1/srv/db", "allowMissingTrailer": True},
     {"from": "file:///srv/etcd.db.gz"},
     {"from": "file:///srv/etcd.db", "newerCopies": [{"source": "member://m2", "revision": 7, "otherCluster": True}]},
+    {"from": "file:///srv/etcd.db", "olderCopies": [{"source": "member://m2", "revision": 7}]},
     {"from": "file:///srv/etcd.db?until=7"},
     {"from": "file:///srv/data/?salvage=true&unprotected=accept"},
     {"from": "member://m1?until=7&uncertain=drop&force=true"},
