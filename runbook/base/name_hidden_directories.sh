@@ -4,10 +4,11 @@
 # used in etcd's data directory, and in a separate WAL directory. Released versions have left these names on disks, so
 # they never change. model/hidden_directories.py has the names that Python needs.
 : for callers "${discarded_name-}" "${new_wal_name-}" "${old_name-}" "${restored_name-}" "${restoring_name-}"
-: for callers "${staging_name-}" "${trash_name-}"
+: for callers "${kept_marker-}" "${staging_name-}" "${trash_name-}"
 
 old_ending=.old
 discarded_ending=.discarded
+kept_marker=kept-by-finish # an empty file in a hidden directory that `runbook finish` has left on purpose
 name_hidden_directories() {
   hidden_prefix=.$1
   restoring_name=$hidden_prefix.restoring        # a snapshot is being restored here

@@ -11,6 +11,7 @@ from runbook.cli.log_options import with_log_options
 from runbook.cli.options import OUTPUT, RUN, YES
 from runbook.cli.output import listener_for, show_run_result
 from runbook.guidance import explanation, run_selection
+from runbook.operate.finish import FinishOptions
 from runbook.operate.finish import finish as finish_run
 from runbook.stores.copying import shared_copy
 
@@ -20,14 +21,20 @@ _COPIES_REMOVED = "this machine's encrypted copies of the hosts' data were remov
 @click.command(epilog="Example: runbook finish")
 @RUN
 @click.option("--accept", is_flag=True, help="Close the run even if a host is gone, or the run is not verified.")
+@click.option(
+    "--discard-kept", is_flag=True, help="Also remove the files that may be the only copy, which are otherwise kept."
+)
 @YES
 @OUTPUT
 @with_log_options
-def finish(run: str | None, accept: bool, yes: bool, output: str) -> None:
+def finish(run: str | None, accept: bool, discard_kept: bool, yes: bool, output: str) -> None:
     """Remove the old data and all other files of a run from the hosts.
 
     You cannot roll back afterwards, so runbook asks you to confirm. It then checks that every host is serving the data
     that this run left in place. If a host fails that check, nothing is removed.
+
+    Files that may be the only copy of something that nobody has agreed to lose are kept on their hosts, and the result
+    names them. One example is old data that is too damaged to be compared with the snapshot.
     """
     process.outlive_terminal()
     try:
@@ -41,8 +48,9 @@ def finish(run: str | None, accept: bool, yes: bool, output: str) -> None:
         ):
             error.facts = f"no host was changed; {_COPIES_REMOVED}"
         raise
-    ask_to_confirm = build_confirmer(yes, f"runbook finish {selected_run.id}{' --accept' if accept else ''}")
-    outcome = finish_run(selected_run, accept, ask_to_confirm, listener_for(output))
+    options = FinishOptions(accept, discard_kept)
+    ask_to_confirm = build_confirmer(yes, options.format_command(selected_run.id))
+    outcome = finish_run(selected_run, options, ask_to_confirm, listener_for(output))
     if shared_copy.remove_fetched():
         click.echo(_COPIES_REMOVED, err=True)
     show_run_result(outcome, output, explanation.describe_closed(outcome.history))

@@ -11,6 +11,7 @@ import click
 from runbook.base.errors import LABELS, NextStep, format_closing, format_last_screen
 from runbook.base.formats import first_event
 from runbook.base.layout import Screen
+from runbook.base.plain_data import to_plain
 from runbook.base.terminal import is_terminal
 from runbook.base.text import as_json, visible
 from runbook.cli.colour import colourise
@@ -48,6 +49,7 @@ def show_run_result(outcome: Outcome, output: str, status_text: str = "") -> Non
             "run": outcome.history.run_id,
             "state": outcome.history.status,
             "exit_code": 0,
+            "kept": to_plain(outcome.history.kept),
             "note": outcome.reason.value,
             "message": outcome.reason.value,
         }

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Protocol
 
 from runbook.base.errors import ClosingSentences, HostLocked, NextStep
@@ -36,9 +36,6 @@ class Advice(Protocol):
 
     def alternatives_to_rollback(self, history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         """Return the next steps if a step's guard refuses the rollback."""
-
-    def drop_finish_commands(self, steps: Iterable[str]) -> tuple[NextStep, ...]:
-        """Return those of the steps that remove no data."""
 
     def describe_blocking_findings(self, findings: Sequence[Finding]) -> list[str]:
         """Return one line for each finding that blocks. Equal findings are merged."""

@@ -74,8 +74,8 @@ def abandon_and_refuse(run: ActiveRun, summary: str, message: str, next_steps: S
         facts.append(describe_unreleased_locks(still_locked))
     sentences["facts"] = "\n".join([*facts, sentences["facts"]])
 
-    # The responder wants the data that `finish` would remove.
-    usual_steps = run.advice.drop_finish_commands(sentences["next"])
+    # The responder wants to go back, and `finish` would make that impossible.
+    usual_steps = tuple(step for step in sentences["next"] if step.verb != "finish")
     if next_steps:
         refused_command = run.advice.rollback_command(run.history, run.inputs.run).command
         usual_steps = tuple(step for step in usual_steps if step.command != refused_command)

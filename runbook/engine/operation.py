@@ -105,5 +105,5 @@ class Operation(Protocol):
     def prepare_for_sending(self, actions: Mapping[str, Sequence[Action]]) -> Mapping[str, Sequence[Action]]:
         """Return the hosts' actions as they are to be sent."""
 
-    def remove_run(self, *, accept: bool = False) -> None:
+    def remove_run(self, *, accept: bool = False, discard_kept: bool = False) -> None:
         """Remove all that the run has left on the hosts, and close it. Raises Halted."""

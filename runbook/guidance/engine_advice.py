@@ -18,7 +18,6 @@ class EngineAdvice:
     describe_missing_directory = staticmethod(next_steps.describe_missing_run_dir)
     rollback_command = staticmethod(run_commands.rollback_command)
     alternatives_to_rollback = staticmethod(repairs.refused_undo_advice)
-    drop_finish_commands = staticmethod(run_commands.without_finish)
     foreign_lock_error = staticmethod(foreign_lock.host_locked_error)
 
     def describe_takeover(self, run_id: str, adopt_command: str) -> ClosingSentences:

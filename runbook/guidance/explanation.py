@@ -12,6 +12,7 @@ from runbook.guidance.outage import describe_last_seen, describe_service, has_st
 from runbook.guidance.run_commands import awaited_hosts, catch_up_command
 from runbook.model.generation import OLD_DATA
 from runbook.model.hidden_directories import HiddenDirectory
+from runbook.model.kept_files import explain
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect
@@ -62,7 +63,19 @@ def has_old_data_again(history: RunHistory) -> bool:
 def describe_closed(history: RunHistory) -> str:
     """Describe how a run was closed."""
     leftovers = _describe_uncleaned_hosts(history)
+    if keeping_hosts := dict.fromkeys(kept.host for kept in history.kept):
+        leftovers.append(f"files that may be the only copy are kept on {', '.join(keeping_hosts)}")
     return f"closed, but {'; '.join(leftovers)}" if leftovers else CLOSED
+
+
+def describe_kept_paths(history: RunHistory) -> list[str]:
+    """Return a statement for each path that `finish` has kept, with its hosts and the reason."""
+    hosts_by_path: dict[tuple[str, str], list[str]] = {}
+    for kept in history.kept:
+        hosts_by_path.setdefault((kept.path, kept.reason), []).append(kept.host)
+    return [
+        f"{path} is kept on {', '.join(hosts)}: {explain(reason)}" for (path, reason), hosts in hosts_by_path.items()
+    ]
 
 
 def _describe_uncleaned_hosts(history: RunHistory) -> list[str]:
@@ -171,7 +184,7 @@ def join_statements(statements: Iterable[str]) -> str:
 
 def list_statements(history: RunHistory) -> list[str]:
     """Return what the run's state means for the cluster, for a view that shows one statement on each line."""
-    lines = _statements_with_own_steps(history)
+    lines = [*_statements_with_own_steps(history), *describe_kept_paths(history)]
     kept_snapshot = describe_kept_snapshot(history)
     return [*lines, kept_snapshot] if kept_snapshot else lines
 
@@ -270,6 +283,8 @@ def _describe_ended_run(history: RunHistory) -> list[str]:
         return [UNCHANGED, "the prepared files were removed"] if were_files_removed else [UNCHANGED]
     if (history.closed or history.finishing) and had_outage and had_no_data(history):
         return [describe_last_seen(history), NO_DATA, *([] if history.closed else [REMOVING])]
+    if history.kept:
+        return [describe_last_seen(history), f"the run is closed, so {NO_ROLLBACK}"]
     if history.closed and had_outage:
         cleaned_hosts = "the other hosts" if _describe_uncleaned_hosts(history) else "the hosts"
         return [describe_last_seen(history), f"the old data was removed from {cleaned_hosts}, so {NO_ROLLBACK}"]
@@ -285,6 +300,8 @@ def _describe_ended_run(history: RunHistory) -> list[str]:
 def _describe_restored_old_data(history: RunHistory) -> list[str]:
     """The meaning for a run with old data that a rollback has restored."""
     lines = [OLD_DATA_IS_BACK, describe_last_seen(history)]
+    if history.kept:
+        return lines
     if history.closed:
         cleaned_hosts = "the other hosts" if _describe_uncleaned_hosts(history) else "the hosts"
         return [*lines, f"the restored data, which the rollback had set aside, was removed from {cleaned_hosts}"]

@@ -35,6 +35,7 @@ from runbook.runs.run_history import RunHistory
 
 UNTOUCHED = "untouched by this run"
 REMOVED = "no files of this run are left"
+PARTLY_KEPT = "only the files that `runbook finish` has kept are left"
 NOT_FOUND = "`runbook finish` found no directory of this run at this host's address, and removed nothing"
 AS_BEFORE_THE_RUN = "data and services are as before the run"
 APART_FROM_OWN_STEPS = "apart from what your plan's custom steps did"
@@ -125,6 +126,8 @@ def gather_facts(lines: Sequence[Line], history: RunHistory) -> dict[str, HostFa
                 facts[host] = HostFact(state_text, answered_at=fact.answered_at)
             else:
                 state_text = NOT_FOUND if host in history.not_found_on else REMOVED
+                if any(kept.host == host for kept in history.kept):
+                    state_text = PARTLY_KEPT
                 facts[host] = HostFact(state_text, answered_at=lines[-1]["at"])
     return facts
 

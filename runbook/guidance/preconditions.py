@@ -97,7 +97,7 @@ def only_finish_or_rollback_remains(history: RunHistory) -> bool:
     if history.ended_elsewhere or history.is_unsigned or history.status == RunStatus.ROLLING_BACK:
         return False
     if history.closed:
-        return bool(history.closed_without)
+        return bool(history.closed_without or history.kept)
     if history.status == RunStatus.ROLLED_BACK:
         return not (history.generation.is_rollback and history.absent)
     return history.finishing or (history.status == RunStatus.COMPLETE and not history.absent)
@@ -212,11 +212,12 @@ def _require_return_allowed(history: RunHistory, run_id: str, *, discard: bool) 
         raise _consent_needed_error(history, run_id)
 
 
-def why_nothing_to_finish(history: RunHistory) -> NoWork | None:
+def why_nothing_to_finish(history: RunHistory, *, discard_kept: bool = False) -> NoWork | None:
     """Return why `finish` has nothing to do; None if it has work, or must refuse."""
     if history.ended_elsewhere:
         return NoWork.ENDED_ELSEWHERE
-    if history.closed and not history.closed_without:
+    has_files_to_discard = discard_kept and history.kept
+    if history.closed and not (history.closed_without or has_files_to_discard):
         return NoWork.ALREADY_CLOSED
     return None
 

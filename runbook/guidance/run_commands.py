@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import shlex
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
 from runbook.base.errors import NextStep
 from runbook.base.pasting import Prose
@@ -85,12 +85,7 @@ def _advice_by_state(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     if history.was_refused and (history.closed or not history.has_effect_begun(Effect.LOCKS)):
         return new_run_advice(history)
     if history.closed:
-        steps = (NextStep(f"runbook report {run_id}"),) if _has_changed_cluster(history) else new_run_advice(history)
-        finish_step = NextStep(
-            f"runbook finish {run_id}",
-            f"once {format_hosts_answer(list(history.closed_without))}: removes the run's files there",
-        )
-        return (*steps, finish_step) if history.closed_without else steps
+        return _closed_run_advice(history, run_id)
     if history.finishing and history.status != RunStatus.ROLLING_BACK:  # an unfinished rollback does the removal itself
         return (NextStep(f"runbook finish {run_id}", "continues to remove the run's files"),)
     steps = (repairs.advice_for_repair(history, run_id) if history.repairs else ()) or _open_run_advice(history, run_id)
@@ -106,19 +101,23 @@ def _advice_by_state(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         )
     if has_no_way_back(history):
         return tuple(step for step in steps if step.verb != "rollback")
-    steps = own_steps.with_approved_rollback(history, steps)
-    return without_finish(steps) if history.hosts_with_only_copy else steps
+    return own_steps.with_approved_rollback(history, steps)
+
+
+def _closed_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
+    steps = [NextStep(f"runbook report {run_id}")] if _has_changed_cluster(history) else [*new_run_advice(history)]
+    if history.closed_without:
+        note = f"once {format_hosts_answer(list(history.closed_without))}: removes the run's files there"
+        steps.append(NextStep(f"runbook finish {run_id}", note))
+    if history.kept:
+        note = "once you are sure that you do not need the kept files: removes them"
+        steps.append(NextStep(f"runbook finish {run_id} --discard-kept", note))
+    return tuple(steps)
 
 
 def _has_changed_cluster(history: RunHistory) -> bool:
     first_effect = Effect.REPLACES_DATA if history.is_on_fresh_hosts else Effect.BEGINS_OUTAGE
     return repairs.has_changed_cluster(history) if history.repairs else history.has_effect_begun(first_effect)
-
-
-def without_finish(steps: Iterable[str]) -> tuple[NextStep, ...]:
-    """Return the steps that remove no data."""
-    next_steps = (step if isinstance(step, NextStep) else NextStep(step) for step in steps)
-    return tuple(step for step in next_steps if step.verb != "finish")
 
 
 def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
@@ -128,15 +127,15 @@ def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         return report, NextStep(f"runbook finish {run_id}", "when the cluster is healthy: removes the run's files")
     is_complete = history.status == RunStatus.COMPLETE
     if is_complete and not history.absent and (was_salvaged(history) or has_no_way_back(history)):
-        return report, NextStep(f"runbook finish {run_id}", "removes the damaged files: copy them first")
+        return report, NextStep(f"runbook finish {run_id}", "closes the run, and keeps the damaged files")
     finish_removes = "the run's files" if history.is_on_fresh_hosts else "the old data"
     finish_note = f"removes {finish_removes}, so a rollback is no longer possible"
-    if history.generation.data_to_restore == OLD_DATA:
-        finish_note = "removes the restored data; the cluster keeps the old data"
-    elif had_no_data(history):
+    if had_no_data(history):
         finish_note = "removes the run's files"
+    elif history.generation.data_to_restore == OLD_DATA:
+        finish_note = "removes the restored data; the cluster keeps the old data"
     elif has_no_way_back(history):
-        finish_note = "removes the damaged files, so copy them first"
+        finish_note = "closes the run, and keeps the damaged files"
     if history.absent and history.status in (RunStatus.COMPLETE, RunStatus.ROLLED_BACK):
         names = ", ".join(history.absent)
         catch_up_step = NextStep(

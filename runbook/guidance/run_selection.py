@@ -269,11 +269,11 @@ def select_by_plan(plan: Plan, verb: str) -> Run:
 def _has_work_after_closing(closed_run: LocalRun, verb: str) -> bool:
     """Return True if this verb still has something to do for a closed run.
 
-    A closed run still has a report, and `finish` may have files to remove on a host that was absent.
+    A closed run still has a report, and `finish` may have files to remove: kept ones, or those of an absent host.
     """
     history = closed_run.history
     if history and verb == "finish":
-        return bool(history.closed_without)
+        return bool(history.closed_without or history.kept)
     return verb == "report"
 
 

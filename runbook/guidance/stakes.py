@@ -17,11 +17,14 @@ from runbook.model.plan import Plan
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.stakes import DataState, Loss, OldData, RollbackProspect, ServiceLevel, Stakes
 from runbook.model.step import RunInputs
-from runbook.runs.entries import CheckResult, Revival
+from runbook.runs.entries import CheckResult
+from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
 
 ACCEPTED_STAKES_KEY = "stakes"
 """Field of a journal's first line: what the responder has accepted at the prompt of `run`."""
+CONFIRMED_KEY = "confirmed"
+"""Field of a line ``stakes``: the command has ``--yes``, or a person has answered its question."""
 
 
 def stakes_of_plan(plan: Plan, inputs: RunInputs, findings: Sequence[Finding]) -> Stakes:
@@ -71,29 +74,30 @@ def count_revivals(history: RunHistory) -> int:
     return sum(history.generation.outgoing_data in revival.served for revival in history.revivals)
 
 
-def revivals_of_outgoing_data(history: RunHistory) -> list[Revival]:
-    """Return the revivals in which clients may have used the data that the newest generation sets aside."""
-    revivals = [*history.before_generation.revivals, *history.revivals]
-    return [revival for revival in revivals if history.generation.outgoing_data in revival.served]
+def was_confirmed_before_outage(history: RunHistory) -> bool:
+    """Return True if the command that last looked at the stakes of the newest generation had a confirmation.
 
-
-def accepted_before_revival(history: RunHistory) -> Stakes | None:
-    """Return what was accepted before somebody else revived the outgoing data; all that was accepted if nobody has.
-
-    Whoever goes on then has agreed to replace that data, but hardly knows what clients have written to it.
+    That command went on to the outage, so everything that clients wrote until then is accepted. A command that begins
+    a generation always has a confirmation. Any other one needs an answer or ``--yes``, which its look records.
     """
-    revivals = revivals_of_outgoing_data(history)
-    if not revivals:
-        return accepted_stakes(history)
-    earlier_lines = [line for line in history.lines if line["seq"] < revivals[0].seq]
-    return accepted_stakes(replace(history, lines=earlier_lines))
+    looks = _list_looks(history)
+    if not looks:
+        return True
+    last_look = looks[-1]
+    same_command = [line for line in history.lines if line["epoch"] == last_look["epoch"]]
+    has_begun_generation = any(line.get("command") == "run" or "back_to" in line for line in same_command)
+    return has_begun_generation or last_look.get(CONFIRMED_KEY) is True
+
+
+def _list_looks(history: RunHistory) -> list[Line]:
+    """Return the journal's lines ``stakes`` of the newest generation."""
+    number = history.generation.number
+    return [line for line in history.lines if line["event"] == Event.STAKES and line.get("generation", 0) == number]
 
 
 def _recorded_stakes(history: RunHistory, key: str) -> Stakes | None:
-    for line in reversed(history.lines):
-        if line["event"] == Event.STAKES and line.get("generation", 0) == history.generation.number:
-            return Stakes.from_stored(line.get(key))
-    return None
+    looks = _list_looks(history)
+    return Stakes.from_stored(looks[-1].get(key)) if looks else None
 
 
 def find_loss_finding(findings: Sequence[Finding]) -> Finding | None:

@@ -15,6 +15,8 @@ from runbook.model.plan import NewerCopy
 
 SALVAGED = "the data was salvaged from a damaged disk, which cannot show all that it has lost"
 """Why the loss of a salvage is not counted."""
+COMPARED_HOSTS = "compared_hosts"
+"""The field of the lines ``loss`` and ``discarded`` for :attr:`LossCount.compared_hosts`."""
 VERBS = ("created", "changed", "deleted")
 """What happened to an object after the restored revision."""
 
@@ -62,6 +64,8 @@ class LossCount:
     seq: int = 0
     unaccepted: CountedObjects | None = None
     """The objects from after the accepted revision; None if no revision was accepted."""
+    compared_hosts: tuple[str, ...] = ()
+    """The members whose data has no write that this count has missed."""
 
     @classmethod
     def from_stored(cls, fields: Mapping[str, Any]) -> LossCount:
@@ -81,6 +85,7 @@ class LossCount:
             counted_at=str(fields.get("at", "")),
             seq=_as_int(fields.get("seq")),
             unaccepted=_parse_objects(fields["unaccepted"]) if "unaccepted" in fields else None,
+            compared_hosts=_as_strings(fields.get(COMPARED_HOSTS)),
         )
 
 

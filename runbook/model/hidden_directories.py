@@ -32,3 +32,8 @@ class HiddenDirectory(Enum):
     def path_in(self, parent: str, tag: str) -> str:
         """Return the directory's path below ``parent``."""
         return f"{parent}/{self.name_for(tag)}"
+
+
+def repair_tag(run_id: str, entry_index: int) -> str:
+    """Return the tag of the directory into which this entry of a repair plan moves a member's data."""
+    return f"{run_id}.{entry_index + 1}"

@@ -36,8 +36,8 @@ class Procedure:
     """Asked before anything is undone."""
     probe_may_begin_generation: Callable[[Target], Probe]
     """Asked before a generation begins."""
-    sweep: Callable[[Target], Sequence[Command]]
-    """Removes the run's traces for ``finish``."""
+    sweep: Callable[[Target, Sequence[str]], Sequence[Command]]
+    """Removes the run's traces for ``finish``, except the directories with these names, whose paths it prints."""
     outage_questions: OutageQuestions
     rollback_steps: tuple[Step, ...] = ()
     """The steps of a generation, which is a rollback that restores. Those that are also in ``steps`` and come before

@@ -231,7 +231,7 @@ class Stakes:
     def find_newer_data(self, accepted: Stakes) -> list[Worsening]:
         """Return the writes since the accepted revision, and the newer copies that were not known."""
         worsenings = []
-        if self._has_writes_since(accepted):
+        if self.has_writes_since(accepted):
             change = "You have not yet agreed to lose the data that etcd has now."
             if accepted.revision and not accepted.checksums:
                 change = f"Objects may have changed since you accepted revision {accepted.revision}."
@@ -246,7 +246,8 @@ class Stakes:
             worsenings.append(Worsening("newer-copy", f"There is newer data in {listed(copies)}."))
         return worsenings
 
-    def _has_writes_since(self, accepted: Stakes) -> bool:
+    def has_writes_since(self, accepted: Stakes) -> bool:
+        """Return True if etcd answers, and may have objects that were not there when ``accepted`` was seen."""
         if self.revision and not accepted.revision:
             return True
         if self.revision and accepted.revision and not (self.checksums or accepted.checksums):

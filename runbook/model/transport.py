@@ -14,6 +14,8 @@ from runbook.model.step import Action, Command, Result
 
 REFUSALS = LATER_FORMAT, NO_DIRECTORY, STILL_RUNS, SUPERSEDED, LOCKED = 93, 95, 96, 97, 98
 """Exit codes of the wrapper's refusals, see :meth:`Hosts.act`."""
+CLAIM_NOT_RECORDED = 92
+"""The wrapper's exit code if nothing speaks against a claim, but the host cannot write it, as on a full disk."""
 HOST_LOCK_PATH = "/var/lib/etcd-runbook.lock"
 """The only lock on a host: one line of JSON with the run, its holder, the start time, and the format."""
 NODE_FILE = "node"

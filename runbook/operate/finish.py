@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 
 from runbook.base.errors import UsageError
 from runbook.base.layout import Screen
-from runbook.base.text import visible
-from runbook.guidance import explanation, own_steps, preconditions, unaccepted_loss
+from runbook.base.text import listed, visible
+from runbook.guidance import explanation, only_copies, own_steps, preconditions
 from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back
 from runbook.model.command_lines import repeat_command
 from runbook.model.events import Event
+from runbook.model.kept_files import Keep, KeepReason, explain
 from runbook.model.plan import Plan
 from runbook.model.run_status import RunStatus
 from runbook.operate.consent.prompt import name_cluster_and_run
@@ -33,35 +35,44 @@ UNDO_FIRST = (
 )
 
 
-def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress: ProgressView) -> Outcome:
-    """Remove everything that the run left on the hosts.
+@dataclass(frozen=True)
+class FinishOptions:
+    """The options of ``runbook finish``."""
+
+    accept: bool = False
+    discard_kept: bool = False
+
+    def format_command(self, run_id: str) -> str:
+        """Return the command with these options."""
+        accept = "--accept" if self.accept else ""
+        return repeat_command("finish", run_id, (), accept, "--discard-kept" if self.discard_kept else "")
+
+
+def finish(run: runs.Run, options: FinishOptions, confirm: Callable[[str], None], progress: ProgressView) -> Outcome:
+    """Remove what the run left on the hosts, except what may be the only copy.
 
     The run is not locked while the responder is asked, so that an open question does not block a rollback. Raises
     UsageError if the journal has grown in the meantime.
     """
-    command = repeat_command("finish", run.id, (), "--accept" if accept else "")
+    command = options.format_command(run.id)
     with run.locked() as journal:
         line_before_prompt = journal.lines[-1:]
         history = replay(journal.lines)
-        no_work = preconditions.why_nothing_to_finish(history)
+        no_work = preconditions.why_nothing_to_finish(history, discard_kept=options.discard_kept)
         if no_work is not None:
             return NothingToDo(history, no_work)
         try:
-            preconditions.require_finishable(history, run.id, accept=accept)
+            preconditions.require_finishable(history, run.id, accept=options.accept)
         except UsageError as refusal:
             if refusal.reference == "other-version" or not close_if_ended_elsewhere(run, journal, history):
                 raise
             return NothingToDo(replay(journal.lines), preconditions.NoWork.ENDED_ELSEWHERE)
         plan, _ = load_plan_and_inputs(run, history, command)
 
-    # The warnings are not part of the question, because --yes skips that.
-    if steps_never_run := own_steps.describe_never_run(history):
-        print(_wrap(steps_never_run), file=sys.stderr)
-    if kept_snapshot := explanation.describe_kept_snapshot(history):
-        print(_wrap(f"warning: this removes what may be the only copy. {kept_snapshot}"), file=sys.stderr)
-    for warning in unaccepted_loss.list_warnings(history):
-        print(_wrap(warning), file=sys.stderr)
-    confirm(_wrap(f"{name_cluster_and_run(history)}\n{_format_question(plan, history)}"))
+    # The notices are not part of the question, because --yes skips that.
+    for notice in _list_notices(history, options):
+        print(_wrap(notice), file=sys.stderr)
+    confirm(_wrap(f"{name_cluster_and_run(history)}\n{_format_question(plan, history, options)}"))
 
     with run.locked() as journal:
         history = replay(journal.lines)
@@ -69,11 +80,11 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
             raise preconditions.moved_on_error(history, run.id)
         plan, inputs = load_plan_and_inputs(run, history, command)
         with open_engine(Session("finish", run, journal, plan, inputs), progress, ResponderChoices()) as engine:
-            if accept:
+            if options.accept:
                 _record_acceptance(journal, history)
             engine.lock.require_no_foreign_lock()  # another run may be restoring here: keep its rollback possible
             deleted_copies.record_restored_objects(plan, inputs, history, engine.hosts)
-            engine.operation.remove_run(accept=accept)
+            engine.operation.remove_run(accept=options.accept, discard_kept=options.discard_kept)
         history = replay(journal.lines)
 
     for note in deleted_copies.release_copies(plan, history):
@@ -93,20 +104,47 @@ def _record_acceptance(journal: Journal, history: RunHistory) -> None:
         journal.append(Event.ACCEPTED, {"text": "finish --accept"})
 
 
-def _format_question(plan: Plan, history: RunHistory) -> str:
+def _list_notices(history: RunHistory, options: FinishOptions) -> list[str]:
+    """Return what the responder should know about the run and its files, also with ``--yes``."""
+    if history.closed:
+        return explanation.describe_kept_paths(history) if options.discard_kept else []
+    notices = [own_steps.describe_never_run(history)]
+    if kept_snapshot := explanation.describe_kept_snapshot(history):
+        notices.append(f"warning: this removes what may be the only copy. {kept_snapshot}")
+    notices += only_copies.describe_lost_objects(history)
+    return list(filter(None, notices))
+
+
+def _format_question(plan: Plan, history: RunHistory, options: FinishOptions) -> str:
+    if history.closed and not history.closed_without:
+        return "Remove these files, although they may be the only copy? This cannot be undone."
+    keeps = [] if had_no_data(history) else only_copies.list_keeps(history)
+    return "\n".join([*_describe_keeps(keeps, options), _ask_about_removal(plan, history, keeps, options)])
+
+
+def _describe_keeps(keeps: Sequence[Keep], options: FinishOptions) -> list[str]:
+    hosts_by_reason: dict[KeepReason, dict[str, None]] = {}
+    for keep in keeps:
+        hosts_by_reason.setdefault(keep.reason, {})[keep.host] = None
+    fate = "--discard-kept also removes" if options.discard_kept else "runbook keeps"
+    return [
+        f"On {listed(hosts)}, {fate} what the run has set aside: {explain(reason)}."
+        for reason, hosts in hosts_by_reason.items()
+    ]
+
+
+def _ask_about_removal(plan: Plan, history: RunHistory, keeps: Sequence[Keep], options: FinishOptions) -> str:
     names = ", ".join(node.name for node in plan.nodes if node.name not in history.non_participants)
+    if history.closed:
+        names = ", ".join(history.closed_without)
+    if keeps and not options.discard_kept:
+        return f"{UNDO_FIRST}\nRemove all other files of the run from {names}? A rollback is impossible afterwards."
     if not all(repair.changes_hosts for repair in plan.repair):
         return f"Remove the copies of the objects from {names}? A rollback is impossible afterwards."
     if plan.repair:
         return f"{UNDO_FIRST}\nRemove what the repair has kept (old data, old files, the snapshot) from {names}?"
 
-    lines = []
-    if history.hosts_with_only_copy:
-        lines.append(f"The old data on {', '.join(history.hosts_with_only_copy)} may be the only copy of some writes.")
-    if plan.as_restore.snapshot.is_salvaged and history.status != RunStatus.ROLLED_BACK:
-        lines.append("Only the damaged files still have what the salvage could not read. Copy them first.")
-    if not plan.fresh_hosts:
-        lines.append(UNDO_FIRST)
+    lines = [] if plan.fresh_hosts else [UNDO_FIRST]
     question = f"Remove {_describe_kept_data(plan, history)}, the snapshot copies and the run's directory from {names}?"
     if explanation.has_old_data_again(history):
         lines.append("The cluster keeps the old data from before the restore, which the rollback has brought back.")

@@ -211,5 +211,5 @@ class EtcdOperation(Operation):
     def prepare_for_sending(self, actions: Mapping[str, Sequence[Action]]) -> Mapping[str, Sequence[Action]]:
         return relay_uploads(self.active_run.approved_plan, actions) if self.directory else actions
 
-    def remove_run(self, *, accept: bool = False) -> None:
-        removal.remove_run_files(self.active_run, accept=accept)
+    def remove_run(self, *, accept: bool = False, discard_kept: bool = False) -> None:
+        removal.remove_run_files(self.active_run, accept=accept, discard_kept=discard_kept)

@@ -62,6 +62,12 @@ def _is_text_mapping(value: object) -> bool:
     return isinstance(value, dict) and all(_is_text(answer) for answer in value.values())
 
 
+def _is_kept_list(value: object) -> bool:
+    return isinstance(value, list) and all(
+        isinstance(kept, dict) and all(_is_text(kept.get(key)) for key in ("host", "path", "reason")) for kept in value
+    )
+
+
 def _is_time(value: object) -> bool:
     try:
         return isinstance(value, str) and datetime.fromisoformat(value).tzinfo is not None
@@ -136,6 +142,7 @@ OPTIONAL_FIELDS: Mapping[str, TypeCheck] = {
     "node": _is_text,
     "absent_on": _is_text_list,
     "not_found_on": _is_text_list,
+    "kept": _is_kept_list,
     "failed_on": _is_text_mapping,
     "repair": is_repair_list,
     "generation": _is_count,

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from runbook.model.counted_loss import LossCount
+from runbook.model.counted_loss import COMPARED_HOSTS, LossCount
 from runbook.model.events import Event
 from runbook.model.generation import OLD_DATA, Generation
+from runbook.model.kept_files import KeptPath
+from runbook.model.loss_amount import Counted
 from runbook.model.own_step import SKIPPED_STEPS, header_with_pauses
 from runbook.model.reason import PAUSED
 from runbook.model.run_status import RunStatus, Trigger
@@ -144,6 +146,8 @@ def _apply_loss_count(history: RunHistory, line: Line) -> None:
     count = LossCount.from_stored(line)
     if count.failed and history.set_aside_writes:  # the count without a member that has returned is better than none
         return
+    if COMPARED_HOSTS not in line and isinstance(count.amount, Counted):  # written by 0.9.0 or earlier
+        count = replace(count, compared_hosts=tuple(name for name in history.members if name not in history.absent))
     if line["event"] == Event.LOSS:
         history.loss = count
     else:
@@ -196,6 +200,7 @@ def _apply_closed(history: RunHistory, line: Line) -> None:
         history.superseded_at = line_time(line)
     history.closed_without = dict(line.get("without") or {})
     history.not_found_on += tuple(line.get("not_found_on", ()))
+    history.kept = tuple(KeptPath(kept["host"], kept["path"], kept["reason"]) for kept in line.get("kept", ()))
 
 
 def _apply_serving(history: RunHistory, line: Line) -> None:

@@ -11,6 +11,7 @@ from runbook.base.clock import seconds_between
 from runbook.model.counted_loss import LossCount
 from runbook.model.finding import Finding
 from runbook.model.generation import FIRST_GENERATION, OLD_DATA, Generation
+from runbook.model.kept_files import KeptPath
 from runbook.model.own_step import LOCAL
 from runbook.model.reason import PAUSED, PREPARING_FAILED
 from runbook.model.recovery_report import RecoveryReport
@@ -139,6 +140,8 @@ class RunHistory:
     """Absent nodes, with the state of each step on each node, which shows the pending steps."""
     closed_without: dict[str, str] = field(default_factory=dict)
     """Hosts without which the run was closed, with the reason. The run's files are still on them."""
+    kept: tuple[KeptPath, ...] = ()
+    """What `finish` has left on the hosts on purpose."""
     not_found_on: tuple[str, ...] = ()
     """Hosts on which a later `finish` found no directory of the run. Their addresses may lead to other machines."""
     owners: tuple[str, ...] = ()

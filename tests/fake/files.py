@@ -372,7 +372,13 @@ class Files:
         return int(not (wanted in lines if "x" in argv[1] else any(wanted in line for line in lines)))
 
     def _find(self, argv: list[str], out: list[str], err: list[str]) -> Step:
-        """``find DIR -mindepth 1 -maxdepth 1 [! -name '.*' ! -name lost+found] -exec mv -t DEST -- {} +``."""
+        """``find DIR -mindepth 1 -maxdepth 1 [! -name '.*' ! -name lost+found] -exec mv -t DEST -- {} +``.
+
+        ``find DIR ! -type d`` lists the files below a directory.
+        """
+        if argv[2:] == ["!", "-type", "d"]:
+            out += [f"{path}\n" for path in self.below(argv[1]) if not self.is_dir(path)]
+            return 0
         argv = [word for word in argv if word != "-H"]
         dest = argv[argv.index("-t") + 1]
         if not self.exists(argv[1]):

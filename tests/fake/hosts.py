@@ -327,7 +327,9 @@ class FakeHosts:
         name = job.host.name
         recorder.record_end(name, job.key, job.action, result)
         optional = isinstance(job.action, Command) and job.action.optional
-        if not result.ok and not optional:  # an optional one ends no sequence, not even where nobody saw its end
+        if result.ok:
+            results[name] = result
+        elif not optional:  # an optional one ends no sequence, not even where nobody saw its end
             results[name] = result
             todo.pop(name, None)
 

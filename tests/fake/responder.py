@@ -13,6 +13,7 @@ import pytest
 from click.testing import CliRunner
 
 from runbook.cli.main import cli
+from runbook.guidance import only_copies
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Target
@@ -83,6 +84,13 @@ class FakeResponder:
         for module in ("runbook.operate.consent.checking", "runbook.checks.runner"):
             everywhere(self.patch, f"{module}.inspect", inspect)
         everywhere(self.patch, "runbook.base.clock.RealClock", lambda: self.world)
+        keep_set_aside_data = only_copies._keep_set_aside_data
+
+        def unless_never_counted(history, **options):
+            """The fake hosts have no databases to count in. A test that is about the count gives the run one."""
+            return keep_set_aside_data(history, **options) if history.set_aside_writes else ()
+
+        self.patch.setattr(only_copies, "_keep_set_aside_data", unless_never_counted)
         source_sha256 = approved_data.source_sha256
 
         def unless_made_up(plan, *more):

@@ -83,7 +83,7 @@ endorse() {
   line="$epoch ${owner:--}${public:+ $public}"
   [ -n "$public" ] && ! grep -q -x -F -e "$line" claims 2>/dev/null || return 0
   { { cat claims 2>/dev/null || :; printf '%s\n' "$line"; } >claims.new && commit_file ./claims.new ./claims; } ||
-    refuse 1 "cannot write to $dir on this host; nothing was started"
+    refuse 92 "cannot write to $dir on this host; nothing was started"
 }
 raise_epoch() {
   exec 8>>epoch.lock
@@ -104,7 +104,7 @@ raise_epoch() {
   [ -s format ] || printf '%s\n' "$format" >format
   if [ "$held" -lt "$epoch" ]; then
     { printf '%s\n' "$epoch${owner:+ $owner}" >epoch.new && fsync format && commit_file ./epoch.new ./epoch; } ||
-      refuse 1 "cannot write to $dir on this host; nothing was started"
+      refuse 92 "cannot write to $dir on this host; nothing was started"
   fi
   exec 8>&-
 }

@@ -126,7 +126,7 @@ def _note_overview(report: RecoveryReport, remains: DatabaseRemains, log: LogRem
         f"{survivors.from_log} of them from the log; "
         f"others may be lost. The database {database}. The log {logged}"
     )
-    do = "keep the damaged files: a run sets them aside until `runbook finish`"
+    do = "no action needed: the run sets the damaged files aside, and `runbook finish` keeps them"
     figures = {"keys": len(survivors.live), "from_log": survivors.from_log, "pages": pages, "page_count": len(pages)}
     report.add_note("salvaged", saw, do, revision=report.revision, lost_entries=log.lost, **figures)
 

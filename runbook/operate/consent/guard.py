@@ -36,6 +36,8 @@ class Guard:
         self._consent = consent
         self._has_acted = False
         self._ready_despite_stop: list[str] = []
+        self._may_have_served = False
+        """The run's stop is unfinished, and clients may have written since the last command."""
         self._latest = Assessment(Stakes())
 
     def before_locking(self, step: Step) -> None:
@@ -53,16 +55,20 @@ class Guard:
         if is_first_step and self._has_unaccepted_revival():
             return self._require_consent(self._look_closely())
         if has_begun_changing(self._active_run.history):
-            self._ready_despite_stop = []
-            if is_first_step:
-                self._ready_despite_stop = revival.find_ready_despite_unfinished_stop(self._active_run)
-            return self._require_consent(self._look_closely()) if self._ready_despite_stop else ()
+            return self._look_at_unfinished_stop() if is_first_step else ()
         if is_first_step:
             known = self._find_current_assessment()
             findings = self._require_consent(known or self._look_closely(after_wait=True))
             if known is None or blocking_groups(findings):
                 return findings
         return self._look_before_outage() if step.phase.changes_cluster else ()
+
+    def _look_at_unfinished_stop(self) -> Sequence[Finding]:
+        """Require consent as after any other wait, unless clients have had no API server since the last command."""
+        run = self._active_run
+        self._ready_despite_stop = revival.find_ready_despite_unfinished_stop(run)
+        self._may_have_served = bool(self._ready_despite_stop) or revival.may_have_served_during_halt(run)
+        return self._require_consent(self._look_closely()) if self._may_have_served else ()
 
     def _find_current_assessment(self) -> Assessment | None:
         """Return what this command has seen already, unless a wait has followed."""
@@ -95,7 +101,7 @@ class Guard:
 
     def _look_closely(self, *, after_wait: bool = False) -> Assessment:
         last_look = self._last_look()
-        if self._active_run.history.was_revived or self._ready_despite_stop:
+        if self._active_run.history.was_revived or self._may_have_served:
             assessment = last_look.after_revival()
         else:
             assessment = last_look.after_wait() if after_wait else last_look.after_change()
@@ -116,7 +122,7 @@ class Guard:
         consent = self._consent
         stakes = replace(assessment.stakes, revivals=run_stakes.count_revivals(run.history))
         assessment = self._latest = replace(assessment, stakes=stakes)
-        is_consent_due = is_before_outage(run.history) or stakes.revivals or self._ready_despite_stop
+        is_consent_due = is_before_outage(run.history) or stakes.revivals or self._may_have_served
         if run.plan.repair or blocking_groups(assessment.findings) or not is_consent_due:
             return assessment.findings
         if consent.accepted is None and not self._is_unprompted_start():
@@ -177,6 +183,8 @@ class Guard:
             "accepted": (self._consent.accepted or Stakes()).to_stored(),
             "worse": [{"id": change.id, "text": change.text} for change in decision.worsenings],
         }
+        if self._consent.yes or self._consent.has_answered:
+            fields[run_stakes.CONFIRMED_KEY] = True
         if self._ready_despite_stop:
             fields["api_ready_on"] = self._ready_despite_stop
         if self._active_run.generation.is_rollback:
@@ -187,7 +195,7 @@ class Guard:
         run = self._active_run
         why = _describe(decision)
         run.halt(MORE_AT_STAKE, why)
-        halted = "halted" if run.history.was_revived or self._ready_despite_stop else "halted before the outage"
+        halted = "halted" if run.history.was_revived or self._may_have_served else "halted before the outage"
         return Halted(f"{halted}, because {why}", reference="more-at-stake", **run.describe_situation())
 
 

@@ -21,7 +21,7 @@ from runbook.guidance import run_commands, stakes
 from runbook.model import check_ids
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.stakes import ServiceLevel
-from runbook.model.states import FINISHED, ProbeVerdict, StepState
+from runbook.model.states import FINISHED, NOT_BEGUN, ProbeVerdict, StepState
 from runbook.model.step import Command, Effect, Probe, Target, probe
 from runbook.runs.entries import HostCommand, StepChange
 from runbook.runs.host_records import COMMAND_KEY, UNDO_STATES
@@ -109,6 +109,25 @@ def find_ready_despite_unfinished_stop(run: RunHandle) -> list[str]:
         return []
     api_hosts = [target for target in run.executor.nodes if target.runs_service(API_SERVER)]
     return _find_confirming(run, api_hosts, run.procedure.outage_questions.probe_api_ready)
+
+
+def may_have_served_during_halt(run: RunHandle) -> bool:
+    """Return True if a working cluster has an API server whose stop was begun, and is not seen to be done.
+
+    That API server may have taken writes during the halt, even if its host is silent again. The log's position cannot
+    show that, because a working cluster writes until its stop. So the objects must be compared once more.
+    """
+    history = run.history
+    if history.is_on_fresh_hosts or was_accepted_as_down(history):
+        return False
+    if not _is_within_outage(history) or _find_proof_of_stop(history):
+        return False
+    stop_id = history.step_with_effect(Effect.BEGINS_OUTAGE)
+    never_asked = {name for name, steps in history.absent.items() if steps.get(stop_id, StepState.PENDING) in NOT_BEGUN}
+    seen_stopped = {host for host, answer in history.last_change(stop_id).saw.items() if answer == ProbeVerdict.YES}
+    in_doubt = {node.name for node in run.plan.api_hosts} - never_asked - seen_stopped
+    present = [target for target in run.executor.nodes if target.name in in_doubt]
+    return bool(in_doubt.difference(_find_confirming(run, present, run.procedure.step(stop_id).done)))
 
 
 def require_swap_completable(run: RunHandle) -> None:

@@ -23,13 +23,13 @@ from runbook.base.text import duration, listed
 from runbook.engine.run_handle import RunHandle
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import Changes
-from runbook.guidance.stakes import accepted_before_revival
+from runbook.guidance.stakes import accepted_stakes
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery import at_the_stop
 from runbook.members.recovery.disks import HostDisk
 from runbook.members.salvage import notes
 from runbook.model import data_directories
-from runbook.model.counted_loss import SALVAGED
+from runbook.model.counted_loss import COMPARED_HOSTS, SALVAGED
 from runbook.model.events import Event
 from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.plan import Plan, RestorePlan
@@ -92,18 +92,26 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
         if other_cluster.writes
     ]
     fields: dict[str, Any] = {"why": _describe_uncounted(loss, history), "beside": other_clusters}
+    fields[COMPARED_HOSTS] = _list_compared_hosts(loss, [member.target.name for member in present])
     list_name = f"discarded-{history.generation.number}.txt" if history.generation.is_rollback else LOSS_LIST_NAME
     fields |= _write_loss_list(directory / list_name, loss, history)
     if loss.doubt:
         fields["doubt"] = loss.doubt
     if loss.changes is None:
         return fields
-    accepted = accepted_before_revival(history)
+    accepted = accepted_stakes(history)
     if accepted and accepted.revision and accepted.loss:  # without a count, the revision may be another cluster's
         fields["unaccepted"] = changes.count_and_name(loss.written_after(accepted.revision))
     summary = loss.changes.summary()
     counts = {**changes.select_counts(summary), "named": summary["named"]}
     return {**fields, **counts, "member": loss.member, "revision": loss.revision, "details": _describe_changes(summary)}
+
+
+def _list_compared_hosts(loss: at_the_stop.LossAtStop, present: Sequence[str]) -> list[str]:
+    """Return the members whose writes are all known. After a gap in the count, those are only other clusters'."""
+    if loss.changes is not None and not loss.why:
+        return list(present)
+    return [host for other_cluster in loss.other_clusters for host in other_cluster.hosts]
 
 
 def _keep_salvage_list(path: Path, history: RunHistory) -> Mapping[str, str]:

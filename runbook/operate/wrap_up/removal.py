@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+import posixpath
 import sys
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from runbook.base.errors import Halted, NextStep
 from runbook.base.pasting import comment
-from runbook.base.text import group_hosts_by_message, listed
+from runbook.base.plain_data import to_plain
+from runbook.base.text import group_hosts_by_message, listed, printable
 from runbook.engine.probing import ask_once, ask_until
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance import next_steps, run_commands
+from runbook.guidance import next_steps, only_copies, run_commands
 from runbook.guidance.before_the_run import had_no_data
 from runbook.model.events import Event
+from runbook.model.kept_files import Keep, KeptPath
 from runbook.model.plan import Node
 from runbook.model.run_status import RunStatus
 from runbook.model.states import NOT_BEGUN, HostAnswer, ProbeVerdict, describe_command_failure, describe_objections
-from runbook.model.step import Effect, Result, Scope, Target
+from runbook.model.step import Action, Command, Effect, Result, Scope, Target
+from runbook.model.transport import CLAIM_NOT_RECORDED
 from runbook.model.trouble import HostFailureCause
 from runbook.operate.nodes import changed_manifests, workers
 from runbook.runs.entries import HostCommand
@@ -24,42 +29,96 @@ from runbook.runs.run_history import RunHistory
 from runbook.supervisors.registry import supervisor
 
 
-def remove_run_files(active_run: RunHandle, *, accept: bool = False) -> None:
+def remove_run_files(active_run: RunHandle, *, accept: bool = False, discard_kept: bool = False) -> None:
     """Remove the run's directory and its hidden data directories from the hosts. Raises Halted.
 
     First, each host must show that the cluster serves. The first removal makes a rollback impossible, so it is
     journalled beforehand. ``accept``: hosts need not serve, and a host that does not answer counts as gone.
+    ``discard_kept``: also remove what may be the only copy.
     """
     history = active_run.history
     targets = _targets_to_clean(active_run, history) if active_run.has_begun_locking else {}
     # Claim first: if another engine has continued the run, a rollback must still be possible.
-    claim_results = active_run.executor.claim(list(targets), active_run.plan.timeouts.restore) if targets else {}
+    claim_results = _claim(active_run, list(targets))
     _require_correct_addresses(active_run, claim_results)
     not_found = sorted(active_run.executor.hosts_without_run_dir & targets.keys()) if history.closed else []
     for name in not_found:
         _warn_of_missing_directory(targets[name])
     _require_serving(active_run, history, targets, accept=accept)
     active_run.journal.append(Event.FINISHING)
-    results = _remove_from_hosts(active_run, history, targets, claim_results) if targets else {}
-    failures = {host: describe_command_failure(result) for host, result in results.items() if not result.ok}
-    silent = [host for host in failures if results[host].unknown]
-    are_all_silent = len(silent) == len(failures)
-    if failures and not (accept and are_all_silent):
-        error_fields = active_run.describe_situation()
-        if are_all_silent:
-            error_fields["next"] = (
-                *error_fields["next"],
-                next_steps.finish_without_command(active_run.inputs.run, silent),
-            )
-        raise Halted(
-            f"some files of the run could not be removed: {'; '.join(group_hosts_by_message(failures.items()))}",
-            reference="removal-incomplete",
-            **error_fields,
-        )
+
+    keeps = [] if discard_kept else only_copies.list_keeps(history)
+    idle_targets = [target for name, target in targets.items() if claim_results[name].ok and name not in not_found]
+    actions = {target.name: _list_actions(active_run, history, target, keeps) for target in idle_targets}
+    if discard_kept:
+        actions = _list_discarding_actions(active_run, history) | actions
+    results = active_run.executor.run_actions(active_run.procedure.lock_step, actions, "sweep")
+    failures = {
+        host: describe_command_failure(result) for host, result in (claim_results | results).items() if not result.ok
+    }
+    silent = [host for host, result in (claim_results | results).items() if result.unknown]
+    if failures and not (accept and len(silent) == len(failures)):
+        raise _incomplete_removal_error(active_run, failures, silent, discard_kept=discard_kept)
+
     absent_with_files = [] if history.closed else [name for name in history.absent if history.was_lock_begun_on(name)]
-    skipped_hosts = dict.fromkeys(absent_with_files, "absent") | failures
-    fields = {"without": skipped_hosts, "not_found_on": not_found}
-    active_run.journal.append(Event.CLOSED, {key: hosts for key, hosts in fields.items() if hosts})
+    skipped_hosts = dict.fromkeys(absent_with_files, "absent")
+    skipped_hosts |= {host: failure for host, failure in failures.items() if host in targets}
+    kept = _list_kept_paths(history, keeps, results)
+    fields = {"without": skipped_hosts, "not_found_on": not_found, "kept": to_plain(kept)}
+    active_run.journal.append(Event.CLOSED, {key: value for key, value in fields.items() if value})
+
+
+def _claim(active_run: RunHandle, hosts: Sequence[str]) -> dict[str, Result]:
+    """Claim the hosts. A host that is too full to record the claim has still shown that it would accept it."""
+    results = active_run.executor.claim(hosts, active_run.plan.timeouts.restore) if hosts else {}
+    return {host: Result(0) if result.code == CLAIM_NOT_RECORDED else result for host, result in results.items()}
+
+
+def _list_actions(active_run: RunHandle, history: RunHistory, target: Target, keeps: Sequence[Keep]) -> list[Action]:
+    """Return the commands that clean one host. None uses the wrapper, because that needs free space for its records.
+
+    If the run was closed without some hosts, they still have its lock. A halted run has all its locks.
+    """
+    may_be_locked = history.closed or history.status == RunStatus.HALTED
+    unlock = active_run.procedure.lock_step.undo(target) if may_be_locked and _has_lock(active_run, target) else ()
+    names_to_keep = [keep.name for keep in keeps if keep.host == target.name]
+    return [
+        *(replace(command, skips_wrapper=True) for command in unlock if isinstance(command, Command)),
+        *active_run.procedure.sweep(target, names_to_keep),
+    ]
+
+
+def _list_discarding_actions(active_run: RunHandle, history: RunHistory) -> dict[str, list[Action]]:
+    """Return the commands that remove what an earlier `finish` has kept. The run has nothing else on those hosts."""
+    keeping_hosts = {kept.host for kept in history.kept}
+    nodes = [node for node in active_run.plan.nodes if node.name in keeping_hosts]
+    targets = [Target(active_run.plan, active_run.inputs, node) for node in nodes]
+    return {target.name: [*active_run.procedure.sweep(target, ())] for target in targets}
+
+
+def _list_kept_paths(history: RunHistory, keeps: Sequence[Keep], results: Mapping[str, Result]) -> list[KeptPath]:
+    """Return what the cleaned hosts report as kept, and what an earlier `finish` has kept on the other hosts."""
+    outputs = {host: result.out for host, result in results.items() if result.ok}
+    kept_paths = [kept for kept in history.kept if kept.host not in outputs]
+    for keep in keeps:
+        for path in outputs.get(keep.host, "").splitlines():
+            if posixpath.basename(path) == keep.name:
+                kept_paths.append(KeptPath(keep.host, printable(path), keep.reason.value))
+    return kept_paths
+
+
+def _incomplete_removal_error(
+    active_run: RunHandle, failures: Mapping[str, str], silent: Sequence[str], *, discard_kept: bool
+) -> Halted:
+    error_fields = active_run.describe_situation()
+    if len(silent) == len(failures):
+        close_anyway = next_steps.finish_without_command(active_run.inputs.run, silent, discard_kept=discard_kept)
+        error_fields["next"] = (*error_fields["next"], close_anyway)
+    return Halted(
+        f"some files of the run could not be removed: {'; '.join(group_hosts_by_message(failures.items()))}",
+        reference="removal-incomplete",
+        **error_fields,
+    )
 
 
 def _require_correct_addresses(active_run: RunHandle, claim_results: Mapping[str, Result]) -> None:
@@ -108,30 +167,6 @@ def _targets_to_clean(active_run: RunHandle, history: RunHistory) -> dict[str, T
         return {target.name: target for target in nodes if target.name in history.closed_without}
     participants = [target for target in nodes if target.name not in history.non_participants]
     return {target.name: target for target in (*participants, *_touched_workers(active_run))}
-
-
-def _remove_from_hosts(
-    active_run: RunHandle, history: RunHistory, targets: Mapping[str, Target], claim_results: Mapping[str, Result]
-) -> dict[str, Result]:
-    """Remove the run from all hosts on which none of its commands is running; return each host's result.
-
-    If the run was closed without some hosts, remove its locks there too. A halted run has all its locks.
-    """
-    idle_targets = {
-        host: target
-        for host, target in targets.items()
-        if claim_results[host].ok and not (history.closed and host in active_run.executor.hosts_without_run_dir)
-    }
-    unlock_actions = {
-        host: active_run.procedure.lock_step.undo(target)
-        for host, target in idle_targets.items()
-        if (history.closed or history.status == RunStatus.HALTED) and _has_lock(active_run, target)
-    }
-    actions = {
-        host: [*unlock_actions.get(host, ()), *active_run.procedure.sweep(target)]
-        for host, target in idle_targets.items()
-    }
-    return {**claim_results, **active_run.executor.run_actions(active_run.procedure.lock_step, actions, "sweep")}
 
 
 def _has_lock(active_run: RunHandle, target: Target) -> bool:

@@ -258,7 +258,12 @@ def _hidden_parent_dir(target: Target) -> str:
     return ""
 
 
-def remove_run_files(target: Target) -> Sequence[Command]:
-    """The commands of `finish`: remove the run's directory and its hidden data directories, and nothing else."""
+def remove_run_files(target: Target, names_to_keep: Sequence[str] = ()) -> Sequence[Command]:
+    """Return the commands of `finish`, which remove the run's directory and its hidden data directories.
+
+    The last command prints the paths of the directories that it has kept.
+    """
     args = (*_data_and_wal_dirs(target), target.inputs.run, target.run_dir, _hidden_parent_dir(target))
-    return [Command(("sh", "-c", scripts.SWEEP, "runbook", *args), target.plan.timeouts.restore, skips_wrapper=True)]
+    kept = (" ".join(names_to_keep),) if names_to_keep else ()
+    argv = ("sh", "-c", scripts.SWEEP, "runbook", *args, *kept)
+    return [Command(argv, target.plan.timeouts.restore, skips_wrapper=True)]

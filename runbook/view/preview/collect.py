@@ -97,7 +97,7 @@ def outline_run(plan: Plan, inputs: RunInputs, procedure: Procedure) -> RunOutli
         tuple(steps),
         {target.name: tuple(lock.undo(target)) for target in nodes},
         {target.name: procedure.probe_may_swap_back(target) for target in nodes},
-        {target.name: tuple(procedure.sweep(target)) for target in (*nodes, *workers)},
+        {target.name: tuple(procedure.sweep(target, ())) for target in (*nodes, *workers)},
     )
 
 

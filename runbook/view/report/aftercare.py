@@ -11,6 +11,7 @@ from runbook.base import invocation
 from runbook.base.errors import NextStep, format_closing
 from runbook.base.layout import Screen
 from runbook.base.pasting import without_backticks
+from runbook.base.plain_data import to_plain
 from runbook.base.state_directory import state_path
 from runbook.base.text import list_first_few, listed, plural, printable
 from runbook.cluster import cluster_api, tools
@@ -18,9 +19,9 @@ from runbook.cluster.cluster_api import clusters_in_findings
 from runbook.guidance import explanation, own_steps, stakes
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.findings import ROLLBACK_CHECK_IDS
+from runbook.guidance.only_copies import listing_command
 from runbook.guidance.outage import describe_last_seen
 from runbook.guidance.repair_outcome import leaves_cluster_down
-from runbook.guidance.unaccepted_loss import listing_command
 from runbook.model import check_ids
 from runbook.model.finding import (
     ADVICE_FOR_LATER,
@@ -308,6 +309,7 @@ def document(history: RunHistory, plan: Plan | None) -> dict[str, Any]:
         "follow_up": list_manual_tasks(history, plan),
         "open_warnings": list_open_warnings(history),
         "kept_snapshot": _kept_snapshot(history),
+        "kept": to_plain(history.kept),
     }
 
 

@@ -17,6 +17,7 @@ from runbook.model import data_directories
 from runbook.model.events import Event
 from runbook.model.generation import generation_tag
 from runbook.model.hidden_directories import HiddenDirectory
+from runbook.model.kept_files import explain
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.procedure import Procedure
 from runbook.model.reason import PAUSED
@@ -220,6 +221,7 @@ def _remains_after_closing(history: RunHistory) -> list[str]:
         f"on {host}: all files of this run, because the run was closed without this host"
         for host in history.closed_without
     ]
+    lines += [f"on {kept.host}: {kept.path}, because {explain(kept.reason)}" for kept in history.kept]
     return lines + [f"on {host}: unknown, because {NOT_FOUND}" for host in history.not_found_on]
 
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.model.repairs import Restart
-from runbook.operate.finish import UNDO_FIRST, _format_question
+from runbook.operate.finish import UNDO_FIRST, FinishOptions, _format_question
 from runbook.procedures.replay import replay
 from tests.support.healthy_cluster import PLAN
 from tests.support.journal_lines import HEADER, line
@@ -15,4 +15,4 @@ from tests.support.journal_lines import HEADER, line
 def test_the_finish_prompt_says_to_undo_deletions_first(repair):
     history = replay([line("run", 0, **HEADER)])
     plan = SimpleNamespace(nodes=PLAN.nodes, repair=repair, fresh_hosts=None, as_restore=PLAN)
-    assert UNDO_FIRST in _format_question(plan, history)
+    assert UNDO_FIRST in _format_question(plan, history, FinishOptions())

@@ -10,7 +10,7 @@ import pytest
 from runbook.checks.verify.restored_data import ServesRestoredData
 from runbook.checks.verify.second_cluster import NoSecondCluster
 from runbook.engine.executor import Executor
-from runbook.guidance import unaccepted_loss
+from runbook.guidance import only_copies
 from runbook.guidance.explanation import OLD_DATA_IS_BACK
 from runbook.guidance.next_steps import SILENT_NOW_TEXT
 from runbook.hosts.remote_command import REBOOTED_MESSAGE
@@ -164,6 +164,45 @@ def test_after_an_unfinished_stop_a_person_is_asked_about_new_writes_only_if_the
     cluster.give_a_terminal()
     cluster.responder.type("resume")
     assert len(cluster.prompts) == questions
+
+
+@pytest.mark.parametrize(
+    ("has_written", "questions"),
+    [pytest.param(True, 1, id="clients have written"), pytest.param(False, 0, id="nobody has written")],
+)
+def test_a_person_is_asked_about_writes_through_a_host_that_was_never_stopped_and_is_lost(
+    cluster, has_written, questions
+):
+    with stop_only(["m1", "m2"]):
+        cluster.responder.type("run", str(cluster.responder.plan_path), "--yes", code=130)
+    if has_written:
+        cluster.write()
+    cluster.responder.silent = {"m3"}
+    cluster.agrees = 1
+    cluster.give_a_terminal()
+    cluster.responder.type("resume", "--without", "m3")
+    assert len(cluster.prompts) == questions
+
+
+def test_a_declined_resume_without_the_lost_host_asks_again(cluster):
+    with stop_only(["m1", "m2"]):
+        cluster.responder.type("run", str(cluster.responder.plan_path), "--yes", code=130)
+    cluster.write()
+    cluster.responder.silent = {"m3"}
+    cluster.give_a_terminal()
+    cluster.responder.type("resume", "--without", "m3", code=2)
+    cluster.responder.type("resume", code=2)
+    assert kinds_of_data(cluster.responder.world) == {"old"}
+
+
+def test_a_late_rollback_asks_about_writes_during_its_own_unfinished_stop(cluster):
+    cluster.responder.restore()
+    with stop_only(["m1", "m2"]):
+        cluster.responder.type("rollback", "--discard-writes", code=130)
+    cluster.write()
+    cluster.give_a_terminal()
+    cluster.responder.type("resume", code=2)
+    assert kinds_of_data(cluster.responder.world) == {"the plan's snapshot"}
 
 
 def test_a_second_cluster_leads_to_triage_first(cluster):
@@ -328,13 +367,12 @@ def test_writes_from_before_the_stop_and_a_reboot_are_no_sign(cluster, step):
     assert not cluster.history.was_revived
 
 
-@pytest.mark.parametrize("fields", [{}, {"unaccepted": {"count": 0}}], ids=["uncompared", "restored by hand"])
-def test_finish_names_the_writes_although_the_responder_has_agreed(cluster, fields):
+def test_finish_names_the_writes_although_the_responder_has_agreed(cluster):
     halt_before(cluster, "SwapData")
     put_back(cluster.responder.world)
     cluster.write()
     cluster.responder.type("resume", "--yes")
     lines = cluster.history.lines
     loss = {**lines[-1], "event": "loss", "why": "", "member": "m1", "created": 70, "changed": 0, "deleted": 0}
-    (warning,) = unaccepted_loss.list_warnings(replay([*lines, loss | fields]))
-    assert "70 objects" in warning
+    (notice,) = only_copies.describe_lost_objects(replay([*lines, loss]))
+    assert "70 objects" in notice

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from runbook.cluster import repair_files
 from runbook.cluster.commands import AnyAction, guarded, script
-from runbook.model.hidden_directories import HiddenDirectory
+from runbook.model.hidden_directories import HiddenDirectory, repair_tag
 from runbook.model.step import Command, Target
 from runbook.procedures.etcd.repair import scripts
 
@@ -26,8 +26,8 @@ def only_if_key_lost(target: Target, action: AnyAction) -> AnyAction:
 
 
 def set_aside_dir(target: Target, entry_index: int) -> str:
-    """Return the hidden directory for the data that this repair sets aside. `finish` removes it."""
-    return HiddenDirectory.OLD.path_in(target.node.paths.data_dir, f"{target.inputs.run}.{entry_index + 1}")
+    """Return the hidden directory for the data that this repair sets aside."""
+    return HiddenDirectory.OLD.path_in(target.node.paths.data_dir, repair_tag(target.inputs.run, entry_index))
 
 
 def move_data(target: Target, script_text: str, entry_index: int, marker: str) -> Command:

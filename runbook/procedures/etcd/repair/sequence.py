@@ -205,9 +205,9 @@ def build_procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked:
     )
 
 
-def _remove_run_files(target: Target) -> list[Command]:
+def _remove_run_files(target: Target, names_to_keep: Sequence[str]) -> list[Command]:
     retire = [replace(editor(target).retire(), skips_wrapper=True)] if is_node(target) else []
-    return [*retire, *data.remove_run_files(target)]
+    return [*retire, *data.remove_run_files(target, names_to_keep)]
 
 
 def _is_member_after_repair(target: Target) -> bool:

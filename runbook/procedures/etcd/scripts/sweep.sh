@@ -1,9 +1,9 @@
 # Deletes this run's hidden directories with the data in them, and the run's own directory.
 #
 # Arguments: data directory or "" on a worker, WAL directory or "", run, run directory, the data directory's parent or
-# "". Removes only files with this run's ID, of all generations, and an empty workspace. Data is renamed first, so that
-# partly removed data is never taken for complete.
-: from name_hidden_directories.sh "${hidden_prefix-}" "${trash_name-}" name_hidden_directories
+# "", and perhaps the names of the directories to keep, with spaces between them. Prints the path of each directory that
+# it keeps. Removes only files with this run's ID, of all generations, and an empty workspace. It needs no free space.
+: from name_hidden_directories.sh "${hidden_prefix-}" "${kept_marker-}" "${trash_name-}" name_hidden_directories
 
 set -u
 data=$1
@@ -11,26 +11,45 @@ wal=$2
 run=$3
 run_dir=$4
 data_parent=$5
+names_to_keep=" ${6-} "
 name_hidden_directories "$run"
-# Each directory is renamed before it is deleted, so that partly deleted data is never taken for complete.
 for dir in "$data_parent" "$data" "$wal"; do
   if [ -n "$dir" ]; then
     rm -rf -- "$dir/${trash_name:?}" || exit 1
     for child in "$dir/$hidden_prefix".*; do
-      if [ -e "$child" ]; then
-        mv -T -- "$child" "$dir/$trash_name" || exit 1
-        sync -d -- "$dir" || exit 1
-        rm -rf -- "$dir/${trash_name:?}" || exit 1
+      [ -e "$child" ] || continue
+      # A directory without any file is not worth keeping. One that cannot be listed is kept.
+      files=
+      case $names_to_keep in *" ${child##*/} "*) files=$(find "$child" ! -type d) || files=unknown ;; esac
+      if [ -n "$files" ]; then
+        touch -- "$child/$kept_marker" || :
+        printf '%s\n' "$child"
+        continue
       fi
+      # Each directory is renamed before it is deleted, so that partly deleted data is never taken for complete.
+      mv -T -- "$child" "$dir/$trash_name" || exit 1
+      sync -d -- "$dir" || exit 1
+      rm -rf -- "$dir/${trash_name:?}" || exit 1
     done
   fi
 done
 for dir in "$data_parent" "$data" "$wal"; do
   if [ -d "$dir" ]; then sync -d -- "$dir" || exit 1; fi
 done
-rm -rf -- "$run_dir" || exit 1
 space=${run_dir%/*}
 above=${space%/*}
+manifests=$run_dir.manifests
+case $names_to_keep in
+  *" ${manifests##*/} "*)
+    if [ -d "$run_dir/manifests" ]; then
+      mv -T -- "$run_dir/manifests" "$manifests" || exit 1
+      sync -d -- "$space" "$run_dir" || exit 1
+    fi
+    if [ -d "$manifests" ]; then printf '%s\n' "$manifests"; fi
+    ;;
+  *) rm -rf -- "$manifests" || exit 1 ;;
+esac
+rm -rf -- "$run_dir" || exit 1
 if [ -d "$space" ]; then sync -d -- "$space" || exit 1; fi
 rmdir --ignore-fail-on-non-empty -- "$space" 2>/dev/null || :
 if [ ! -d "$space" ]; then sync -d -- "${above:-/}" || exit 1; fi

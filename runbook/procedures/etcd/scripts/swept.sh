@@ -1,8 +1,8 @@
 # Checks that this run's hidden directories are gone, and also the run's own directory if one is given.
 #
 # Arguments: run directory or "", data directory, WAL directory or "", run, the data directory's parent or "".
-# Read-only.
-: from name_hidden_directories.sh "${hidden_prefix-}" name_hidden_directories
+# Read-only. A directory that `finish` has kept no longer belongs to the run.
+: from name_hidden_directories.sh "${hidden_prefix-}" "${kept_marker-}" name_hidden_directories
 
 set -u
 run_dir=$1
@@ -17,7 +17,7 @@ fi
 for dir in "$data" "$wal" "$data_parent"; do
   if [ -n "$dir" ]; then
     for child in "$dir/$hidden_prefix".*; do
-      [ ! -e "$child" ] || { echo "$child is still there"; exit 1; }
+      [ ! -e "$child" ] || [ -e "$child/$kept_marker" ] || { echo "$child is still there"; exit 1; }
     done
   fi
 done

@@ -1,0 +1,291 @@
+"""The result is counted from what was replaced, and `finish` keeps what nobody has agreed to lose."""
+
+from __future__ import annotations
+
+import json
+from unittest import mock
+
+import pytest
+
+from runbook.model.step import Result
+from runbook.model.transport import CLAIM_NOT_RECORDED, HOST_LOCK_PATH
+from runbook.operate.wrap_up.loss_count import LossCounter
+from tests.fake.hosts import FakeHosts
+from tests.fake.responder import FakeResponder
+from tests.support.waiting_cluster import WaitingCluster
+
+pytestmark = pytest.mark.slow
+
+
+ALL = ["m1", "m2", "m3"]
+UNREAD = {"failed": True, "why": "no answer"}
+
+
+def counted(created, member="m1", why="", **fields):
+    return {"created": created, "changed": 0, "deleted": 0, "member": member, "why": why, **fields}
+
+
+def written_since_consent(count):
+    return counted(20 + count, unaccepted={"count": count, "names": []})
+
+
+def other_cluster_on(*hosts):
+    return {"beside": [{"hosts": hosts, "writes": 9, "count": 4, "set_up": True}], "compared_hosts": hosts}
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    """The checks find 20 new objects."""
+    return WaitingCluster(FakeResponder(tmp_path, monkeypatch))
+
+
+@pytest.fixture
+def responder(cluster):
+    return cluster.responder
+
+
+def disks_show(responder, *counts):
+    """The fake hosts have no databases, so each count gets the next of these results."""
+    results = iter(counts)
+    responder.patch.setattr("runbook.operate.operation.LossCounter", lambda live, _: LossCounter(live, responder.home))
+    responder.patch.setattr("runbook.operate.wrap_up.loss_count.count_final_loss", lambda *_: next(results))
+
+
+def lost(responder):
+    return json.loads(responder.type("status", "--output=json").out)["lost"]
+
+
+def finish(responder, *words):
+    """Type `finish`, and return the `kept` of its result."""
+    (result,) = responder.results(responder.type("finish", *words, "--yes", "--output=json"))
+    return result["kept"]
+
+
+def list_hosts_with_set_aside_data(responder):
+    return [host.name for host in responder.world.members if host.glob("/var/lib/etcd/.*.old")]
+
+
+def list_files_of_run(responder, run):
+    return [path for host in responder.world.members for path in host.nodes if run.id in path]
+
+
+@pytest.mark.parametrize(
+    ("count", "keeping_hosts", "reasons"),
+    [
+        pytest.param(written_since_consent(30), [], set(), id="a busy cluster wrote until the outage"),
+        pytest.param(UNREAD, ALL, {"uncompared"}, id="the count failed"),
+        pytest.param({"why": "the old data cannot be read"}, ALL, {"uncompared"}, id="the data is damaged"),
+        pytest.param(counted(20, why="writes that only m3 had"), ALL, {"uncompared"}, id="the count has a gap"),
+        pytest.param(
+            counted(20) | other_cluster_on("m2") | {"compared_hosts": ALL},
+            ["m2"],
+            {"other-cluster"},
+            id="one host had another cluster",
+        ),
+        pytest.param(other_cluster_on(*ALL), ALL, {"other-cluster"}, id="nobody was shown the other cluster"),
+    ],
+)
+def test_finish_keeps_old_data_that_nobody_has_agreed_to_lose(responder, count, keeping_hosts, reasons):
+    disks_show(responder, count)
+    responder.restore()
+    kept = finish(responder)
+    assert list_hosts_with_set_aside_data(responder) == keeping_hosts
+    assert [entry["host"] for entry in kept] == keeping_hosts
+    assert {entry["reason"] for entry in kept} == reasons
+
+
+@pytest.mark.parametrize(
+    ("options", "has_terminal", "new_objects", "keeping_hosts"),
+    [
+        pytest.param((), False, 50, ALL, id="a script has asked nothing"),
+        pytest.param((), False, 0, [], id="nobody wrote during the pause"),
+        pytest.param(("--yes",), False, 50, [], id="--yes is a confirmation"),
+        pytest.param((), True, 50, [], id="a person has answered"),
+    ],
+)
+def test_writes_from_a_pause_are_deleted_only_after_a_confirmation(
+    cluster, options, has_terminal, new_objects, keeping_hosts
+):
+    responder = cluster.responder
+    disks_show(responder, written_since_consent(new_objects))
+    responder.restore("--pause-at", "before-outage", code=4)
+    responder.world.new_objects += new_objects
+    if has_terminal:
+        cluster.agrees = 2  # `finish` asks too
+        cluster.give_a_terminal()
+    responder.type("resume", *options)
+    finish(responder)
+    assert list_hosts_with_set_aside_data(responder) == keeping_hosts
+
+
+def test_a_resume_within_the_outage_does_not_undo_the_confirmation(cluster):
+    disks_show(cluster.responder, written_since_consent(30))
+    cluster.interrupt("SwapData", "run", str(cluster.responder.plan_path), "--yes")
+    cluster.responder.type("resume")
+    assert finish(cluster.responder) == []
+
+
+def test_yes_within_the_outage_does_not_accept_the_writes_of_an_earlier_pause(cluster):
+    responder = cluster.responder
+    disks_show(responder, written_since_consent(50))
+    responder.restore("--pause-at", "before-outage", code=4)
+    cluster.write()
+    cluster.interrupt("SwapData", "resume")
+    responder.type("resume", "--yes")
+    assert {entry["reason"] for entry in finish(responder)} == {"unaccepted"}
+
+
+def test_a_run_that_only_keeps_files_is_closed_and_its_advice_removes_them(responder):
+    disks_show(responder, UNREAD)
+    run = responder.restore()
+    screen = responder.type("finish", "--yes")
+    assert f"/var/lib/etcd/.{run.id}.old" in screen.out
+    assert not any(host.exists(HOST_LOCK_PATH) for host in responder.world.members)
+    responder.type("finish", "--yes", code=2)
+    assert len(finish(responder, run.id)) == 3
+    assert list_hosts_with_set_aside_data(responder) == ALL
+
+    advice = json.loads(responder.type("status", run.id, "--output=json").out)["next"][-1]
+    responder.type(*advice.split()[1:], code=2)
+    assert finish(responder, *advice.split()[2:]) == []
+    assert list_files_of_run(responder, run) == []
+
+
+def test_the_first_finish_can_discard_what_it_would_keep(responder):
+    disks_show(responder, UNREAD)
+    run = responder.restore()
+    assert finish(responder, "--discard-kept") == []
+    assert list_files_of_run(responder, run) == []
+
+
+def test_kept_files_of_a_silent_host_stay_on_record(responder):
+    disks_show(responder, UNREAD)
+    run = responder.restore()
+    finish(responder)
+    responder.silent = {"m3"}
+    (result,) = responder.results(responder.type("finish", run.id, "--discard-kept", "--yes", "--output=json", code=4))
+    assert [entry["host"] for entry in finish(responder, *result["next"][-1].split()[2:])] == ["m3"]
+    responder.silent = set()
+    finish(responder, run.id, "--discard-kept")
+    assert list_files_of_run(responder, run) == []
+
+
+def test_a_directory_without_files_is_not_kept(responder):
+    disks_show(responder, UNREAD)
+    run = responder.restore()
+    responder.world.finishing = True
+    m2 = responder.world.hosts["m2"]
+    for path in m2.below(f"/var/lib/etcd/.{run.id}.old"):
+        if not m2.is_dir(path):
+            m2.drop(path)
+    assert [entry["host"] for entry in finish(responder)] == ["m1", "m3"]
+
+
+@pytest.mark.parametrize(
+    ("step", "kept_endings"),
+    [
+        pytest.param("StopApiServers", [], id="lost while preparing"),
+        pytest.param("SwapData", [".manifests"], id="lost with its control plane stopped"),
+        pytest.param("StartEtcd", [".manifests", ".old"], id="lost after the swap"),
+    ],
+)
+def test_a_node_that_was_left_half_way_keeps_its_manifests_and_its_data(cluster, step, kept_endings):
+    responder = cluster.responder
+    disks_show(responder, counted(20))
+    cluster.interrupt(step, "run", str(responder.plan_path), "--yes")
+    responder.silent = {"m3"}
+    responder.type("resume", "--without", "m3", "--yes")
+    finish(responder, "--accept")
+    responder.silent = set()
+    run_id = cluster.history.run_id
+    kept = finish(responder, run_id)
+    m3 = responder.world.hosts["m3"]
+    assert [entry["path"].rpartition(run_id)[2] for entry in kept] == kept_endings
+    assert [path for path in m3.nodes if path.endswith("/kube-apiserver.yaml")]
+    assert not m3.exists(HOST_LOCK_PATH)
+    assert not [path for path in m3.nodes if path.endswith("/snapshot.db")]
+
+
+@pytest.mark.parametrize(
+    ("with_m3", "created", "keeping_hosts"),
+    [
+        pytest.param(counted(100, "m3"), 100, [], id="its data is compared"),
+        pytest.param(UNREAD, 20, ["m3"], id="its data cannot be read"),
+    ],
+)
+def test_a_member_that_returns_is_counted(responder, with_m3, created, keeping_hosts):
+    disks_show(responder, counted(20), with_m3)
+    responder.silent = {"m3"}
+    responder.restore("--without", "m3")
+    responder.silent = set()
+    responder.type("resume", "--output=json")
+    assert lost(responder)["created"] == created
+    finish(responder)
+    assert list_hosts_with_set_aside_data(responder) == keeping_hosts
+
+
+def test_each_rollback_counts_what_it_has_discarded(responder):
+    disks_show(responder, counted(30), counted(200), counted(7))
+    responder.restore()
+    responder.type("rollback", "--discard-writes", "--output=json")
+    assert lost(responder)["created"] == 200
+    for words in (["status"], ["report"], ["report", "--output=html"], ["finish"]):
+        typed = responder.type(*words, code=None)
+        assert "200 objects" in " ".join((typed.out + typed.err).split())
+    responder.type("rollback", "--to-restored", "--discard-writes")
+    assert (lost(responder)["created"], lost(responder)["discarded"]["created"]) == (30, 7)
+    assert finish(responder) == []
+
+
+@pytest.mark.parametrize(
+    ("counts", "kept_endings"),
+    [
+        pytest.param((written_since_consent(50), counted(5)), set(), id="the writes of the pause are back"),
+        pytest.param((counted(20), UNREAD), {".back-1.old"}, id="the discarded data cannot be read"),
+        pytest.param((counted(20, why="a damaged log"), counted(5)), {".old"}, id="not all old data was read"),
+    ],
+)
+def test_after_a_rollback_only_what_the_cluster_may_lack_is_kept(cluster, counts, kept_endings):
+    responder = cluster.responder
+    disks_show(responder, *counts)
+    run = responder.restore("--pause-at", "before-outage", code=4)
+    cluster.write()
+    responder.type("resume")
+    responder.type("rollback", "--discard-writes")
+    assert {entry["path"].rpartition(run.id)[2] for entry in finish(responder)} == kept_endings
+
+
+def test_a_return_to_the_restored_data_gives_up_the_writes_of_the_pause_again(cluster):
+    responder = cluster.responder
+    disks_show(responder, written_since_consent(50), counted(5), counted(0))
+    run = responder.restore("--pause-at", "before-outage", code=4)
+    cluster.write()
+    responder.type("resume")
+    responder.type("rollback", "--discard-writes")
+    responder.type("rollback", "--to-restored", "--discard-writes")
+    assert {entry["path"] for entry in finish(responder)} == {f"/var/lib/etcd/.{run.id}.old"}
+
+
+def test_a_host_that_is_too_full_to_record_the_claim_is_cleaned(responder):
+    disks_show(responder, counted(20))
+    run = responder.restore()
+    claim = FakeHosts.wait_idle_and_claim
+
+    def claim_with_m2_full(*arguments):
+        return claim(*arguments) | {"m2": Result(CLAIM_NOT_RECORDED, err="cannot write")}
+
+    with mock.patch.object(FakeHosts, "wait_idle_and_claim", claim_with_m2_full):
+        finish(responder)
+    assert list_files_of_run(responder, run) == []
+
+
+@pytest.mark.parametrize("is_here", [True, False], ids=["here", "on a colleague's machine"])
+def test_the_list_of_lost_objects_is_offered_only_on_the_machine_that_has_it(responder, is_here):
+    listing = responder.home / "lost.txt"
+    if is_here:
+        listing.touch()
+    disks_show(responder, counted(30) | {"list": str(listing)})
+    result = responder.type("run", str(responder.plan_path), "--yes").out
+    assert ("cat " in result) == is_here
+    assert ("on the machine that counted them" in " ".join(result.split())) != is_here
+    assert ("cat " in responder.type("finish", "--yes").err) == is_here
