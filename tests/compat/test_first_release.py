@@ -35,6 +35,8 @@ def test_a_killed_run_is_continued_by_the_printed_commands_and_finished_today(re
         subprocess.run(["sh", "-c", f"unset HOME; {home}{command}"], cwd=clone, env=env, check=True)
 
     responder.restored()
+    assert responder.tree() != before, "0.1.0 has not compared the old data, so it is kept"
+    responder.runbook("finish", responder.lines()[0]["run"], "--discard-kept", "--yes")
     assert responder.tree() == before
     assert "closed" in responder.released(FIRST, "runs").stdout, "0.1.0 still reads the journal"
 

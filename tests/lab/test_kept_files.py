@@ -109,6 +109,18 @@ def test_kept_data_does_not_hinder_the_next_restore(responder):
     assert run_on_host(responder.lab, "m1", f"ls {kept['path']}/member/snap/db")
 
 
+def test_nothing_is_kept_after_a_restore_from_the_only_survivor(fresh_lab, tmp_path):
+    responder = LabResponder(fresh_lab(nodes=3), tmp_path)
+    create_object(responder, "orders")
+    for host in ("m1", "m2"):
+        run_on_host(responder.lab, host, f"{STOP}; rm -r /var/lib/etcd/member")
+    plan = responder.write_plan(snapshot={"from": "member://m3"}, restore={"startKubelet": True})
+    responder.runbook("run", plan, "--yes")
+
+    assert MARK in responder.get("m1", "/registry/configmaps/default/orders")
+    assert finish(responder) == []
+
+
 def test_a_full_disk_is_freed(fresh_lab, tmp_path):
     responder = take_snapshot_of(fresh_lab(nodes=1, disk="900m"), tmp_path)
     responder.runbook("run", responder.plan, "--yes")

@@ -109,6 +109,8 @@ def test_a_repair_that_is_given_up_leaves_no_learner_and_can_be_finished_by_anot
     responder.runbook("rollback", "--give-up")
     assert set(members(responder, "m2")) == {"m2", "m3"}
     responder.runbook("finish", "--yes")
+    assert on(responder, "m1", "ls /var/lib/etcd/.lab-*.old/member/snap/db"), "m1 was left half-way"
+    responder.runbook("finish", responder.lines()[0]["run"], "--discard-kept", "--yes")
     responder.runbook("run", plan(responder, {"replace": "m1"}), "--yes")
     responder.assert_whole()
     finish(responder)
@@ -216,7 +218,7 @@ def test_a_newcomer_that_was_promoted_by_hand_is_not_stopped_by_a_rollback(respo
     assert responder.runbook("rollback", code=None).returncode in (2, 4)
     responder.runbook("rollback", "--give-up")
     takes_writes(responder, "m3")
-    responder.runbook("finish", "--yes")
+    responder.runbook("finish", "--discard-kept", "--yes")
     responder.runbook("run", plan(responder, {"replace": "m3"}), "--yes")
     responder.assert_whole()
     finish(responder)
@@ -231,7 +233,7 @@ def test_a_repair_can_be_given_up_without_a_quorum(responder: Responder) -> None
     responder.lab.boot("m2")
     takes_writes(responder, "m2")
     responder.runbook("rollback")
-    responder.runbook("finish", "--yes")
+    responder.runbook("finish", "--discard-kept", "--yes")
     responder.runbook("run", plan(responder, {"replace": "m3"}), "--yes")
     responder.assert_whole()
     finish(responder)

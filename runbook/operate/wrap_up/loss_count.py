@@ -92,7 +92,7 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
         if other_cluster.writes
     ]
     fields: dict[str, Any] = {"why": _describe_uncounted(loss, history), "beside": other_clusters}
-    fields[COMPARED_HOSTS] = _list_compared_hosts(loss, [member.target.name for member in present])
+    fields[COMPARED_HOSTS] = _list_compared_hosts(loss, [member.disk for member in present])
     list_name = f"discarded-{history.generation.number}.txt" if history.generation.is_rollback else LOSS_LIST_NAME
     fields |= _write_loss_list(directory / list_name, loss, history)
     if loss.doubt:
@@ -107,11 +107,12 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
     return {**fields, **counts, "member": loss.member, "revision": loss.revision, "details": _describe_changes(summary)}
 
 
-def _list_compared_hosts(loss: at_the_stop.LossAtStop, present: Sequence[str]) -> list[str]:
-    """Return the members whose writes are all known. After a gap in the count, those are only other clusters'."""
+def _list_compared_hosts(loss: at_the_stop.LossAtStop, present: Sequence[HostDisk]) -> list[str]:
+    """Return the members whose writes are all known. After a gap in the count, only those that were read to the end."""
     if loss.changes is not None and not loss.why:
-        return list(present)
-    return [host for other_cluster in loss.other_clusters for host in other_cluster.hosts]
+        return [disk.name for disk in present]
+    counted = [disk.name for disk in present if disk.name == loss.member and disk.candidate().is_log_intact]
+    return [*counted, *(host for other_cluster in loss.other_clusters for host in other_cluster.hosts)]
 
 
 def _keep_salvage_list(path: Path, history: RunHistory) -> Mapping[str, str]:

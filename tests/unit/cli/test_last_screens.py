@@ -20,7 +20,7 @@ from runbook.model.finding import NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Rank
 from runbook.model.host_fault import MAKE_ROOM
 from runbook.model.step import Result
 from runbook.operate.consent.prompt import Consent
-from runbook.operate.finish import finish
+from runbook.operate.finish import FinishOptions, finish
 from runbook.operate.rollback import RollbackOptions, rollback
 from runbook.runs.directory import all_runs
 from runbook.view.preview import consent
@@ -130,7 +130,7 @@ def test_the_questions_of_rollback_and_finish_name_the_cluster_and_wrap_between_
     with pytest.raises(UsageError):
         rollback(run, RollbackOptions(discard_writes=True), listener_for("text"), Consent(decline))
     with pytest.raises(UsageError):
-        finish(run, False, decline, listener_for("text"))
+        finish(run, FinishOptions(), decline, listener_for("text"))
     assert [question.splitlines()[0] for question in questions] == [f"Cluster fake, run {run.id}"] * 2
     assert max(len(line) for question in questions for line in question.splitlines()) <= 80
 

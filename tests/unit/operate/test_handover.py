@@ -279,7 +279,7 @@ def test_a_step_that_a_colleague_has_ended_is_not_called_a_failure(
             team.world.hosts[target.name].put(f"{target.run_dir}/epoch", "9")
         if is_swept:
             colleague = team.connect_to(run.executor.nodes, Claim(9, "colleague"))
-            sweeps = {target.name: run.procedure.sweep(target) for target in run.executor.nodes}
+            sweeps = {target.name: run.procedure.sweep(target, ()) for target in run.executor.nodes}
             colleague.act(sweeps, "sweep", mock.Mock())
 
     team.patch.setattr(OwnStepRunner, "act", act_and_lose_the_run)
