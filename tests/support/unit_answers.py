@@ -25,7 +25,7 @@ EDITS: dict[str, tuple[Edit, dict[str, str]]] = {
     "held by another run": (with_facts(DropInPaths=unit.hold_path("etcd.service")), {"Units": "blocks"}),
     "not reloaded": (with_facts(NeedDaemonReload="yes"), {"Units": "blocks"}),
     "disabled": (with_facts(UnitFileState="disabled"), {"Units": "warns"}),
-    "required": (with_facts(RequiredBy="flanneld.service"), {"Units": "warns"}),
+    "required": (with_facts(RequiredBy="flanneld.service"), {}),
     "other data": (lambda one: one.changed("/var/lib/etcd", "/srv/etcd"), {"EtcdUnit": "blocks"}),
     "forced": (lambda one: one.changed("bin/etcd", "bin/etcd --force-new-cluster"), {"EtcdUnit": "blocks"}),
     "no fsync": (lambda one: one.changed("bin/etcd", "bin/etcd --unsafe-no-fsync"), {"EtcdUnit": "warns"}),

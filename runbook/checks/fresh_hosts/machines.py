@@ -16,7 +16,7 @@ from runbook.checks.surveyed import Fact, Surveyed, on_nodes
 from runbook.cluster import ports, tools
 from runbook.hosts.commands import is_node, read_only_command, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered, plan_hosts
-from runbook.model.finding import ADVICE_FOR_LATER, Finding, Rank
+from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -127,9 +127,8 @@ def _find_signs_of_use(target: Target, files: Result, pods: Result, sockets: Res
 
 @dataclass(frozen=True)
 class MachineAnswers(newcomers.KubeadmAnswers):
-    """Also whether the kubelet starts at a boot, and the runtime's images. A run takes etcd's tools from its image."""
+    """Also the runtime's images. A run takes etcd's tools from its image."""
 
-    kubelet_enabled: Result
     images: Result
     missing_resolv_conf: Result
 
@@ -139,7 +138,6 @@ def _ask_new_machine(visit: Visit) -> Collecting[MachineAnswers]:
     resolv_conf = kubelet.resolv_conf(plane.bundle, plane.address) if plane else ""
     answers = yield {
         **newcomers.KUBEADM_QUESTIONS,
-        "kubelet_enabled": read_only_command("systemctl", "is-enabled", "kubelet"),
         "images": new_machine.images_question(),
         "missing_resolv_conf": read_only_script(ABSENT_PATHS_SCRIPT, *filter(None, [resolv_conf])),
     }
@@ -182,15 +180,6 @@ class MachinePrograms(Surveyed, id="MachinePrograms"):
         if (resolv_conf := printable(answers.missing_resolv_conf.out)) and not has_own_flag:
             saw = f"the cluster's kubelet configuration has resolvConf: {resolv_conf}, but the host lacks that file"
             yield self.blocks(node.name, f"{saw}, so its kubelet would start no pod", _PROVIDE_RESOLV_CONF)
-        if answers.kubelet_enabled.out.strip() == "disabled":
-            do = "type `systemctl enable kubelet` there"
-            yield self.warns(
-                node.name,
-                "the kubelet is not enabled, so it does not start after a reboot",
-                do,
-                ADVICE_FOR_LATER,
-                rank=Rank.MINOR,
-            )
         if lacking := _find_missing_images(plane.images, answers.images):
             do = "pull them with `crictl pull IMAGE`: the run takes etcdctl and etcdutl from etcd's image"
             yield self.warns(node.name, f"the host lacks the images {printable(listed(lacking))}", do)

@@ -20,7 +20,7 @@ from runbook.hosts.commands import ssh_command
 from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import ADVICE_FOR_LATER, Finding, Rank
 from runbook.model.plan import Node, Plan, Worker
-from runbook.model.services import COMPONENTS, ETCD
+from runbook.model.services import ETCD
 from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors import dangers
 from runbook.supervisors.systemd import host_config, unit
@@ -102,11 +102,6 @@ class UnitsUsable(UnitCheck, id="Units"):
                 ADVICE_FOR_LATER,
                 rank=Rank.MINOR,
             )
-        control_plane_units = {plan.runs_as.unit_of(component) for component in COMPONENTS}
-        if others := [follower for follower in unit.dependents if follower not in control_plane_units]:
-            saw = f"systemd stops {listed(others)} together with {name}, and runbook starts only {name} again"
-            do = f"start the others after this run: {ssh_command(node, 'systemctl', 'start', '--', *others)}"
-            yield self.warns(node.name, saw, do)
 
 
 class EtcdUnit(UnitCheck, id="EtcdUnit"):
@@ -235,7 +230,7 @@ def _find_unit_faults(plan: Plan, node: Node, as_it_is: Unit, as_repaired: Unit)
     if as_it_is.dependents and any(repair.renews_certificates or repair.stopped_services(plan) for repair in repairs):
         saw = (
             f"systemd stops {listed(as_it_is.dependents)} together with {as_it_is.name}, "
-            "and the repair does not start that again"
+            "but a repair must not interrupt other services"
         )
         yield saw, "change that dependency to Wants=, and reload systemd"
     yield from _find_setting_faults(

@@ -161,7 +161,7 @@ KUBELET_FOUND = "kubelet-found"
 
 
 def start_kubelet(target: Target) -> list[Action]:
-    """Let kubeadm write the kubelet's settings, and start it."""
+    """Let kubeadm write the kubelet's settings, and start it, now and after each reboot."""
     timeout = target.plan.timeouts.command
     return [
         script(scripts.NOTE_KUBELET, path_in_run_dir(target, KUBELET_FOUND), timeout=timeout),
@@ -171,6 +171,7 @@ def start_kubelet(target: Target) -> list[Action]:
             repair_files.kubelet_started_marker(target),
             timeout=timeout,
         ),
+        Command(("systemctl", "enable", "kubelet"), timeout),
         Command(("systemctl", "start", "kubelet"), timeout),
     ]
 
@@ -184,7 +185,7 @@ def kubelet_configured(target: Target) -> Probe:
 
 
 def empty_kubelet(target: Target) -> Command:
-    """Undo :func:`start_kubelet`, and all that the kubelet has done since."""
+    """Undo :func:`start_kubelet`, and all that the kubelet has done since. The unit stays enabled."""
     return with_crictl(
         target,
         script(scripts.EMPTY_KUBELET, path_in_run_dir(target, KUBELET_FOUND), timeout=target.plan.timeouts.restore),

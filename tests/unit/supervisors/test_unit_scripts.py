@@ -61,6 +61,14 @@ class Host:
         (command,) = self.units.stop(ETCD)
         return self.run(command, cut)
 
+    def add_dependent(self, name: str, *, requires: str, state: str = "active") -> Path:
+        """Add a unit that systemd stops together with etcd, and return the file with its state."""
+        with (self.root / f"required-by.{requires}").open("a") as required_by:
+            required_by.write(f"{name} ")
+        (self.root / "dependents").mkdir(exist_ok=True)
+        (self.root / "dependents" / name).write_text(f"{state}\n")
+        return self.root / "dependents" / name
+
     def is_as_it_was(self, state: str = "active") -> bool:
         found = os.listdir(self.root / "units"), (self.root / "state").read_text(), (self.root / "loaded").read_text()
         return found == (["etcd.service"], f"{state}\n", "") and not self.objects(self.units.enabled(ETCD))
@@ -75,6 +83,21 @@ def test_a_stopped_unit_stays_stopped(tmp_path: Path) -> None:
     assert "keeps etcd.service from starting" in host.objects(host.units.enabled(ETCD))
     assert host.run(host.units.start(ETCD)).ok
     assert host.is_as_it_was()
+
+
+@pytest.mark.parametrize("way_back", ["start", "undo_stop"])
+def test_the_units_that_systemd_stops_with_etcd_are_started_again(tmp_path: Path, way_back: str) -> None:
+    host = Host(tmp_path)
+    direct = host.add_dependent("flanneld.service", requires="etcd.service")
+    indirect = host.add_dependent("docker.service", requires="flanneld.service")
+    switched_off = host.add_dependent("defrag.service", requires="etcd.service", state="inactive")
+    assert host.stop().ok
+    assert host.stop().ok  # as after a resume, when all of them are down
+    assert direct.read_text() == "inactive\n"
+    assert host.run(getattr(host.units, way_back)(ETCD)).ok
+    assert direct.read_text() == "active\n"
+    assert indirect.read_text() == "active\n"
+    assert switched_off.read_text() == "inactive\n"
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-# Removes the drop-ins that hold the given units stopped, and starts the units.
+# Removes the drop-ins that hold the given units stopped, and starts the units and what was stopped with them.
 #
 # Arguments: saved copies, generation directory or "", a unit that must still be held or "", `lift` or "", units.
 # With the directory, this undoes ``stop.sh``: a unit that was down before stays down. No start waits, because etcd
@@ -8,6 +8,13 @@
 
 saved=$1 marks=$2 unless=$3 lift=$4
 shift 4
+# A unit that somebody has removed or masked since the stop must not keep the cluster down.
+start_dependents() {
+  [ -e "$1" ] || return 0
+  while IFS= read -r dependent; do
+    systemctl start --no-block -- "$dependent" || echo "$dependent could not be started again" >&2
+  done < "$1"
+}
 if [ -n "$unless" ]; then
   look_at "$unless"
   [ -e "$hold" ] || { echo "someone has removed $hold: type runbook rollback" >&2; exit 1; }
@@ -43,8 +50,9 @@ for name in "$@"; do
     *)
       systemctl reset-failed -- "$name" 2> /dev/null
       systemctl start --no-block -- "$name" || exit 1
+      start_dependents "$saved/.$name.dependents"
       ;;
   esac
-  rm -f -- "$saved/.$name.held" "$saved/.$name.made" || exit 1
+  rm -f -- "$saved/.$name.held" "$saved/.$name.made" "$saved/.$name.dependents" || exit 1
 done
 sync -d -- "$units" "$saved"
