@@ -226,7 +226,9 @@ class Encryption(ContentCheck, id="Encryption"):
                     f"the snapshot has {plural(plain_count, 'unencrypted Secret')}, but {path} has no identity provider"
                 )
                 do = f"to make them readable, add `identity: {{}}` as the last provider for Secrets in {path}"
-                return self.warns(node.name, saw, do)
+                # Only an encrypted Secret shows that the file's providers apply to Secrets at all.
+                report = self.blocks if encrypted_count else self.warns
+                return report(node.name, saw, do)
         plugins = [
             provider
             for provider in names.providers

@@ -103,7 +103,7 @@ PLUGIN = f"{BOTH}provider kms\nversion v2\nname vault\nsocket /etc/kubernetes/en
         (f"{BOTH}unknown\n", HELD, WARNS),
         ("file /srv/enc/config.yaml\nprovider aescbc\nname key1\nname key2\n", HELD, WARNS),
         (HEAD, HELD, WARNS),
-        (f"{BOTH}", PLAIN, WARNS),
+        (f"{BOTH}", PLAIN, BLOCKS),
         (f"{BOTH}provider identity\n", KMS, BLOCKS),
         (PLUGIN, KMS, WARNS),
         (f"{PLUGIN}listens /srv/enc/kms.sock\n", KMS, WARNS),
