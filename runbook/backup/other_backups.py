@@ -21,6 +21,8 @@ from runbook.base.files import replace_file
 from runbook.base.state_directory import state_path
 from runbook.base.text import printable, rough_age, size
 from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.format.encryption_tools import has_encrypted_suffix
+from runbook.etcd_files.format.file_kind import ENCRYPTED
 from runbook.runs.directory import state_dir
 from runbook.sources.copies.copy import SetupEvidence, copy_from_content
 from runbook.sources.copies.ranking import EMPTY
@@ -62,6 +64,9 @@ class BackupSummary:
     @staticmethod
     def from_file(file: ReadBackup) -> BackupSummary:
         """Describe a file by itself, whatever has spoken against it in one choice."""
+        is_encrypted = file.unopened and file.unopened.id == ENCRYPTED
+        if is_encrypted and encrypted.has_name_and_size_of_snapshot(file.backup.entry):
+            return BackupSummary(encrypted=True)
         if not file.opened:
             return BackupSummary(why=file.copy.unusable)
         flaw = file.opened.find_obstacle(flaws.Use.TRUST)
@@ -82,7 +87,7 @@ def summarize(backups: Sequence[Backup]) -> dict[Backup, BackupSummary | None]:
     budget = READ_BUDGET
     for backup in backups:
         # `snapshot verify` remembers an encrypted file as faulty, because it cannot read it.
-        summary = None if encrypted.has_encrypted_suffix(backup.entry.name) else _recall(backup)
+        summary = None if has_encrypted_suffix(backup.entry.name) else _recall(backup)
         if end := names.delta_end(backup.entry.name):
             summary = BackupSummary(end, why="it is a delta file of etcd-backup-restore, which runbook does not apply")
         if summary is None and backup.store.url.startswith("file://") and backup.entry.size <= budget:
@@ -91,14 +96,14 @@ def summarize(backups: Sequence[Backup]) -> dict[Backup, BackupSummary | None]:
                 file = _read_and_release(backup)
                 if file.unrelated:
                     continue
-                summary = _summarize_file(file)
+                summary = BackupSummary.from_file(file)
         summaries[backup] = summary
     return summaries
 
 
 def read_now(backup: Backup) -> BackupSummary:
     """Read a file wherever it is, and keep no copy. Raises StoreTrouble and OSError, which say nothing against it."""
-    return _summarize_file(_read_and_release(backup))
+    return BackupSummary.from_file(_read_and_release(backup))
 
 
 def _read_and_release(backup: Backup) -> ReadBackup:
@@ -106,15 +111,6 @@ def _read_and_release(backup: Backup) -> ReadBackup:
         return read_backup(BackupLead(backup))
     finally:
         held_copy.release(backup.place)
-
-
-def _summarize_file(file: ReadBackup) -> BackupSummary:
-    backup = file.backup
-    if not file.opened and encrypted.has_name_and_size_of_snapshot(backup.entry):
-        with contextlib.closing(backup.read_stored()) as pieces:
-            if encrypted.is_encrypted(backup.entry.name, next(pieces, b"")[: encrypted.HEAD_BYTES]):
-                return BackupSummary(encrypted=True)
-    return BackupSummary.from_file(file)
 
 
 def date_data(backup: Backup, summary: BackupSummary | None) -> datetime:

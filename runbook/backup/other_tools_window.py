@@ -13,6 +13,7 @@ from runbook.backup import other_backups
 from runbook.backup.other_backups import BackupSummary, date_data
 from runbook.backup.recovery_window import Period, RecoveryWindow
 from runbook.base.text import list_first_few, printable
+from runbook.etcd_files.format.encryption_tools import has_encrypted_suffix
 from runbook.model.snapshot_url import UNREADABLE_SUFFIX
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.foreign import encrypted, names
@@ -167,6 +168,6 @@ def _is_unfinished(entry: StoreEntry) -> bool:
 
 
 def _looks_usable(entry: StoreEntry) -> bool:
-    if encrypted.has_encrypted_suffix(entry.name):
+    if has_encrypted_suffix(entry.name):
         return encrypted.has_name_and_size_of_snapshot(entry)
     return names.is_likely(entry) and not (_is_unfinished(entry) or UNREADABLE_SUFFIX.search(entry.name))

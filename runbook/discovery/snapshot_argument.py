@@ -15,7 +15,7 @@ from runbook.base.errors import NextStep, Refused, RunbookError, UsageError
 from runbook.base.packing import READABLE_FORMATS
 from runbook.discovery import stored_snapshot
 from runbook.discovery.surveying import describe_missed_backups, newest_backups
-from runbook.etcd_files.format.file_kind import unpack_command
+from runbook.etcd_files.format.file_kind import ENCRYPTED, PACKED, unpack_command
 from runbook.hosts.commands import ssh_command
 from runbook.model.recovery_url import with_absolute_times
 from runbook.model.snapshot_url import (
@@ -32,6 +32,11 @@ from runbook.sources.opening.opener import open_snapshot
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.setup import FileStat
 from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource
+
+_MEANINGS = {
+    PACKED: "the backup may be good, but must be unpacked first",
+    ENCRYPTED: "the backup may be good, but must be decrypted first",
+}
 
 
 @dataclass(frozen=True)
@@ -141,9 +146,7 @@ class RequestedSnapshot:
             f"--snapshot host://{self.node}{self.path}: {other_kind.saw}. {other_kind.do}",
             reference="snapshot-invalid",
             facts="no host was changed, and no plan was written",
-            meaning="the backup may be good, but must be unpacked first"
-            if other_kind.packed
-            else "the file is not a snapshot",
+            meaning=_MEANINGS.get(other_kind.reason, "the file is not a snapshot"),
             next=tuple(steps),
         )
 

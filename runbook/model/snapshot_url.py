@@ -121,8 +121,8 @@ def parse_reference(text: str) -> SnapshotReference:
     if location.endswith(("/", ":")):
         raise ValueError("has no bucket or directory before the snapshot's name")
     if not name.endswith(SEALED_SUFFIXES) and (packed := UNREADABLE_SUFFIX.search(name)):
-        advice = "download it with the store's own tool, unpack it, and use the unpacked file"
-        raise ValueError(f"names a packed file ({packed[0]}); {advice}")
+        advice = "download it with the store's own tool, decrypt or unpack it, and name the resulting file"
+        raise ValueError(f"names an encrypted or packed file ({packed[0]}); {advice}")
     return SnapshotReference(location, name)
 
 

@@ -18,7 +18,8 @@ from runbook.base.text import duration, list_first_few, utc
 from runbook.etcd_files.format.content import Content
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, SnapshotReference
-from runbook.sources.copies import before_a_time, in_store, late_arrivals, lineage
+from runbook.planfile.sources import store_file_url
+from runbook.sources.copies import before_a_time, in_store, late_arrivals, lineage, newer_unread
 from runbook.sources.copies.copy import Copy, copy_from_sidecar
 from runbook.sources.copies.in_store import StoreChoice, StoreFiles
 from runbook.sources.copies.reading import BackupReader, ReadBackup
@@ -225,6 +226,8 @@ def rank_with_own(
     store_files = store_files.up_to(until)
     store_files.read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
     choice = StoreChoice(reading, reading.rank(known))
+    pinned = f"{log.source}&until={log.revision}" if log else store_file_url(store_files.store.url, good[0].name)
+    newer_unread.require_none(choice, pinned, until)
     if choice.chosen:
         return replace(choice, store_warnings=_warn_of_store(store_files, choice.chosen, until))
     late = [] if until else late_arrivals.find_late_files(choice, newest)
@@ -283,8 +286,13 @@ def choose_foreign_backup(
     revision: int | None = None,
     listed: catalogue.Catalogue | None = None,
     objection: Callable[[Content], str] = lambda _: "",
+    *,
+    is_base: bool = False,
 ) -> tuple[ReadBackup, StoreChoice]:
-    """Return the best of other tools' backups that is not after that time or revision. Raises StoreTrouble."""
+    """Return the best of other tools' backups that is not after that time or revision. Raises StoreTrouble.
+
+    With ``is_base``, a log will continue the backup up to the moment, so an older backup loses nothing.
+    """
     store = store_files.store
     reading = BackupReader(
         lambda content: _describe_too_new(until, revision, content) or objection(content), wanted=store_files.wanted
@@ -295,6 +303,8 @@ def choose_foreign_backup(
     except OSError as error:
         raise StoreTrouble(f"cannot read the backups in {store.url}: {error}", "no partial copy was kept") from error
     choice = StoreChoice(reading, reading.rank())
+    if not (revision or (is_base and choice.chosen)):  # no date tells whether an unread file is from before a revision
+        newer_unread.require_none(choice, until=until)
     faulty = list_first_few([f"{item.name} ({item.why or 'not verified'})" for item in listed.items]) if listed else ""
     if not (best := choice.chosen):
         what = f"{store.url} has no usable backup{f' taken up to {utc(until)}' if until else ''}"

@@ -228,7 +228,7 @@ class Backups:
             urls = {hit: f"host://{host.name}{hit.path}" for hit in host.files.hits_of_kind("file")}
             files = [hit for hit, url in urls.items() if not (store_prefix and url.startswith(store_prefix))]
             self._read_runbook_stores_on(host, files, known)
-            others = (hit for hit in files if names.may_be_backup(hit.path) and not _is_runbook_snapshot(hit))
+            others = (hit for hit in files if names.may_be_backup(hit.path, hit.size) and not _is_runbook_snapshot(hit))
             leads += [self._make_lead(host, hit) for hit in others if urls[hit] != self.given.url]
             # A restore has staged the same file on every host.
             leads += [

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from runbook.base import age_keys
 from runbook.base.text import list_first_few, listed
 from runbook.sources.copies.copy import CopyState
+from runbook.sources.copies.newer_unread import NewerBackupUnread
 from runbook.sources.copies.ranking import Ranking
 from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource, is_part_of
 from runbook.triage.backups import Backups
@@ -23,9 +24,9 @@ def find_unread_source(backups: Backups, offers: Sequence[CopyOffer], ranking: R
         return None
     if backups.unreadable or backups.is_named or not store:
         return backups.unreadable
-    for file in backups.reading.find_skipped(ranking):
-        if file.copy.state is CopyState.UNREAD and is_part_of(file.copy.source, store.url):
-            return UnreadSource(file.copy.source, f"{file.copy.source} could not be read: {file.copy.unusable}")
+    for file in backups.reading.find_newer_unread(ranking):
+        if is_part_of(file.copy.source, store.url):
+            return UnreadSource(file.copy.source, str(NewerBackupUnread(file)))
     in_store = [offer for offer in offers if backups.is_in_named_store(offer)]
     for offer in in_store:
         if offer.is_unfetched:

@@ -177,6 +177,9 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
             do = f"unpack the file on the host: {ssh_command(node, *command)}" if command else UNPACK
             yield self.blocks(node.name, f"{path}: {other_kind.saw}. {other_kind.do}", do)
             return
+        if other_kind and other_kind.reason == file_kind.ENCRYPTED:
+            yield self.blocks(node.name, f"{path}: {other_kind.saw}", other_kind.do)
+            return
         yield from self._judge_checksums(plan, inputs, node, facts, status, copy)
 
     def _judge_checksums(

@@ -1,4 +1,4 @@
-"""Identify a file by its first bytes: a bbolt database, an archive, text, or none of these.
+"""Identify a file by its first bytes: a bbolt database, an archive, an encrypted file, text, or none of these.
 
 This works for local files and for files on a node's disk. There, :data:`LOOK_SCRIPT` prints only the few bytes that are
 needed, because more of them could be a Secret.
@@ -7,13 +7,20 @@ needed, because more of them could be a Secret.
 from __future__ import annotations
 
 import posixpath
+import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
+from urllib.parse import unquote
 
 from runbook.base.packing import TAR_MAGIC, detect_format
 from runbook.base.shell import load
+from runbook.etcd_files.format import encryption_tools
 from runbook.etcd_files.format.bolt import MAGIC
 
+ENCRYPTED, PACKED = "encrypted", "packed"
+"""The reasons that leave open whether the file holds a good snapshot."""
+DECRYPTED_NAME = "decrypted.db"
+"""The file that the printed commands decrypt a backup into."""
 UNPACK_COMMANDS = {
     "gzip": "gzip -dc",
     "zstd": "zstd -dc",
@@ -49,23 +56,45 @@ NOT_BOLT = FileKind(
 )
 
 
-def identify(magic: bytes, first: bytes, tar: bytes, *, text: str | None) -> FileKind | None:
+def identify(magic: bytes, first: bytes, tar: bytes, *, text: str | None, path: str = "") -> FileKind | None:
     """Return the kind of a file, or None for a bbolt database.
 
     Args:
         magic: four bytes from offset 16.
-        first: at least the first eight bytes.
+        first: at least the first eight bytes; see :data:`LOOK_SCRIPT` for the files that need more.
         tar: five bytes from offset 257.
         text: the beginning of the text, "" if it must not be shown; None if the file is not text.
+        path: the file's path or URL, if it is known.
     """
     if magic == MAGIC.to_bytes(4, "little") and not detect_format(first):
         return None
     if name := detect_format(first) or ("tar" if tar == TAR_MAGIC else ""):
-        return FileKind("packed", f"this is a {name} file", f"Unpack it ({name}), and use the unpacked file.", name)
+        return describe_packed(name)
+    if encrypted := identify_encrypted(first, path):
+        return encrypted
     if text is not None:
         start = f" that begins with {text!r}" if text else ""
         return FileKind("text", f"this is a text file{start}", "Use the path of the snapshot file itself.")
     return NOT_BOLT
+
+
+def describe_packed(name: str) -> FileKind:
+    """Return the kind of a file that is packed in the format of this name."""
+    return FileKind(PACKED, f"this is a {name} file", f"Unpack it ({name}), and use the unpacked file.", name)
+
+
+def identify_encrypted(head: bytes, path: str = "") -> FileKind | None:
+    """Return the kind of a file that another tool has encrypted, with the way to decrypt it; None for other files."""
+    tool = encryption_tools.detect_tool(head, path)
+    if not tool:
+        return None
+    do = "Decrypt it with the key of the job that wrote it, and name the decrypted file as the source."
+    if tool.decrypts:
+        local_path = unquote(path.removeprefix("file://")) if path.startswith("file://") else path
+        file = shlex.quote(local_path) if local_path and "://" not in local_path else "FILE"
+        command = f"(umask 077; set -C; {tool.decrypts} < {file} > {DECRYPTED_NAME})"
+        do += f" The usual command is `{command}`, but your job may need other options."
+    return FileKind(ENCRYPTED, f"it is encrypted with {tool.name}", do)
 
 
 def is_text(head: bytes) -> bool:

@@ -210,7 +210,7 @@ class _Inspection:
         start = None
         if file_kind.is_text(head):
             start = "" if _SECRET_HINT.search(head) else head[:40].decode("utf-8", "replace").split("\n")[0]
-        if other_kind := file_kind.identify(head[16:20], head, head[257:262], text=start):
+        if other_kind := file_kind.identify(head[16:20], head, head[257:262], text=start, path=str(self.shown)):
             raise self._damage_error(other_kind.reason, other_kind.saw, other_kind.do)
         self._require_valid_size()
 

@@ -357,7 +357,9 @@ def _find_foreign_bases(
     revision = int(until) if until.isdecimal() else None
     for number in range(_MAX_BACKUPS_TRIED):
         try:
-            best, chosen = choose_foreign_backup(shelf, _parse_until_time(until), revision, listed, objection)
+            best, chosen = choose_foreign_backup(
+                shelf, _parse_until_time(until), revision, listed, objection, is_base=bool(until)
+            )
         except StoreTrouble:
             if number:
                 return

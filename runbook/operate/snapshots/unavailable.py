@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import contextlib
+import shlex
 from collections.abc import Iterator, Sequence
 
 from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey
 from runbook.base.errors import NextStep, Refused, Unavailable
 from runbook.base.references import references
 from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.format.file_kind import DECRYPTED_NAME
 from runbook.hosts.upload import SourceError
 from runbook.model.plan import Snapshot, StoreLocation
 from runbook.model.snapshot_url import store_command
+from runbook.sources.copies.newer_unread import NewerBackupUnread
 from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flawed
 from runbook.sources.selection import NoneFits
@@ -30,18 +33,50 @@ class SnapshotUnavailable(Exception):
         self.reference = reference or "snapshot-unavailable"
 
 
+class SourceUndecided(SnapshotUnavailable):
+    """The newest backup may be a file that runbook cannot read. The user must choose between it and an older one."""
+
+    def __init__(self, trouble: NewerBackupUnread) -> None:
+        remedy = f"{trouble.do} (use --snapshot, or spec.snapshot.from)" if trouble.older else trouble.do
+        super().__init__(trouble.what, remedy, reference="newer-backup-unread")
+        self._trouble = trouble
+
+    def list_choices(self, command: str) -> list[NextStep]:
+        """Return the ways to type this command again: with the newer backup, and with the older one."""
+        newer = NextStep(command, "after fixing the problem")
+        if self._trouble.is_unopened:
+            newer = NextStep(
+                _with_source(command, DECRYPTED_NAME), "after you have decrypted or unpacked the newer file"
+            )
+        if not self._trouble.older:
+            return [newer]
+        return [newer, NextStep(_with_source(command, self._trouble.older), "or this, which loses the newer data")]
+
+
+def _with_source(command: str, source: str) -> str:
+    """Return a command with this ``--snapshot`` in place of any that it has."""
+    words = shlex.split(command)
+    if "--snapshot" in words:
+        at = words.index("--snapshot")
+        del words[at : at + 2]
+    return shlex.join([*words, "--snapshot", source])
+
+
 @contextlib.contextmanager
 def refusing_if_unavailable(retry_command: str) -> Iterator[None]:
     """Turn SnapshotUnavailable into Refused: nothing has been started."""
     try:
         yield
     except SnapshotUnavailable as error:
+        next_steps = [*error.next_steps, NextStep(retry_command, "after fixing the problem")]
+        if isinstance(error, SourceUndecided):
+            next_steps = error.list_choices(retry_command)
         raise Refused(
             f"spec.snapshot.from: {error}",
             reference=error.reference,
             facts="no host is changed",
             meaning="the run did not start, because it needs the snapshot",
-            next=(*error.next_steps, NextStep(retry_command, "after fixing the problem")),
+            next=tuple(next_steps),
         ) from error
 
 
@@ -55,6 +90,8 @@ def translating_store_errors(location: StoreLocation, name: str = "", key_note: 
     list_advice = (NextStep(store_command("list", location), "lists the other snapshots"),)
     try:
         yield
+    except NewerBackupUnread as error:
+        raise SourceUndecided(error) from error
     except StoreTrouble as error:
         raise SnapshotUnavailable(error.what, error.do, list_advice if isinstance(error, NoneFits) else ()) from error
     except Flawed as error:
@@ -91,6 +128,8 @@ def translating_recovery_errors() -> Iterator[None]:
         raise SnapshotUnavailable(
             error.message, references()[error.reference].remedy, reference=error.reference
         ) from error
+    except NewerBackupUnread as error:
+        raise SourceUndecided(error) from error
     except StoreTrouble as error:
         raise SnapshotUnavailable(error.what, error.do) from error
     except (OSError, SourceError) as error:

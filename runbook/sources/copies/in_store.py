@@ -58,7 +58,11 @@ class StoreFiles:
                 raise
             store.unlisted = tuple(store.folders())
         runbook_snapshots = {entry.name for entry in entries if is_name(posixpath.basename(entry.name))}
-        others = [entry for entry in entries if entry.name not in runbook_snapshots and names.may_be_backup(entry.name)]
+        others = [
+            entry
+            for entry in entries
+            if entry.name not in runbook_snapshots and names.may_be_backup(entry.name, entry.size)
+        ]
         others.sort(key=names.make_sort_key(others), reverse=True)
         folders, filled = (
             set(map(posixpath.dirname, runbook_snapshots)),

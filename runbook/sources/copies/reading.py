@@ -15,6 +15,7 @@ from typing import Any
 
 from runbook.base.text import plural
 from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.format.encryption_tools import has_encrypted_suffix
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import (
     CLOCK_TOLERANCE,
@@ -27,10 +28,10 @@ from runbook.sources.copies.copy import (
     without_kubeadm,
 )
 from runbook.sources.copies.ranking import Ranking, rank
-from runbook.sources.foreign import names
+from runbook.sources.foreign import encrypted, names
 from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.opening import held_copy
-from runbook.sources.opening.flaws import NO_SNAPSHOT, NO_TRAILER, Flaw, Use
+from runbook.sources.opening.flaws import NO_SNAPSHOT, NO_TRAILER, UNOPENED, Flaw, Use
 from runbook.sources.opening.opener import OpenedSnapshot, open_candidate
 from runbook.sources.opening.stored import Backup
 from runbook.stores.base import StoreTrouble
@@ -70,6 +71,8 @@ class ReadBackup:
     copy: Copy
     opened: OpenedSnapshot | None = None
     unrelated: bool = False
+    unopened: Flaw | None = None
+    """Says how to open a file that another tool must decrypt or unpack first. Its copy is unread, and not damaged."""
 
     @property
     def usable_snapshot(self) -> OpenedSnapshot:
@@ -83,6 +86,8 @@ def read_backup(lead: BackupLead, identities: Sequence[Any] = ()) -> ReadBackup:
     """Open a file, and keep its plain copy. Raises Locked, StoreTrouble and OSError, which say nothing against it."""
     backup = lead.backup
     opened = open_candidate(backup, identities)
+    if isinstance(opened, Flaw) and opened.id in UNOPENED:
+        return _describe_unopened(backup, opened)
     if isinstance(opened, Flaw):
         is_promised = lead.likely and (not backup.entry.size or names.promises_snapshot(backup.entry.name))
         damaged = Copy(backup.place, state=CopyState.DAMAGED, unusable=opened.saw)
@@ -94,6 +99,23 @@ def read_backup(lead: BackupLead, identities: Sequence[Any] = ()) -> ReadBackup:
     elif flaws:
         copy = replace(copy, withheld="it has no checksum at its end, so it is used only if you name it")
     return ReadBackup(backup, copy, opened)
+
+
+def _describe_unopened(backup: Backup, flaw: Flaw) -> ReadBackup:
+    entry = backup.entry
+    if encrypted.is_too_small(entry.size):
+        failed = Copy(backup.place, state=CopyState.DAMAGED, unusable=f"{flaw.saw}, and it is too small for a snapshot")
+        return ReadBackup(backup, failed, unrelated=not names.promises_snapshot(entry.name))
+    unread = Copy(backup.place, state=CopyState.UNREAD, unusable=flaw.saw)
+    return ReadBackup(backup, unread, unrelated=not _may_hide_snapshot(backup), unopened=flaw)
+
+
+def _may_hide_snapshot(backup: Backup) -> bool:
+    """Return True if the name of a file that cannot be opened, or the name of its store, suggests a backup of etcd."""
+    entry = backup.entry
+    store_name = backup.store.url.rpartition("/")[2]
+    is_suggested = names.suggests_cluster(f"/{store_name}/{entry.name}", entry.size)
+    return is_suggested and not encrypted.is_named_like_keys(entry.name)
 
 
 @dataclass
@@ -346,10 +368,15 @@ class BackupReader:
     @property
     def copies(self) -> list[Copy]:
         """What was read. An unrelated file that is called like a good backup is a backup that has failed."""
-        good = {names.name_pattern(file.backup.entry.name) for file in self.read if file.opened}
-        return [
-            file.copy for file in self.read if not file.unrelated or names.name_pattern(file.backup.entry.name) in good
-        ]
+        good = [file.backup.entry.name for file in self.read if file.opened]
+        patterns = set(map(names.name_pattern, good))
+        stems = set(map(encrypted.without_suffixes, patterns))
+
+        def is_named_alike(file: ReadBackup) -> bool:
+            pattern = names.name_pattern(file.backup.entry.name)
+            return encrypted.without_suffixes(pattern) in stems if file.unopened else pattern in patterns
+
+        return [file.copy for file in self.read if not file.unrelated or is_named_alike(file)]
 
     def file_of(self, copy: Copy | None) -> ReadBackup | None:
         """Return the file behind a copy; None for a copy of another origin."""
@@ -362,8 +389,19 @@ class BackupReader:
             claimed = chosen_file.backup.taken.timestamp()
             since = min(since or claimed, claimed)
         judged = {copy.source: copy for copy in ranking.copies if copy.unusable or not ranking.chosen}
-        later = (file for file in self.read if file.copy.source in judged and file.backup.taken.timestamp() >= since)
+
+        def is_later(file: ReadBackup) -> bool:
+            if file.unopened:
+                return encrypted.is_newer(file.backup.entry, since, chosen_file.backup.entry if chosen_file else None)
+            return file.backup.taken.timestamp() >= since
+
+        later = (file for file in self.read if file.copy.source in judged and is_later(file))
         return [replace(file, copy=judged[file.copy.source]) for file in later]
+
+    def find_newer_unread(self, ranking: Ranking) -> list[ReadBackup]:
+        """Return the files that could not be fetched or opened, and may be newer than the chosen copy, newest first."""
+        unread = [file for file in self.find_skipped(ranking) if file.copy.state is CopyState.UNREAD]
+        return sorted(unread, key=lambda file: file.backup.taken, reverse=True)
 
     def unread(self) -> Iterator[Copy]:
         """Yield one entry for the unread files of each series."""
@@ -402,6 +440,8 @@ class BackupReader:
 
     def _is_worth_reading(self, lead: BackupLead, series: _Series, best: Copy | None) -> bool:
         best = best or series.best
+        if not series.read and has_encrypted_suffix(lead.backup.entry.name) and not lead.withheld:
+            return True  # its first bytes are enough
         if lead.likely and (not best or (lead.is_needed and best.kind is not CopyKind.MEMBER)):
             return True
         if lead.likely and best and self._may_have_more(lead, series, best):

@@ -11,6 +11,7 @@ from datetime import UTC, datetime, timedelta
 from runbook.stores.base import StoreEntry
 
 _PAGE, _CHECKSUM = 4096, 32
+_LARGEST_SIGNATURE_BYTES = 1024
 _DATE = re.compile(
     r"(?<!\d)(20\d\d)(?=([-_.]?)\d\d\2\d|/|[-_.]?\d\d/)[-_./]?(\d\d)[-_./]?(\d\d)"
     r"(?:[-_.Tt /]{0,2}(\d\d)(?:[-_.:h]?(\d\d)(?:(?!-\d\d:\d\d)[-_.:m]?(\d\d)(?:\d{3})*)?)?)?(?!\d)"
@@ -40,7 +41,7 @@ _VARYING = re.compile(
 _UNIX_TIME = re.compile(r"(?<![0-9a-f])(1[5-9]\d{8}|2[01]\d{8})(?:\d{3})?(?![0-9a-f])")
 _NO_BACKUP = re.compile(
     r"(^|/)(\.|member/|static_kuberesources|dpkg\.|apt\.|alternatives\.tar|(passwd|group|g?shadow)\.bak|readme)"
-    r"|\.drill\.|\.(json|ya?ml|log|txt|md|sh|py|conf|crt|key|pem|pub|sig|asc|lock|bundle|prom)$|(sha\d+|md5)(sums?)?$"
+    r"|\.drill\.|\.(json|ya?ml|log|txt|md|sh|py|conf|crt|key|pem|pub|sig|lock|bundle|prom)$|(sha\d+|md5)(sums?)?$"
     r"|\.\w{8}\.partial$",  # rclone's name for a file that it still writes
     re.IGNORECASE,
 )
@@ -58,9 +59,13 @@ def delta_end(name: str) -> int:
     return int(delta[1]) if delta else 0
 
 
-def may_be_backup(name: str) -> bool:
-    """Return False for the files that usually lie beside backups. ``name`` is relative to the store."""
-    return name.isprintable() and not _NO_BACKUP.search(name)
+def may_be_backup(name: str, size: int = 0) -> bool:
+    """Return False for the files that usually lie beside backups. ``name`` is relative to the store.
+
+    GnuPG gives a signature and an encrypted file the same suffix, so only the ``size`` tells them apart.
+    """
+    is_signature = name.lower().endswith(".asc") and size <= _LARGEST_SIGNATURE_BYTES
+    return name.isprintable() and not (_NO_BACKUP.search(name) or is_signature)
 
 
 def may_hide_backups(path: str) -> bool:
@@ -74,15 +79,15 @@ def promises_snapshot(name: str) -> bool:
     return bool(_SNAPSHOT_NAME.search(posixpath.basename(name)))
 
 
-def suggests_cluster(path: str) -> bool:
+def suggests_cluster(path: str, size: int = 0) -> bool:
     """Return True if a file that nobody has pointed to is worth reading."""
-    return may_be_backup(path) and bool(_CLUSTER_PATH.search(path))
+    return may_be_backup(path, size) and bool(_CLUSTER_PATH.search(path))
 
 
 def is_likely(entry: StoreEntry) -> bool:
     """Return True if a file's path suggests a backup of etcd, or if it has a snapshot's size: pages and a checksum."""
     has_the_size = entry.size > 4 * _PAGE and entry.size % _PAGE == _CHECKSUM
-    return suggests_cluster(f"/{entry.name}") or (has_the_size and may_be_backup(entry.name))
+    return suggests_cluster(f"/{entry.name}", entry.size) or (has_the_size and may_be_backup(entry.name))
 
 
 def parse_date(name: str, day_first: bool | None = None) -> tuple[datetime, bool] | None:

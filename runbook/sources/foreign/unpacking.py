@@ -12,7 +12,7 @@ import itertools
 import os
 import tarfile
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import IO
 
 from runbook.base import scratch, tars
@@ -21,11 +21,12 @@ from runbook.base.packing import HEAD_BYTES, READABLE_FORMATS, detect_format
 from runbook.base.tars import Stream
 from runbook.base.text import printable, size
 from runbook.etcd_files import zipped
+from runbook.etcd_files.format import encryption_tools, file_kind
 from runbook.etcd_files.format.bolt import MAGIC, Database, NotBolt
 from runbook.etcd_files.format.trailer import TRAILER
 from runbook.etcd_files.zipped import MAX_UNPACKED_BYTES, MAX_UNUSED_BYTES
 from runbook.model.bundle import File
-from runbook.sources.foreign import decompression, names
+from runbook.sources.foreign import decompression, encrypted, names
 from runbook.sources.foreign.archived_databases import ArchivedDatabase, describe_choice, why_ambiguous
 from runbook.stores.sealing import HashedStream
 
@@ -52,6 +53,14 @@ class BadArchive(Refused):
 
 class NoSnapshot(BadArchive):
     """The file holds something else."""
+
+
+class Unopened(BadArchive):
+    """Only another tool can decrypt or unpack the file. It may hold a good snapshot."""
+
+    def __init__(self, name: str, kind: file_kind.FileKind) -> None:
+        self.kind = kind
+        super().__init__(name, kind.saw, reference="snapshot-invalid")
 
 
 @dataclass
@@ -87,12 +96,21 @@ def unpack(
         search.scan(stream)
         search.require_one(kind)
     elif only_snapshots and not _is_database(stream.peek(HEAD_BYTES)):
-        saw = "it is encrypted, or not an etcd snapshot" if stream.peek(1) else "the file is empty"
-        raise NoSnapshot(name, f"runbook does not unpack {kind}" if kind else saw, reference="snapshot-invalid")
+        raise _other_file_error(name, kind, stream.peek(encryption_tools.HEAD_BYTES))
     else:
         scratch.write(stream, into, directory)
         return Unpacked()
     return Unpacked(kind, search.files, stored.sha256, search.describe_choice())
+
+
+def _other_file_error(name: str, packing: str, head: bytes) -> BadArchive:
+    """Return the error for a file that is neither a database nor in a format that runbook unpacks."""
+    if packing:
+        return Unopened(name, replace(file_kind.describe_packed(packing), saw=f"runbook does not unpack {packing}"))
+    if encrypted_kind := file_kind.identify_encrypted(head, name):
+        return Unopened(name, encrypted_kind)
+    saw = "it is encrypted, or not an etcd snapshot" if head else "the file is empty"
+    return NoSnapshot(name, saw, reference="snapshot-invalid")
 
 
 def read_small_files(pieces: Iterable[bytes], name: str) -> list[File]:
@@ -115,6 +133,8 @@ class _Search:
         """The entry that is the first snapshot, and those that it lies in."""
         self._others: dict[str, int] = {}
         """The lengths of the entries that are neither packed nor databases."""
+        self._encrypted: file_kind.FileKind | None = None
+        """Describes an encrypted file in it that may be the snapshot."""
         self._declared = self._entries = self._in_memory = 0
         self._too_deep = False
         self._decompressed_bytes = [0] * _MAX_LAYERS
@@ -137,8 +157,19 @@ class _Search:
             self.scan(Stream(self._decompress(stream, kind, entry, layer)), entry, layer + 1, as_stored=False)
         elif kind == "tar":
             self._scan_archive(stream, entry, layer)
-        elif entry and as_stored:
-            self._take_other_file(stream, entry)
+        else:
+            self._note_if_encrypted(stream, entry)
+            if entry and as_stored:
+                self._take_other_file(stream, entry)
+
+    def _note_if_encrypted(self, stream: Stream, entry: tarfile.TarInfo | None) -> None:
+        head = stream.peek(encryption_tools.HEAD_BYTES)
+        name = entry.name if entry else ""
+        tool = encryption_tools.detect_tool(head, name)
+        if tool and not (encrypted.is_too_small(len(head)) or encrypted.is_named_like_keys(name)):
+            inner = f"its entry {printable(name[-80:])}" if entry else "its content"
+            do = "Unpack and decrypt it, and name the decrypted file as the source."
+            self._encrypted = file_kind.FileKind(file_kind.ENCRYPTED, f"{inner} is encrypted with {tool.name}", do)
 
     @property
     def _has_snapshot(self) -> bool:
@@ -153,6 +184,8 @@ class _Search:
             raise self._too_large(
                 f"it has more than {_MAX_LAYERS} layers of archives and compression, which is the limit"
             )
+        if not databases and self._encrypted:
+            raise Unopened(self._name, self._encrypted)
         if not databases:
             saw = f"this {kind} file has no etcd snapshot in it"
             if self._others:

@@ -19,10 +19,11 @@ from runbook.base.text import plural
 from runbook.cluster.identity import ClusterProfile, SetupStage
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.content import Content, FileChanged
+from runbook.etcd_files.format.file_kind import ENCRYPTED, PACKED
 from runbook.etcd_files.format.integrity import SnapshotDamaged
 from runbook.etcd_files.format.trailer import SnapshotFacts
 from runbook.model.repairs import CORRUPT
-from runbook.sources.foreign.unpacking import BadArchive, NoSnapshot
+from runbook.sources.foreign.unpacking import BadArchive, NoSnapshot, Unopened
 from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import Sidecar
 
@@ -47,7 +48,9 @@ NO_KEYS, NO_OBJECTS, EMPTY_CLUSTER, GAP = "no-keys", "no-objects", "empty-cluste
 WORLD_READABLE, STORED_DIFFERS = "world-readable", "stored-differs"
 ALARM = "alarm"
 USE_OLDER_SNAPSHOT = "use an older snapshot, from before the cluster lost its data"
-_CIRCUMSTANCES = ("missing", "unreadable", "kind", "part", "packed", CHANGED)
+UNOPENED = (ENCRYPTED, PACKED, "zip-unsupported")
+"""The flaws of a file that another tool must decrypt or unpack first."""
+_CIRCUMSTANCES = ("missing", "unreadable", "kind", "part", *UNOPENED, CHANGED)
 
 
 @dataclass(frozen=True)
@@ -168,6 +171,8 @@ def flaw_from_error(error: Refused | Unsealable | NotBolt | FileChanged, name: s
     """Return the flaw at which a reader has given up on the file of that name."""
     if isinstance(error, SnapshotDamaged):
         return Flaw(error.reason, error.saw, error.do, Use.IDENTIFY)
+    if isinstance(error, Unopened):
+        return Flaw(error.kind.reason, error.saw, error.kind.do, Use.IDENTIFY)
     if isinstance(error, NoSnapshot):
         return Flaw(NO_SNAPSHOT, error.saw, "", Use.IDENTIFY)
     if isinstance(error, BadArchive):

@@ -107,7 +107,7 @@ def list_investigation_steps(situation: Situation) -> Iterator[NextStep]:
     for problem in find_manual_problems(situation) or (situation.faults if cluster.is_viable else ()):
         yield from (*problem.steps, by_hand(problem.remedy))
     if cluster.unread_source and not cluster.serves_its_data:
-        yield by_hand(f"make {cluster.unread_source.url} readable; the warning says why it is not")
+        yield by_hand(f"make {cluster.unread_source.url} readable, as the warning below explains")
     if cluster.undecided:
         yield by_hand("preview the plans of the copies below, and run one of them")
     elif is_salvage_the_only_option(situation):
