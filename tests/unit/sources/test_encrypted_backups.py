@@ -5,6 +5,7 @@ import os
 import shlex
 import subprocess
 import time
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -58,8 +59,8 @@ def refuse(source):
     return refusal.value
 
 
-def triage(home, snapshot, members="wiped"):
-    facts = with_copies(cluster(members, survivor=""), home, [host(home / "m1")], snapshot=snapshot)
+def triage(home, snapshot):
+    facts = with_copies(cluster("wiped", survivor=""), home, [host(home / "m1")], snapshot=snapshot)
     return replay(facts_of(facts), Path("facts.json"))
 
 
@@ -189,6 +190,21 @@ def test_triage_recommends_no_older_backup(ending, home):
     assert held_back.source == f"{cron.as_uri()}/{OLD_NAME}"
     states = {copy["source"]: copy["state"] for copy in report.document()["copies"]}
     assert states[f"{cron.as_uri()}/{newer}"] == "unread"
+
+
+@pytest.mark.parametrize(
+    ("members", "way"),
+    [
+        pytest.param("up up wiped", "replace-member", id="a repair"),
+        pytest.param("waits wiped wiped", "survivor", id="an intact member"),
+    ],
+)
+def test_triage_still_recommends_what_needs_no_backup(members, way, home):
+    cron = write(home / "cron", {OLD_NAME: OLD, NEWER_NAME: GPG})
+    unread = triage(home, cron).situation.cluster.unread_source
+    assert unread.url.endswith(NEWER_NAME)
+    facts = replace(cluster(members), unread_source=unread)
+    assert replay(facts_of(facts), Path("facts.json")).ways[0].id == way
 
 
 @pytest.mark.parametrize("ending", WITH_HEADERS)
