@@ -151,8 +151,15 @@ class ClearAlarm(Repair):
         yield "each member pauses while it defragments; writes fail until the alarm is disarmed"
 
 
+@dataclass(frozen=True)
 class _MembershipRepair(Repair):
+    discard_writes: bool = False
+
     needs_quorum = True
+
+    @property
+    def discards_history(self) -> bool:
+        return self.discard_writes
 
     def stopped_services(self, plan: EnclosingPlan) -> tuple[str, ...]:
         return COMPONENTS if plan.is_stacked else (ETCD,)
@@ -162,29 +169,17 @@ class _MembershipRepair(Repair):
             yield _ONE_AT_A_TIME_NOTICE
         else:
             yield "the API servers keep running, with the other members in their --etcd-servers; a request may fail"
+        if self.discard_writes:
+            yield f"the writes that are only on {listed(nodes_discarding_writes(plan.repair))} are lost"
 
 
 class Remove(_MembershipRepair):
     """Remove a member, which the target may also name by its ID."""
 
-    verb, options = "remove", ("configFile", "thenStart")
+    verb, options = "remove", ("configFile", "thenStart", "discardWrites")
     needs_host = False
     needs_member = needs_snapshot = True
     removes_member = True
-
-
-@dataclass(frozen=True)
-class _JoiningRepair(_MembershipRepair):
-    discard_writes: bool = False
-
-    @property
-    def discards_history(self) -> bool:
-        return self.discard_writes
-
-    def describe_impact(self, plan: EnclosingPlan) -> Iterator[str]:
-        yield from super().describe_impact(plan)
-        if self.discard_writes:
-            yield f"the writes that are only on {listed(nodes_discarding_writes(plan.repair))} are lost"
 
 
 def advise_client_restart(hosts: Sequence[str]) -> str:
@@ -196,7 +191,7 @@ def advise_client_restart(hosts: Sequence[str]) -> str:
     )
 
 
-class Replace(_JoiningRepair):
+class Replace(_MembershipRepair):
     """Remove a member, and add it again with new data."""
 
     verb, options = "replace", ("manifestFrom", "configFile", "thenStart", "discardWrites")
@@ -204,7 +199,7 @@ class Replace(_JoiningRepair):
     removes_member = adds_member = revives_etcd = True
 
 
-class Add(_JoiningRepair):
+class Add(_MembershipRepair):
     """Grow by one member."""
 
     verb, options = "add", (*_HOST_OPTIONS, "discardWrites")
@@ -410,7 +405,7 @@ FORMS: Forms = {
     Reissue: Form(f"{_COMMON_FIELDS} files_only redirects"),
     Readdress: Form(f"{_COMMON_FIELDS} old_address has_peers"),
     ClearAlarm: Form(f"{_COMMON_FIELDS} compact_to"),
-    Remove: Form(_COMMON_FIELDS),
+    Remove: Form(_COMMON_FIELDS, when_set="discard_writes"),
     Replace: Form(_COMMON_FIELDS, when_set="discard_writes"),
     Add: Form(_COMMON_FIELDS, when_set="discard_writes"),
     PrepareRestore: Form(_COMMON_FIELDS),

@@ -57,7 +57,7 @@ FORMS: Forms = {
         "began_empty log_lacks_writes setup dispute histories rivals compared set_aside kept other_source replay "
         "voters_at_start unnamed empty_snapshot saved_since stacked clients silent_hosts not_checked no_plan notes "
         "passed_over failed_logins copies searched",
-        when_set="undecided unexplained needs_restore before_deletion last_history unread_source",
+        when_set="undecided unexplained needs_restore before_deletion last_history unread_source forked",
     ),
     etcd.MemberFacts: Form(
         "node data why id revision has_database has_workloads answers serves bare refusal own_writes blamed "

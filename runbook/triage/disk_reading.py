@@ -22,6 +22,7 @@ from runbook.survey.cause import Cure
 from runbook.survey.discovering.cluster import is_serving_voter
 from runbook.survey.facts import Facts, HostFacts, etcd_prefix
 from runbook.survey.facts.etcd import (
+    FORKED,
     Advice,
     ClusterFacts,
     CompetingHistory,
@@ -177,7 +178,7 @@ def _judge_disks(unjudged: ClusterFacts, visit: DiskVisit, disks: Sequence[HostD
     for disk in disks:
         if disk.name in waiting and not disk.is_skimmed:
             disk.assume_no_quorum()
-    cluster = visit.search.judge_members(unjudged, disks, visit.has_setup_object, visit.since)
+    cluster = visit.search.judge_members(unjudged, disks, visit.has_setup_object, visit.since, visit.prefix)
     if cluster.dispute and not any(disk.is_skimmed for disk in disks):
         visit.tell("the objects on each side of the split brain")
         rivals = history_contents.compare_histories(cluster, disks, visit.prefix)
@@ -279,7 +280,8 @@ def mark_members_with_own_writes(cluster: ClusterFacts, objection: Callable[[str
     listed_ids = {entry.id for entry in cluster.roster}
     for member in cluster.members:
         would_join = member.id not in listed_ids and (member.is_broken or not member.serves) and not member.is_silent
-        if would_join and member.has_database and (lacked := objection(member.name, cluster.healthy_voters[0].name)):
+        is_uncompared = member.has_database and member.fault != FORKED
+        if would_join and is_uncompared and (lacked := objection(member.name, cluster.healthy_voters[0].name)):
             advice = Advice(
                 "newer-data", f"the data of {member.name} {lacked}", newer_data.advise_on_newer_data(member.node)
             )

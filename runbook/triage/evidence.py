@@ -9,7 +9,7 @@ from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, listed, plural, printable
 from runbook.survey.analyzing import Analysis
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import COPIED, EMPTIED, ClusterFacts, CompetingHistory, MemberFacts, ObjectSample
+from runbook.survey.facts.etcd import COPIED, EMPTIED, FORKED, ClusterFacts, CompetingHistory, MemberFacts, ObjectSample
 from runbook.triage.choices import HistoryChoice
 from runbook.triage.decision import WAYS
 from runbook.triage.grouping import group_by, group_problems, merge_sentences
@@ -37,7 +37,7 @@ def _format_row(situation: Situation, member: MemberFacts) -> tuple[str, ...]:
     api = _describe_api_state(host) if member.node.is_api_host else "-"
     if not member.node.is_member:
         return printable(member.name), printable(member.node.host), "-", api, "-", "-"
-    data = {EMPTIED: "empty", COPIED: "copied"}.get(member.fault, member.data)
+    data = {EMPTIED: "empty", COPIED: "copied", FORKED: "forked"}.get(member.fault, member.data)
     return printable(member.name), printable(member.node.host), etcd, api, data, str(member.revision or "-")
 
 
@@ -50,7 +50,7 @@ def _describe_etcd_state(situation: Situation, member: MemberFacts) -> str:
         return "learner"
     if member.answers and member.fault == COPIED:
         return "under another ID"
-    if member.answers and member.has_own_cluster:
+    if member.answers and member.has_own_cluster and member.fault != FORKED:
         return "in another cluster"
     if member.serves:
         return "serves"

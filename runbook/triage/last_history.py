@@ -24,7 +24,7 @@ def with_last_history(cluster: ClusterFacts, disks: Sequence[Disk]) -> ClusterFa
     The copies must have been ranked already. Raises OSError for a failure on this machine.
     """
     readable = [history for history in cluster.rivals if history.read_from]
-    if len(readable) != 1 or not _was_all_read(cluster):
+    if len(readable) != 1 or cluster.forked or not _was_all_read(cluster):
         return cluster
     history = readable[0]
     by_name = {disk.name: disk for disk in disks}

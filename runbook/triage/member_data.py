@@ -10,6 +10,7 @@ from runbook.base.errors import Refused
 from runbook.base.text import printable
 from runbook.cluster import divergence
 from runbook.cluster.divergence import RevisionPoint
+from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import BY_WORKLOADS, ClusterMarks
 from runbook.cluster.member_database import StoredMember
 from runbook.etcd_files.format.position import Position
@@ -24,13 +25,14 @@ from runbook.survey.facts.etcd import (
     COPIED,
     DATA_STATE_BY_REFUSAL,
     EMPTIED,
+    FORKED,
     ClusterFacts,
     MemberDataState,
     MemberFacts,
     MemberListEntry,
     OtherSource,
 )
-from runbook.triage import hashes, young_log
+from runbook.triage import forked_members, hashes, young_log
 from runbook.triage.deletions import with_deletions
 
 LOSS_WITHOUT_LOG = (
@@ -51,6 +53,8 @@ class _DiskStates:
     suspected: frozenset[str]
     """The members that may have started empty."""
     members: tuple[MemberFacts, ...]
+    forked: tuple[str, ...]
+    """The members whose writes since a fork have raised the election's dispute."""
 
 
 @dataclass(frozen=True)
@@ -73,15 +77,17 @@ def judge_disks(
     configured: Mapping[str, bool],
     since: float,
     snapshot: ClusterMarks | None = None,
+    *,
+    prefix: str = ETCD_PREFIX,
 ) -> ClusterFacts:
     """Add what the disks show; they are in the order of the members.
 
     ``configured`` says for each etcd that answers whether it has the object in ``cluster.setup``. ``snapshot`` has the
-    marks of the cluster's snapshot, if they were read.
+    marks of the cluster's snapshot, if they were read. ``prefix`` is that of Kubernetes' keys.
     """
     snapshot = snapshot or ClusterMarks(revision=cluster.snapshot.revision or 0)
-    states = _verify_and_elect(cluster, disks, configured, snapshot)
-    cluster = replace(cluster, members=states.members, survivor="")
+    states = _verify_and_elect(cluster, disks, configured, snapshot, prefix)
+    cluster = replace(cluster, members=states.members, survivor="", forked=states.forked)
     if not states.election:
         return cluster
     if states.election.dispute:
@@ -95,7 +101,7 @@ def judge_disks(
 
 
 def _verify_and_elect(
-    cluster: ClusterFacts, disks: Sequence[Disk], configured: Mapping[str, bool], snapshot: ClusterMarks
+    cluster: ClusterFacts, disks: Sequence[Disk], configured: Mapping[str, bool], snapshot: ClusterMarks, prefix: str
 ) -> _DiskStates:
     # The verification needs the winner's compaction, and the final election needs the verified databases.
     by_logs = _hold_election(_make_candidates(cluster, disks, configured), snapshot)
@@ -109,12 +115,20 @@ def _verify_and_elect(
         empty -= {disk.name for disk in disks if verdicts[disk].state is DiskState.DAMAGED and not disk.applied}
     if any(candidate.cluster_identity and candidate.cluster_identity.set_up for candidate in candidates):
         empty |= {disk.name for disk in disks if disk.is_detached and configured.get(disk.name) is False}
+    forks = {}
+    if election and not election.dispute:
+        forks = forked_members.compare_members(disks, verdicts, candidates, election, prefix)
+        election = forked_members.with_forks(election, forks, candidates)
+    forked = tuple(name for name, own_writes in forks.items() if own_writes.needs_choice)
     members = []
     for member, disk in zip(cluster.members, disks, strict=True):
-        has_a_side = election and election.dispute and disk.log
+        has_a_side = election and election.dispute and disk.log and (disk.name in forked or not forked)
         side_election = elect(candidates, disk.name, snapshot) if has_a_side else election
-        members.append(_judge_member(member, disk, verdicts[disk], side_election, is_empty=disk.name in empty))
-    return _DiskStates(disks, verdicts, candidates, election, horizon, frozenset(field.suspected), tuple(members))
+        judged = _judge_member(member, disk, verdicts[disk], side_election, is_empty=disk.name in empty)
+        is_forked = disk.name in forks and judged.data is MemberDataState.FOREIGN
+        members.append(replace(judged, fault=FORKED) if is_forked else judged)
+    suspected = frozenset(field.suspected)
+    return _DiskStates(disks, verdicts, candidates, election, horizon, suspected, tuple(members), forked)
 
 
 def _judge_member(

@@ -18,7 +18,7 @@ from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.etcd import ClusterFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.triage import membership, restores, unnamed_hosts
+from runbook.triage import forked_members, membership, restores, unnamed_hosts
 from runbook.triage.awaited_nodes import with_open_run_first
 from runbook.triage.choices import HistoryChoice, find_only_choice, list_choices
 from runbook.triage.decision import RESTORES, WAYS, decide, with_fence_first
@@ -213,6 +213,7 @@ def _suggest_extracts(ways: Sequence[Way]) -> Iterator[tuple[str, str]]:
 
 def replay(facts: Facts, file: Path) -> TriageReport:
     """Decide from saved facts. No plan is written, because the hosts may have changed since."""
+    facts = forked_members.with_uncompared_members(facts)
     situation = Situation.from_facts(facts)
     if facts.blockers is None and decide(situation)[0].id not in (Cure.NOTHING, Cure.INVESTIGATE):
         gap = NotChecked("plan-checks", "", "the plan's checks: the saved facts do not show whether they would pass")

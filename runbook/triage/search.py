@@ -43,13 +43,13 @@ class CopySearch:
     _backups: Backups | None = None
 
     def judge_members(
-        self, unjudged: ClusterFacts, disks: Sequence[Disk], configured: Mapping[str, bool], since: float
+        self, unjudged: ClusterFacts, disks: Sequence[Disk], configured: Mapping[str, bool], since: float, prefix: str
     ) -> ClusterFacts:
         """Judge the members' disks. Whether they have started empty shows in a backup, or in set-aside data."""
 
         def judge(cluster: ClusterFacts) -> ClusterFacts:
             return member_data.judge_disks(
-                cluster, disks, configured, since, given_snapshot.read_snapshot_marks(cluster, disks)
+                cluster, disks, configured, since, given_snapshot.read_snapshot_marks(cluster, disks), prefix=prefix
             )
 
         cluster = judge(unjudged)
@@ -60,7 +60,7 @@ class CopySearch:
             backups = self._open_backups(cluster, disks)
             with self._open_set_aside(backups) as aside:
                 if marks := disk_copies.find_cluster_marks(aside, backups.wanted):
-                    return member_data.judge_disks(unjudged, disks, configured, since, marks)
+                    return member_data.judge_disks(unjudged, disks, configured, since, marks, prefix=prefix)
         return cluster
 
     def find_best_backup(self, cluster: ClusterFacts, disks: Sequence[Disk], *, on_hosts: bool) -> SnapshotCandidate:

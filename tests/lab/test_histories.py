@@ -7,7 +7,7 @@ import pytest
 from tests.faults.triage.damage import do, takes_writes
 from tests.faults.triage.kit import Responder
 from tests.lab.kit import enlarged
-from tests.lab.repairkit import furnished, restore_alone, writing
+from tests.lab.repairkit import furnished, plan, restore_alone, writing
 
 pytestmark = pytest.mark.lab
 OWN = "configmaps/default/only-on-"
@@ -63,3 +63,37 @@ def test_a_forced_cluster_beside_stopped_members(chosen, fresh_lab, tmp_path):
     assert found["m2"]["id"] == "survivor"  # that of m1 depends on whether its last commit was on record
     responder.follow(found[chosen])
     assert_only(responder, chosen)
+
+
+def fork_third_member(responder: Responder, key: str) -> None:
+    """Put older copies back on m1 and m2, which then pass the revision of m3. Only the stopped m3 has this key."""
+    do(responder, "stop m1 m2", "copy-member m1 m2", "start m1 m2")
+    takes_writes(responder, "m3")
+    responder.etcdctl("m3", "put", key, "{}")
+    forked_revision = responder.revision("m3")
+    do(responder, "settle m3", "stop m3 m1 m2", "copy-back m1 m2", "start m1 m2")
+    takes_writes(responder, "m2")
+    responder.etcdctl("m2", "put", f"/registry/{OWN}m2", "{}")
+    while responder.revision("m2") < forked_revision + 20:
+        takes_writes(responder, "m2")
+
+
+@pytest.mark.parametrize("chosen", ["m2", "m3"])
+def test_a_member_with_a_newer_disk_is_not_replaced_until_a_person_chooses(chosen, fresh_lab, tmp_path):
+    responder = furnished(Responder(enlarged(fresh_lab()), tmp_path))
+    fork_third_member(responder, f"/registry/{OWN}m3")
+    by_hand = {"replace": "m3"} if chosen == "m2" else {"remove": "m3"}
+    responder.runbook("run", plan(responder, by_hand), "--yes", code=3)
+    assert responder.blocker("NewerData", f"{OWN}m3")["host"] == "m3"
+    responder.follow(histories(responder, "m2", "m3")[chosen])
+    assert_only(responder, chosen)
+
+
+def test_a_fork_without_objects_of_its_own_is_replaced_without_a_question(fresh_lab, tmp_path):
+    responder = furnished(Responder(enlarged(fresh_lab()), tmp_path))
+    fork_third_member(responder, "/registry/leases/default/only-on-m3")
+    found = responder.triage("-o", "plans")
+    assert found["recommended"] == "replace-member"
+    assert found["members"][2]["fault"] == "forked"
+    responder.follow(found["ways"][0])
+    assert_only(responder, "m2")

@@ -169,7 +169,7 @@ class Triage:
         search._search_hosts = lambda _: (hosts, [self.pool.new_ca if scene.has_new_ca else self.pool.ca])
         search._store_at = partial(local_copies.store_at, self.home)
         search._open_set_aside = open_set_aside
-        c = search.judge_members(replace(c, snapshot=search.given), disks, {}, self.pool.now)
+        c = search.judge_members(replace(c, snapshot=search.given), disks, {}, self.pool.now, "/registry")
         return search.with_copies(c, disks, "/registry", self.pool.now)
 
     def _listed(self, scene: Scene, name: str) -> SearchedHost:

@@ -1,4 +1,4 @@
-"""Check that a host which joins has no newer data than the cluster, as it may after a restore that left it out."""
+"""Check that a host which joins or leaves has no newer data than the cluster, as it may after a fork or a restore."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from runbook.checks.surveyed import (
     Surveyed,
 )
 from runbook.cluster import clients, divergence, membership
-from runbook.cluster.etcd import answering_endpoints
+from runbook.cluster.etcd import Member, answering_endpoints
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import BY_KUBEADM, SYSTEM_NAMESPACES, ClusterProfile, SetupStage
 from runbook.cluster.member_questions import status_question
@@ -25,9 +25,10 @@ from runbook.etcd_files.format.content import read_open
 from runbook.etcd_files.objects.index import label
 from runbook.hosts.commands import read_only_command, ssh_command
 from runbook.hosts.upload import SourceError
-from runbook.members.recovery import dissent, missing_writes
+from runbook.members.recovery import dissent, forked_member, missing_writes, skimming
 from runbook.members.recovery.candidate import LogRelation, relate_logs
-from runbook.members.recovery.disks import Disk, DiskState, open_host_disks, read_whole_logs
+from runbook.members.recovery.disks import Disk, DiskState, HostDisk, in_parallel, open_host_disks, read_whole_logs
+from runbook.members.recovery.forked_member import OwnWrites
 from runbook.members.recovery.rebuild import open_database, refusing_damage
 from runbook.members.remote_reader import Unreadable
 from runbook.model import check_ids, repair_order
@@ -38,6 +39,10 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
 
 DATA_IS_KEPT = "its data is set aside until `runbook finish`"
+_CHOOSE_A_HISTORY = (
+    "to see a plan for each choice, run `runbook triage` with all hosts; to give up the writes that are only on "
+    "this host, add `discardWrites: true` to its entry in spec.repair"
+)
 
 
 @dataclass(frozen=True)
@@ -45,7 +50,7 @@ class DiskComparison:
     """How a disk differs from the cluster. Each field has the words for its case, or is empty.
 
     ``missing`` and ``overwritten`` name keys. ``better`` and ``outvoted`` say what the cluster lacks of a member with
-    the same log.
+    the same log. ``forked`` is set for a member that has forked, or may have.
     """
 
     missing: str = ""
@@ -54,15 +59,18 @@ class DiskComparison:
     outvoted: str = ""
     damage: str = ""
     unread: str = ""
+    forked: OwnWrites | None = None
 
 
 @dataclass(frozen=True)
 class JoiningData:
-    """The data on a host that joins."""
+    """The data on a host that joins or leaves."""
 
     host: str
     is_member: bool
     comparison: DiskComparison
+    aliases: frozenset[str] = frozenset()
+    """The IDs and names by which the plan may mean this host."""
 
 
 @dataclass(frozen=True)
@@ -83,6 +91,28 @@ class _ServingCluster:
             status.member_id in disk.position.members and status.revision >= disk.revision
             for status in cluster_statuses
         )
+
+    def fork_of(self, disk: HostDisk, staying: Sequence[Target]) -> OwnWrites | None:
+        """Compare a member that has forked by its content, as triage does. Return None for any other disk.
+
+        If the witness's log does not reach back to this member's, the log of another one that is ``staying`` may.
+        """
+        try:
+            with contextlib.ExitStack() as stack:
+                (witness_disk,) = stack.enter_context(open_host_disks([self.witness]))
+                if skimming.is_of_same_history(disk, witness_disk):
+                    return None
+                disk.read_log()
+                if not (disk.log or disk.revision):
+                    return None
+                witness_disk.read_log()
+                kept = witness_disk
+                if disk.log and relate_logs(disk.candidate(), witness_disk.candidate()) is LogRelation.UNKNOWN:
+                    kept = _find_longest_log(witness_disk, stack.enter_context(open_host_disks(staying)))
+                disk.has_quorum()  # without one, the file is copied, because etcd would never send a snapshot
+                return forked_member.find_own_writes(disk, kept, self.prefix, kept_serves=True)
+        except OSError as error:
+            return OwnWrites(unknown=str(error), is_fork_proven=False)
 
     def dissent_of(self, disk: Disk) -> DiskComparison | None:
         """Weigh a member with the cluster's log but other revisions, as triage does. Return None for any other disk."""
@@ -117,8 +147,33 @@ class _ServingCluster:
         raise Unreadable(f"etcd on {self.witness.name} does not answer: {answer.tail(1)}")
 
 
+def _find_longest_log(witness: HostDisk, others: Sequence[HostDisk]) -> HostDisk:
+    """Return the member of the witness's history whose log reaches back furthest."""
+    in_parallel(others, Disk.read_log)
+    same = [other for other in others if relate_logs(witness.candidate(), other.candidate()) is LogRelation.SAME]
+    return min([witness, *same], key=lambda disk: disk.entries.first)
+
+
 def _joining_nodes(plan: Plan) -> list[Node]:
     return [node for node in plan.members if node.name in repair_order.newcomers(plan.repair)]
+
+
+def _removed_targets(plan: Plan) -> list[str]:
+    return [repair.target for repair in plan.repair if repair.removes_member]
+
+
+def _nodes_to_ask(plan: Plan) -> list[Node]:
+    """Return the nodes that may join or leave. Only the member list shows which node a member's ID stands for."""
+    targets = {*repair_order.newcomers(plan.repair), *_removed_targets(plan)}
+    names = {node.name for node in plan.members}
+    return [node for node in plan.members if node.name in targets or not targets <= names]
+
+
+def _names_of_node(plan: Plan, members: Sequence[Member], name: str) -> set[str]:
+    """Return a node's name, and the other words by which the plan removes its member."""
+    own = membership.find_matching(members, plan, name)
+    aliases = (target for target in _removed_targets(plan) if membership.find_matching(own, plan, target))
+    return {name, *aliases}
 
 
 def _first_witness(plan: Plan, inputs: RunInputs) -> str:
@@ -126,10 +181,10 @@ def _first_witness(plan: Plan, inputs: RunInputs) -> str:
 
 
 class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NEWER_DATA):
-    """No host that joins has writes that the cluster lacks.
+    """No host that joins or leaves has writes that the cluster lacks.
 
-    Its database is copied to your machine only if it is of another etcd cluster, or ahead of this one, or has
-    another revision at the same log entry.
+    A member that has forked is compared by its objects, whatever the revisions are. Its database is copied to your
+    machine only if the logs do not show one history, or if it has another revision at the same log entry.
     """
 
     rank = Rank.NEWER_DATA
@@ -140,14 +195,18 @@ class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NE
     needs_download = True
 
     def applies(self, plan: Plan) -> bool:
-        """Apply only to `add` and `replace`, which set data aside."""
-        return bool(_joining_nodes(plan))
+        """Apply to `add`, `replace` and `remove`, after which the cluster never uses that host's data again."""
+        return bool(_joining_nodes(plan) or _removed_targets(plan))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Ask whether each host that joins has a database."""
-        if target.host not in _joining_nodes(target.plan):
+        """Ask whether each of these hosts has a database, and a log."""
+        if target.host not in _nodes_to_ask(target.plan):
             return ()
-        return [read_only_command("test", "-s", f"{target.node.paths.data_dir}/member/snap/db")]
+        paths = target.node.paths
+        return [
+            read_only_command("test", "-s", f"{paths.data_dir}/member/snap/db"),
+            read_only_command("test", "-d", paths.wal_dir or f"{paths.data_dir}/member/wal"),
+        ]
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[JoiningData]:
         """Compare each of these databases with the cluster. Another check reports a witness that does not serve."""
@@ -157,31 +216,42 @@ class NewerData(Surveyed, ExaminingCheck[Sequence[JoiningData]], id=check_ids.NE
             return ()
         api = CONFIG.of(answers)[plan.node(name)].api
         serving = _ServingCluster(hosts, Target(plan, inputs, plan.node(name)), api.etcd_prefix if api else ETCD_PREFIX)
-        answered = hosts_that_answered(answers, _joining_nodes(plan))
-        with_data = [node for node, (has_database,) in answered if has_database.ok and node.name != name]
-        joining_data = []
-        with open_host_disks([Target(plan, inputs, node) for node in with_data]) as disks:
-            for disk in disks:
-                is_member = bool(membership.find_matching(view.members, plan, disk.name))
-                dissent_comparison = serving.dissent_of(disk) if is_member else None
-                joining_data.append(
-                    JoiningData(disk.name, is_member, dissent_comparison or _compare_with_cluster(disk, serving))
-                )
-        return joining_data
+        others = [node for node in plan.members if node not in _nodes_to_ask(plan) and node.name != name]
+        staying = [Target(plan, inputs, node) for node in others if node.name not in inputs.absent]
+        compared = []
+        for node, (has_database, has_log) in hosts_that_answered(answers, _nodes_to_ask(plan)):
+            aliases = _names_of_node(plan, view.members, node.name)
+            joins = node in _joining_nodes(plan)
+            leaves = not aliases.isdisjoint(_removed_targets(plan))
+            if node.name == name or not (joins or leaves) or not (has_database.ok or has_log.ok):
+                continue
+            is_member = bool(membership.find_matching(view.members, plan, node.name))
+            with open_host_disks([Target(plan, inputs, node)]) as (disk,):
+                if own_writes := serving.fork_of(disk, staying):
+                    comparison = DiskComparison(forked=own_writes)
+                elif joins and has_database.ok:
+                    of_dissenter = serving.dissent_of(disk) if is_member else None
+                    comparison = of_dissenter or _compare_with_cluster(disk, serving)
+                else:
+                    continue
+            compared.append(JoiningData(node.name, is_member, comparison, frozenset(aliases)))
+        return compared
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Report the joining hosts that have newer data.
+        """Report the hosts that have newer data.
 
         A current member only warns, because it was outvoted, or a restore was meant for it too. It blocks if it has the
-        better data.
+        better data, or writes from after a fork.
         """
         for joining in self.examine_result(answers):
             comparison = joining.comparison
             node = plan.node(joining.host)
             newer = _describe_stakes(comparison)
-            if node.name in repair_order.nodes_discarding_writes(plan.repair):
-                # A fork keeps the IDs, and is then not compared.
-                yield self.warns(node.name, f"the data here {newer or 'may have writes of its own'}", DATA_IS_KEPT)
+            if {node.name, *joining.aliases} & set(repair_order.nodes_discarding_writes(plan.repair)):
+                kept = DATA_IS_KEPT if node in _joining_nodes(plan) else "its data stays on the host"
+                yield self.warns(node.name, f"the data here {newer or 'may have writes of its own'}", kept)
+            elif newer and comparison.forked:
+                yield self.blocks(node.name, f"the data here {newer}", _CHOOSE_A_HISTORY)
             elif newer and joining.is_member and not comparison.better:
                 yield self.warns(node.name, f"the data here {newer}", DATA_IS_KEPT)
             elif newer:
@@ -213,6 +283,8 @@ def advise_on_newer_data(node: Node) -> str:
 
 
 def _describe_stakes(comparison: DiskComparison) -> str:
+    if comparison.forked and comparison.forked.needs_choice:
+        return comparison.forked.describe()
     if unread := comparison.unread:
         return f"may have writes that the cluster lacks, and could not be compared: {unread}"
     if lacks := comparison.better or comparison.outvoted:

@@ -86,6 +86,14 @@ class Candidate:
         return self.database.applied > self.log_end[1]
 
     @property
+    def committed(self) -> int:
+        """The last entry of its log that is known to be committed. etcd logs a commit only with the next entry."""
+        if not self.log:
+            return 0
+        has_applied_its_log = not self.is_past_its_log and self.database.term <= self.log.last_term
+        return max(self.log.known_commit, self.database.applied if has_applied_its_log else 0)
+
+    @property
     def is_unknown_to_its_database(self) -> bool:
         """Whether a restore has put this member into the log, but left the backup's members in the database.
 
@@ -230,7 +238,7 @@ def relate_logs(candidate: Candidate, other: Candidate) -> LogRelation:
     if first.cluster_id != second.cluster_id or _has_forked(first, second) or _has_forked(second, first):
         return LogRelation.DIFFERENT
     begin, end = max(first.first_index, second.first_index), min(first.last_index, second.last_index)
-    committed = min(first.known_commit, second.known_commit, end)
+    committed = min(candidate.committed, other.committed, end)
 
     def pair_entries(after: int, last: int) -> Iterator[tuple[bytes, bytes]]:
         both = (member.entries.between(max(after, begin - 1), last) for member in (candidate, other))

@@ -82,7 +82,7 @@ def elect(candidates: Sequence[Candidate], member: str = FRESHEST, snapshot: Clu
             or _describe_two_clusters(ballot, election, of_other_clusters)
         )
     standing = {**election.standing, **dict.fromkeys(of_other_clusters, Standing.OTHER)}
-    return replace(election, standing=standing, dispute=dispute, histories=_group_histories(ballot) if dispute else ())
+    return replace(election, standing=standing, dispute=dispute, histories=group_histories(ballot) if dispute else ())
 
 
 def elect_undisputed(candidates: Sequence[Candidate], member: str = FRESHEST) -> Election:
@@ -274,7 +274,7 @@ def _describe_two_clusters(ballot: Ballot, election: Election, of_other_clusters
     return f"the databases are of different Kubernetes clusters: kube-system has the UID {uids}"
 
 
-def _group_histories(ballot: Ballot) -> tuple[tuple[str, ...], ...]:
+def group_histories(ballot: Ballot) -> tuple[tuple[str, ...], ...]:
     """Group the members whose logs show one history. A database that may hide a fork stands alone."""
     remaining = sorted(
         (candidate for candidate in ballot.running if candidate.log or candidate.database.applied),

@@ -123,6 +123,18 @@ def share_one_history(disks: Sequence[HostDisk]) -> bool:
         return False
 
 
+def is_of_same_history(disk: HostDisk, other: HostDisk) -> bool:
+    """Return True if the ends of two logs prove one history. Afterwards, both disks can still be read whole."""
+    both = (disk, other)
+    try:
+        for member in both:
+            skim(member, serves=True)  # only the entries matter here, and not whether the database fits them
+        return share_one_history(both) and relate_logs(disk.candidate(), other.candidate()) is LogRelation.SAME
+    finally:
+        for member in both:
+            member.is_skimmed, member.continues_logs_of, member.log = False, frozenset(), None
+
+
 def _continues(newer: HostDisk, older: HostDisk) -> bool:
     request = _find_last_request(older, max(older.applied, older.log.known_commit if older.log else 0))
     if not request:

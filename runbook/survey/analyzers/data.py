@@ -19,7 +19,7 @@ from runbook.survey.causes import data as causes
 from runbook.survey.causes.data import BACKUP_FAILED, BACKUP_OLD, REPLACE_MEMBER_REMEDY
 from runbook.survey.causes.services import DATA_DIRECTORY_CHANGED
 from runbook.survey.facts import Facts, NotChecked
-from runbook.survey.facts.etcd import COPIED, EMPTIED, ClusterFacts, MemberDataState, MemberFacts
+from runbook.survey.facts.etcd import COPIED, EMPTIED, FORKED, ClusterFacts, MemberDataState, MemberFacts
 from runbook.survey.facts.kubelet import KUBELET
 from runbook.survey.members import EtcdProcess, process_of
 from runbook.survey.service_view import list_service_views
@@ -66,6 +66,8 @@ def _explain_unusable(member: MemberFacts, process: EtcdProcess) -> tuple[Cause,
         return causes.HOST_RESET, f"{member.name} answers, but has lost {lost} and its data"
     if member.fault == COPIED:
         return causes.COPY, f"etcd on {member.name} can only start under another member's ID: {member.why}"
+    if member.fault == FORKED:
+        return causes.FORKED, f"{member.name} has forked from the cluster, but has no object that the cluster lacks"
     cause, state = _STATES.get(member.data, (causes.DIFFERS, "has different data than the majority"))
     if member.fault == EMPTIED:
         state += ": its database is empty"
@@ -156,9 +158,8 @@ def doubts(facts: Facts) -> Iterator[Problem]:
     elif cluster.dispute:
         rivals = " or that of ".join(listed(history) for history in cluster.histories)
         remedy = f"do not start or replace any member; decide which data is right: that of {rivals}"
-        yield causes.HISTORIES_COMPETE.report(
-            "", f"split brain: {cluster.dispute}; nothing shows which data is right", remedy=remedy
-        )
+        split_brain = f"split brain: {cluster.dispute}; nothing shows which data is right"
+        yield causes.HISTORIES_COMPETE.report("", cluster.dispute if cluster.forked else split_brain, remedy=remedy)
     elif why := _explain_empty_start(cluster):
         compare = "add --snapshot with any backup of this cluster: it shows whether this is the same cluster"
         evidence = f"the cluster may have started empty: {why}"

@@ -80,6 +80,9 @@ EMPTY = _unusable_data_cause(
 FOREIGN = _unusable_data_cause(
     id="other-cluster", title="A member has the data of another cluster", symptoms=("request cluster ID mismatch",)
 )
+FORKED = _unusable_data_cause(
+    id="member-forked", title="A member has forked from the cluster's history, and has no object that the others lack"
+)
 COPY = _unusable_data_cause(id="data-of-another-member", title="A member has a copy of another member's data directory")
 FORMER = _unusable_data_cause(id="former-member", title="A host has the data of a member that was removed")
 NEVER_STARTED = _unusable_data_cause(
@@ -145,7 +148,7 @@ NEEDED_OBJECT_DELETED = Cause(
 OWN_WRITES = Cause(
     id="newer-data",
     layer=Layer.ETCD,
-    title="A former member has writes that the cluster lacks",
+    title="A host outside the cluster may have writes that the cluster lacks",
     remedy="restore that data, or move it away, before the host joins",
     prevents=frozenset({Need.TRUST_DATA}),
 )

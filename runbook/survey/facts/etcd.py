@@ -22,6 +22,8 @@ EMPTIED = "emptied"
 """The fault of a member without data, whose disk has only an empty database file."""
 COPIED = "copied"
 """The fault of a member whose data was copied from another one. etcd takes its ID from the log, and poses as that."""
+FORKED = "forked"
+"""The fault of a member that has left the cluster's history, and has made only routine changes since."""
 
 
 class MemberDataState(StrEnum):
@@ -103,7 +105,7 @@ class MemberFacts:
     """Whether its host answers, but lacks etcd's settings. No restore can then read its disk."""
     refusal: StartRefusal | None = None
     own_writes: Advice | None = None
-    """Set for a former member with writes that the cluster lacks."""
+    """Set for a former member with writes that the cluster lacks, and for a member that was never compared."""
     blamed: bool = False
     """Whether a CORRUPT alarm applies to it. This is known even if its disk was not read."""
     unexamined: Advice | None = None
@@ -342,6 +344,8 @@ class ClusterFacts:
     """The best backup from before the deletions to undo, if ``snapshot`` is later."""
     unread_source: UnreadSource | None = None
     """What could not be read of the source that the user has named."""
+    forked: tuple[str, ...] | None = None
+    """The members whose writes since a fork are the ``dispute``. None if the disks were not searched for forks."""
 
     @property
     def undo_snapshot(self) -> SnapshotCandidate:

@@ -10,7 +10,7 @@ from runbook.cluster.repair_files import RESET_ADVICE
 from runbook.model.repair import Repair
 from runbook.model.repairs import Add, Fence, Remove, Renew, Replace
 from runbook.survey.cause import NEEDS_TO_GET_NEW_DATA, NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.survey.facts.etcd import FORKED, ClusterFacts, MemberDataState, MemberFacts, list_names
 from runbook.triage.situation import Situation
 from runbook.triage.way import (
     NO_LOGIN,
@@ -187,8 +187,10 @@ def _describe_proof(cluster: ClusterFacts, staying: list[MemberFacts]) -> str:
 
 
 def _describe_loss(members: list[MemberFacts], staying: list[MemberFacts]) -> str:
-    if separate := [member for member in members if member.has_own_cluster]:
+    if separate := [member for member in members if member.has_own_cluster and member.fault != FORKED]:
         return f"only what was written to the separate cluster on {list_names(separate)}"
+    if forked := [member for member in members if member.fault == FORKED]:
+        return f"no object; only the routine changes on {list_names(forked)} since the fork, such as Leases and events"
     is_proven = any(member.data is MemberDataState.INTACT for member in staying)
     return "nothing" if is_proven else "nothing, if the data of the members that stay is intact"
 

@@ -136,7 +136,6 @@ RestoreNeeded WhatIsLost:
 NewerData:
   restores: WhatIsLost, and the rollback's question, name the writes that are lost.
   restart renewCertificates clearAlarm prepareRestore fence: It sets no data aside.
-  remove: It concerns a host outside the member list, and a removal names one inside it.
 SudoRecords:
   rollback: Every command warns at its first recorded session.
 ClusterApi:
