@@ -23,6 +23,17 @@ class KeptEntries(dict):
         for index in [index for index in self if index > last]:
             del self[index]
 
+    @property
+    def first(self):
+        return min(self, default=1)
+
+    @property
+    def last(self):
+        return max(self, default=0)
+
+    def at(self, index):
+        return self.get(index, b"")
+
     def between(self, after, last):
         return ((index, data) for index, data in self.items() if after < index <= last)
 

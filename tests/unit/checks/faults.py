@@ -277,7 +277,7 @@ def former_member_with_a_write(bench: FaultSetup) -> Fault:
     fault = with_data(bench, repair("add: m3"), wal.new_cluster_log().state(1, 0, 1))
     two_members = Result(0, member_json(repair("restart: m1", 2)))
     no_key = Result(0, json.dumps({"header": {"revision": 4711}}))
-    return Fault(fault.plan, replies=[YES], answer=answering({"member": two_members, "get": no_key}))
+    return Fault(fault.plan, replies=[YES, YES], answer=answering({"member": two_members, "get": no_key}))
 
 
 def fresh_hosts(bench: FaultSetup, endpoint: str = "10.0.1.10:6443", files: dict[str, bytes] | None = None) -> Plan:
