@@ -95,5 +95,5 @@ def test_a_fork_without_objects_of_its_own_is_replaced_without_a_question(fresh_
     found = responder.triage("-o", "plans")
     assert found["recommended"] == "replace-member"
     assert found["members"][2]["fault"] == "forked"
-    responder.follow(found["ways"][0])
+    responder.follow(found["ways"]["replace-member"])
     assert_only(responder, "m2")
