@@ -145,6 +145,7 @@ bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 	$(BIN)/python -m tests.bench.staging
 	$(BIN)/python -m tests.bench.outage
 	$(BIN)/python -m tests.bench.reading
+	$(BIN)/python -m tests.bench.dry_run
 	$(BIN)/python -m tests.bench.recovery
 	$(BIN)/python -m tests.bench.copies
 	$(BIN)/python -m tests.bench.unknown

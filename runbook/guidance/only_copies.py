@@ -10,13 +10,13 @@ import os
 from collections.abc import Iterator, Mapping
 from shlex import quote
 
+from runbook.comparison.amount import objects_found
+from runbook.comparison.count import LossCount
 from runbook.guidance import stakes
 from runbook.guidance.before_the_run import hosts_with_other_data
-from runbook.model.counted_loss import LossCount
 from runbook.model.generation import generation_tag
 from runbook.model.hidden_directories import HiddenDirectory, repair_tag
 from runbook.model.kept_files import MANIFESTS_ENDING, Keep, KeepReason
-from runbook.model.loss_amount import objects_found
 from runbook.model.repair_order import nodes_discarding_writes
 from runbook.model.stakes import Loss, Stakes
 from runbook.model.states import FINISHED, NOT_BEGUN, StepState

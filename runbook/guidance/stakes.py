@@ -7,12 +7,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from runbook.comparison.amount import Counted, LossAmount, Uncounted, parse_amount
+from runbook.comparison.count import parse_newer_copies
 from runbook.guidance.findings import problems_to_read
 from runbook.model import check_ids
-from runbook.model.counted_loss import parse_newer_copies
 from runbook.model.events import Event
 from runbook.model.finding import NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
-from runbook.model.loss_amount import Counted, LossAmount, Uncounted, parse_amount
 from runbook.model.plan import Plan
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.stakes import DataState, Loss, OldData, RollbackProspect, ServiceLevel, Stakes

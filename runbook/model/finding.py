@@ -63,7 +63,8 @@ class Rank(StrEnum):
 ADVICE_FOR_LATER: Mapping[str, Any] = {"later": True}
 """The ``data`` of a warning whose advice is for after the restore. The result of the run repeats the advice."""
 SETTLED_BY_RESTORE: Mapping[str, Any] = {"settled": True}
-"""The ``data`` of a warning that the restore itself settles. The result of the run leaves it out."""
+"""The ``data`` of a warning that the restore itself settles, or that is no part of the incident.
+The result of the run leaves it out."""
 NO_ACTION: Mapping[str, Any] = {**SETTLED_BY_RESTORE, "no_action": True}
 """The ``data`` of a warning that the run takes care of. Only JSON, the report and ``--explain`` have it."""
 NO_OLD_DATA: Mapping[str, Any] = {**SETTLED_BY_RESTORE, "no_old_data": True}

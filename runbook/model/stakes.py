@@ -84,7 +84,7 @@ CHANGED_NODES = "changed_nodes"
 class Loss:
     """The objects whose creation, change or deletion is undone, without Leases and events.
 
-    These are the objects that a comparison has found. :mod:`runbook.model.loss_amount` says whether they are all.
+    These are the objects that a comparison has found. :mod:`runbook.comparison.amount` says whether they are all.
     Kubelets keep writing their Nodes, and a list of keys cannot tell a heartbeat from an edit. So existing Nodes are
     counted in ``changed_nodes``, and not in ``changed``. Only the figures for programs add the two together.
     """
@@ -114,9 +114,14 @@ class Loss:
         return figures
 
     @property
+    def total(self) -> int:
+        """The sum of the counts, without the changes to existing Nodes."""
+        return self.created + self.changed + self.deleted
+
+    @property
     def has_objects(self) -> bool:
         """True if any count is above zero."""
-        return bool(self.created or self.changed or self.deleted)
+        return bool(self.total)
 
     def exceeds(self, other: Loss | None) -> bool:
         """Return True if any count is higher. Without other counts, each object is news."""

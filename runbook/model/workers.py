@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from runbook.model.plan import Plan
@@ -17,6 +17,8 @@ UNFIT: Mapping[str, Any] = {"unfit": True}
 """The ``data`` of a finding about a worker that does not work before the run."""
 WORKING, NOT_READY = "working", "not_ready"
 """Keys in a finding's ``data``, each with names of Nodes."""
+PLANNED = "planned"
+"""The key in a finding's ``data`` for :attr:`WorkersBefore.planned`."""
 
 
 def workers_beyond_limit(plan: Plan) -> frozenset[str]:
@@ -38,3 +40,5 @@ class WorkersBefore:
     """When the restore or rollback began, in RFC 3339 and UTC."""
     required: bool = False
     """True in the final checks. Until then, no worker blocks."""
+    planned: Mapping[str, str] = field(default_factory=dict, hash=False)
+    """The plan's worker for each Node that is one."""

@@ -141,7 +141,8 @@ def _require_consent_after_revival(engine: Engine, options: RollbackOptions, con
         if history.is_on_fresh_hosts:
             consent.ask(_format_empty_machines_question(history))
         else:
-            consent.request(assess_rollback(engine.approved_plan, engine.inputs, history, engine.hosts))
+            source_host = options.generation_options.source_host
+            consent.request(assess_rollback(engine.approved_plan, engine.inputs, history, engine.hosts, source_host))
 
 
 def _ask_or_warn(run: runs.Run, history: RunHistory, options: RollbackOptions, consent: Consent) -> None:
@@ -160,7 +161,8 @@ def _ask_or_warn(run: runs.Run, history: RunHistory, options: RollbackOptions, c
     was_served_by_revival = history.was_revived and history.may_have_served and not history.is_on_fresh_hosts
     if consent.ask and (history.is_data_exposed or was_served_by_revival) and not is_same_direction:
         plan, inputs = load_plan_and_inputs(run, history, command)
-        assess = partial(connect_and_assess, assess_rollback, plan, inputs, history, options.without)
+        assessor = partial(assess_rollback, source_host=options.generation_options.source_host)
+        assess = partial(connect_and_assess, assessor, plan, inputs, history, options.without)
         assessment = assess()
         consent.request(replace(assessment, question=lambda: "\n".join([assessment.question(), *warning_rows])))
         if not history.in_outage:

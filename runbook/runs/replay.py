@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from runbook.model.counted_loss import COMPARED_HOSTS, LossCount
+from runbook.comparison.amount import Counted
+from runbook.comparison.count import COMPARED_HOSTS, LossCount
 from runbook.model.events import Event
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.kept_files import KeptPath
-from runbook.model.loss_amount import Counted
 from runbook.model.own_step import SKIPPED_STEPS, header_with_pauses
 from runbook.model.reason import PAUSED
 from runbook.model.run_status import RunStatus, Trigger

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from runbook.base.clock import seconds_between
-from runbook.model.counted_loss import LossCount
+from runbook.comparison.count import LossCount
 from runbook.model.finding import Finding
 from runbook.model.generation import FIRST_GENERATION, OLD_DATA, Generation
 from runbook.model.kept_files import KeptPath

@@ -138,13 +138,23 @@ def keyspace(
     meta: Mapping[bytes, bytes] | None = None,
     members: Mapping[bytes, bytes] | None = None,
     cluster: Mapping[bytes, bytes] | None = None,
+    created_before: Mapping[bytes, int] | None = None,
     **more: Mapping[bytes, bytes],
 ) -> bytes:
-    """A bbolt file with this history; ``meta``, ``members`` and ``cluster`` are these buckets, as are ``more``."""
+    """A bbolt file with this history; ``meta``, ``members`` and ``cluster`` are these buckets, as are ``more``.
+
+    ``created_before`` has the revisions of the creations that were compacted.
+    """
     writer = Writer(page_size)
     if history and history[0][0] > 2 and b"finishedCompactRev" not in (meta or {}):  # or revisions would be missing
         meta = {b"scheduledCompactRev": revision(history[0][0] - 1), **(meta or {})}
-    entries = [(0, revision(m, 0, v is None), key_value(k, v, m, m)) for m, k, v in history]
+    entries = []
+    created = dict(created_before or {})
+    for changed, key, value in history:
+        stored = key_value(key, value, created.setdefault(key, changed), changed)
+        entries.append((0, revision(changed, 0, value is None), stored))
+        if value is None:
+            created.pop(key)
     root: list[Entry] = [(1, b"key", struct.pack("<QQ", writer.tree(entries, fan), 0))]
     others = [(name.encode(), bucket) for name, bucket in more.items()]
     for name, held in ((b"meta", meta), (b"members", members), (b"cluster", cluster), *others):

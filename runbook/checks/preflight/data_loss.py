@@ -1,7 +1,7 @@
 """Report what a restore would lose: the snapshot's age, and all objects created, changed or deleted since.
 
-The keys of the cluster's newest running member are compared with those of the snapshot, by their revisions. The cluster
-goes on writing, so ``runbook.operate.wrap_up.loss_count`` counts again afterwards.
+The keys of the cluster's newest running member are compared with those of the snapshot, whatever its history. The
+cluster goes on writing, so ``runbook.operate.wrap_up.loss_count`` counts again afterwards.
 """
 
 from __future__ import annotations
@@ -12,12 +12,24 @@ from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from runbook.base.text import duration, listed, plural
+from runbook.checks.hazard_findings import warn_of_hazard
 from runbook.checks.preflight import running_keys
 from runbook.checks.preflight.running_keys import KEY_LISTING, RunningKeys, parse_live_keys
 from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.cluster import identity
-from runbook.etcd_files import changes
-from runbook.etcd_files.changes import Changes, Stamp
+from runbook.comparison.changes import VERBS, Changes, compare
+from runbook.comparison.count import SALVAGED
+from runbook.comparison.hazards import HAZARDS, JOBS_RUN_AGAIN
+from runbook.comparison.stamps import Stamp, Stamps, continues, share_a_write
+from runbook.comparison.summary import (
+    count_and_name,
+    describe_by_kind,
+    describe_effects,
+    first_names,
+    has_lost_writes,
+    select_counts,
+    summarize,
+)
 from runbook.etcd_files.format import inventory, outside_keys
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
@@ -26,8 +38,8 @@ from runbook.etcd_files.wal.writes import printable_key
 from runbook.members.recovery.election import Standing
 from runbook.model import check_ids
 from runbook.model.check import Answers
-from runbook.model.counted_loss import SALVAGED, VERBS
 from runbook.model.finding import Finding, Rank, Severity
+from runbook.model.generation import BUMP_UNIT
 from runbook.model.plan import Node, Plan
 from runbook.model.recovery_report import Note, RecoveryReport
 from runbook.model.stakes import CHANGED_NODES, Stakes
@@ -50,44 +62,6 @@ SAVE_FIRST = (
 )
 TRIAGE_FIRST = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
 _DIVERGED = "writes that are only in the diverged data on {}"
-ADVICE_BY_TOPIC = {
-    "namespaces-gone": (
-        "these namespaces are newer than the restored data, and will not exist after the restore",
-        "save their objects first: kubectl get all,configmap,secret -n NAME -o yaml",
-    ),
-    "namespaces-back": ("these deleted namespaces will be back", "no action needed if that is why you restore"),
-    "namespaces-replaced": (
-        "these namespaces were deleted and created again, and the restore returns them to their earlier state",
-        "if you need their present objects, save those first: kubectl get all,configmap,secret -n NAME -o yaml",
-    ),
-    "volumes-gone": (
-        "these PersistentVolumes are newer than the restored data, so the restored cluster will not know them",
-        "save the objects before the restore (kubectl get pv,pvc -A -o yaml); the data on the volumes is not changed",
-    ),
-    "volumes-back": (
-        "the restore brings back the objects of these deleted PersistentVolumes",
-        "the data on these volumes may be gone: check which pods use them, then delete the volumes again",
-    ),
-    "volumes-replaced": (
-        "these PersistentVolumes were deleted and created again, and the restore returns them to their earlier state",
-        "save the objects before the restore (kubectl get pv,pvc -A -o yaml); "
-        "afterwards, check that each one points to the right disk",
-    ),
-    "jobs": (
-        "these Jobs and CronJobs may run again, because the restored data has no record that they ran",
-        "if one of them must not run twice, block it outside the cluster before the restore, "
-        "because it starts as soon as the controllers do",
-    ),
-    "access-back": (
-        "these deleted accounts, bindings, roles and Secrets come back, and grant access again",
-        "after the restore, delete the ones whose access was revoked on purpose",
-    ),
-    "access-changed": (
-        "these accounts, bindings, roles and Secrets get their earlier content back",
-        "after the restore, repeat each change that revoked access or replaced a credential",
-    ),
-}
-"""What each list of :meth:`runbook.etcd_files.changes.Changes.summary` means, and what to do about it."""
 
 
 @dataclass(frozen=True)
@@ -124,7 +98,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         """Report what the restore loses. This only warns: the responder decides which losses are acceptable.
 
         The first finding has the figures: ``taken``, the counts if there are any, and ``why`` they are missing or may
-        be too low. A finding that names objects has ``about``, a key of :data:`ADVICE_BY_TOPIC`.
+        be too low. Each hazard has a finding of its own.
         """
         listings = [
             (node, parse_live_keys(listing.keys, listing.identity)) for node, listing in KEY_LISTING.of(answers).items()
@@ -175,7 +149,12 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         if of_same_cluster := [member for member in running if member.node.name not in foreign]:
             newest = of_same_cluster[0]
             yield from self._compare_with_member(
-                newest.node, newest.data, content, source, _describe_unseen_writes(plan, of_same_cluster), elsewhere
+                newest,
+                content,
+                _read_stamps(content),
+                source,
+                _describe_unseen_writes(plan, of_same_cluster),
+                elsewhere,
             )
             return
         source = replace(source, stakes=_uncompared_stakes([member for _, member in running]))
@@ -211,20 +190,25 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         notes = report.notes
         data_by_note = {note["id"]: note["data"] for note in notes}
         source = _date_built_snapshot(data_by_note, content, now)
-        apart = {node.name: data for node, data in running if _has_other_history(node, data, notes, content)}
-        of_same_history = [member for member in running if member.node.name not in apart]
-        serving = next(iter(of_same_history), None)
-        unseen = _describe_unseen_writes(plan, of_same_history) if serving else ""
+        restored = _read_stamps(content) if running else {}
+        candidates = [member for member in running if _may_be_replaced_cluster(member, notes, content)]
+        comparable = [member for member in candidates if _has_same_history(member.data, restored, content)]
+        # After an earlier restore, the log is of a history that the cluster has left. Its changes are not what is lost.
+        has_left_history = not comparable
+        if has_left_history:
+            comparable = [member for member in candidates if _is_comparable(member.data, restored)]
+        compared = {member.node.name for member in comparable}
+        apart = {node.name: data for node, data in running if node.name not in compared}
+        serving = next(iter(comparable), None)
+        unseen = _describe_unseen_writes(plan, comparable) if serving else ""
         last_revision = data_by_note.get("window", {}).get("last", content.revision)
-        has_written_since = serving and serving.data.revision > last_revision
+        has_written_since = serving and (has_left_history or serving.data.revision > last_revision)
         rivals = listed(name for name, standing in _disk_standings(notes).items() if standing == Standing.OTHER)
         diverged = _DIVERGED.format(rivals) if rivals else ""
         if serving and has_written_since and serving.data.is_complete:
-            if "disk" in data_by_note and "window" not in data_by_note:
+            if "disk" in data_by_note and "window" not in data_by_note and not has_left_history:
                 source = replace(source, stakes=Stakes(outdated_by=serving.node.name))
-            yield from self._compare_with_member(
-                serving.node, serving.data, content, source, unseen, diverged, elsewhere
-            )
+            yield from self._compare_with_member(serving, content, restored, source, unseen, diverged, elsewhere)
         elif _is_from_copy(plan, report) and not serving and "window" not in data_by_note:
             why = "the source is a copy of a data directory, and no etcd with the same history answers"
             yield from self._report_without_counts(content, source, why, _advise_without_counts(plan))
@@ -238,9 +222,9 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
                 uncounted = "any writes after the end of the replayed log"
             elif serving and not is_replaced_data:
                 source = replace(source, compared_with=serving.node.name)
-            summary = data_by_note.get("changes") or {**Changes().summary(), **report.lost}
+            summary = data_by_note.get("changes") or {**summarize(Changes()), **report.lost}
             yield from self._report_counts(source, summary, uncounted, diverged, elsewhere)
-            if uncounted and not changes.describe_effects(summary):
+            if uncounted and not describe_effects(summary):
                 yield from self._warn_of_unfinished_jobs(content)
         yield from (self._warn_of_diverged_member(name, data) for name, data in apart.items())
         yield from (self._report_note(note) for note in notes if note["id"] not in ("changes", *VERBS))
@@ -284,10 +268,12 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
             yield self.warns("", saw, do, {"united": True})
 
     def _compare_with_member(
-        self, node: Node, live: RunningKeys, content: Content, source: _RestoredData, *elsewhere: str
+        self, member: _RunningMember, content: Content, restored: Stamps, source: _RestoredData, *elsewhere: str
     ) -> Iterator[Finding]:
+        node, live = member
         gap = live.revision - content.revision
-        if gap < 0:
+        has_same_history = _has_same_history(live, restored, content)
+        if gap < 0 and (has_same_history or not _is_comparable(live, restored)):
             why = (
                 f"etcd on {node.name} is at revision {live.revision}, below the snapshot's {content.revision}: it "
                 "started with an empty disk, or is behind, or the snapshot is from another cluster"
@@ -295,9 +281,9 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
             do = "check that the snapshot is from this cluster; `runbook triage` shows whether a disk has newer data"
             yield from self._report_without_counts(content, replace(source, stakes=_uncompared_stakes([live])), why, do)
             return
-        source = replace(
-            source, description=f"{source.description}, {plural(gap, 'revision')} before the current one on {node.name}"
-        )
+        if has_same_history:
+            distance = f"{plural(gap, 'revision')} before the current one on {node.name}"
+            source = replace(source, description=f"{source.description}, {distance}")
         if content.prefix != live.prefix:
             yield from self._report_without_counts(
                 content, source, f"objects below {content.prefix} are not listed", SAVE_FIRST
@@ -306,17 +292,18 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         if not live.is_complete:
             yield from self._report_without_counts(content, source, live.why, SAVE_FIRST)
             return
-        restored = _read_stamps(content)
-        unfinished = {key.encode() for key in content.unfinished_jobs}
+        unfinished_jobs = {key.encode() for key in content.unfinished_jobs}
+        summary = summarize(compare(replaced=live.keys, served=restored, unfinished_jobs=unfinished_jobs))
         why = ""
         is_unknown_member = content.members and live.member not in {member.id for member in content.members}
-        if not changes.continues(live.keys, restored, content.revision) or is_unknown_member:
+        # Only a bump keeps two histories from using one revision for different writes.
+        is_bumped_fork = gap >= BUMP_UNIT and share_a_write(live.keys, restored)
+        if (is_unknown_member or not has_same_history) and not (is_bumped_fork and has_lost_writes(summary)):
             why = (
                 f"later writes in the snapshot's own cluster (etcd on {node.name} has another history, "
                 "because it was restored, started empty, or belongs to another cluster)"
             )
         source = replace(source, compared_with=node.name)
-        summary = changes.compare(restored, live.keys, unfinished.__contains__).summary()
         outside = _describe_outside_keys(live, content) if gap or why else ""
         yield from self._report_counts(source, summary, why, outside, *elsewhere)
 
@@ -326,10 +313,10 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         ``uncounted`` describes what the counts leave out, and is "" for nothing.
         """
         why = ", and ".join(filter(None, uncounted))
-        data = {**source.data(), **changes.select_counts(summary), "kinds": summary["kinds"]}
+        data = {**source.data(), **select_counts(summary), "kinds": summary["kinds"]}
         data |= {"at_least": bool(why), "why": why}
-        if counts := changes.describe_by_kind(summary):
-            counts += f"; for example: {changes.first_names(summary)}"
+        if counts := describe_by_kind(summary):
+            counts += f"; for example: {first_names(summary)}"
             lacking = "Leases, events, changes to existing Nodes" + (f", and {why}" if why else "")
             saw = f"{source.description}; changes since then: {counts}; not counted: {lacking}"
             yield replace(self.warns("", saw, SAVE_FIRST, data), stakes=source.stakes)
@@ -338,9 +325,9 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
             if summary.get(CHANGED_NODES):
                 outcome += "; changes to existing Nodes, such as heartbeats, are not counted"
             yield self.ok("", f"{source.description}; {outcome}", data)
-        for topic, objects in summary["named"].items():
-            saw, do = ADVICE_BY_TOPIC[topic]
-            yield self.warns("", f"{saw}: {changes.format_names(objects)}", do, {"about": topic, **objects})
+        for hazard_id, objects in summary["named"].items():
+            if hazard_id in HAZARDS:  # a kept copy's report may be of a later release
+                yield warn_of_hazard(self, HAZARDS[hazard_id], **objects)
 
     def _report_without_counts(self, content: Content, source: _RestoredData, why: str, do: str) -> Iterator[Finding]:
         saw = f"{source.description}; cannot find out what has changed since then: {why}"
@@ -350,9 +337,8 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
     def _warn_of_unfinished_jobs(self, content: Content) -> Iterator[Finding]:
         """Warn of the Jobs that had not ended. Without the later changes, any of them may have ended since."""
         if content.unfinished_jobs:
-            jobs = changes.count_and_name([key.encode() for key in content.unfinished_jobs])
-            saw = f"these Jobs are unfinished in the restored data, and may run again: {changes.format_names(jobs)}"
-            yield self.warns("", saw, ADVICE_BY_TOPIC["jobs"][1], {"about": "jobs", **jobs})
+            jobs = count_and_name([key.encode() for key in content.unfinished_jobs])
+            yield warn_of_hazard(self, JOBS_RUN_AGAIN, **jobs)
 
 
 def _is_from_copy(plan: Plan, report: RecoveryReport) -> bool:
@@ -384,12 +370,16 @@ def _disk_standings(notes: Sequence[Note]) -> dict[str, str]:
     return {note["data"]["name"]: note["data"].get("standing", "") for note in notes if note["id"] == "disk"}
 
 
-def _read_stamps(content: Content) -> dict[bytes, Stamp]:
-    return {
-        key: Stamp(revision)
+def _read_stamps(content: Content) -> Stamps:
+    stamps = {
+        key: Stamp(revision, revision)
         for key, revision in inventory.unpack(content.inventory)
         if not key.startswith(CONSTANTLY_WRITTEN_KEYS)
     }
+    for key, created in inventory.unpack(content.created):
+        if key in stamps:
+            stamps[key] = Stamp(stamps[key].changed, created)
+    return stamps
 
 
 def _describe_outside_keys(live: RunningKeys, content: Content) -> str:
@@ -406,7 +396,7 @@ def _describe_unseen_writes(plan: Plan, members: RunningMembers) -> str:
     rivals = [
         node.name
         for node, data in others
-        if data.is_complete and not changes.continues(newest.data.keys, data.keys, data.revision)
+        if data.is_complete and not continues(newest.data.keys, data.keys, data.revision)
     ]
     if rivals:
         return _DIVERGED.format(listed(rivals))
@@ -471,16 +461,24 @@ def _is_usable(disk: Mapping[str, Any]) -> bool:
     return whole_log and bool(disk.get("revision")) and disk.get("standing") in (Standing.SAME, Standing.BEHIND)
 
 
-def _has_other_history(node: Node, live: RunningKeys, notes: Sequence[Note], content: Content) -> bool:
-    """Return True if this running member is not of the history from which the snapshot was built."""
-    standings = (note["data"].get("standing") for note in notes if note["data"].get("name") == node.name)
-    if any(standing in ("empty", "other") for standing in standings):
-        return True
-    if running_keys.find_mismatch(live, content):
-        return True
+def _may_be_replaced_cluster(member: _RunningMember, notes: Sequence[Note], content: Content) -> bool:
+    """Return False if this running member is of another cluster, or has lost the election among the disks."""
+    standings = (note["data"].get("standing") for note in notes if note["data"].get("name") == member.node.name)
+    if any(standing in (Standing.EMPTY, Standing.OTHER) for standing in standings):
+        return False
+    return not running_keys.find_mismatch(member.data, content)
+
+
+def _has_same_history(live: RunningKeys, restored: Stamps, content: Content) -> bool:
+    """Return True if the running member's data continues the restored data, or is continued by it."""
     if live.revision >= content.revision:
-        return not changes.continues(live.keys, _read_stamps(content), content.revision)
-    return live.is_complete and not changes.continues(_read_stamps(content), live.keys, live.revision)
+        return continues(live.keys, restored, content.revision)
+    return not live.is_complete or continues(restored, live.keys, live.revision)
+
+
+def _is_comparable(live: RunningKeys, restored: Stamps) -> bool:
+    """Return True if a member of another history has listed all its keys, and has forked from the restored data."""
+    return live.is_complete and share_a_write(live.keys, restored)
 
 
 def _describe_age(timestamp: float, now: float, evidence: str) -> str:

@@ -43,7 +43,7 @@ from runbook.hosts.commands import (
 )
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered, plan_hosts
-from runbook.model.finding import ADVICE_FOR_LATER, Finding, Rank, Severity, TriageAdvice
+from runbook.model.finding import SETTLED_BY_RESTORE, Finding, Rank, Severity, TriageAdvice
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
@@ -419,7 +419,7 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
             versions = listed(f"{host} {format_version(version)}" for host, version in running.items())
             do = "after this run, finish the etcd upgrade"
             yield self.warns(
-                "", f"the hosts run different versions of etcd: {versions}", do, ADVICE_FOR_LATER, rank=Rank.MINOR
+                "", f"the hosts run different versions of etcd: {versions}", do, SETTLED_BY_RESTORE, rank=Rank.MINOR
             )
 
     def _warn_of_unknown_version(self, plan: Plan, node: Node) -> Finding:
@@ -443,7 +443,7 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
         if bugs := known_bugs(server, *tool_versions):
             saw = f"etcd is {format_version(server)}{evidence}; etcd or its tools have known bugs: {'; '.join(bugs)}"
             do = f"after this run, upgrade etcd and its tools to {format_version(recommended_version(server))} or later"
-            return self.warns(node.name, saw, do, ADVICE_FOR_LATER, rank=Rank.MINOR)
+            return self.warns(node.name, saw, do, SETTLED_BY_RESTORE, rank=Rank.MINOR)
         return self.ok(node.name, f"etcd and its tools are {series} (etcd {format_version(server)}{evidence})")
 
 

@@ -14,8 +14,7 @@ from runbook.cluster import clients, identity, key_listing
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import ClusterProfile, Identity
 from runbook.cluster.member_questions import QUERY_TIMEOUT
-from runbook.etcd_files import changes
-from runbook.etcd_files.changes import Changes, Stamp
+from runbook.comparison.stamps import Stamp, counts_as_loss, last_write
 from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.object_names import kind_of
@@ -160,17 +159,6 @@ def revisions_at_stake(members: Sequence[RunningKeys]) -> Stakes:
 def _checksum(member: RunningKeys) -> str:
     checksum = hashlib.sha256()
     for key, stamp in sorted(member.keys.items()):
-        if changes.counts_as_loss(key, member.keys):
-            checksum.update(b"%d %s\n" % (changes.last_write(key, stamp), key))
+        if counts_as_loss(key, member.keys):
+            checksum.update(b"%d %s\n" % (last_write(key, stamp), key))
     return checksum.hexdigest()[:32]
-
-
-def find_writes_since(live: RunningKeys, since: int) -> Changes:
-    """Return the writes to the running cluster after a revision, without deletions."""
-    newer = {
-        key: stamp
-        for key, stamp in live.keys.items()
-        if stamp.changed > since and changes.counts_as_loss(key, live.keys)
-    }
-    created = [key for key, stamp in newer.items() if stamp.created > since]
-    return Changes(created, [key for key, stamp in newer.items() if stamp.created <= since])

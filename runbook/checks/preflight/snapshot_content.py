@@ -17,6 +17,7 @@ from enum import Enum, auto
 from runbook.base.text import list_first_few, listed, plural
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG, bundled_control_plane
+from runbook.checks.hazard_findings import warn_of_hazard
 from runbook.checks.preflight.earlier_restores import CLUSTER_UID
 from runbook.checks.surveyed import (
     LookingCheck,
@@ -25,6 +26,7 @@ from runbook.checks.surveyed import (
 )
 from runbook.cluster import etcd_versions
 from runbook.cluster.tested_versions import parse_series
+from runbook.comparison.hazards import OTHER_KUBERNETES
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.address import Address
 from runbook.model import check_ids
@@ -212,6 +214,7 @@ class SnapshotContent(ContentCheck, id=check_ids.SNAPSHOT_CONTENT):
         )
         if version:
             yield from self._judge_versions(plan, content, answers)
+        yield from self._compare_kubernetes(content, answers)
         in_snapshot = {member.name for member in content.members} | {
             url for member in content.members for url in member.peer_urls
         }
@@ -222,6 +225,19 @@ class SnapshotContent(ContentCheck, id=check_ids.SNAPSHOT_CONTENT):
             yield self.warns("", saw, "make sure that the snapshot is from this cluster", rank=Rank.OTHER_CLUSTER)
         if not content_flaws:
             yield self.ok("", summary, {CLUSTER_UID: content.identity.uid})
+
+    def _compare_kubernetes(self, content: Content, answers: Answers) -> Iterator[Finding]:
+        """Warn if an API server has another minor version of Kubernetes than the snapshot's kubeadm-config."""
+        snapshot_series = parse_series(content.kubernetes_version)
+        hosts_by_series: dict[str, list[str]] = {}
+        for node, config in CONFIG.of(answers).items():
+            series = parse_series(config.api.version) if config.api else None
+            if series and series != snapshot_series:
+                hosts_by_series.setdefault("{}.{}".format(*series), []).append(node.name)
+        if snapshot_series and hosts_by_series:
+            versions = [f"{series} on {listed(hosts)}" for series, hosts in hosts_by_series.items()]
+            versions.append("but {}.{} in the restored data".format(*snapshot_series))
+            yield warn_of_hazard(self, OTHER_KUBERNETES, versions)
 
     def _judge_versions(self, plan: Plan, content: Content, answers: Answers) -> Iterator[Finding]:
         """Block on a version that the host's etcd refuses, and warn about any other minor version."""

@@ -1,4 +1,4 @@
-"""Note which workers work before the outage, so that the final checks wait only for those."""
+"""Name the workers that the plan lacks, and note which workers work, so that the final checks wait only for those."""
 
 from __future__ import annotations
 
@@ -7,18 +7,20 @@ from dataclasses import dataclass, replace
 
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError
-from runbook.checks.facts.cluster import LISTING_SECONDS
+from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, LISTING_SECONDS
+from runbook.checks.hazard_findings import warn_of_hazard
 from runbook.checks.preflight.node_names import find_node_name, match_workers
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Fact, Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, on_api_hosts
 from runbook.cluster import clients, kubernetes, node_listing
+from runbook.comparison.hazards import WORKERS_UNPLANNED
 from runbook.hosts.commands import is_api_host, read_only_script
 from runbook.model import check_ids
 from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.workers import MAX_PARALLEL_WORKERS, NOT_READY, WORKING, workers_beyond_limit
+from runbook.model.workers import MAX_PARALLEL_WORKERS, NOT_READY, PLANNED, WORKING, workers_beyond_limit
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 LEASES_PATH = node_listing.HEARTBEATS.partition("?")[0]
@@ -55,7 +57,7 @@ def _shared_lease_questions(target: Target, cluster: str) -> dict[str, Command]:
 def _watch_workers(visit: Visit) -> Collecting[WorkerNodes]:
     """Watch one heartbeat if there are workers without a login: a dead Node stays Ready for a while."""
     target = visit.target
-    listing = (yield {"listing": node_listing.nodes_question(target, LISTING_SECONDS, early=True)})["listing"]
+    listing = (yield {"listing": _nodes_question(target)})["listing"]
     nodes = _parse_workers(target.plan, listing)
     ready_nodes = [node for node in nodes if node.ready]
     if len(match_workers(target.plan, ready_nodes)) == len(ready_nodes):
@@ -98,11 +100,55 @@ class Workers(Surveyed, id=check_ids.WORKERS):
             )
             yield self.ok("", saw)
         if nodes:
-            alive = {*longest.renewing, *match_workers(plan, nodes)}
+            planned = match_workers(plan, nodes)
+            alive = {*longest.renewing, *planned}
             working = [node.name for node in nodes if node.ready and node.name in alive]
-            data = {WORKING: working, NOT_READY: [node.name for node in nodes if not node.ready]}
+            not_ready = [node.name for node in nodes if not node.ready]
+            data = {WORKING: working, NOT_READY: not_ready, PLANNED: planned}
             ready_count = sum(node.ready for node in nodes)
             yield self.ok("", f"Ready before the outage: {ready_count} of {plural(len(nodes), 'worker')}", data)
+
+
+def _nodes_question(target: Target) -> Command:
+    return node_listing.nodes_question(target, LISTING_SECONDS, early=True)
+
+
+def _list_workers(visit: Visit) -> Collecting[Sequence[kubernetes.KubeNode]]:
+    """List the workers, but do not wait a second time for an API server that has not listed the control planes."""
+    control_planes = yield from CONTROL_PLANE_NODES.collect(visit)
+    if control_planes.error:
+        return ()
+    listing = (yield {"listing": _nodes_question(visit.target)})["listing"]
+    return _parse_workers(visit.target.plan, listing)
+
+
+LISTED_WORKERS = Fact(
+    "listed_workers",
+    "the workers",
+    Cost.REQUEST,
+    _list_workers,
+    on_api_hosts,
+    lambda target: [_nodes_question(target)],
+    keeps_failures=True,
+)
+
+
+class WorkersInPlan(Surveyed, id="WorkersInPlan"):
+    """Every worker that is Ready is in the plan."""
+
+    advice = "Add the workers to `spec.workers`, or restart their kubelets after the run."
+    severity = Severity.WARNS
+    skip_on_catch_up = True
+    collectors = (LISTED_WORKERS,)
+
+    def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Judge the longest list, because a wiped host may serve an empty cluster."""
+        ready = [node for node in max(LISTED_WORKERS.of(answers).values(), key=len, default=()) if node.ready]
+        planned = match_workers(plan, ready)
+        if unplanned := [node.name for node in ready if node.name not in planned]:
+            yield warn_of_hazard(self, WORKERS_UNPLANNED, unplanned)
+        else:
+            yield self.ok("", "no API server lists a Ready worker that the plan lacks")
 
 
 def now_and_later(now: Command) -> dict[str, Command]:

@@ -107,7 +107,7 @@ class NodesReady(ClusterCheck, id="NodesReady"):
         """Block on Nodes that are not ready, and give the reason. Absent nodes are ignored.
 
         Control planes outside the plan only warn: after a restore on the survivors, the dead ones never become ready.
-        So do workers that were not seen to work before the run.
+        So do workers that were not seen to work before the run, and those outside the plan that have lost their Node.
         """
         try:
             reasons = _explain_nodes(plan, answers)
@@ -125,6 +125,8 @@ class NodesReady(ClusterCheck, id="NodesReady"):
         late = [node for node in kube_nodes if reasons[node] and node.name not in absent | outside]
         expected = planned | _find_expected_nodes(plan, inputs, late)
         awaited = {node.name: reasons[node] for node in late if node.name in expected}
+        missing = sorted(set(inputs.workers.working) - {node.name for node in kube_nodes})
+        awaited |= {name: "it has no Node" for name in missing if _must_register_again(name, inputs)}
         pause = min(GRACE_SECONDS, len(kube_nodes) / NODES_PER_SECOND)
         if awaited:
             host = next((node for node in plan.api_hosts if find_node_name(node, kube_nodes) in awaited), None)
@@ -136,6 +138,10 @@ class NodesReady(ClusterCheck, id="NodesReady"):
             yield self.ok("", f"{plural(sum(not why for why in reasons.values()), 'node')} Ready{without}")
         if gone := [node.name for node in kube_nodes if reasons[node] and node.name in outside]:
             yield self._warn_of_gone_control_planes(plan, gone, kube_nodes)
+        if unregistered := some([name for name in missing if name not in awaited]):
+            saw = f"these workers were Ready before the run, and have no Node now: {unregistered}"
+            do = f"restart the kubelet on these workers, because they have no Node until then: {unregistered}"
+            yield self.warns("", saw, do, ADVICE_FOR_LATER)
         if excused := some([node.name for node in late if node.name not in awaited]):
             saw = f"these nodes are not Ready, and runbook did not see them working before the run either: {excused}"
             do = (
@@ -198,6 +204,12 @@ def _find_expected_nodes(plan: Plan, inputs: RunInputs, nodes: Sequence[kubernet
         return node.name in working or (node.name in workers and not was_down_in_snapshot)
 
     return {node.name for node in nodes if node.control_plane or has_worked(node)}
+
+
+def _must_register_again(node_name: str, inputs: RunInputs) -> bool:
+    """Return True for the Node of a worker whose kubelet the run restarts. A kubelet registers once for each start."""
+    worker = inputs.workers.planned.get(node_name)
+    return worker is not None and worker not in (*inputs.workers.unfit, *inputs.absent)
 
 
 def _find_unplanned_control_planes(plan: Plan, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:

@@ -24,7 +24,13 @@ from runbook.cluster.identity import Identity
 from runbook.etcd_files.format import lease_clock
 from runbook.etcd_files.format.auth_users import roles_by_user
 from runbook.etcd_files.format.bolt import Database
-from runbook.etcd_files.format.identity_keys import authorities_of, identity_of, join_authorities_of, prefix_of
+from runbook.etcd_files.format.identity_keys import (
+    authorities_of,
+    identity_of,
+    join_authorities_of,
+    kubernetes_version_of,
+    prefix_of,
+)
 from runbook.etcd_files.format.tally import Tally, as_text, count_live, kind_path_of
 
 CONTENT_ATTRIBUTES = 4
@@ -125,6 +131,8 @@ class Content:
     """The IDs of former members."""
     outside: tuple[str, ...] = field(default=(), compare=False)
     """The first prefixes of the live keys outside ``prefix``."""
+    kubernetes_version: str = field(default="", compare=False)
+    """The one in kubeadm-config; "" if it is unknown."""
 
     @staticmethod
     def from_json(text: str) -> Content:
@@ -236,6 +244,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         prefix=prefix,
         authorities=authorities_of(tally.identifying),
         join_authorities=join_authorities_of(tally.identifying),
+        kubernetes_version=kubernetes_version_of(tally.identifying),
         lacks=tally.missing_revisions,
         touched=before,
         unfinished_jobs=tuple(sorted(tally.unfinished_jobs)),

@@ -22,6 +22,7 @@ from runbook.model.step import Result
 
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----")
 _CA_DATA = re.compile(rb"certificate-authority-data: ([A-Za-z0-9+/=]+)")
+_KUBERNETES_VERSION = re.compile(rb"kubernetesVersion: (v[0-9]{1,3}\.[0-9]{1,3}\.[0-9]{1,3})")
 
 
 def identity_of(values: Mapping[bytes, bytes]) -> Identity:
@@ -57,6 +58,15 @@ def join_authorities_of(values: Mapping[bytes, bytes]) -> tuple[str, ...]:
             with contextlib.suppress(ValueError):
                 return tuple(pem.decode() for pem in _CERTIFICATE.findall(base64.b64decode(encoded[-1])))
     return ()
+
+
+def kubernetes_version_of(values: Mapping[bytes, bytes]) -> str:
+    """Return the version of Kubernetes in kubeadm-config; "" if that is missing or encrypted."""
+    for key, value in values.items():
+        # An annotation may have an older copy. The data comes after it.
+        if is_kubeadm_config(key) and (versions := _KUBERNETES_VERSION.findall(value)):
+            return str(versions[-1].decode())
+    return ""
 
 
 def etcdctl_arguments(prefix: str, revision: int = 0) -> list[tuple[str, ...]]:

@@ -10,6 +10,7 @@ from typing import Any
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of
 from runbook.etcd_files.objects import cleaning
+from runbook.etcd_files.objects.controlled import is_finished
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.index import Index, label
 from runbook.etcd_files.objects.key_table import EntryLocation, pair_keys
@@ -89,8 +90,11 @@ def _compare_object(key: bytes, before: Index, after: Index, everything: bool, s
         old, new = before.object(key), after.object(key)
     except Refused as error:
         return ObjectChange(label(key), unreadable=error.reference)
+    # Whether a Job has ended is no routine change, because the Job runs again without that record.
+    has_ended = key.startswith(b"/registry/jobs/") and is_finished(key, old.body) != is_finished(key, new.body)
+    routine = cleaning.BOOKKEEPING if has_ended else (*cleaning.BOOKKEEPING, ("status",))
     for body in () if everything else (old.body, new.body):
-        cleaning.strip(body, (*cleaning.BOOKKEEPING, ("status",)))
+        cleaning.strip(body, routine)
     differences = list(_find_differences("", old.body, new.body))
     if not show_secrets and (cleaning.is_secret(key, old.body) or cleaning.is_secret(key, new.body)):
         for difference in differences:

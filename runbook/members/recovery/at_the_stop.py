@@ -13,8 +13,8 @@ from runbook.base.errors import Refused
 from runbook.base.text import listed
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import is_kubeadm_config, is_workload
-from runbook.etcd_files import changes
-from runbook.etcd_files.changes import Changes, Stamp
+from runbook.comparison.changes import Changes, compare
+from runbook.comparison.stamps import Stamp, continues, last_write, share_a_write
 from runbook.etcd_files.format.bolt_writer import write_snapshot
 from runbook.etcd_files.format.identity_keys import prefix_of
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
@@ -76,7 +76,7 @@ class LossAtStop:
     def written_after(self, revision: int) -> list[bytes]:
         """Return the lost objects that were created or changed after this revision."""
         keys = [*self.changes.created, *self.changes.changed] if self.changes else []
-        return [key for key in keys if changes.last_write(key, self.stamps[key]) > revision]
+        return [key for key in keys if last_write(key, self.stamps[key]) > revision]
 
 
 @dataclass(frozen=True)
@@ -185,31 +185,17 @@ def _count_in_history(
 
 def compare_keys(member: str, last: LiveKeys, restored: LiveKeys) -> LossAtStop:
     """Return what the snapshot lacks of a member's last keys. It is "nothing" only with the proof."""
-    if last.revision < restored.revision and changes.continues(restored.stamps, last.stamps, last.revision):
-        return replace(_compare_lower_revision(member, last, restored), stamps=last.stamps)
-    undone = changes.compare(restored.stamps, last.stamps, restored.unfinished_jobs.__contains__)
-    return LossAtStop(
-        undone, member, last.revision, was_restored=_was_restored_since(last, restored), stamps=last.stamps
-    )
+    changes = compare(replaced=last.stamps, served=restored.stamps, unfinished_jobs=restored.unfinished_jobs)
+    loss = LossAtStop(changes, member, last.revision, stamps=last.stamps)
+    if last.revision >= restored.revision or not continues(restored.stamps, last.stamps, last.revision):
+        return replace(loss, was_restored=_was_restored_since(last, restored))
 
-
-def _compare_lower_revision(member: str, last: LiveKeys, restored: LiveKeys) -> LossAtStop:
-    """Return what is lost from a member whose revision is lower than that of the restored data.
-
-    Either the member was behind, or it has used revisions again after a restore without a bump. Its last write shows
-    which is the case.
-    """
+    # Either the member was behind, or it has used revisions again after a restore without a bump.
+    # Its last write shows which is the case.
     newest = max(last.stamps, key=lambda key: last.stamps[key].changed, default=None)
     if newest is None or restored.has_write(newest, last.stamps[newest]):
-        return LossAtStop(Changes(), member, last.revision)
-    unproven = [key for key, stamp in last.stamps.items() if not restored.has_write(key, stamp)]
-    created = [key for key in unproven if key not in restored.stamps]
-    changed = [key for key in unproven if key in restored.stamps]
-    loss = LossAtStop(
-        Changes.from_keys(created, changed, (), restored.unfinished_jobs.__contains__, last.stamps),
-        member,
-        last.revision,
-    )
+        return replace(loss, changes=Changes())
+    loss.changes = changes.only({key for key, stamp in last.stamps.items() if not restored.has_write(key, stamp)})
     if last.stamps[newest].changed <= restored.compacted:
         loss.doubt = f"if {member} was only behind, the cluster itself has deleted or changed these before the snapshot"
     return loss
@@ -260,7 +246,7 @@ def _describe_gap_on_other_members(
 def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[bytes]]) -> LossAtStop | None:
     """Count the loss of members that were stopped in good order. Others give None, and need :func:`count_loss`.
 
-    All members are of one cluster and stopped at about the same entry, the snapshot is of their history, and one
+    All members are of one cluster and stopped at about the same entry, the snapshot is of their cluster, and one
     database has every write of every log. Then there is nothing to elect or to replay, and no log has to travel.
     """
     in_parallel(disks, Disk.read_position)
@@ -280,7 +266,8 @@ def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[byte
     except (Refused, Unreadable, SourceError):
         return None
     restored = read_stored_keys(snapshot())
-    if not _continues(last, restored):
+    is_same_cluster = share_a_write(last.stamps, restored.stamps) and not _is_another_cluster(last, restored)
+    if not is_same_cluster or last.revision < restored.revision:
         return None
     return compare_keys(best.name, last, restored)
 
@@ -395,12 +382,19 @@ def _continues(member_keys: LiveKeys, restored: LiveKeys) -> bool:
 
     An etcd that kubeadm did not set up looks like an empty cluster, even if the snapshot is of its history.
     """
-    shares_write = any(restored.stamps.get(key) == stamp for key, stamp in member_keys.stamps.items())
     return (
-        shares_write
+        share_a_write(member_keys.stamps, restored.stamps)
         and member_keys.revision >= restored.revision
-        and changes.continues(member_keys.stamps, restored.stamps, restored.revision)
+        and continues(member_keys.stamps, restored.stamps, restored.revision)
     )
+
+
+def read_newest_keys(disks: Sequence[Disk]) -> LiveKeys | None:
+    """Return the last keys of the member with the newest data; None if no disk can be read. Raises OSError."""
+    read_ends(disks)
+    history = _choose_history(disks, disks)
+    readable_member = read_last_keys(history.members) if history else None
+    return readable_member[1] if readable_member else None
 
 
 def read_last_keys(history: Sequence[Disk], *, may_run: bool = False) -> tuple[Disk, LiveKeys] | None:

@@ -6,7 +6,9 @@ from collections.abc import Iterator, Sequence
 from typing import IO
 
 from runbook.base.text import listed, plural
-from runbook.etcd_files import changes
+from runbook.comparison.changes import compare
+from runbook.comparison.stamps import NODES
+from runbook.comparison.summary import count_and_name, format_names
 from runbook.etcd_files.format.object_names import ROUTINE_KEYS
 from runbook.etcd_files.wal.summary import LogTail
 from runbook.members.recovery.at_the_stop import LiveKeys, read_last_keys, read_stored_keys
@@ -155,24 +157,23 @@ def _note_diverged_writes(
     Only the content counts, because the revisions of two histories cannot be compared.
     """
     restored_stamps = restored.stamps
+    changes = compare(replaced=diverged.stamps, served=restored_stamps)
     own_writes = [
         key
-        for key, stamp in diverged.stamps.items()
-        if key not in restored_stamps or restored_stamps[key].digest != stamp.digest
+        for key in (*changes.created, *changes.changed)
+        if key not in restored_stamps or restored_stamps[key].digest != diverged.stamps[key].digest
     ]
     own_writes.sort(key=lambda key: (key.startswith(ROUTINE_KEYS), -diverged.stamps[key].changed))
-    named, lacks = (
-        changes.count_and_name(own_writes),
-        changes.count_and_name([key for key in restored_stamps if key not in diverged.stamps]),
-    )
-    counted = [key for key in own_writes if not (key.startswith(changes.NODES) and key in restored_stamps)]
+    named = count_and_name(own_writes)
+    lacks = count_and_name([key for key in changes.deleted if key not in diverged.stamps])
+    counted = [key for key in own_writes if not (key.startswith(NODES) and key in restored_stamps)]
     saw = f"the diverged data, on {listed(hosts)}, now has {plural(len(counted), 'object')} with writes of its own"
     if counted:
-        saw += f", which are given up; the latest first: {changes.format_names(changes.count_and_name(counted))}"
+        saw += f", which are given up; the latest first: {format_names(count_and_name(counted))}"
     elif own_writes:
         saw += ", apart from changes to existing Nodes, such as heartbeats"
     if lacks["count"]:
-        saw += f"; it has deleted, or never had: {changes.format_names(lacks)}"
+        saw += f"; it has deleted, or never had: {format_names(lacks)}"
     do = (
         f"save what you need first, with `runbook snapshot extract` from member://{member}; "
         "while that cluster serves, it takes further writes"

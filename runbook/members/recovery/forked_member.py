@@ -13,7 +13,7 @@ from typing import NamedTuple
 from runbook.base.errors import Refused
 from runbook.base.text import list_first_few, plural
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.etcd_files.changes import NODES, counts_as_loss, mirroring_node
+from runbook.comparison.stamps import NODES, counts_as_loss, mirroring_node
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.etcd_files.wal import requests
 from runbook.hosts.upload import SourceError

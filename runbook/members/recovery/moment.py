@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
@@ -232,20 +231,12 @@ def _find_revision_before_emptying(keyspace: Keyspace, deletion: KeyChange) -> i
     return revision - 1
 
 
-def changes_between(keyspace: Keyspace, after: int, last: int) -> Iterator[tuple[str, bytes]]:
-    """Yield each key that differs between two revisions: created, changed or deleted. Not Leases and events."""
+def list_keys_that_differ(keyspace: Keyspace, after: int, last: int) -> list[bytes]:
+    """Return the keys that differ between two revisions, without Leases and events."""
     exists: dict[bytes, bool] = {}
     existed: dict[bytes, bool] = {}
     for change in itertools.takewhile(lambda change: change.revision > after, keyspace.newest_first()):
         if change.revision <= last and not change.key.startswith(CONSTANTLY_WRITTEN_KEYS):
             exists.setdefault(change.key, not change.deletes)
             existed[change.key] = change.parse().version != 1
-    for key in sorted(exists):
-        if exists[key] or existed[key]:
-            yield _name_change(existed=existed[key], exists=exists[key]), key
-
-
-def _name_change(*, existed: bool, exists: bool) -> str:
-    if not existed:
-        return "created"
-    return "changed" if exists else "deleted"
+    return [key for key in sorted(exists) if exists[key] or existed[key]]

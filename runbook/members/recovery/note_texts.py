@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from runbook.base.text import list_first_few
-from runbook.etcd_files.changes import is_written_by_cluster
+from runbook.comparison.stamps import is_written_by_cluster
 from runbook.etcd_files.format.object_names import kind_of, name_of
 from runbook.etcd_files.wal.writes import printable_key
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import itertools
 import os
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -12,19 +13,20 @@ from typing import IO
 from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.base.text import revisions
-from runbook.etcd_files import changes
-from runbook.etcd_files.changes import JOBS, Changes, mirroring_node
+from runbook.comparison.changes import Changes, compare
+from runbook.comparison.stamps import JOBS, Stamp, mirroring_node
+from runbook.comparison.summary import describe_effects, summarize
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.bolt_writer import Pair, write_snapshot
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.etcd_files.format.protobuf import has_job_ended
 from runbook.etcd_files.wal import requests
 from runbook.etcd_files.wal.entries import Entries
 from runbook.etcd_files.wal.records import MAX_RECORD_BYTES, encode_message, parse_numbers
 from runbook.etcd_files.wal.writes import printable_key
 from runbook.members.recovery import moment
-from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.keyspace import KeyChange, Keyspace
 from runbook.members.recovery.note_texts import MAX_EXAMPLES, MAX_NAMES, describe_by_kind, printable_names
-from runbook.model.counted_loss import VERBS
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
 
@@ -177,7 +179,7 @@ def _note_moment(
         report.add_note("skew", saw, "to be exact, take a revision from `runbook history`", seconds=window.skew)
     if recovery.until:
         report.add_note("window", f"this source can restore {window}", first=window.first, last=window.last)
-    if recovery.base and (kept := [key for _, key in moment.changes_between(keyspace, window.first, revision)]):
+    if recovery.base and (kept := moment.list_keys_that_differ(keyspace, window.first, revision)):
         report.add_note("kept", f"the log adds: {describe_by_kind(kept, MAX_EXAMPLES)}", count=len(kept))
     _note_undone_changes(find_undone_changes(keyspace, revision), report)
     if any(alarm == requests.CORRUPT for _, alarm in keyspace.alarms) and not recovery.base:
@@ -187,7 +189,8 @@ def _note_moment(
 
 def _note_undone_changes(lost: Changes, report: RecoveryReport) -> None:
     no_change = "later, the log only changes existing Nodes" if lost.changed else "the log has no later change"
-    report.add_note("changes", changes.describe_effects(lost.summary()) or no_change, **lost.summary())
+    summary = summarize(lost)
+    report.add_note("changes", describe_effects(summary) or no_change, **summary)
     for verb, keys in lost.keys().items():
         message, report.lost[verb] = _LOST[verb], len(keys)
         if keys:
@@ -238,25 +241,43 @@ def write_at(keyspace: Keyspace, revision: int, out: IO[bytes]) -> str:
 
 
 def find_undone_changes(keyspace: Keyspace, revision: int) -> Changes:
-    """Return the changes after this revision. Older entries are read only to find a Job or a Node."""
-    verbs = {key: verb for verb, key in moment.changes_between(keyspace, revision, keyspace.revision)}
-    changed = {key for key, verb in verbs.items() if verb == "changed"}
-    jobs = {key for key, verb in verbs.items() if verb != "created" and key.startswith(JOBS)}
-    replaced, ended = set[bytes](), set[bytes]()
-    nodes = set(map(mirroring_node, verbs)) - {b""}
-    unseen = set(nodes)
+    """Compare the end of the log with this revision. Older entries are read only to find a Job or a Node.
+
+    Each side has only the keys that were written after the revision. The first such write shows what was before it.
+    """
+    at_end: dict[bytes, Stamp] = {}
+    at_revision: dict[bytes, Stamp] = {}
+    written = set[bytes]()
+    for change in itertools.takewhile(lambda change: change.revision > revision, keyspace.newest_first()):
+        key = change.key
+        if not key or key.startswith(CONSTANTLY_WRITTEN_KEYS):
+            continue
+        entry = change.parse()
+        if key not in written and not change.deletes:
+            at_end[key] = Stamp(entry.changed, entry.created)
+        written.add(key)
+        if entry.version == 1:
+            at_revision.pop(key, None)
+        else:
+            at_revision[key] = Stamp(revision, entry.created)
+
+    jobs = {key for key in at_revision if key.startswith(JOBS)}
+    unwritten_nodes = set(map(mirroring_node, written)) - written - {b""}
+    unfinished_jobs = set(jobs)
+    for change in _find_versions_at(keyspace, revision, jobs | unwritten_nodes):
+        if change.key in unwritten_nodes and not change.deletes:
+            at_end[change.key] = at_revision[change.key] = Stamp(change.revision)
+        elif change.key in jobs and has_job_ended(change.parse().value):
+            unfinished_jobs.remove(change.key)
+    return compare(replaced=at_end, served=at_revision, unfinished_jobs=unfinished_jobs)
+
+
+def _find_versions_at(keyspace: Keyspace, revision: int, keys: set[bytes]) -> Iterator[KeyChange]:
+    """Yield the last change up to this revision of each key that has one."""
+    missing = set(keys)
     for change in keyspace.newest_first():
-        unseen.discard(change.key)
-        if change.revision > revision:
-            if change.deletes and change.key in changed:
-                replaced.add(change.key)
-        elif not (jobs or unseen):
-            break
-        elif change.key in jobs:
-            jobs.remove(change.key)
-            if has_job_ended(change.parse().value):
-                ended.add(change.key)
-    created, _, deleted = ({key for key, verb in verbs.items() if verb == wanted_verb} for wanted_verb in VERBS)
-    return Changes.from_keys(
-        created | replaced, changed - replaced, deleted | replaced, lambda key: key not in ended, nodes - unseen
-    )
+        if not missing:
+            return
+        if change.revision <= revision and change.key in missing:
+            missing.remove(change.key)
+            yield change

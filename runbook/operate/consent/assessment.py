@@ -94,5 +94,5 @@ def connect_and_assess(
 
 def _look_after_wait(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> Assessment:
     if history.generation.is_rollback:  # its checks need the inputs that only an engine derives
-        return discarded_writes.assess_rollback(plan, inputs, history.before_generation, hosts)
+        return discarded_writes.assess_begun_rollback(plan, inputs, history, hosts)
     return LastLook(plan, inputs, history, hosts, RealClock()).after_wait()

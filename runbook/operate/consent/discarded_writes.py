@@ -1,7 +1,8 @@
-"""What a rollback that restores puts at stake: the writes since the data in place was put there."""
+"""What a rollback that restores puts at stake: the difference between the data in place and the data that returns."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -10,26 +11,31 @@ from runbook.base.errors import RunbookError
 from runbook.base.layout import Screen
 from runbook.base.text import format_timestamp, listed, plural
 from runbook.checks.preflight.running_keys import (
-    find_writes_since,
     key_listing_question,
     parse_live_keys,
     revisions_at_stake,
 )
-from runbook.etcd_files.changes import Changes, describe_by_kind
+from runbook.comparison.changes import Changes, compare
+from runbook.comparison.count import LossCount
+from runbook.comparison.stamps import Stamps
+from runbook.comparison.summary import summarize
 from runbook.guidance.stakes import latest_stakes
-from runbook.model.generation import OLD_DATA
+from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.plan import Plan
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.operate.consent.prompt import Assessment, name_cluster_and_run
+from runbook.operate.late_rollback.rollback_source import read_set_aside_keys
 from runbook.procedures.kept_data import read_restored_revision
 from runbook.runs.run_history import RunHistory
+from runbook.view.preview.changed_objects import format_counts, list_hazard_rows, list_urgent_advice
+from runbook.view.preview.stakes import OBJECTS_LABEL_WIDTH, SummaryRow, format_hazards, format_rows
 
 
 @dataclass(frozen=True)
 class DiscardedWrites:
-    """The writes since the current data was put in place. None: could not be counted."""
+    """The ``revisions`` since the current data was put in place, and the ``objects`` that differ. None: unknown."""
 
     revisions: int | None = None
     objects: Changes | None = None
@@ -38,37 +44,56 @@ class DiscardedWrites:
 
     @property
     def loss(self) -> Loss | None:
-        """The counts. A list of keys does not show deletions."""
-        return Loss.from_figures(self.objects.summary()) if self.objects else None
+        """The counts."""
+        return Loss.from_figures(summarize(self.objects)) if self.objects else None
 
     def describe(self) -> str:
         """Return the sentences for the question."""
         if self.revisions is None:
             return "runbook could not count these writes."
+        written = f"etcd has recorded {plural(self.revisions, 'write')} since then."
         if not self.revisions:
-            return "Nothing was written so far."
-        revisions_sentence = f"etcd has recorded {plural(self.revisions, 'write')} since then."
-        if self.objects is None:
-            return f"{revisions_sentence} runbook could not count the objects."
-        kinds = describe_by_kind(self.objects.summary())
-        objects_sentence = f"Objects, by kind: {kinds}." if kinds else "No object was created or changed."
-        not_counted = (
-            "The writes may also include deletions, Leases, events and changes to existing Nodes, "
-            "which are not counted as objects."
-        )
-        return f"{revisions_sentence} {objects_sentence}\n{not_counted}"
+            written = "Nothing was written so far."
+        if self.loss is None:
+            return f"{written} runbook could not compare the objects."
+        return written if self.loss.has_objects else f"{written} The rollback changes no object so far."
+
+    def format_objects(self, screen: Screen, below: Sequence[str]) -> list[str]:
+        """Return the lines about the objects and the hazards, which stand above the lines ``below``."""
+        summary = summarize(self.objects or Changes())
+        hazards = LossCount.from_stored(summary).hazards
+        advice = [SummaryRow("Do first", text) for text in list_urgent_advice(hazards)]
+        lines = [
+            *format_counts(screen, summary),
+            *format_rows(screen, advice, OBJECTS_LABEL_WIDTH),
+            *format_hazards(screen, list_hazard_rows(hazards, is_counted=bool(self.objects)), ["", *below]),
+        ]
+        return ["What the rollback does to your objects:", *lines, ""] if lines else []
 
 
-def assess_rollback(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> Assessment:
-    """Return the stakes of replacing the data of the newest generation in ``history``."""
-    writes = count_discarded(plan, inputs, history, hosts)
+def assess_rollback(
+    plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts, source_host: str = ""
+) -> Assessment:
+    """Return the stakes of replacing the data of the newest generation in ``history``.
+
+    ``source_host`` is the member whose data returns, if that is decided.
+    """
+    writes = count_discarded(plan, inputs, history, hosts, source_host)
     members = tuple(node.name for node in plan.members if node.name not in inputs.absent)
     stakes = replace(writes.revisions_at_stake, hosts=members, service=writes.service, loss=writes.loss)
     return Assessment(stakes, (), partial(_rollback_question, history, writes))
 
 
-def count_discarded(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> DiscardedWrites:
-    """Return what clients wrote to the current data. Reads only. No answer is no reason to refuse the rollback."""
+def assess_begun_rollback(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> Assessment:
+    """Return the stakes of the rollback that is the newest generation in ``history``."""
+    source_host = history.generation.source_host or history.generation.requested_source
+    return assess_rollback(plan, inputs, history.before_generation, hosts, source_host)
+
+
+def count_discarded(
+    plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts, source_host: str = ""
+) -> DiscardedWrites:
+    """Return what a rollback would change. Reads only. No answer is no reason to refuse the rollback."""
     members = [Target(plan, inputs, node) for node in plan.members if node.name not in inputs.absent]
     with suppress(RunbookError):
         start_revision = read_restored_revision(
@@ -92,9 +117,24 @@ def count_discarded(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: H
             return uncounted
         if not newest.has_leader and len(running_members) < len(members):  # a silent member may have later writes
             return uncounted
-        objects = find_writes_since(newest, start_revision) if newest.is_complete else None
+        returning = _read_returning_keys(members, history, hosts, source_host) if newest.is_complete else None
+        objects = None if returning is None else compare(replaced=newest.keys, served=returning)
         return replace(uncounted, revisions=newest.revision - start_revision, objects=objects)
     return DiscardedWrites()
+
+
+def _read_returning_keys(
+    members: Sequence[Target], history: RunHistory, hosts: Hosts, source_host: str
+) -> Stamps | None:
+    """Return the keys of the data that the newest generation has set aside; None if they cannot be read."""
+    number = history.generation.number
+    rollback = Generation(number + 1, base_number=number)
+    sources = [
+        replace(target, inputs=replace(target.inputs, generation=rollback))
+        for target in members
+        if source_host in ("", target.name)
+    ]
+    return read_set_aside_keys(hosts, sources)
 
 
 def _describe_damaged_old_data(history: RunHistory) -> list[str]:
@@ -120,4 +160,6 @@ def _rollback_question(history: RunHistory, writes: DiscardedWrites) -> str:
         "The API is down while the data is swapped.",
         f"The {history.generation.incoming_data} data is kept on each host until `runbook finish`.",
     ]
-    return "\n".join(Screen.current().wrap("\n".join(lines)))
+    screen = Screen.current()
+    question = screen.wrap("\n".join(lines))
+    return "\n".join([*writes.format_objects(screen, question), *question])

@@ -9,10 +9,11 @@ from dataclasses import dataclass, field, replace
 from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.cluster.identity import setup_of
+from runbook.comparison.stamps import Stamps
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.position import Position
 from runbook.etcd_files.wal.summary import Log
-from runbook.members.recovery import passed_over
+from runbook.members.recovery import at_the_stop, passed_over
 from runbook.members.recovery.byte_sources import CommandSource
 from runbook.members.recovery.candidate import Candidate
 from runbook.members.recovery.database_choice import Shortlist
@@ -160,11 +161,7 @@ class SetAsideData:
 def read_set_aside_data(hosts: Hosts, members: Sequence[Target]) -> Iterator[SetAsideData]:
     """Yield the data that was set aside for the data in place. Raises OSError for this machine's disk."""
     with contextlib.ExitStack() as stack:
-        streamed = _is_worth_streaming(hosts, members)
-        disks = [
-            stack.enter_context(contextlib.closing(_open_set_aside_disk(hosts, target, streamed=streamed)))
-            for target in members
-        ]
+        disks = _open_set_aside_disks(hosts, members, stack)
         in_parallel(disks, Disk.read_position)
         read_whole_logs(disks, after=ALL_FILES)  # as the etcd that makes the rollback's snapshot will
         gather_evidence(disks)
@@ -174,6 +171,22 @@ def read_set_aside_data(hosts: Hosts, members: Sequence[Target]) -> Iterator[Set
             if is_wiped(disk.candidate()) and not (disk.cluster_identity and disk.cluster_identity.workloads)
         ]
         yield SetAsideData(disks, wiped_hosts)
+
+
+def read_set_aside_keys(hosts: Hosts, members: Sequence[Target]) -> Stamps | None:
+    """Return the keys of the newest data that these members have set aside; None if they cannot be read."""
+    with contextlib.suppress(OSError), contextlib.ExitStack() as stack:
+        keys = at_the_stop.read_newest_keys(_open_set_aside_disks(hosts, members, stack))
+        return keys.stamps if keys else None
+    return None
+
+
+def _open_set_aside_disks(hosts: Hosts, members: Sequence[Target], stack: contextlib.ExitStack) -> list[Disk]:
+    streamed = _is_worth_streaming(hosts, members)
+    return [
+        stack.enter_context(contextlib.closing(_open_set_aside_disk(hosts, target, streamed=streamed)))
+        for target in members
+    ]
 
 
 def _open_set_aside_disk(hosts: Hosts, target: Target, *, streamed: bool) -> Disk:

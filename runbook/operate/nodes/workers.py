@@ -14,7 +14,15 @@ from runbook.model.events import Event
 from runbook.model.finding import ADVICE_FOR_LATER, Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.states import ProbeVerdict
-from runbook.model.workers import FURTHER_WORKERS_KEY, NOT_READY, UNFIT, WORKING, WorkersBefore, workers_beyond_limit
+from runbook.model.workers import (
+    FURTHER_WORKERS_KEY,
+    NOT_READY,
+    PLANNED,
+    UNFIT,
+    WORKING,
+    WorkersBefore,
+    workers_beyond_limit,
+)
 from runbook.runs.entries import CheckResult, HostCommand, StateChange, StepChange, entry_of
 from runbook.runs.journal import Journal
 from runbook.runs.run_history import RunHistory
@@ -45,9 +53,16 @@ def workers_before_outage(history: RunHistory) -> WorkersBefore:
                 generations[-1] = replace(current, unfit=(*current.unfit, *_parse_names(data[FURTHER_WORKERS_KEY])))
             elif entry.check == Workers.id() and WORKING in data:
                 generations[-1] = replace(
-                    current, working=_parse_names(data[WORKING]), not_ready=_parse_names(data.get(NOT_READY))
+                    current,
+                    working=_parse_names(data[WORKING]),
+                    not_ready=_parse_names(data.get(NOT_READY)),
+                    planned=_parse_planned(data.get(PLANNED)),
                 )
     return generations[-1]
+
+
+def _parse_planned(value: object) -> dict[str, str]:
+    return {str(node): str(worker) for node, worker in value.items()} if isinstance(value, dict) else {}
 
 
 def _parse_names(value: object) -> tuple[str, ...]:

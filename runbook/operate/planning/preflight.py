@@ -6,6 +6,7 @@ import contextlib
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
 from functools import partial
 from shlex import quote
 from typing import Any
@@ -45,8 +46,10 @@ from runbook.operate.undelete.deleted_objects import capture_deleted_objects
 from runbook.procedures.registry import procedure_for_plan
 from runbook.stores.copying import shared_copy
 from runbook.view.preview import estimate, repair, restore
+from runbook.view.preview.changed_objects import MAX_KINDS
 from runbook.view.preview.stakes import StakesSummary
 from runbook.view.progress import waiting
+from runbook.view.report.data_loss import predict_loss
 
 
 @dataclass
@@ -116,7 +119,7 @@ class PreflightResult:
         if self.error:  # the error has the blocking findings
             shown_elsewhere = [finding for finding in self.findings if finding.is_blocking]
         else:
-            shown_elsewhere = list(self._summarize_stakes(Screen.current(), restore.MAX_KINDS).warnings)
+            shown_elsewhere = list(self._summarize_stakes(Screen.current(), MAX_KINDS).warnings)
         return [
             heading,
             *finding_text.format_table(
@@ -125,7 +128,7 @@ class PreflightResult:
             "",
         ]
 
-    def closing_lines(self, max_kinds: int = restore.MAX_KINDS) -> list[str]:
+    def closing_lines(self, max_kinds: int = MAX_KINDS) -> list[str]:
         """Return what is at stake, the verdict and the next command. If a finding blocks, the error takes their place.
 
         ``max_kinds``: the most rows for each effect in the table of objects.
@@ -155,7 +158,11 @@ class PreflightResult:
         groups = finding_text.group_problems(self.findings)
         blocking_count = len(finding_text.blocking_groups(self.findings))
         counts = {"blocking": blocking_count, "warnings": len(groups) - blocking_count, "not_asked": self.unasked_hosts}
-        return {"findings": finding_text.build_document(self.findings), **counts, **outcome}
+        document = {"findings": finding_text.build_document(self.findings), **counts, **outcome}
+        if self.plan.repair:
+            return document
+        now = datetime.now(UTC).isoformat(timespec="seconds")
+        return {**document, "lost": predict_loss(self.findings, now).document()}
 
 
 def _participating_targets(plan: Plan, inputs: RunInputs) -> list[Target]:

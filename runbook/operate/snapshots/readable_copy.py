@@ -12,11 +12,11 @@ from typing import TextIO
 from runbook.base import scratch
 from runbook.base.errors import Refused, UsageError
 from runbook.base.redaction.typed import mask_input
+from runbook.comparison.changes import VERBS
 from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt, parse_keys
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery.disks import HostDisk
-from runbook.model.counted_loss import VERBS
 from runbook.model.plan import Plan, RestorePlan, Snapshot, StoreLocation
 from runbook.model.recovery_url import FRESHEST
 from runbook.model.step import RunInputs, Target

@@ -10,7 +10,6 @@ import contextlib
 import functools
 from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
-from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
@@ -20,16 +19,25 @@ from runbook.base.debug_log import logger
 from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
 from runbook.base.text import duration, listed
+from runbook.comparison.changes import Changes
+from runbook.comparison.count import COMPARED_HOSTS, LOSS_LIST_NAME, SALVAGED, WITH_SERVED, name_loss_list
+from runbook.comparison.hazards import HAZARDS
+from runbook.comparison.summary import (
+    count_and_name,
+    describe_by_kind,
+    first_names,
+    format_names,
+    has_lost_writes,
+    select_counts,
+    summarize,
+)
 from runbook.engine.run_handle import RunHandle
-from runbook.etcd_files import changes
-from runbook.etcd_files.changes import Changes
 from runbook.guidance.stakes import accepted_stakes
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery import at_the_stop
 from runbook.members.recovery.disks import HostDisk
 from runbook.members.salvage import notes
 from runbook.model import data_directories
-from runbook.model.counted_loss import COMPARED_HOSTS, SALVAGED
 from runbook.model.events import Event
 from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.plan import Plan, RestorePlan
@@ -39,9 +47,6 @@ from runbook.sources.opening import held_copy
 from runbook.sources.opening.flaws import Use
 from runbook.sources.opening.opener import open_snapshot
 from runbook.stores.copying import progress
-
-LOSS_LIST_NAME = "lost.txt"
-"""The file in the run's directory on this machine that names every object."""
 
 
 class _MemberDisk(NamedTuple):
@@ -58,8 +63,8 @@ def write_salvage_list(directory: Path, plan: Plan) -> None:
 def count_final_loss(directory: Path, members: Sequence[Target], history: RunHistory) -> dict[str, Any]:
     """Return the fields of the journal's line ``loss``, or ``discarded`` for a rollback.
 
-    ``members`` are all members; ``directory`` is the run's. A restore compares the old data with its own snapshot. A
-    rollback compares the discarded data with the snapshot from which that had started.
+    ``members`` are all members; ``directory`` is the run's. The data that was set aside is compared with the
+    snapshot that has replaced it.
     """
     if members[0].plan.as_restore.snapshot.is_salvaged:
         return {"why": SALVAGED, "beside": [], **_keep_salvage_list(directory / LOSS_LIST_NAME, history)}
@@ -74,11 +79,11 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
             recovery = members[0].plan.as_restore.snapshot.recovery
             report = None if history.generation.is_rollback else history.recovery
             is_from_set_aside_data = bool(recovery and recovery.member_dir)
-            open_baseline = functools.cache(lambda: _open_baseline_snapshot(present, history, stack))
-            loss = None if report or history.absent else at_the_stop.count_without_logs(disks, open_baseline)
+            open_served = functools.cache(lambda: _open_run_snapshot(present[0].target, present[0].disk, stack))
+            loss = None if report or history.absent else at_the_stop.count_without_logs(disks, open_served)
             if loss is None:
                 at_the_stop.read_ends([member.disk for member in present])
-                loss = at_the_stop.count_loss(disks, open_baseline, report, set_aside=is_from_set_aside_data)
+                loss = at_the_stop.count_loss(disks, open_served, report, set_aside=is_from_set_aside_data)
     except (RunbookError, SourceError, OSError) as error:
         return {"why": error.message if isinstance(error, RunbookError) else str(error), "failed": True}
     other_clusters = [
@@ -86,24 +91,23 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
             "hosts": list(other_cluster.hosts),
             "writes": other_cluster.writes,
             "set_up": other_cluster.is_set_up,
-            **changes.count_and_name(other_cluster.keys),
+            **count_and_name(other_cluster.keys),
         }
         for other_cluster in loss.other_clusters
         if other_cluster.writes
     ]
-    fields: dict[str, Any] = {"why": _describe_uncounted(loss, history), "beside": other_clusters}
+    summary = summarize(loss.changes or Changes())
+    fields: dict[str, Any] = {"why": _describe_uncounted(loss, summary, history), "beside": other_clusters}
     fields[COMPARED_HOSTS] = _list_compared_hosts(loss, [member.disk for member in present])
-    list_name = f"discarded-{history.generation.number}.txt" if history.generation.is_rollback else LOSS_LIST_NAME
-    fields |= _write_loss_list(directory / list_name, loss, history)
+    fields |= _write_loss_list(directory / name_loss_list(history.generation), loss)
     if loss.doubt:
         fields["doubt"] = loss.doubt
     if loss.changes is None:
         return fields
     accepted = accepted_stakes(history)
     if accepted and accepted.revision and accepted.loss:  # without a count, the revision may be another cluster's
-        fields["unaccepted"] = changes.count_and_name(loss.written_after(accepted.revision))
-    summary = loss.changes.summary()
-    counts = {**changes.select_counts(summary), "named": summary["named"]}
+        fields["unaccepted"] = count_and_name(loss.written_after(accepted.revision))
+    counts = {**select_counts(summary), "named": summary["named"]}
     return {**fields, **counts, "member": loss.member, "revision": loss.revision, "details": _describe_changes(summary)}
 
 
@@ -122,23 +126,23 @@ def _keep_salvage_list(path: Path, history: RunHistory) -> Mapping[str, str]:
     return _write_list(path, list(notes.format_listing(history.recovery.notes if history.recovery else ())))
 
 
-def _describe_uncounted(loss: at_the_stop.LossAtStop, history: RunHistory) -> str:
+def _describe_uncounted(loss: at_the_stop.LossAtStop, summary: Mapping[str, Any], history: RunHistory) -> str:
     """Say what is not counted. A rollback expects data from a restore: this run's own."""
     if loss.changes is None:
         return f"{loss.why}; absent hosts were not read: {listed(history.absent)}" if history.absent else loss.why
-    counted = changes.without_heartbeats(loss.changes.summary())
-    claims_nothing = not (loss.why or counted["created"] or counted["changed"])
+    claims_nothing = not (loss.why or has_lost_writes(summary))
     if claims_nothing and loss.was_restored and not history.generation.is_rollback:
         return f"the writes before an earlier restore, which had already replaced the data on {loss.member}"
     return loss.why
 
 
 def _describe_changes(summary: Mapping[str, Any]) -> list[str]:
-    if not (counts := changes.describe_by_kind(summary)):
+    if not (counts := describe_by_kind(summary)):
         return []
-    lines = [f"changes that were undone: {counts}", f"the first names: {changes.first_names(summary)}"]
-    if job_names := summary["named"].get("jobs"):
-        lines.append(f"these may have run again: {changes.format_names(job_names)}")
+    lines = [f"changes that were undone: {counts}", f"the first names: {first_names(summary)}"]
+    for hazard_id, objects in summary["named"].items():  # the report outlasts the tasks, which end with `finish`
+        if HAZARDS[hazard_id].task:
+            lines.append(f"hazard {hazard_id}: {format_names(objects)}")
     return lines
 
 
@@ -148,19 +152,6 @@ def _open_set_aside_disk(target: Target) -> HostDisk:
     return HostDisk(
         target, member_dir=f"{data_directories.hidden_dirs_parent(target)}/{old_dir_name}/member", wal_dir=wal_dir
     )
-
-
-def _open_baseline_snapshot(
-    present: Sequence[_MemberDisk], history: RunHistory, stack: contextlib.ExitStack
-) -> IO[bytes]:
-    """Open the snapshot to compare with. A member that was absent then lacks that of an earlier generation."""
-    if not history.generation.is_rollback:
-        return _open_run_snapshot(present[0].target, present[0].disk, stack)
-    previous = history.earlier_generations[-1]
-    target, disk = min(present, key=lambda member: member.target.name in previous.absent)
-    sha256 = previous.generation.sha256 or history.header["snapshot_sha256"]
-    previous_inputs = replace(target.inputs, generation=previous.generation, sha256=sha256)
-    return _open_run_snapshot(replace(target, inputs=previous_inputs), disk, stack)
 
 
 def _open_run_snapshot(target: Target, disk: HostDisk, stack: contextlib.ExitStack) -> IO[bytes]:
@@ -177,9 +168,9 @@ def _open_run_snapshot(target: Target, disk: HostDisk, stack: contextlib.ExitSta
     return copy
 
 
-def _write_loss_list(path: Path, loss: at_the_stop.LossAtStop, history: RunHistory) -> Mapping[str, str]:
+def _write_loss_list(path: Path, loss: at_the_stop.LossAtStop) -> Mapping[str, str]:
     """Write the list of all objects. The counts do not depend on it."""
-    lines = loss.changes.lines("write discarded" if history.generation.is_rollback else "") if loss.changes else []
+    lines = loss.changes.lines() if loss.changes else []
     for other_cluster in loss.other_clusters:
         # The restored cluster may have an object of the same name, so these are not "gone".
         lines += [
@@ -237,7 +228,9 @@ class LossCounter:
         self._pending_count = None
         generation = self._active_run.generation
         if generation.is_rollback:
-            self._active_run.journal.append(Event.DISCARDED, {**fields, "generation": generation.number})
+            self._active_run.journal.append(
+                Event.DISCARDED, {**fields, "generation": generation.number, WITH_SERVED: True}
+            )
         else:
             self._active_run.journal.append(Event.LOSS, fields)
 

@@ -47,7 +47,7 @@ from runbook.checks.preflight.sudo_records import SudoRecords
 from runbook.checks.preflight.tool_architecture import ToolArchitecture
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.preflight.webhooks import Webhooks
-from runbook.checks.preflight.workers import Workers
+from runbook.checks.preflight.workers import Workers, WorkersInPlan
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.preflight.workspace_programs import WorkspacePrograms
 from runbook.checks.static_pods.kubelets import KubeletActive, KubeletObeys, OwnerExists, Runtime
@@ -101,6 +101,7 @@ PREFLIGHT = CheckList(
         SourceOld(),
         Members(),
         ControlPlaneNodes(),
+        WorkersInPlan(),
         ApiServersListed(),
         Peers(),
         ApiAddress(),
@@ -206,6 +207,7 @@ BEFORE_LATE_ROLLBACK = CheckList(
         Chain(),
         WorkspaceOwner(),
         Workers(),
+        WorkersInPlan(),
     ),
 )
 """Before a rollback that restores."""

@@ -10,11 +10,12 @@ from datetime import datetime
 from typing import Any
 
 from runbook.base.text import duration, listed, plural, utc
+from runbook.comparison.amount import Counted, LossAmount, PartlyCounted, Uncounted
+from runbook.comparison.hazards import names_hazard
 from runbook.guidance.findings import problems_to_read
 from runbook.guidance.stakes import find_loss_finding
 from runbook.model import check_ids
 from runbook.model.finding import OBSTACLE, Finding
-from runbook.model.loss_amount import Counted, LossAmount, PartlyCounted, Uncounted
 from runbook.model.stakes import Loss, RollbackProspect, ServiceLevel, Stakes
 from runbook.sources.newer_places import locate_newer_data
 from runbook.view.preview.stakes import SummaryRow, newer_data_row
@@ -52,9 +53,7 @@ def list_warnings(findings: Sequence[Finding]) -> list[Finding]:
     """Return the problems to read, without the findings that the rows about the lost objects show."""
     figures = find_loss_finding(findings)
     return [
-        finding
-        for finding in problems_to_read(findings)
-        if finding is not figures and not (finding.check == check_ids.WHAT_IS_LOST and "about" in finding.data)
+        finding for finding in problems_to_read(findings) if finding is not figures and not names_hazard(finding.data)
     ]
 
 
@@ -98,8 +97,10 @@ def _describe_loss(amount: LossAmount) -> str:
         text = f"{EVERY_NEWER_CHANGE}, including {gone}" if gone.has_objects else EVERY_NEWER_CHANGE
     elif objects.has_objects:
         text = str(gone) if gone.has_objects else "no object"
+    elif objects.changed_nodes:
+        text = "no object so far (changes to existing Nodes are not counted)"
     else:
-        text = "no object so far (Leases, events and changes to existing Nodes are not counted)"
+        text = "no object so far"
     if objects.deleted:
         text += f"; {plural(objects.deleted, 'deleted object comes', 'deleted objects come')} back"
     return text

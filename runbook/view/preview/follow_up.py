@@ -29,7 +29,7 @@ def list_follow_up_tasks(
     if plan.repair:
         return []
     member = Target(plan, inputs, next(node for node in plan.members if node.name not in inputs.absent))
-    api = Target(plan, inputs, next(node for node in plan.api_hosts if node.name not in inputs.absent))
+    api = find_api_host(plan, inputs)
     task_sources = (
         (member, _data_directory_tasks),
         (api, _network_tasks),
@@ -43,13 +43,19 @@ def list_follow_up_tasks(
     ]
 
 
+def find_api_host(plan: Plan, inputs: RunInputs) -> Target:
+    """Return the host on which a person types the kubectl commands of the tasks."""
+    return Target(plan, inputs, next(node for node in plan.api_hosts if node.name not in inputs.absent))
+
+
 def describe_task(task: Mapping[str, str]) -> str:
     """Return an item with its condition and its hosts, as every screen and page shows it above the command."""
     text = f"{task['when']}: {task['why']}" if task["when"] else task["why"]
     return f"{text} (on {task['on']})" if task["on"] else text
 
 
-def _kubectl_command(target: Target, *words: str) -> str:
+def format_kubectl_command(target: Target, *words: str) -> str:
+    """Return the command as a person types it on this host."""
     command = ("kubectl", "--kubeconfig", target.node.paths.kubeconfig, *words)
     return " ".join(map(quote, as_root(effective_login(target.node), command)))
 
@@ -60,7 +66,7 @@ def _format_command(command: Command) -> str:
 
 def _restart_command(target: Target, daemon_set: str) -> str:
     namespace, _, name = daemon_set.partition("/")
-    return _kubectl_command(target, "-n", namespace, "rollout", "restart", "daemonset", name)
+    return format_kubectl_command(target, "-n", namespace, "rollout", "restart", "daemonset", name)
 
 
 def _data_directory_tasks(target: Target, _: ClusterAddOns) -> _Tasks:
@@ -73,7 +79,7 @@ def _data_directory_tasks(target: Target, _: ClusterAddOns) -> _Tasks:
     else:
         why = f"set etcd.local.dataDir to {directory}, or etcd will not start after `kubeadm upgrade`"
         why += "; update your plans too"
-        yield "", why, _kubectl_command(target, "-n", "kube-system", "edit", "configmap", "kubeadm-config")
+        yield "", why, format_kubectl_command(target, "-n", "kube-system", "edit", "configmap", "kubeadm-config")
 
 
 def _network_tasks(target: Target, discovered: ClusterAddOns) -> _Tasks:
@@ -87,7 +93,7 @@ def _network_tasks(target: Target, discovered: ClusterAddOns) -> _Tasks:
         yield (
             "only if the network plugin (CNI) is a DaemonSet",
             why,
-            _kubectl_command(target, "get", "daemonsets", "-A"),
+            format_kubectl_command(target, "get", "daemonsets", "-A"),
         )
     for name in discovered.get(CNI, ()):
         yield "", "restart the network plugin, whose state may be stale", _restart_command(target, name)
@@ -97,13 +103,13 @@ def _gitops_tasks(target: Target, discovered: ClusterAddOns) -> _Tasks:
     danger = "applying Git again may repeat the accident; this command lists its controllers"
     controllers = ("get", "deployments,statefulsets")
     if GITOPS not in discovered:
-        command = _kubectl_command(
+        command = format_kubectl_command(
             target, *controllers, "-A", "-l", f"{add_ons.PART_OF} in ({','.join(add_ons.GITOPS)})"
         )
         yield f"only if you use GitOps ({listed(add_ons.GITOPS.values())})", f"check what it syncs: {danger}", command
     for name in discovered.get(GITOPS, ()):
         namespace, _, tool = name.partition("/")
-        command = _kubectl_command(target, "-n", namespace, *controllers, "-l", f"{add_ons.PART_OF}={tool}")
+        command = format_kubectl_command(target, "-n", namespace, *controllers, "-l", f"{add_ons.PART_OF}={tool}")
         yield "", f"check what {add_ons.GITOPS.get(tool, tool)} in the namespace {namespace} syncs: {danger}", command
 
 

@@ -16,6 +16,9 @@ from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 
 LABEL_WIDTH = 12
+OBJECTS_LABEL_WIDTH = 18
+QUESTION_ROWS = 3
+"""Rows below the summary: the question, an empty line, and the prompt."""
 MAX_SUMMARY_ROWS = 10
 """Rows for the summary. With the question and an empty line, they are the last twelve before the prompt."""
 
@@ -37,11 +40,12 @@ class SummaryRow:
 
 @dataclass(frozen=True)
 class StakesSummary:
-    """The warnings, the formatted lines about ``objects``, and the closing rows."""
+    """The warnings, the formatted lines about ``objects``, the rows of the hazards, and the closing rows."""
 
     warnings: Sequence[Finding]
     summary: Sequence[SummaryRow]
     objects: Sequence[str] = field(default_factory=list)
+    hazards: Sequence[SummaryRow] = ()
 
     def without_minor_warnings(self) -> StakesSummary:
         """Return only what could change the answer to a prompt."""
@@ -57,12 +61,15 @@ class StakesSummary:
         summary, moved = self._fit_summary(screen)
         groups = _group_warnings([*self.warnings, *moved])
         grave_groups = _select_grave_groups(groups)
+        grave_lines = _format_warnings(screen, grave_groups)
+        summary_lines = format_rows(screen, summary)
         above = [
             *_format_warnings(screen, [group for group in groups if group not in grave_groups]),
             *self.objects,
-            *_format_warnings(screen, grave_groups),
+            *format_hazards(screen, self.hazards, below=[*grave_lines, "", *summary_lines]),
+            *grave_lines,
         ]
-        return [*above, "", *format_rows(screen, summary)] if above else format_rows(screen, summary)
+        return [*above, "", *summary_lines] if above else summary_lines
 
     def reminder(self, screen: Screen) -> str:
         """Return the sentence that points to the warnings above the summary; "" if there are none."""
@@ -93,6 +100,21 @@ def format_rows(screen: Screen, rows: Iterable[SummaryRow], width: int = LABEL_W
         lines += screen.labelled(row.label if row.label != previous_label else "", printable(row.text), width)
         previous_label = row.label
     return lines
+
+
+def format_hazards(screen: Screen, hazards: Sequence[SummaryRow], below: Sequence[str]) -> list[str]:
+    """Return the hazards' rows. If the lines ``below`` push one off a terminal, repeat their names in fewer rows."""
+    lines = format_rows(screen, hazards, OBJECTS_LABEL_WIDTH)
+    if not screen.columns or screen.count_rows([*lines, *below]) + QUESTION_ROWS <= screen.lines:
+        return lines
+    names_by_label: dict[str, list[str]] = {}
+    for row in hazards:
+        names_by_label.setdefault(row.label, []).insert(0, row.short)
+    in_short = [
+        screen.cut(printable(f"{label:{OBJECTS_LABEL_WIDTH}}{'; '.join(names)}"))
+        for label, names in names_by_label.items()
+    ]
+    return [*lines, "In short:", *in_short] if len(in_short) < len(lines) else lines
 
 
 def cluster_row(plan: Plan, inputs: RunInputs) -> SummaryRow:

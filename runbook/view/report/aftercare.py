@@ -13,9 +13,11 @@ from runbook.base.layout import Screen
 from runbook.base.pasting import without_backticks
 from runbook.base.plain_data import to_plain
 from runbook.base.state_directory import state_path
-from runbook.base.text import list_first_few, listed, plural, printable
+from runbook.base.text import listed, plural, printable
 from runbook.cluster import cluster_api, tools
 from runbook.cluster.cluster_api import clusters_in_findings
+from runbook.comparison.amount import Counted
+from runbook.comparison.hazards import names_hazard
 from runbook.guidance import explanation, own_steps, stakes
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.findings import ROLLBACK_CHECK_IDS
@@ -34,7 +36,6 @@ from runbook.model.finding import (
 )
 from runbook.model.generation import OLD_DATA, generation_tag
 from runbook.model.hidden_directories import HiddenDirectory
-from runbook.model.loss_amount import Counted, Uncounted
 from runbook.model.plan import Plan
 from runbook.model.repair_order import nodes_discarding_writes
 from runbook.model.repairs import advise_client_restart
@@ -46,9 +47,9 @@ from runbook.runs.directory import Run
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import RunHistory
 from runbook.undelete.note_ids import DELETED_TWICE, MEANWHILE, OTHER_CLUSTER
-from runbook.view.preview.follow_up import ClusterAddOns, describe_task, list_follow_up_tasks
-from runbook.view.report import attempts, data_loss, other_ca
-from runbook.view.report.data_loss import SINCE_SNAPSHOT
+from runbook.view.preview.changed_objects import describe_namespaces
+from runbook.view.preview.follow_up import ClusterAddOns, describe_task, find_api_host, list_follow_up_tasks
+from runbook.view.report import attempts, data_loss, hazard_tasks, other_ca
 from runbook.view.report.loss_text import describe_loss
 
 LASTING_CHECKS = {reference_of_check(check) for check in (check_ids.MEMBERS, check_ids.PEERS)}
@@ -87,7 +88,7 @@ def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, 
     return [
         *own_steps.manual_tasks(history, plan),
         *_salvage_tasks(history),
-        *_revocation_tasks(history),
+        *hazard_tasks.list_tasks(history, find_api_host(plan, inputs) if plan else None),
         *other_ca.list_tasks(history, plan),
         *always,
         *_growth_tasks(history),
@@ -183,23 +184,6 @@ def _salvage_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
         yield {"why": why, "on": "", "command": command, "when": ""}
 
 
-def _revocation_tasks(history: RunHistory) -> list[dict[str, str]]:
-    """Return the item about access that the restore has brought back; without names if the loss is not known."""
-    lost = data_loss.find_run_loss(history)
-    access = lost.count.restored_access
-    is_unknown = isinstance(lost.count.amount, Uncounted)
-    if lost.what != SINCE_SNAPSHOT or not (access.count or is_unknown):
-        return []
-    why = (
-        "if you revoked any accounts, bindings or Secrets after the snapshot, they are valid again: delete or rotate "
-        "them"
-    )
-    if access.count:
-        names = list_first_few(access.names, 8, total=access.count)
-        why = f"if you revoked any of these on purpose, delete or rotate them again with kubectl: {names}"
-    return [{"why": why, "on": "", "command": "", "when": ""}]
-
-
 def _growth_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
     file = Run(state_path() / "runs" / history.run_id).grow_plan_path
     if file.exists():
@@ -249,7 +233,7 @@ def _check_warnings(history: RunHistory) -> list[dict[str, Any]]:
     groups: dict[tuple[str, str, str], list[Finding]] = {}
     for result in history.check_results:
         finding = result.finding
-        if finding.severity != "warns" or finding.ignored:
+        if finding.severity != "warns" or finding.ignored or names_hazard(finding.data):
             continue
         if finding.has_mark(ADVICE_FOR_LATER) or finding.has_mark(SETTLED_BY_RESTORE) or finding.check in left_out:
             continue
@@ -384,6 +368,8 @@ def format_loss(history: RunHistory, plan: Plan | None) -> list[str]:
     for missing in _salvage_notes(history, "kubeadm", "placeholder"):
         lines += _format_labelled("", printable(missing["saw"]))
     counted = lost.discarded if history.generation.is_rollback else lost.count
+    if counted:
+        lines += _format_labelled("By namespace:", printable(describe_namespaces(counted)))
     if counted and counted.listing_path and (history.generation.is_rollback or not lost.salvaged):
         note = (
             "lists every object"

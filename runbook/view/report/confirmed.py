@@ -12,9 +12,9 @@ from typing import Any
 
 from runbook.base.layout import Screen
 from runbook.base.text import format_timestamp, listed, printable
+from runbook.comparison.amount import Counted, LossAmount, PartlyCounted
 from runbook.guidance import stakes
 from runbook.model.events import Event
-from runbook.model.loss_amount import Counted, LossAmount, PartlyCounted
 from runbook.model.stakes import Stakes
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory

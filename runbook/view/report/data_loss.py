@@ -7,14 +7,18 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from runbook.base.plain_data import to_plain
+from runbook.base.state_directory import state_path
+from runbook.comparison.amount import Counted, PartlyCounted, Uncounted, add_gaps, describe_gap, objects_found
+from runbook.comparison.changes import VERBS
+from runbook.comparison.count import CountedObjects, LossCount, OtherCluster, name_loss_list, parse_newer_copies
+from runbook.comparison.hazards import ACCESS_BACK, ACCESS_CHANGED, parse_hazards
 from runbook.guidance import stakes
 from runbook.guidance.before_the_run import hosts_with_other_data
 from runbook.guidance.outage import may_have_second_cluster
 from runbook.guidance.run_selection import ENDED_STATES
 from runbook.model import check_ids
-from runbook.model.counted_loss import VERBS, LossCount, OtherCluster, parse_newer_copies
+from runbook.model.finding import Finding
 from runbook.model.generation import OLD_DATA
-from runbook.model.loss_amount import PartlyCounted, Uncounted, add_gaps, describe_gap, objects_found
 from runbook.model.plan import NewerCopy
 from runbook.model.repair_order import nodes_discarding_writes
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
@@ -24,6 +28,7 @@ from runbook.model.step import Effect
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import RECOVERED, RunHistory
 from runbook.sources import newer_copies
+from runbook.view.preview.closing_rows import find_revision
 
 SINCE_SNAPSHOT = "since-snapshot"
 """All changes after the snapshot are lost."""
@@ -68,6 +73,11 @@ class RunLoss:
     other_data_dirs: tuple[str, ...] = ()
     """The data directories, with their hosts, to which a repair switches etcd. Nobody has compared them."""
 
+    @property
+    def newest_count(self) -> LossCount:
+        """The count of the newest rollback, or else that of the restore."""
+        return self.discarded or self.count
+
     def document(self) -> dict[str, Any]:
         """Return the form for programs. With the old data back, the rollback's count takes the restore's place."""
         document = {
@@ -75,7 +85,7 @@ class RunLoss:
             "taken": self.taken,
             **_count_document(self.count, final=self.final),
             "beside": list(map(_cluster_document, self.count.other_clusters)),
-            "access": to_plain(self.count.restored_access),
+            "access": _access_document(self.count),
             "from": self.served_from,
             "to": self.served_to,
         }
@@ -101,8 +111,13 @@ class RunLoss:
 
 def _count_document(count: LossCount, *, final: bool) -> dict[str, Any]:
     objects = objects_found(count.amount)
+    namespaces = None
+    if objects and count.namespaces is not None:
+        namespaces = {name: loss.to_figures() for name, loss in count.namespaces.items()}
     return {
         **(objects.to_figures() if objects else dict.fromkeys(VERBS)),
+        "namespaces": namespaces,
+        "hazards": {hazard_id: to_plain(named) for hazard_id, named in count.hazards.items()},
         "at": count.counted_at,
         "final": final,
         "at_least": isinstance(count.amount, PartlyCounted),
@@ -112,14 +127,42 @@ def _count_document(count: LossCount, *, final: bool) -> dict[str, Any]:
     }
 
 
+def _access_document(count: LossCount) -> dict[str, Any]:
+    back, changed = (count.hazards.get(hazard.id, CountedObjects()) for hazard in (ACCESS_BACK, ACCESS_CHANGED))
+    return {"count": back.count + changed.count, "names": [*back.names, *changed.names]}
+
+
 def _cluster_document(cluster: OtherCluster) -> dict[str, Any]:
     document = {"hosts": list(cluster.hosts), "writes": cluster.writes, **to_plain(cluster.objects)}
     return document | ({"set_up": True} if cluster.was_set_up else {})
 
 
+def predict_loss(findings: Sequence[Finding], at: str) -> RunLoss:
+    """Return what a restore would lose, by the findings of a dry run at this time."""
+    results = [finding for finding in findings if finding.check == check_ids.WHAT_IS_LOST]
+    loss_finding = stakes.find_loss_finding(results)
+    figures = loss_finding.data if loss_finding else {}
+    count = replace(
+        LossCount.from_stored(figures),
+        hazards=parse_hazards(finding.data for finding in findings),
+        details=tuple(finding.saw for finding in results),
+        counted_at=at,
+    )
+    return RunLoss(
+        what=OPEN,
+        count=count,
+        taken=str(figures.get("taken", "")),
+        dated=bool(figures.get("dated")),
+        revision=find_revision(results),
+        salvaged=bool(figures.get("salvaged")),
+        newer_copies=tuple(copy for finding in results for copy in parse_newer_copies(finding.data)),
+    )
+
+
 def find_run_loss(history: RunHistory) -> RunLoss:
     """Return what the run has lost, by the best count that its journal has."""
-    results = [result for result in history.check_results if result.check == check_ids.WHAT_IS_LOST]
+    checked = history.check_results
+    results = [result for result in checked if result.check == check_ids.WHAT_IS_LOST]
     newest = [result for result in results if result.epoch == results[-1].epoch]
     figures = next((result.data for result in newest if result.data), {})
     copies: list[NewerCopy] = []
@@ -134,6 +177,9 @@ def find_run_loss(history: RunHistory) -> RunLoss:
     amount = add_gaps(count.amount, *_list_uncounted_writes(history, copies, final=final))
     if isinstance(amount, Uncounted):
         amount = Uncounted(describe_gap(on_disk.amount) or amount.why)
+    # What a count could not see may still be a hazard that the first checks have named.
+    hazards = {**({} if isinstance(count.amount, Counted) else first.hazards), **count.hazards}
+    hazards |= parse_hazards(result.data for result in checked if result.check != check_ids.WHAT_IS_LOST)
     notes = [result.saw for result in newest if not final or {"note", "newer_copies"} & {*result.data}]
     found = objects_found(amount)
     has_writes = bool(found and (found.created or found.changed))
@@ -143,7 +189,7 @@ def find_run_loss(history: RunHistory) -> RunLoss:
     may_have_own_writes = hosts_with_other_data(history).union(nodes_discarding_writes(history.repairs))
     return RunLoss(
         what=what,
-        count=replace(count, amount=amount, details=tuple(dict.fromkeys((*count.details, *notes)))),
+        count=replace(count, amount=amount, hazards=hazards, details=tuple(dict.fromkeys((*count.details, *notes)))),
         final=final,
         estimate=has_writes and not (history.loss or history.status in ENDED_STATES),
         accepted=stakes.accepted_stakes(history) or Stakes(),
@@ -164,6 +210,20 @@ def find_run_loss(history: RunHistory) -> RunLoss:
     )
 
 
+def read_lost_objects(history: RunHistory) -> list[str]:
+    """Return a line for each object that the newest restore or rollback has changed; none if this machine has no list.
+
+    Only the run's own directory is read, because an adopted journal may name any path.
+    """
+    if not (history.set_aside_writes and history.set_aside_writes.listing_path):
+        return []
+    directory = state_path() / "runs" / history.run_id
+    try:
+        return (directory / name_loss_list(history.generation)).read_text(errors="replace").splitlines()
+    except OSError:
+        return []
+
+
 def is_restore_under_way(history: RunHistory) -> bool:
     """Return True if the run is a restore that goes forward, and has not served the restored data yet."""
     if history.repairs or history.may_have_served or history.status in ENDED_STATES:
@@ -177,14 +237,10 @@ def describe_writes_in(copies: Sequence[NewerCopy]) -> str:
 
 
 def _first_count(history: RunHistory, figures: Mapping[str, Any], results: Sequence[CheckResult]) -> LossCount:
-    """Return the count of the lost data that the first checks have made.
-
-    Those checks name the objects of each kind in a separate finding.
-    """
-    named = {str(result.data.get("about")): result.data for result in results}
-    count = LossCount.from_stored({**figures, "named": named})
+    """Return the count of the lost data that the first checks have made."""
     return replace(
-        count,
+        LossCount.from_stored(figures),
+        hazards=parse_hazards(result.data for result in results),
         amount=stakes.amount_in_journal(history, figures),
         member=str(figures.get("compared_with", "")),
         counted_at=results[0].at if results else "",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 from runbook.base import invocation
@@ -35,7 +36,7 @@ from runbook.view.progress.tracker import Tracker
 from runbook.view.report.aftercare import list_manual_tasks, list_open_warnings
 from runbook.view.report.attempts import Attempt, CommandRecord, read_activity
 from runbook.view.report.confirmed import find_confirmed_summary
-from runbook.view.report.data_loss import find_run_loss
+from runbook.view.report.data_loss import find_run_loss, read_lost_objects
 from runbook.view.report.markdown import render_report
 
 PROVEN = (
@@ -57,13 +58,18 @@ def for_programs(report: dict[str, Any]) -> dict[str, Any]:
     """Return the report's contents as JSON's values."""
     return report | {
         "lost": report["lost"].document(),
+        "lost_objects": report["lost_objects"](),
         "stakes": report["stakes"].to_stored(),
         "confirmed": report["confirmed"].document() if report["confirmed"] else None,
     }
 
 
 def gather_contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = None) -> dict[str, Any]:
-    """Return what every form of the report shows. ``lost`` is a :class:`runbook.view.report.data_loss.RunLoss`."""
+    """Return what every form of the report shows.
+
+    ``lost`` is a :class:`runbook.view.report.data_loss.RunLoss`. ``lost_objects`` is a function, because the list may
+    be long, and the status page does not need it.
+    """
     work = read_activity(lines)
     procedure = procedure_of_run(history.header)
     return {
@@ -110,6 +116,7 @@ def gather_contents(lines: Sequence[Line], history: RunHistory, plan: Plan | Non
         ],
         "confirmed": find_confirmed_summary(history),
         "lost": find_run_loss(history),
+        "lost_objects": partial(read_lost_objects, history),
         "stakes": stakes.latest_stakes(history),
         "failures": _list_failures(work.commands),
         "accepted_manifests": [dict(accepted) for accepted in history.manifest_changes],

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base.text import duration, format_timestamp, printable
 from runbook.model.run_status import RunStatus
+from runbook.view.preview.changed_objects import list_namespaces
 from runbook.view.preview.follow_up import describe_task
 from runbook.view.report import loss_text
 from runbook.view.report.chart import build_chart
@@ -84,6 +85,7 @@ def make_environment(load: Callable[[str], str]) -> Environment:
     jinja.filters |= {
         "loss": loss_text.describe_loss,
         "loss_headline": loss_text.loss_headline,
+        "namespaces": list_namespaces,
         "discarded": loss_text.describe_discarded_objects,
     }
     jinja.filters |= {

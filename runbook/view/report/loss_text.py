@@ -6,8 +6,8 @@ They say "nothing" or "no object" only for a complete count, or if no data was r
 from __future__ import annotations
 
 from runbook.base.text import format_timestamp, listed, plural
-from runbook.model.counted_loss import SALVAGED
-from runbook.model.loss_amount import Counted, Uncounted, describe_gap, objects_found
+from runbook.comparison.amount import Counted, PartlyCounted, Uncounted, describe_gap, objects_found
+from runbook.comparison.count import SALVAGED
 from runbook.model.stakes import Loss
 from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, RunLoss, describe_writes_in
 
@@ -77,12 +77,30 @@ def describe_discarded_objects(lost: RunLoss) -> str:
     amount = lost.discarded.amount if lost.discarded else Uncounted()
     if isinstance(amount, Uncounted):
         return ""
+    if lost.discarded and lost.discarded.is_compared_with_served:
+        return _describe_effects_of_rollback(amount)
     if isinstance(amount, Counted):
         if amount.objects.has_objects:
             return f", including {amount.objects}"
         return " (runbook found no change, apart from Leases, events and existing Nodes)"
     including = f", including {amount.found}" if amount.found.has_objects else ""
     return f"{including}; not counted: {amount.not_counted}"
+
+
+def _describe_effects_of_rollback(amount: Counted | PartlyCounted) -> str:
+    """Return what the rollback did to the objects. That includes what it has undone of the restore itself."""
+    is_complete = isinstance(amount, Counted)
+    objects = amount.objects if isinstance(amount, Counted) else amount.found
+    effects = {"gone": objects.created, "reverted": objects.changed, "back": objects.deleted}
+    counts = [f"{plural(count, 'object is', 'objects are')} {effect}" for effect, count in effects.items() if count]
+    parts = []
+    if counts:
+        parts.append(f"with the rollback, {listed(counts)}")
+    elif is_complete:
+        parts.append("the rollback has changed no object")
+    if not is_complete:
+        parts.append(f"not counted: {describe_gap(amount)}")
+    return "".join(f"; {part}" for part in parts)
 
 
 def _describe_loss_since_snapshot(lost: RunLoss) -> str:

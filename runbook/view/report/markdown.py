@@ -10,10 +10,11 @@ from runbook.base.pasting import Prose
 from runbook.base.text import duration, printable
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
 from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD
+from runbook.view.preview.changed_objects import list_namespaces
 from runbook.view.preview.follow_up import describe_task
 from runbook.view.report import loss_text
 from runbook.view.report.confirmed import ConfirmedSummary
-from runbook.view.report.data_loss import SINCE_SNAPSHOT, RunLoss
+from runbook.view.report.data_loss import SINCE_RESTORE, SINCE_SNAPSHOT, RunLoss
 
 _SPECIAL = re.compile(r"([\\`*_\[\]<>|&~#$!])")
 
@@ -75,6 +76,7 @@ def render_report(report: Mapping[str, Any], *, with_record: bool = True) -> str
             "Runbook processes", table(("number", "command", "who", "version", "from", "until"), _engine_rows(report))
         )
         lines += _section("Timeline", table(("time (UTC)", "process", "event"), _timeline_rows(report)))
+        lines += _format_lost_objects(report)
     return "\n".join(lines).rstrip() + "\n"
 
 
@@ -258,7 +260,16 @@ def _format_loss_and_tasks(report: Mapping[str, Any]) -> list[str]:
     for number, task in enumerate(report["follow_up"], 1):
         command = f": {code(task['command'])}" if task["command"] else ""
         work.append(f"{number}. {escape(describe_task(task))}{command}")
-    return lines + _section("To do by hand", [*work, ""] if work else [])
+    lines += _section("To do by hand", [*work, ""] if work else [])
+    has_lost = lost.what in (SINCE_SNAPSHOT, SINCE_RESTORE)
+    namespaces = [f"- {escape(text)}" for text in list_namespaces(lost.newest_count)] if has_lost else []
+    return lines + _section("The loss by namespace", [*namespaces, ""] if namespaces else [])
+
+
+def _format_lost_objects(report: Mapping[str, Any]) -> list[str]:
+    """Return the list of every object. It may be long, so it is part of the record."""
+    objects = [f"    {printable(line)}" for line in report["lost_objects"]()]
+    return _section("Every object that was lost or changed", [*objects, ""] if objects else [])
 
 
 def _timeline_rows(report: Mapping[str, Any]) -> list[Sequence[object]]:

@@ -36,7 +36,7 @@ StepSyntax:
   repairs: A repair has no steps of its own.
 WorkspacePrograms ToolArchitecture:
   rollback: It runs its programs in that directory while it prepares, before anything is stopped.
-Workers:
+Workers WorkersInPlan:
   newMachines: No API server can say beforehand which Nodes work.
   repairs: Only a move waits for workers, which may have lost the API before it.
 

@@ -12,12 +12,13 @@ from runbook.checks.facts.host import DISKS
 from runbook.checks.preflight import running_keys
 from runbook.checks.runner import run_locally
 from runbook.cluster import key_listing
-from runbook.etcd_files.changes import Changes
+from runbook.comparison.amount import Counted, LossAmount, PartlyCounted, Uncounted, parse_amount
+from runbook.comparison.changes import Changes
+from runbook.comparison.summary import summarize
 from runbook.etcd_files.wal.summary import LogTail
 from runbook.guidance.findings import format_passed_findings
 from runbook.model import data_directories
 from runbook.model.finding import Severity
-from runbook.model.loss_amount import Counted, LossAmount, PartlyCounted, Uncounted, parse_amount
 from runbook.model.plan import Paths, Plan, Recovery, Snapshot, Verify
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.stakes import Loss
@@ -119,7 +120,7 @@ def test_access_that_comes_back_also_if_it_was_revoked_by_creating_it_anew(plan:
 @pytest.mark.parametrize(("kind", "topic"), [("namespaces", "namespaces"), ("persistentvolumes", "volumes")])
 def test_an_object_that_was_created_again_is_in_one_list_only(kind: str, topic: str) -> None:
     new, again, old = (f"/registry/{kind}/{name}".encode() for name in ("new", "again", "old"))
-    lists = Changes(created=[again, new], deleted=[again, old]).summary()["named"]
+    lists = summarize(Changes(created=[again, new], deleted=[again, old]))["named"]
     assert {name: objects["names"] for name, objects in lists.items()} == {
         f"{topic}-gone": ["new"],
         f"{topic}-back": ["old"],
@@ -161,7 +162,7 @@ def test_the_revision_at_stake_is_not_that_of_another_cluster(plan: Plan) -> Non
 def account_until(last: int) -> RecoveryReport:
     account, lost = RecoveryReport("m2", LAST), Changes([b"/registry/configmaps/shop/a"])
     account.add_note("window", "window", first=2, last=last)
-    account.add_note("changes", "changes", **lost.summary())
+    account.add_note("changes", "changes", **summarize(lost))
     account.add_note("created", "1 created", "save it", count=1)
     return account
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from runbook.cluster import key_listing
+from runbook.comparison.summary import summarize
 from runbook.model.plan import Snapshot, Verify
 from tests.support.final_count import count, stop
 from tests.support.healthy_cluster import PLAN, change_answer, fixed_answer
@@ -31,6 +32,6 @@ def test_lost_objects_are_counted_before_the_prompt_and_after_etcd_stops_under_a
         before = findings_of_check(
             "WhatIsLost", plan, change_answer(key_listing.LIST_SCRIPT, fixed_answer(listed), on="m1")
         )[0].data
-        after = count([member], snapshot).changes.summary()
+        after = summarize(count([member], snapshot).changes)
     assert [[one.get(verb) for verb in ("created", "changed", "deleted")] for one in (before, after)] == [[1, 1, 1]] * 2
     assert after["named"]["jobs"]["names"] == ["jobs/shop/bill"]

@@ -56,6 +56,21 @@ def test_only_a_worker_that_worked_must_come_back(plan, before, after, severity)
 
 
 @pytest.mark.parametrize(
+    ("before", "severity"),
+    [
+        pytest.param({"planned": {"w-new": "new.internal"}}, "blocks", id="in the plan"),
+        pytest.param({"planned": {"w-new": "new.internal"}, "unfit": ("new.internal",)}, "warns", id="given up"),
+        pytest.param({}, "warns", id="outside the plan"),
+    ],
+)
+def test_a_worker_that_has_lost_its_node_is_named(before, severity):
+    inputs = replace(RUN_INPUTS, workers=WorkersBefore(working=("w1", "w-new"), **before, began_at=BEGAN))
+    (finding,) = not_ok(findings(group="verify", inputs=inputs))
+    assert finding.severity == severity
+    assert "w-new" in finding.saw
+
+
+@pytest.mark.parametrize(
     ("changes", "working"),
     [([], ["w1"]), ([change_answer(workers.AFTER_A_PAUSE_SCRIPT, fixed_answer(leases_json()), "")], [])],
 )

@@ -131,7 +131,7 @@ def test_the_questions_of_rollback_and_finish_name_the_cluster_and_wrap_between_
         rollback(run, RollbackOptions(discard_writes=True), listener_for("text"), Consent(decline))
     with pytest.raises(UsageError):
         finish(run, FinishOptions(), decline, listener_for("text"))
-    assert [question.splitlines()[0] for question in questions] == [f"Cluster fake, run {run.id}"] * 2
+    assert [f"Cluster fake, run {run.id}" in question.splitlines()[-12:] for question in questions] == [True, True]
     assert max(len(line) for question in questions for line in question.splitlines()) <= 80
 
 

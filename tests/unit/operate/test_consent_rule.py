@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from runbook.checks.preflight.running_keys import RunningKeys, revisions_at_stake
-from runbook.etcd_files.changes import Stamp
+from runbook.comparison.stamps import Stamp
 from runbook.members.recovery.at_the_stop import LiveKeys, compare_keys
 from runbook.model.stakes import DataState, OldData, RollbackProspect, ServiceLevel, Stakes
 from runbook.operate.consent.rule import Action, Responder, decide

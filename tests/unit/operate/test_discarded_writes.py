@@ -7,21 +7,27 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.etcd_files.changes import Changes
+from runbook.comparison.changes import Changes
+from runbook.comparison.stamps import Stamp
 from runbook.model.generation import FIRST_GENERATION, Generation
 from runbook.model.stakes import ServiceLevel
 from runbook.model.step import Command, Result
+from runbook.operate.consent import discarded_writes
 from runbook.operate.consent.discarded_writes import DiscardedWrites, count_discarded
 from runbook.runs.run_history import RunHistory
 from tests.fake.sessions import PROCEDURE, RUN_INPUTS, plan
 
 FIGURES = '{"hash": 1, "revision": 50, "totalKey": 1, "totalSize": 1}'
-NONE = Changes([], [])
+OLD_KEYS = {b"/registry/secrets/a/c": Stamp(3, 3), b"/registry/pods/a/d": Stamp(4, 4)}
+UNCHANGED = "secrets 3 3 a/c\npods 4 4 a/d\n"
+NONE = Changes([], [], [], [])
 CASES = {
-    "page {began} 1 end": DiscardedWrites(0, NONE, ServiceLevel.ETCD),
-    "page {now} 1 end": DiscardedWrites(9, NONE, ServiceLevel.ETCD),
-    "pods {now} {now} a/b\nsecrets 3 {now} a/c\npods 4 4 a/d\npage {now} 1 end": DiscardedWrites(
-        9, Changes([b"/registry/pods/a/b"], [b"/registry/secrets/a/c"]), ServiceLevel.ETCD
+    UNCHANGED + "page {began} 1 end": DiscardedWrites(0, NONE, ServiceLevel.ETCD),
+    UNCHANGED + "page {now} 1 end": DiscardedWrites(9, NONE, ServiceLevel.ETCD),
+    "pods {now} {now} a/b\nsecrets 3 {now} a/c\npage {now} 1 end": DiscardedWrites(
+        9,
+        Changes([b"/registry/pods/a/b"], [b"/registry/secrets/a/c"], [b"/registry/pods/a/d"], []),
+        ServiceLevel.ETCD,
     ),
     "page {now} 1 more\nlate": DiscardedWrites(9, None, ServiceLevel.ETCD),
     "failed no answer": DiscardedWrites(service=ServiceLevel.DOWN),
@@ -32,7 +38,9 @@ CASES = {
 @pytest.mark.parametrize(
     ("back", "began"), [(FIRST_GENERATION, 1_000_000_050), (Generation(1, revision=70, bump=500), 570)]
 )
-def test_the_writes_that_a_rollback_would_discard_are_counted(listing: str, back: Generation, began: int) -> None:
+def test_the_writes_that_a_rollback_would_discard_are_counted(listing, back, began, monkeypatch):
+    monkeypatch.setattr(discarded_writes, "read_set_aside_keys", lambda *_: OLD_KEYS)
+
     def ask(asks: Mapping[str, Sequence[Command]]) -> dict[str, list[Result]]:
         keys = f"plain\n{listing.format(began=began, now=began + 9)}"
         return {
@@ -41,6 +49,15 @@ def test_the_writes_that_a_rollback_would_discard_are_counted(listing: str, back
 
     history = RunHistory(PROCEDURE.effects, generation=back)
     assert count_discarded(plan(), RUN_INPUTS, history, SimpleNamespace(ask=ask)) == CASES[listing]
+
+
+def test_old_data_that_cannot_be_read_leaves_the_objects_unknown() -> None:
+    def ask(asks):
+        return {host: [Result(0, "plain\npage 579 1 end")] * len(asks[host]) for host in asks}
+
+    history = RunHistory(PROCEDURE.effects, generation=Generation(1, revision=70, bump=500))
+    writes = count_discarded(plan(), RUN_INPUTS, history, SimpleNamespace(ask=ask))
+    assert writes == DiscardedWrites(9, None, ServiceLevel.ETCD)
 
 
 def test_each_case_has_its_own_words() -> None:

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from runbook.model.counted_loss import LossCount
+from runbook.comparison.amount import Counted, Uncounted, add_gaps
+from runbook.comparison.count import LossCount
 from runbook.model.finding import ADVICE_FOR_LATER, Finding, Severity
-from runbook.model.loss_amount import Counted, Uncounted, add_gaps
 from runbook.model.stakes import Loss
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs

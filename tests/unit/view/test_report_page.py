@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 from selectolax.lexbor import LexborHTMLParser
 
 from runbook.base.text import printable
-from runbook.model.counted_loss import LossCount
-from runbook.model.loss_amount import Counted
+from runbook.comparison.amount import Counted
+from runbook.comparison.count import LossCount
 from runbook.model.run_status import RUN_STATES
 from runbook.model.stakes import Loss
 from runbook.procedures.replay import replay

@@ -15,7 +15,9 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.running_keys import KEY_LISTING, KeyListing
 from runbook.checks.preflight.snapshot_content import read_snapshot_content
 from runbook.checks.surveyed import SurveyAnswers
-from runbook.etcd_files.changes import NODES, Changes, Stamp, compare, describe_by_kind
+from runbook.comparison.changes import Changes, compare
+from runbook.comparison.stamps import NODES, Stamp
+from runbook.comparison.summary import describe_by_kind, summarize
 from runbook.guidance.stakes import stakes_of_plan
 from runbook.model.plan import NewerCopy, Snapshot
 from runbook.model.stakes import Loss, Stakes
@@ -139,7 +141,7 @@ def test_changes_to_existing_nodes_are_counted_only_for_programs():
     prices = b"/registry/configmaps/shop/prices"
     before = dict.fromkeys((beating, left, replaced, prices), Stamp(2, 2))
     after = {beating: Stamp(9, 2), prices: Stamp(9, 2), joined: Stamp(8, 8), replaced: Stamp(7, 7)}
-    summary = compare(before, after, bool).summary()
+    summary = summarize(compare(served=before, replaced=after))
     assert describe_by_kind(summary) == "2 created (2 nodes); 1 changed (1 configmap); 2 deleted (2 nodes)"
     loss = Loss.from_figures(summary)
     assert loss == Loss(created=2, changed=1, deleted=2, changed_nodes=1)
@@ -160,8 +162,9 @@ def test_what_the_control_plane_keeps_itself_is_no_loss():
     users = [b"/registry/pods/kube-system/etcd-backup", b"/registry/services/endpoints/default/kubernetes-dashboard"]
     keys, node = [*(b"/registry/" + key for key in own), *users], {b"/registry/minions/m1": Stamp(2)}
     before, after = (node | dict.fromkeys(keys, Stamp(at)) for at in (3, 9))
-    assert compare(before, after, bool) == Changes(created=[], changed=users, deleted=[], jobs=[])
-    assert compare(before, node, bool).deleted == compare(node, after, bool).created == users
+    assert compare(served=before, replaced=after) == Changes(created=[], changed=users, deleted=[], unfinished_jobs=[])
+    assert compare(served=before, replaced=node).deleted == users
+    assert compare(served=node, replaced=after).created == users
 
 
 @pytest.mark.parametrize("member", [CLOSED, serving(SET_UP, 9)], ids=["dead", "unchanged"])

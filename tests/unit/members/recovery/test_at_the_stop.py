@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.etcd_files.changes import Changes
+from runbook.comparison.changes import Changes
+from runbook.comparison.summary import summarize
 from runbook.members.recovery import at_the_stop
 from runbook.members.recovery.disks import HostDisk
 from tests.support.final_count import count, stop
@@ -70,10 +71,10 @@ def test_every_write_up_to_the_stop_is_counted_also_after_a_compaction(kubeadm: 
         loss = count(members, snapshot)
         assert loss.changes
         assert set(loss.changes.created) == {*truth.created, key("configmaps/shop/zz")}
-        assert (loss.changes.changed, loss.changes.deleted, loss.changes.jobs) == (
+        assert (loss.changes.changed, loss.changes.deleted, loss.changes.unfinished_jobs) == (
             truth.changed,
             truth.deleted,
-            truth.jobs,
+            truth.unfinished_jobs,
         )
         assert (loss.why, loss.other_clusters) == ("", [])
 
@@ -84,7 +85,7 @@ def test_the_log_counts_before_the_question_as_the_old_data_does_afterwards() ->
         truth = go_on(members[0])
         stop(members)
         account = recover(members, revision)
-        assert notes_by_id(account)["changes"] == truth.summary()
+        assert notes_by_id(account)["changes"] == summarize(truth)
         assert count(members, members[0].box.directory / "built.db", account).changes == truth
 
 

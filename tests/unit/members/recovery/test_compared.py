@@ -18,7 +18,7 @@ COMPACTED = HISTORY[3:]
 def keys(tmp_path):
     def read(history):
         path = tmp_path / "copy.db"
-        path.write_bytes(snapshot(keyspace(history)))
+        path.write_bytes(snapshot(keyspace(history, created_before={OLD: 2})))
         with path.open("rb") as file:
             return read_stored_keys(file)
 

@@ -9,16 +9,20 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from runbook.base.text import listed, plural
-from runbook.model.loss_amount import LossAmount, Uncounted, parse_amount
+from runbook.base.text import list_first_few, listed, plural
+from runbook.comparison.amount import LossAmount, Uncounted, parse_amount
+from runbook.model.generation import Generation
 from runbook.model.plan import NewerCopy
+from runbook.model.stakes import Loss
 
 SALVAGED = "the data was salvaged from a damaged disk, which cannot show all that it has lost"
 """Why the loss of a salvage is not counted."""
 COMPARED_HOSTS = "compared_hosts"
 """The field of the lines ``loss`` and ``discarded`` for :attr:`LossCount.compared_hosts`."""
-VERBS = ("created", "changed", "deleted")
-"""What happened to an object after the restored revision."""
+LOSS_LIST_NAME = "lost.txt"
+"""The file in the run's directory on this machine that names every object."""
+WITH_SERVED = "with_served"
+"""In a line ``discarded``: see :attr:`LossCount.is_compared_with_served`."""
 
 
 @dataclass(frozen=True)
@@ -27,6 +31,16 @@ class CountedObjects:
 
     count: int = 0
     names: tuple[str, ...] = ()
+
+    @classmethod
+    def from_stored(cls, stored: object) -> CountedObjects:
+        """Return the objects in a mapping with ``count`` and ``names``."""
+        fields = _as_mapping(stored)
+        return cls(_as_int(fields.get("count")), _as_strings(fields.get("names")))
+
+    def format_names(self, limit: int) -> str:
+        """List the first names, and count the others."""
+        return list_first_few(self.names, limit, total=self.count)
 
 
 @dataclass(frozen=True)
@@ -55,8 +69,12 @@ class LossCount:
     """The data could not be read to its end."""
     member: str = ""
     other_clusters: tuple[OtherCluster, ...] = ()
-    restored_access: CountedObjects = CountedObjects()
-    """The accounts, bindings and Secrets that are back."""
+    hazards: Mapping[str, CountedObjects] = field(default_factory=dict)
+    """The objects of each hazard that was found, by its ID."""
+    namespaces: Mapping[str, Loss] | None = None
+    """The counts of each namespace, the largest first; None if they are unknown."""
+    is_compared_with_served: bool = False
+    """For a rollback. Releases up to 0.9.0 compared the discarded data with its own snapshot instead."""
     details: tuple[str, ...] = ()
     listing_path: str = ""
     """The file on the responder's machine that names every object."""
@@ -70,7 +88,7 @@ class LossCount:
     @classmethod
     def from_stored(cls, fields: Mapping[str, Any]) -> LossCount:
         """Return the count in a line ``loss`` or ``discarded``, or in the figures of a finding."""
-        named_objects = _as_mapping(fields.get("named"))
+        named = _as_mapping(fields.get("named"))
         return cls(
             amount=parse_amount(fields),
             why_too_high=str(fields.get("doubt", "")),
@@ -79,14 +97,21 @@ class LossCount:
             other_clusters=tuple(
                 _parse_other_cluster(_as_mapping(cluster)) for cluster in _as_list(fields.get("beside"))
             ),
-            restored_access=_parse_objects(named_objects.get("access-back"), named_objects.get("access-changed")),
+            hazards={id_: CountedObjects.from_stored(objects) for id_, objects in named.items()},
+            namespaces=_parse_namespaces(fields.get("namespaces")),
+            is_compared_with_served=bool(fields.get(WITH_SERVED)),
             details=_as_strings(fields.get("details")),
             listing_path=str(fields.get("list", "")),
             counted_at=str(fields.get("at", "")),
             seq=_as_int(fields.get("seq")),
-            unaccepted=_parse_objects(fields["unaccepted"]) if "unaccepted" in fields else None,
+            unaccepted=CountedObjects.from_stored(fields["unaccepted"]) if "unaccepted" in fields else None,
             compared_hosts=_as_strings(fields.get(COMPARED_HOSTS)),
         )
+
+
+def name_loss_list(generation: Generation) -> str:
+    """Return the name of the file that lists every object which a restore or a rollback has changed."""
+    return f"discarded-{generation.number}.txt" if generation.is_rollback else LOSS_LIST_NAME
 
 
 def parse_newer_copies(figures: Mapping[str, Any]) -> list[NewerCopy]:
@@ -101,16 +126,16 @@ def parse_newer_copies(figures: Mapping[str, Any]) -> list[NewerCopy]:
 
 def _parse_other_cluster(fields: Mapping[str, Any]) -> OtherCluster:
     hosts = _as_strings(fields.get("hosts"))
-    return OtherCluster(hosts, _as_int(fields.get("writes")), _parse_objects(fields), bool(fields.get("set_up")))
+    return OtherCluster(
+        hosts, _as_int(fields.get("writes")), CountedObjects.from_stored(fields), bool(fields.get("set_up"))
+    )
 
 
-def _parse_objects(*groups: object) -> CountedObjects:
-    count = 0
-    names: tuple[str, ...] = ()
-    for group in map(_as_mapping, groups):
-        count += _as_int(group.get("count"))
-        names += _as_strings(group.get("names"))
-    return CountedObjects(count, names)
+def _parse_namespaces(stored: object) -> dict[str, Loss] | None:
+    if not isinstance(stored, dict):
+        return None
+    counts = {name: Loss.from_figures(_as_mapping(figures)) or Loss() for name, figures in stored.items()}
+    return dict(sorted(counts.items(), key=lambda pair: -pair[1].total))
 
 
 def _as_mapping(value: object) -> Mapping[str, Any]:

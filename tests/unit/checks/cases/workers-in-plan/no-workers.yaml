@@ -1,0 +1,5 @@
+plan: {workers: []}
+finds:
+- host: plan
+  severity: warns
+  saw: w1
