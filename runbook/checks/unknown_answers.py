@@ -40,7 +40,7 @@ def report_unknown(check: Check, plan: Plan, inputs: RunInputs, unknown: Unknown
     claim = claim or title[0].lower() + title[1:]
     saw = f"it is unknown whether {claim}: {unknown.result.tail(1)}"
     report = check.blocks if blocks_if_unknown(check, inputs) else check.warns
-    return replace(report(unknown.host, saw, _advise(plan, unknown)), data=UNKNOWN_ANSWER)
+    return replace(report(unknown.host, saw, advise_on_unknown(plan, unknown)), data=UNKNOWN_ANSWER)
 
 
 def with_unknown_answers(
@@ -66,7 +66,8 @@ def _refuses_host(finding: Finding, host: str) -> bool:
     return finding.host == host and finding.is_blocking and not finding.is_ignorable
 
 
-def _advise(plan: Plan, unknown: UnknownAnswer) -> str:
+def advise_on_unknown(plan: Plan, unknown: UnknownAnswer) -> str:
+    """Return the advice to fix the command's failure, or to give it more time."""
     if not unknown.has_timed_out:
         return f"fix that failure on {unknown.host} (look for a lack of memory, or a broken program), then try again"
     return TriageAdvice(_advise_more_time(plan), _advise_option(plan))

@@ -13,14 +13,13 @@ from runbook.base.errors import RunbookError
 from runbook.base.text import listed
 from runbook.checks.preflight.earlier_restores import list_earlier_restores
 from runbook.checks.preflight.etcd_tools import find_missing_programs, parse_version
-from runbook.checks.preflight.revision_bump import sufficient_bump, unreachable_revision
+from runbook.checks.preflight.revision_bump import bump_after_total_loss, sufficient_bump, unreachable_revision
 from runbook.cluster import etcd_versions
 from runbook.cluster.tested_versions import find_too_old
 from runbook.cluster.tools import ETCD_TOOLS, parse_located, tools_in_directory
 from runbook.discovery.draft import Draft
 from runbook.discovery.surveying import fingerprints_of
 from runbook.model.backup_plan import Backup
-from runbook.model.generation import round_up_bump
 from runbook.planfile import formats
 from runbook.planfile.load import load_backup
 from runbook.stores import cluster_names
@@ -61,18 +60,15 @@ def choose_bump(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     newer = [copy.revision for copy in draft.source.newer_copies]
     highest_copy = max([*newer, *draft.source.other_revisions], default=0)
     if last_revision is None or last_revision < (snapshot or 0):
-        clock = unreachable_revision(time.time())
         restored = [restore.revision for restore in list_earlier_restores(draft.name, draft.nodes)]
         highest = max([reached, *restored, highest_copy])
         if last_revision is None:
             why = "no etcd reported its revision"
         else:
             why = f"etcd is at revision {last_revision}, behind the snapshot"
-        if highest < clock:
-            draft.bump = round_up_bump(clock - reached)
-            below = "any revision that clients may have seen"
-        else:  # an earlier bump has put the cluster ahead of the clock
-            draft.bump = sufficient_bump(highest, reached)
+        draft.bump = bump_after_total_loss(highest, reached)
+        below = "any revision that clients may have seen"
+        if highest >= unreachable_revision(time.time()):  # an earlier bump has put the cluster ahead of the clock
             below = f"the highest known revision, {highest}"
         draft.note("bump", f"{why}; with this bump, the restored revision is above {below}")
         return

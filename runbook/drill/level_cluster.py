@@ -36,6 +36,8 @@ from runbook.sources.opening.opener import OpenedSnapshot
 LARGE_SNAPSHOT_BYTES = 1 << 30
 """Bytes: half of etcd's default quota."""
 ENCRYPTION_CONFIG_PATH = "/etc/kubernetes/pki/encryption.yaml"
+REPLACE_LAB = ("--ignore-check", "cluster-in-use")
+"""The option with which `run` replaces a new lab's own cluster with the snapshot's cluster."""
 
 
 def run_level(sandbox: Sandbox, drill: Drill, programs: Path, snapshot: OpenedSnapshot, record: DrillRecord) -> None:
@@ -108,7 +110,7 @@ def _kill_and_resume(sandbox: Sandbox, plan: Path) -> None:
     env = {"RUNBOOK_STATE_DIR": str(sandbox.directory / "state")}
     swap_step = procedure_for_plan(load(plan)).effects[Effect.REPLACES_DATA]
     swapped = {"event": Event.END, "step": swap_step}.items()
-    process = sandbox.start("runbook", [*RUNBOOK, "run", plan, "--yes", "--output=json"], env)
+    process = sandbox.start("runbook", [*RUNBOOK, "run", plan, "--yes", "--output=json", *REPLACE_LAB], env)
     limit = time.monotonic() + RESTORE_TIMEOUT
     while not any(swapped <= event.items() for event in _read_events(sandbox)):
         if sandbox.wait(process, 0.1) is not None or time.monotonic() > limit:

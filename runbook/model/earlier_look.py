@@ -7,6 +7,8 @@ from dataclasses import dataclass, field
 
 NAMED_MEMBERS = "named_members"
 """In the data of a finding of ``Peers``: by host, the members that its files and the snapshot have named."""
+HAD_QUORUM = {"had_quorum": True}
+"""The ``data`` of the finding of ``NewerDisk`` that the backup's cluster has a quorum."""
 
 
 @dataclass(frozen=True)
@@ -18,6 +20,8 @@ class EarlierLook:
     """As the journal has them under :data:`NAMED_MEMBERS`. An adopted journal is from a host, so this is untrusted."""
     did_etcd_serve: bool = False
     """Before a repair, a member was seen to serve."""
+    had_quorum: bool = False
+    """Before a restore of a backup that runbook has chosen, that backup's cluster was seen to have a quorum."""
     is_data_unchanged: bool = False
     """Nothing suggests that a member's data has changed, so no check reads a database or the snapshot."""
     has_own_files: bool = False

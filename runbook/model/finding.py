@@ -89,6 +89,8 @@ CLUSTER_DOWN: Mapping[str, Any] = {"cluster_down": True}
 """The ``data`` of the findings after a repair, if no host of its plan serves clients."""
 UNKNOWN_ANSWER: Mapping[str, Any] = {"unknown": True}
 """The ``data`` of the finding that a guard's own command on a host has failed or timed out."""
+OTHER_SOURCES = "other_sources"
+"""In the data of a blocking finding: the values of ``--snapshot`` that pass its check, each with its consequence."""
 TASK = "task"
 """In the data of a finding: the reason and the command of work by hand that is left after the run."""
 KUBE_PROXY, CNI, GITOPS, OLD_ADDRESSES = "kube_proxy", "cni", "gitops", "old_addresses"

@@ -10,7 +10,15 @@ from urllib.parse import unquote
 
 from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.plan import Recovery
-from runbook.model.snapshot_url import LATEST, PACKED_SUFFIXES, SCHEMES, SEALED_SUFFIXES, looks_like_store
+from runbook.model.snapshot_url import (
+    LATEST,
+    PACKED_SUFFIXES,
+    SCHEMES,
+    SEALED_SUFFIXES,
+    is_store_reference,
+    looks_like_store,
+    parse_reference,
+)
 from runbook.model.times import TIME_EXAMPLES, NotATime, absolute_time
 
 FRESHEST = "freshest"
@@ -94,6 +102,20 @@ def needs_log(text: str) -> bool:
         or query == "latest"
         or any(pair.startswith(("until=", "salvage=")) for pair in query.split("&"))
     )
+
+
+def is_choice_left_open(text: str) -> bool:
+    """Return True if a valid source leaves it to runbook to choose the newest backup: ``?latest``, or a directory."""
+    recovery = parse_recovery(text)
+    if recovery and (recovery.until or not recovery.from_store):
+        return False
+    backup = recovery.base if recovery else text
+    return is_store_reference(backup) and bool(parse_reference(backup).latest)
+
+
+def pin_shipped_log(store_url: str, name: str, revision: int) -> str:
+    """Return the source that restores the named snapshot, and its shipped log up to this revision."""
+    return f"{store_url}?latest&name={name}&until={revision}"
 
 
 def is_salvage(text: str) -> bool:

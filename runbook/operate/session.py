@@ -20,7 +20,7 @@ from runbook.engine.engine import Engine
 from runbook.engine.interruption import record_interruption
 from runbook.guidance import findings, next_steps
 from runbook.guidance.engine_advice import EngineAdvice
-from runbook.guidance.ignored_checks import advice_to_ignore
+from runbook.guidance.past_checks import add_ways_past_checks
 from runbook.guidance.run_commands import new_run_advice
 from runbook.hosts import traffic
 from runbook.hosts.connecting import find_missing_login_files, host_connector
@@ -151,7 +151,7 @@ def _report_session(session: Session, procedure: Procedure, progress: ProgressVi
         point_in_time_copy.release_if_unneeded(history)
         regrow_plan.write_rejoin_plan(run, history, plan)
         if isinstance(failure, Refused | Halted):
-            _add_advice_to_ignore(failure, session, history)
+            _advise_past_checks(failure, session, history)
         view.stop(failure, history)
     if failure:
         failure.is_reported = True
@@ -160,8 +160,8 @@ def _report_session(session: Session, procedure: Procedure, progress: ProgressVi
         raise failure
 
 
-def _add_advice_to_ignore(failure: RunbookError, session: Session, history: RunHistory) -> None:
-    """If only checks that predict have stopped this command, advise the command that ignores those checks."""
+def _advise_past_checks(failure: RunbookError, session: Session, history: RunHistory) -> None:
+    """Add the commands that pass the checks which have stopped this command."""
     results = [result for result in history.entries(CheckResult) if result.epoch == session.journal.epoch]
     command = session.retry_command
     if history.was_refused and session.command != "run":
@@ -169,7 +169,7 @@ def _add_advice_to_ignore(failure: RunbookError, session: Session, history: RunH
     elif session.command == "run" and not history.was_refused:
         command = f"runbook resume {session.run.id}"
     if not history.is_undoing_generation:
-        failure.next += advice_to_ignore((result.finding for result in results), command)
+        failure.next = add_ways_past_checks(failure.next, [result.finding for result in results], command)
 
 
 def _add_aftercare(failure: RunbookError, history: RunHistory, plan: Plan) -> None:

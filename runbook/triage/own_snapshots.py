@@ -18,7 +18,7 @@ from runbook.members.recovery.moment import rfc3339
 from runbook.model.snapshot_url import LATEST
 from runbook.sources import selection
 from runbook.sources.copies import in_store, late_arrivals, lineage
-from runbook.sources.copies.copy import Copy, CopyState, copy_from_sidecar, with_misfits, without_kubeadm
+from runbook.sources.copies.copy import Copy, CopyKind, CopyState, copy_from_sidecar, with_misfits, without_kubeadm
 from runbook.sources.copies.reading import ReadBackup
 from runbook.sources.foreign.belonging import OTHER_CA, WantedCluster
 from runbook.sources.opening import held_copy
@@ -59,6 +59,7 @@ class RunbookStore:
         good = selection.find_usable(self.store, listed, None, now, name)
         newest = good[0]
         selection.require_no_gap(self.store, listed, newest, None)
+        disks = [copy for copy in known if copy.kind is CopyKind.MEMBER and not copy.unusable]
         if newest.stored.size <= SMALL_SNAPSHOT_BYTES:
             known = ()
         series = SnapshotSeries(good, partial(self._offer_snapshot, cluster=name, known=known))
@@ -69,7 +70,7 @@ class RunbookStore:
             self.store
         ).backups  # otherwise ?latest may mean another tool's file
         first = series.offer(newest)
-        if self.given and first.snapshot and is_alone:
+        if self.given and first.snapshot and is_alone and not _is_behind_a_disk(first.copy, disks):
             series.offers[newest.name] = self._offer_as_given(first, first.snapshot, newest)
         yield from series.offers.values()
         for last in ends:
@@ -81,7 +82,7 @@ class RunbookStore:
                 base_offer = series.offers.get(base.sidecar.name) or series.judge(base.sidecar)
                 is_latest = is_alone and last is newest
                 if base_offer.snapshot:
-                    yield from self._offer_shipped_log(base, series.offer(last), known, is_latest)
+                    yield from self._offer_shipped_log(base, series.offer(last), known, disks, is_latest)
                 else:
                     yield base_offer
         suspects = _find_last_of_other_clusters(cluster_names.snapshots_of_cluster(listed.items, name) or ())
@@ -170,11 +171,17 @@ class RunbookStore:
         return replace(offer, copy=replace(offer.copy, source=url), snapshot=source)
 
     def _offer_shipped_log(
-        self, base: restoring.BaseSnapshot, newest: CopyOffer, known: Sequence[Copy], is_latest: bool
+        self,
+        base: restoring.BaseSnapshot,
+        newest: CopyOffer,
+        known: Sequence[Copy],
+        disks: Sequence[Copy],
+        is_latest: bool,
     ) -> Iterator[CopyOffer]:
         """Yield the part of the log that is intact, if it goes beyond the ``newest`` snapshot of its history."""
         end = self._find_log_end(base, known)
         is_latest = is_latest and lineage.continues_its_log(end.copy, newest.copy)
+        is_latest = is_latest and not _is_behind_a_disk(end.copy, disks)
         url = f"{self.store.url}?latest" if is_latest else f"{self.store.url}?latest&name={base.sidecar.name}"
         loses = f"every change since {rfc3339(end.shipped_at)}, where the shipped log ends"
         if end.fault:
@@ -199,6 +206,11 @@ class RunbookStore:
 
     def _read(self, sidecar: Sidecar) -> ReadBackup | None:
         return read_snapshot(self.store, sidecar, _load_age_identities(sidecar))
+
+
+def _is_behind_a_disk(backup: Copy, disks: Sequence[Copy]) -> bool:
+    """Return True if a plan must name this backup, because `run` refuses to choose a backup over a newer disk."""
+    return any(disk.is_ahead_of(backup) for disk in disks)
 
 
 def _state_of_unusable(item: catalogue.CatalogueItem) -> CopyState:

@@ -147,7 +147,7 @@ def test_a_directory_in_a_plan_refuses_another_cluster_and_keeps_its_choice(resp
     found = json.loads(responder.runbook("preview", "--check", responder.plan, "--output=json", code=3).stdout)[
         "findings"
     ]
-    assert ("BackupsCluster", "blocks") in [(one["check"], one["severity"]) for one in found]
+    assert ("ClusterInUse", "blocks") in [(one["check"], one["severity"]) for one in found]
 
     on(
         responder,

@@ -29,6 +29,7 @@ FILES = (
     "salvage.py",
     *("layouts.py", "units.py", "fresh_hosts.py", "hand_edits.py"),
     "addresses.py",
+    "safe_defaults.py",
     "outages/scenarios.py",
     "large.py",
 )

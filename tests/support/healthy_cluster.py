@@ -532,6 +532,8 @@ def _program(target: Target, words: tuple[str, ...]) -> str | None:
         return SNAPSHOT_FIGURES
     if words[0] == "stat":
         return "24608\n"
+    if words[0] == "sed" and words[-1].endswith("/pki/ca.crt"):
+        return certificate()
     if words[0] in ("pgrep", "sleep", "true"):
         return ""
     return _kubectl(target, words) if words[0].endswith("kubectl") else _etcd(target, words)

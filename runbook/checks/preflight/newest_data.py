@@ -9,13 +9,11 @@ from runbook.base.text import duration, utc
 from runbook.base.untrusted import parse_digits
 from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.preflight.data_loss import find_time_of_data
-from runbook.checks.preflight.restore_needed import identity_questions
-from runbook.checks.preflight.running_keys import ask_identity
+from runbook.checks.preflight.running_cluster import RUNNING_CLUSTER, find_serving_members, parse_identities
 from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Fact, Surveyed, on_members
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster.kubeadm_certificates import kubeconfig_directory, kubernetes_pki_directory
-from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_member, is_node, read_only_command, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered
@@ -27,7 +25,6 @@ from runbook.model.step import Command, RunInputs, Target
 from runbook.model.unknown_answer import UnknownAnswer
 from runbook.sources.foreign.belonging import UNPROVEN, find_objection, is_certain
 from runbook.sources.newer_places import rank_source_warning
-from runbook.survey.collecting import Cost
 
 LAST_WRITE_SCRIPT = shell("log_written", "newest_data.WRITTEN")
 TOLERATED_LAG_SECONDS = 60
@@ -141,18 +138,11 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
         yield self.warns("", saw, do, {"end": ends[0], "hosts": list(lag_by_host)})
 
 
-CLUSTER_AT_ANY_PREFIX = Fact(
-    "cluster_at_any_prefix",
-    "the cluster in etcd",
-    Cost.REQUEST,
-    lambda visit: ask_identity(identity_questions(visit.target)),
-    on_members,
-    keeps_failures=True,
-)
-
-
 class BackupsCluster(ContentCheck, id="BackupsCluster"):
-    """The newest backup in the directory is from this cluster."""
+    """The newest backup in the directory is from this cluster.
+
+    If an installed cluster serves, the check `cluster-in-use` decides instead.
+    """
 
     rank = Rank.OTHER_CLUSTER
     advice = "Name one file in `spec.snapshot.from`. `runbook triage` finds the newest backup of this cluster."
@@ -161,7 +151,7 @@ class BackupsCluster(ContentCheck, id="BackupsCluster"):
         "The run is bound to the snapshot's checksum. If another cluster appears on the hosts, "
         "runbook sees that as new data."
     )
-    collectors = (CLUSTER_AT_ANY_PREFIX,)
+    collectors = (STATUS, RUNNING_CLUSTER)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
         """Return True if another host has answered.
@@ -186,12 +176,11 @@ class BackupsCluster(ContentCheck, id="BackupsCluster"):
 
         An etcd without kubeadm's ConfigMap may have started empty, so its UID does not count.
         """
+        installed = {node: running for node, running in parse_identities(answers).items() if running.kubeadm_config}
+        uids = {running.uid for running in installed.values() if running.uid}
+        if uids and content.identity.uid and not find_serving_members(answers).isdisjoint(installed):
+            return
         cas = [ca.out for _, (ca,) in hosts_that_answered(answers, plan.nodes)]
-        uids = set()
-        for results in CLUSTER_AT_ANY_PREFIX.of(answers).values():
-            running = identity_keys.parse_identity(results)
-            if running and running.kubeadm_config and running.uid:
-                uids.add(running.uid)
         source = plan.as_restore.snapshot
         if why := find_objection(content, plan.members, cas, uids):
             do = (

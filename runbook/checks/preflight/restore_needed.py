@@ -2,49 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, member_statuses
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
-from runbook.checks.preflight.running_keys import ask_identity, cluster_identity_questions
+from runbook.checks.preflight.running_cluster import RUNNING_CLUSTER, find_serving_members, parse_identities
 from runbook.checks.preflight.snapshot_content import UnreadSnapshot
-from runbook.checks.surveyed import Fact, LookingCheck, Surveyed, on_members
-from runbook.cluster import below_prefix, identity
+from runbook.checks.surveyed import LookingCheck, Surveyed
+from runbook.cluster import identity
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import ClusterProfile, Identity
-from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import Content
 from runbook.model import check_ids
 from runbook.model.check import Answers
-from runbook.model.finding import Finding, Rank, Severity
+from runbook.model.finding import NO_ACTION, Finding, Rank, Severity
 from runbook.model.plan import Plan
 from runbook.model.stakes import ServiceLevel, Stakes
-from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.survey.collecting import Collecting, Cost, Visit
-
-
-def _ask_running_etcd(visit: Visit) -> Collecting[Sequence[Result]]:
-    """Ask an etcd that answers which Kubernetes cluster it holds. Only the API server's manifest has the prefix."""
-    member = yield from STATUS.collect(visit)
-    if not member.status:
-        return ()
-    api = (yield from CONFIG.collect(visit)).api
-    questions = cluster_identity_questions(visit.target, api.etcd_prefix) if api else identity_questions(visit.target)
-    return (yield from ask_identity(questions))
-
-
-RUNNING_CLUSTER = Fact(
-    "running_cluster",
-    "the cluster in etcd",
-    Cost.REQUEST,
-    _ask_running_etcd,
-    on_members,
-    lambda target: cluster_identity_questions(target, "$PREFIX"),
-    keeps_failures=True,
-)
+from runbook.model.step import RunInputs
 
 
 class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_ids.RESTORE_NEEDED):
@@ -76,20 +53,16 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_i
             yield replace(finding, stakes=stakes)
 
     def _judge_state(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
-        identities = {
-            node.name: identity_keys.parse_identity(results)
-            for node, results in RUNNING_CLUSTER.of(answers).items()
-            if results
-        }
+        identities = {node.name: running for node, running in parse_identities(answers).items()}
         apis = (config.api for node, config in CONFIG.of(answers).items() if not node.is_member)
         if any(api and api.etcd_prefix != ETCD_PREFIX for api in apis):  # the members' hosts had to find it
-            identities = {name: held if held and held.kube_system else None for name, held in identities.items()}
-        if foreign := list(self._report_other_clusters(plan, identities, snapshot_content.content_in(answers))):
+            identities = {name: running for name, running in identities.items() if running.kube_system}
+        if foreign := list(self._report_other_clusters(plan, identities, answers)):
             yield from foreign
             return
         statuses = member_statuses(answers)
         rosters = MEMBER_LIST.of(answers)
-        serving_members = {node for node, status in statuses.items() if status.leader and rosters[node].answer.ok}
+        serving_members = {node for node in find_serving_members(answers) if rosters[node].answer.ok}
         serving_apis = {node for node, listing in CONTROL_PLANE_NODES.of(answers).items() if listing.answer.ok}
         down = ({*plan.members} - serving_members) | ({*plan.api_hosts} - serving_apis)
         failing = [node.name for node in plan.nodes if node in down]
@@ -99,37 +72,42 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_i
         elif errors:
             yield self.ok("", f"etcd reports: {'; '.join(errors)}", {"state": "failing"})
         else:
-            yield self._warn_of_serving_cluster(plan, is_identified=any(identities.values()))
+            yield self._warn_of_serving_cluster(plan, is_identified=bool(identities))
 
     def _report_other_clusters(
-        self, plan: Plan, identities: dict[str, Identity | None], content: Content | None
+        self, plan: Plan, identities: dict[str, Identity], answers: Answers
     ) -> Iterator[Finding]:
         """Report the hosts whose etcd does not hold the snapshot's cluster, once for each reason."""
+        content = snapshot_content.content_in(answers)
         snapshot = ClusterProfile(content.identity, content.kinds) if content else None
-        reasons = {
-            host: identity.find_running_mismatch(running, snapshot) for host, running in identities.items() if running
-        }
+        reasons = {host: identity.find_running_mismatch(running, snapshot) for host, running in identities.items()}
+        serving = {node.name for node in find_serving_members(answers)}
         for reason in dict.fromkeys(filter(None, reasons.values())):
             hosts = [host for host in reasons if reasons[host] == reason]
+            data = {"state": reason, "hosts": hosts}
             if reason == identity.EMPTY:
-                saw = f"etcd answers on {', '.join(hosts)}, but seems to have restarted with an empty database: "
-                saw += "the ConfigMap kube-system/kubeadm-config is missing"
-                if identity.setup_of(plan) is not identity.BY_KUBEADM:
-                    saw = (
-                        f"etcd answers on {', '.join(hosts)}; runbook cannot tell whether it has restarted with an "
-                        "empty database"
-                    )
-                do = TRIAGE_FIRST
-                if plan.as_restore.was_compared_with_disks:
-                    do = "if clients wrote data there that you need, save it first: the restore replaces that cluster"
+                yield self._warn_of_empty_cluster(plan, hosts, data)
+                continue
+            saw = f"etcd on {', '.join(hosts)} holds a different Kubernetes cluster than the snapshot: "
+            saw += "the namespace kube-system is not the same. A restore replaces that whole cluster"
+            if serving.issuperset(hosts):
+                do = "no action needed: the check cluster-in-use refuses the restore if that cluster is in use"
+                yield self.warns("", saw, do, {**NO_ACTION, **data}, rank=Rank.OTHER_CLUSTER)
             else:
-                saw = (
-                    f"etcd on {', '.join(hosts)} holds a different Kubernetes cluster than the snapshot: the namespace "
-                )
-                saw += "kube-system is not the same. A restore replaces that whole cluster"
                 do = "make sure that the plan has the right hosts and the right snapshot"
-            rank = Rank.DATA if reason == identity.EMPTY else Rank.OTHER_CLUSTER
-            yield self.warns("", saw, do, {"state": reason, "hosts": hosts}, rank=rank)
+                yield self.warns("", saw, do, data, rank=Rank.OTHER_CLUSTER)
+
+    def _warn_of_empty_cluster(self, plan: Plan, hosts: Sequence[str], data: Mapping[str, object]) -> Finding:
+        saw = f"etcd answers on {', '.join(hosts)}"
+        if identity.setup_of(plan) is identity.BY_KUBEADM:
+            saw += ", but seems to have restarted with an empty database: "
+            saw += "the ConfigMap kube-system/kubeadm-config is missing"
+        else:
+            saw += "; runbook cannot tell whether it has restarted with an empty database"
+        do = TRIAGE_FIRST
+        if plan.as_restore.was_compared_with_disks:
+            do = "if clients wrote data there that you need, save it first: the restore replaces that cluster"
+        return self.warns("", saw, do, data)
 
     def _warn_of_serving_cluster(self, plan: Plan, *, is_identified: bool) -> Finding:
         saw = "all members and all API servers answer"
@@ -164,12 +142,3 @@ def _service_level(answers: Answers, empty: Sequence[str]) -> ServiceLevel | Non
         return None
     has_etcdctl = any(members.answer.code not in (126, 127) for members in MEMBER_LIST.of(answers).values())
     return ServiceLevel.DOWN if has_etcdctl else ServiceLevel.NO_API
-
-
-def identity_questions(target: Target) -> list[Command]:
-    """Return the questions for ``identity_keys.parse_identity`` to a member whose prefix is unknown."""
-    namespace, config = cluster_identity_questions(target, ETCD_PREFIX)
-    at_any_prefix = below_prefix.keys_question(
-        target, below_prefix.UNKNOWN, f"{identity.KUBE_SYSTEM} {identity.KUBEADM_CONFIG}", "-w json"
-    )
-    return [below_prefix.or_else(namespace, at_any_prefix), config]

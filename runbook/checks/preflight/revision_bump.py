@@ -13,6 +13,7 @@ from runbook.base.text import listed
 from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.earlier_restores import SEEN_REVISION, list_earlier_restores
+from runbook.checks.preflight.running_cluster import RUNNING_CLUSTER, find_foreign_members
 from runbook.checks.preflight.snapshot_content import UnreadSnapshot, fetch_from_node
 from runbook.checks.preflight.snapshot_integrity import snapshot_status_question
 from runbook.checks.surveyed import (
@@ -32,7 +33,7 @@ from runbook.model.generation import MAX_REVISION, round_up_bump
 from runbook.model.plan import Cluster, NewerCopy, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer
+from runbook.model.unknown_answer import UnknownAnswer
 from runbook.runs.grown_bump import GROWN
 from runbook.sources.opening.flaws import Flawed
 
@@ -78,6 +79,17 @@ def unreachable_revision(now: float) -> int:
     return int(now) * 1_000_000
 
 
+def bump_after_total_loss(highest_known: int, snapshot: int) -> int:
+    """Return a bump for a cluster whose last revision no host can tell.
+
+    It comes from the clock, unless an earlier bump has put the highest known revision ahead of the clock.
+    """
+    clock = unreachable_revision(time.time())
+    if highest_known + HEADROOM < clock:
+        return round_up_bump(clock - snapshot)
+    return sufficient_bump(highest_known, snapshot)
+
+
 def read_local_revision(path: Path) -> int | None:
     """Return the last revision of a snapshot on the responder's machine; None if it cannot be read."""
     try:
@@ -102,14 +114,15 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
     always_recorded = True
     slow = True
     fetches_snapshot = True
-    collectors = (STATUS,)
+    collectors = (STATUS, RUNNING_CLUSTER)
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True if another member has shown the cluster's revision, or only the snapshot's is missing.
+        """Return True if another member has shown the cluster's revision, or another answer is missing.
 
-        In that case, the outage checks the bump again.
+        Without the snapshot's revision, the outage checks the bump again.
         """
-        return unknown.is_answered_elsewhere or unknown.fact == OWN_QUESTION
+        is_about_status = unknown.fact == STATUS.field
+        return unknown.is_answered_elsewhere or not is_about_status
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Ask for the revision of a snapshot on this host."""
@@ -133,13 +146,15 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
             return None
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> int:
-        """Return the highest revision in the databases of a dead cluster, if the bump depends on it; else 0.
+        """Return the highest revision in the databases of stopped members, if the bump depends on it; else 0.
 
         An earlier restore may have raised it.
         """
-        if not plan.as_restore.cluster.bump_may_grow or member_statuses(answers) or _highest_revision_on_disks(plan):
+        if not plan.as_restore.cluster.bump_may_grow or _highest_revision_on_disks(plan):
             return 0
-        nodes = [Target(plan, inputs, node) for node in STATUS.of(answers)]
+        if _revisions_of_same_cluster(plan, inputs, answers):
+            return 0
+        nodes = [Target(plan, inputs, node) for node, state in STATUS.of(answers).items() if not state.status]
         if not nodes:
             return 0
         revisions = [position.revision for position in read_positions(hosts, nodes).values()]
@@ -175,18 +190,14 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         bump = plan.as_restore.cluster.bump_revision
         reached = _reached_by_earlier_runs(plan, inputs, snapshot)
         only_a_journal_knows = reached.revision > max(highest, snapshot)
-        needed = default_bump(reached.revision + MARGIN // 2 if only_a_journal_knows else highest, snapshot)
-        if plan.as_restore.cluster.bump_may_grow and needed > Cluster.bump_revision:
-            bump = max(bump, needed)
-            evidence = str(reached) if only_a_journal_knows else f"the cluster has reached revision {highest}"
-            saw = f"{evidence}, so the revision bump grows to {bump}"
-            yield self.warns(
-                "",
-                saw,
-                "no action needed: the plan does not set spec.cluster.bumpRevision, so runbook chooses the bump",
-                {**NO_ACTION, GROWN: bump},
-            )
-            return
+        if plan.as_restore.cluster.bump_may_grow:
+            needed, evidence = self._choose_bump(plan, inputs, answers, snapshot, highest, reached)
+            if needed > Cluster.bump_revision:
+                bump = max(bump, needed)
+                do = "no action needed: the plan does not set spec.cluster.bumpRevision, so runbook chooses the bump"
+                saw = f"{evidence}, so the revision bump grows to {bump}"
+                yield self.warns("", saw, do, {**NO_ACTION, GROWN: bump})
+                return
         restored = snapshot + bump
         on_disks = _highest_revision_on_disks(plan)
         current = max(revisions.values(), default=None)
@@ -221,6 +232,23 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
             yield self.blocks(
                 "", saw, f"in the plan, set spec.cluster.bumpRevision: {sufficient_bump(current, snapshot)}"
             )
+
+    def _choose_bump(
+        self, plan: Plan, inputs: RunInputs, answers: Answers, snapshot: int, highest: int, reached: ReachedRevision
+    ) -> tuple[int, str]:
+        """Return the bump for a plan that names none, and the evidence for it.
+
+        A host only tells which revision clients have seen if it has the snapshot's cluster, and is not behind it.
+        """
+        on_disks = max(_highest_revision_on_disks(plan), self.examine_result(answers) or 0)
+        told_by_hosts = max([on_disks, *_revisions_of_same_cluster(plan, inputs, answers)])
+        if told_by_hosts < snapshot:
+            copies = (*plan.as_restore.newer_copies, *plan.as_restore.older_copies)
+            highest_known = max([snapshot, highest, reached.revision, *(copy.revision for copy in copies)])
+            return bump_after_total_loss(highest_known, snapshot), "no host can tell which revision clients have seen"
+        if reached.revision > highest:
+            return default_bump(reached.revision + MARGIN // 2, snapshot), str(reached)
+        return default_bump(highest, snapshot), f"the cluster has reached revision {highest}"
 
     def _judge_overtaken_bump(
         self, snapshot: int, restored: int, reached: ReachedRevision, *, is_total_loss: bool
@@ -301,6 +329,17 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
         return self.warns("", saw, do, rank=Rank.MINOR if has_margin else Rank.UNRANKED)
 
 
+def _revisions_of_same_cluster(plan: Plan, inputs: RunInputs, answers: Answers) -> list[int]:
+    """Return the revisions of the running members, except those of an empty cluster or of another one."""
+    statuses = member_statuses(answers)
+    if not statuses:
+        return []
+    content = snapshot_content.read_snapshot_content(plan, inputs)
+    foreign = set() if isinstance(content, UnreadSnapshot) else find_foreign_members(answers, content)
+    revisions = [status.revision for node, status in statuses.items() if node not in foreign]
+    return [revision for revision in revisions if revision <= MAX_REVISION]
+
+
 def _known_snapshot_revision(inputs: RunInputs) -> int | None:
     """Return the revision of the approved snapshot, whose source may have been overwritten since."""
     return inputs.earlier_look.snapshot_revision if inputs.earlier_look else None
@@ -340,10 +379,11 @@ def _reached_by_earlier_runs(plan: Plan, inputs: RunInputs, snapshot: int) -> Re
 def _highest_revision_on_disks(plan: Plan) -> int:
     """Return the highest revision on the members' disks, if the snapshot was built from their logs; else 0.
 
-    A log may go beyond its database, but not by the half of :data:`MARGIN` that the caller adds.
+    A copy of a data directory does not show how far the cluster has got since. A log may go beyond its database, but
+    not by the half of :data:`MARGIN` that the caller adds.
     """
     recovery = plan.as_restore.snapshot.recovery
-    if not (recovery and plan.as_restore.snapshot.recovery_report) or recovery.directory:
+    if not (recovery and plan.as_restore.snapshot.recovery_report) or recovery.reads_copy:
         return 0
     notes = plan.as_restore.snapshot.recovery_report.notes
     note_ids = {note["id"] for note in notes}

@@ -19,7 +19,7 @@ import yaml
 import runbook
 from runbook.base.errors import Refused
 from runbook.base.shell import load
-from runbook.drill.level_cluster import configure, disk_size_for, install, restore_plan
+from runbook.drill.level_cluster import REPLACE_LAB, configure, disk_size_for, install, restore_plan
 from runbook.drill.level_data import RESTORE_TIMEOUT
 from runbook.drill.record import DrillRecord
 from runbook.drill.sandbox import environment
@@ -114,7 +114,7 @@ def _furnish(lab: Lab, snapshot: Path) -> None:
 def load_data(lab: Lab) -> None:
     """Restore the snapshot from the desk, which also shows that the player can. Raises Refused and LabError."""
     _write_plan(lab, Cluster().bump_revision)
-    for argv in (RUN_COMMAND, ("runbook", "finish", "--yes", "--output=json")):
+    for argv in ((*RUN_COMMAND, *REPLACE_LAB), ("runbook", "finish", "--yes", "--output=json")):
         result = lab.exec(DESK, argv, timeout=RESTORE_TIMEOUT)
         if result.returncode:
             lines = result.stdout.splitlines()

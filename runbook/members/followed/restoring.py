@@ -22,7 +22,7 @@ from runbook.members.recovery.moment import ShippedTimes, rfc3339
 from runbook.members.recovery.rebuild import LogToApply, open_database, rebuild
 from runbook.model.plan import ChoiceWarning, Recovery
 from runbook.model.recovery_report import RecoveryReport
-from runbook.model.recovery_url import BEFORE_DELETE
+from runbook.model.recovery_url import BEFORE_DELETE, pin_shipped_log
 from runbook.model.times import parse_time
 from runbook.sources.copies import in_store, late_arrivals, lineage
 from runbook.sources.copies.copy import Copy, copy_from_sidecar
@@ -115,7 +115,7 @@ class BaseSnapshot:
 
     def url_until(self, end: segment.Header) -> str:
         """Return the source that restores this log up to a segment."""
-        return f"{self.store.url}?latest&name={self.sidecar.name}&until={end.revision}"
+        return pin_shipped_log(self.store.url, self.sidecar.name, end.revision)
 
     def copy_at(self, end: segment.Header) -> Copy:
         """Describe the snapshot with its log, up to this segment."""

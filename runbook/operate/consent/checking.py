@@ -24,7 +24,7 @@ from runbook.guidance.findings import (
     format_refusal,
 )
 from runbook.model.check import CheckList, CheckStep
-from runbook.model.earlier_look import NAMED_MEMBERS, EarlierLook
+from runbook.model.earlier_look import HAD_QUORUM, NAMED_MEMBERS, EarlierLook
 from runbook.model.events import Event
 from runbook.model.finding import Finding, Rank, Severity, reference_of_check
 from runbook.model.plan import Plan
@@ -181,6 +181,7 @@ def recall_earlier_look(history: RunHistory) -> EarlierLook:
         snapshot_revision=revisions[-1] if revisions else None,
         named_members=named_members,
         did_etcd_serve=bool(voters and voters.serving),
+        had_quorum=any(result.finding.has_mark(HAD_QUORUM) for result in history.entries(CheckResult)),
         has_own_files=has_own_files(history),
     )
 

@@ -23,7 +23,8 @@ from runbook.checks.preflight.snapshot_integrity import snapshot_sha256_from
 from runbook.checks.runner import inspect
 from runbook.guidance import findings as finding_text
 from runbook.guidance.foreign_lock import host_locked_error
-from runbook.guidance.ignored_checks import advice_to_ignore, find_needless_entries
+from runbook.guidance.ignored_checks import find_needless_entries
+from runbook.guidance.past_checks import add_ways_past_checks
 from runbook.hosts import throughput
 from runbook.hosts.connecting import find_missing_login_files, host_connector, plan_targets
 from runbook.hosts.parallel import SshHosts
@@ -104,7 +105,7 @@ class PreflightResult:
             reference="checks-failed",
             facts="no host is changed",
             meaning="the run did not start",
-            next=(*self.error.next, *advice_to_ignore(self.findings, retry_command)),
+            next=add_ways_past_checks(self.error.next, self.findings, retry_command),
         )
 
     def opening_lines(self, *, include_passed: bool = True) -> list[str]:
@@ -177,7 +178,7 @@ def fetch_and_run_checks(plan: Plan, inputs: RunInputs) -> PreflightResult:
     with snapshot_supply.local_snapshot_for_checks(plan, sys.stderr) as fetched_plan:
         verdict = run_first_checks(fetched_plan, exclude_silent_hosts(plan, inputs))
     if verdict.error:
-        verdict.error.next += advice_to_ignore(verdict.findings, check_command(plan, inputs))
+        verdict.error.next = add_ways_past_checks(verdict.error.next, verdict.findings, check_command(plan, inputs))
     verdict.findings = [*verdict.findings, *find_needless_entries(plan, inputs, verdict.findings)]
     verdict.findings += find_unreachable_webhooks(plan)
     return verdict

@@ -19,6 +19,7 @@ from runbook.checks.preflight.certificates import (
 )
 from runbook.checks.preflight.client_access import ClientCertificate, StepCommands
 from runbook.checks.preflight.cluster_api import ClusterApiRestore
+from runbook.checks.preflight.cluster_in_use import ClusterInUse
 from runbook.checks.preflight.cluster_token import Token
 from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
 from runbook.checks.preflight.data_directory import DataDirectory, Ownership
@@ -31,6 +32,7 @@ from runbook.checks.preflight.etcd_tools import EtcdTools, EtcdVersion, NewerVer
 from runbook.checks.preflight.host_locks import Locks, OtherJobs
 from runbook.checks.preflight.login_address import LoginAddress
 from runbook.checks.preflight.members import ControlPlaneNodes, Members
+from runbook.checks.preflight.newer_disk import NewerDisk
 from runbook.checks.preflight.newest_data import BackupsCluster, FollowedLogEnd, SnapshotChoice, SourceOld
 from runbook.checks.preflight.peer_network import ApiAddress, PeerPorts
 from runbook.checks.preflight.quota import Quota
@@ -97,6 +99,8 @@ PREFLIGHT = CheckList(
         EtcdFlags(),
         FollowedLogEnd(),
         RestoreNeeded(),
+        ClusterInUse(),
+        NewerDisk(),
         SnapshotChoice(),
         SourceOld(),
         Members(),

@@ -123,6 +123,10 @@ WayBack KeptServer:
 FollowedLogEnd SnapshotChoice SourceOld SnapshotWhole SnapshotContent KnownObjects SnapshotsCluster BackupsCluster Token Bump:
   rollback: It makes its snapshot of the cluster's own kept data, and sets token and revision itself.
   repairs: It restores no snapshot.
+ClusterInUse NewerDisk:
+  rollback: It returns to data that this run has set aside, and `--discard-writes` is the consent for the loss.
+  newMachines: NewMachines requires that there is no data.
+  repairs: It restores no snapshot. NewerData compares the disks that a repair replaces.
 SnapshotCa:
   rollback: The old data has run with these hosts' CA.
   newMachines: All hosts get their CAs from the bundle, which BundleFits compares with the snapshot.

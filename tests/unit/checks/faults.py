@@ -33,6 +33,7 @@ from tests.support import cluster_data, wal
 from tests.support import deleted_shop as deleted
 from tests.support import former_manifests as former
 from tests.support import moved_nodes as moving
+from tests.support import running_clusters as running
 from tests.support import stored_bundles as bundles
 from tests.support import unit_answers as units
 from tests.support import unit_repairs as repair_unit
@@ -173,6 +174,17 @@ def backup_of_another_cluster(bench: FaultSetup) -> Fault:
     plan = fresh_hosts(bench)
     plan = replace(PLAN, snapshot=replace(plan.snapshot, by_date="etcd.db", bundle=None))
     return Fault(plan, replies=[Result(0, bundles.OTHERS["pki/ca.crt"].decode())])
+
+
+def another_cluster_in_use(bench: FaultSetup) -> Fault:
+    plan = running.plan_restoring(cluster_data.real_cluster_keys(), bench.directory)
+    other_cluster = cluster_data.real_cluster_keys(cluster_data.OTHER_UID)
+    return Fault(plan, [running.serve(other_cluster), running.serve_objects([*running.INSTALLED, running.ORDERS])])
+
+
+def disk_after_the_backup(bench: FaultSetup) -> Fault:
+    running.find_on_disks(bench.patch)
+    return Fault(running.choose_latest(PLAN), [no_etcd()])
 
 
 def upload_for_arm(bench: FaultSetup) -> Fault:
@@ -357,6 +369,7 @@ IGNORABLE = {
         "nothing will serve port 8443",
         lambda bench: Fault(fresh_hosts(bench, "10.0.1.10:8443"), replies=[YES, Result(0, "124 10.0.1.10 8443")]),
     ),
+    "cluster-in-use": Row("is in use", another_cluster_in_use),
     "undeletable": Row("shop", lambda _: undeleting(YES)),
     "former-manifests": Row("quota", partial(former_manifest, former.SMALL_QUOTA)),
 }
@@ -369,6 +382,7 @@ GUARDED = {
     ),
     "new-addresses": Row("may be a copy", lambda _: move("10.0.2.10")),
     "backups-cluster": Row("the newest good backup", backup_of_another_cluster),
+    "newer-disk": Row("has newer data", disk_after_the_backup),
     "still-reachable": Row("no route", lambda _: Fault(replies=[Result(None, err="no route to host")])),
     "moved": Row("10.0.1.10", lambda _: Fault(moving.plan())),
     "own-checks": Row("`shop` failed", lambda _: failing_check("m2")),

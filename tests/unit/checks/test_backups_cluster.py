@@ -1,56 +1,80 @@
 """Whose backup a date has chosen."""
 
-import base64
 import json
+import re
 from dataclasses import replace
 
 import pytest
 
-from runbook.checks.preflight.newest_data import CLUSTER_AT_ANY_PREFIX, BackupsCluster, ca_question
+from runbook.checks.preflight import snapshot_content
+from runbook.checks.preflight.newest_data import BackupsCluster, ca_question
 from runbook.cluster.identity import PUBLISHED_CAS_KEY
 from runbook.etcd_files.format import content
 from runbook.etcd_files.format.content import SnapshotMember
+from runbook.model.finding import Severity
 from runbook.model.plan import Paths, RunsAs
-from runbook.model.step import Result, RunInputs, Target
-from tests.support import cluster_data
-from tests.support.check_facts import OWN, survey_answers
-from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID
+from runbook.model.step import RunInputs, Target
+from tests.support.broken_clusters import no_etcd
+from tests.support.cluster_data import OTHER_UID, empty_cluster_keys, real_cluster_keys
 from tests.support.cron_backups import authority
-from tests.support.healthy_cluster import PLAN
+from tests.support.healthy_cluster import PLAN, change_answer, fixed_answer
+from tests.support.running_clusters import judge_alone, plan_restoring, serve
 
 OURS, THEIRS = authority(), authority()
 
 
-def holding(keys):
-    pairs = [{"key": base64.b64encode(k).decode(), "value": base64.b64encode(v).decode()} for k, v in keys.items()]
-    return Result(0, json.dumps({"header": {}, "kvs": pairs}))
+def plan_by_date(directory, published_ca):
+    keys = real_cluster_keys() | {f"/registry{PUBLISHED_CAS_KEY}".encode(): published_ca.encode()}
+    plan = plan_restoring(keys, directory)
+    return plan.with_snapshot(replace(plan.snapshot, by_date="etcd.db"))
+
+
+def judge(plan, *changes):
+    has_our_ca = change_answer("sed", fixed_answer(OURS), on="")
+    return [finding.severity for finding in judge_alone(BackupsCluster(), plan, has_our_ca, *changes)]
+
+
+def lose_leader(target, command, result):
+    return replace(result, out=re.sub(r'"leader": \d+', '"leader": 0', result.out))
 
 
 @pytest.mark.parametrize(
-    ("published", "member", "etcd", "severity"),
+    ("published_ca", "severity"),
     [
-        (OURS, "elsewhere", Result(1), "ok"),
-        (THEIRS, "m1", Result(1), "blocks"),
-        (json.dumps({"data": {"client-ca-file": THEIRS}}), "m1", Result(1), "blocks"),
-        ("", "m1", Result(1), "warns"),
-        ("", "elsewhere", Result(1), "blocks"),
-        (THEIRS, "m1", holding({NAMESPACE: cluster_data.namespace(UID), CONFIG: b""}), "ok"),
-        (OURS, "m1", holding({NAMESPACE: cluster_data.namespace(OTHER_UID), CONFIG: b""}), "blocks"),
-        (OURS, "m1", holding({NAMESPACE: cluster_data.namespace(OTHER_UID)}), "ok"),
+        pytest.param(OURS, Severity.OK, id="our CA"),
+        pytest.param(THEIRS, Severity.BLOCKS, id="another CA"),
+        pytest.param(json.dumps({"data": {"client-ca-file": THEIRS}}), Severity.BLOCKS, id="another CA in JSON"),
     ],
-    ids=["ca", "other ca", "in json", "members", "other members", "new ca", "clone", "started empty"],
 )
-def test_the_best_evidence_decides(published, member, etcd, severity, tmp_path):
-    file = tmp_path / "etcd.db"
-    file.write_bytes(
-        cluster_data.snapshot_of(
-            cluster_data.real_cluster_keys() | {f"/registry{PUBLISHED_CAS_KEY}".encode(): published.encode()}
-        )
-    )
-    read = replace(content.read(file), members=(SnapshotMember("1", member, ()),))
-    answers = survey_answers(PLAN, {"m1": [Result(0, OURS), etcd, etcd]}, OWN, *[CLUSTER_AT_ANY_PREFIX] * 2)
-    (finding,) = BackupsCluster().judge_content(PLAN, read, answers, 0)
-    assert finding.severity.name.lower() == severity
+def test_without_etcd_the_ca_decides(published_ca, severity, tmp_path):
+    assert judge(plan_by_date(tmp_path, published_ca), no_etcd()) == [severity]
+
+
+@pytest.mark.parametrize(
+    ("member", "severity"),
+    [pytest.param("m1", Severity.WARNS, id="our member"), pytest.param("elsewhere", Severity.BLOCKS, id="another")],
+)
+def test_without_a_ca_the_members_decide(member, severity, tmp_path, monkeypatch):
+    plan = plan_by_date(tmp_path, "")
+    read = replace(content.read(plan.snapshot.path), members=(SnapshotMember("1", member, ()),))
+    monkeypatch.setattr(snapshot_content, "read_snapshot_content", lambda *_: read)
+    assert judge(plan, no_etcd()) == [severity]
+
+
+@pytest.mark.parametrize(
+    ("published_ca", "running", "severity"),
+    [
+        pytest.param(THEIRS, real_cluster_keys(), Severity.OK, id="a new CA"),
+        pytest.param(OURS, real_cluster_keys(OTHER_UID), Severity.BLOCKS, id="a clone"),
+        pytest.param(OURS, empty_cluster_keys(), Severity.OK, id="started empty"),
+    ],
+)
+def test_the_uid_of_an_etcd_without_quorum_decides(published_ca, running, severity, tmp_path):
+    assert judge(plan_by_date(tmp_path, published_ca), serve(running), lose_leader) == [severity]
+
+
+def test_an_installed_cluster_that_serves_is_left_to_the_check_of_its_use(tmp_path):
+    assert judge(plan_by_date(tmp_path, THEIRS), serve(real_cluster_keys(OTHER_UID))) == []
 
 
 @pytest.mark.parametrize(

@@ -44,6 +44,8 @@ ELSEWHERE = {
     "webhooks",
     "snapshot-choice",
     "backups-cluster",
+    "cluster-in-use",
+    "newer-disk",
     "followed-log-end",
     "new-addresses",
     "signing",

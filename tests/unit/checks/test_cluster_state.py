@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import base64
-import json
 from dataclasses import replace
 from pathlib import Path
 
@@ -15,7 +13,7 @@ from runbook.cluster.member_questions import all_statuses_question, member_list_
 from runbook.hosts.commands import is_node
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.finding import Finding, Rank, Severity
-from runbook.model.plan import CHOSEN_BY_TRIAGE, ChoiceWarning, Plan, Recovery, Snapshot, StoreLocation
+from runbook.model.plan import CHOSEN_BY_TRIAGE, ChoiceWarning, Plan, Recovery, StoreLocation
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import manifest_files
@@ -25,7 +23,6 @@ from tests.support.cluster_data import (
     Keys,
     empty_cluster_keys,
     real_cluster_keys,
-    snapshot_of,
     without_keys,
 )
 from tests.support.healthy_cluster import (
@@ -37,25 +34,9 @@ from tests.support.healthy_cluster import (
     healthy_answer,
     manifests_output,
 )
+from tests.support.running_clusters import plan_restoring, serve
 
 END = 1_800_000_000
-
-
-def holding(keys: Keys, hosts: tuple[str, ...] = ("m1", "m2", "m3")) -> Change:
-    def change(target: Target, command: Command, result: Result) -> Result:
-        words = command.unmasked_argv()
-        if target.name not in hosts or "get" not in words or "--rev=0" not in words:
-            return result
-        key = words[words.index("get") + 1].encode()
-        pair = {"key": base64.b64encode(key).decode(), "value": base64.b64encode(keys.get(key, b"")).decode()}
-        return Result(0, json.dumps({"header": {}} | ({"kvs": [pair]} if key in keys else {})))
-
-    return change
-
-
-def restoring(keys: Keys, directory: Path) -> Plan:
-    (path := directory / "etcd.db").write_bytes(snapshot_of(keys))
-    return replace(PLAN, snapshot=Snapshot(f"file://{path}", path))
 
 
 def of(check: str, plan: Plan, *changes: Change) -> list[Finding]:
@@ -77,16 +58,16 @@ def of(check: str, plan: Plan, *changes: Change) -> list[Finding]:
     ],
 )
 def test_only_the_snapshots_cluster_is_healthy(tmp_path: Path, snapshot: Keys, running: Keys, state: str) -> None:
-    (finding,) = of("RestoreNeeded", restoring(snapshot, tmp_path), holding(running))
+    (finding,) = of("RestoreNeeded", plan_restoring(snapshot, tmp_path), serve(running))
     assert (finding.severity, finding.data["state"]) == (Severity.WARNS, state)
 
 
 def test_one_empty_member_is_named(tmp_path: Path) -> None:
     (finding,) = of(
         "RestoreNeeded",
-        restoring(real_cluster_keys(), tmp_path),
-        holding(real_cluster_keys()),
-        holding(empty_cluster_keys(), ("m1",)),
+        plan_restoring(real_cluster_keys(), tmp_path),
+        serve(real_cluster_keys()),
+        serve(empty_cluster_keys(), ("m1",)),
     )
     assert finding.data == {"state": EMPTY, "hosts": ["m1"]}
 
@@ -102,7 +83,7 @@ def test_the_prefix_is_the_api_servers(tmp_path: Path) -> None:
         return Result(0, manifests_output(files | {"kube-apiserver.yaml": api}))
 
     keys = {key.replace(b"/registry", b"/k8s"): value for key, value in real_cluster_keys().items()}
-    (finding,) = of("RestoreNeeded", restoring(keys, tmp_path), holding(keys), prefixed)
+    (finding,) = of("RestoreNeeded", plan_restoring(keys, tmp_path), serve(keys), prefixed)
     assert finding.data["state"] == "healthy"
 
 
@@ -138,10 +119,10 @@ def test_a_log_that_ends_long_before_a_members(written: str, revision: int, host
 
 @pytest.mark.slow
 def test_triage_is_not_advised_if_it_chose_the_source(tmp_path: Path) -> None:
-    plan = restoring(real_cluster_keys(), tmp_path)
+    plan = plan_restoring(real_cluster_keys(), tmp_path)
     elected = replace(plan, snapshot=replace(plan.snapshot, recovery=Recovery("freshest")))
     plans = (plan, replace(plan, text=f"# {CHOSEN_BY_TRIAGE}".encode()))
-    advice = [of("RestoreNeeded", each_plan, holding(empty_cluster_keys()))[0].do for each_plan in plans]
+    advice = [of("RestoreNeeded", each_plan, serve(empty_cluster_keys()))[0].do for each_plan in plans]
     assert ["runbook triage" in text for text in advice] == [True, False]
     assert elected.was_compared_with_disks
 

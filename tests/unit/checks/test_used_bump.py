@@ -18,14 +18,16 @@ from runbook.discovery import settings
 from runbook.discovery.draft import Draft
 from runbook.guidance.findings import always_recorded_check_ids
 from runbook.model.events import Event
-from runbook.model.finding import Rank, Severity
+from runbook.model.finding import NO_ACTION, Rank, Severity
 from runbook.model.plan import Cluster, NewerCopy, Ssh
 from runbook.runs import directory as runs
 from runbook.runs.grown_bump import GROWN
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.view.preview import consent
 from tests.support.broken_clusters import no_etcd
+from tests.support.cluster_data import OTHER_UID, empty_cluster_keys, real_cluster_keys
 from tests.support.healthy_cluster import PLAN, RUN, RUN_INPUTS, findings, with_bump
+from tests.support.running_clusters import plan_restoring, serve
 
 OTHER = "other-20250101t000000z-0000"
 BILLION = 10**9
@@ -76,7 +78,12 @@ def judged(bump, plan=PLAN):
 
 
 def default_bump():
-    return bump_finding(WITHOUT_BUMP, no_etcd()).data.get(GROWN, BILLION)
+    """Return the bump for a cluster that serves, and is a little ahead of the snapshot."""
+    return bump_finding(WITHOUT_BUMP).data.get(GROWN, BILLION)
+
+
+def default_bump_after_total_loss():
+    return bump_finding(WITHOUT_BUMP, no_etcd()).data[GROWN]
 
 
 def change_snapshot(monkeypatch, **fields):
@@ -120,9 +127,34 @@ def test_the_default_clears_an_earlier_run(run, billions):
     assert default_bump() == billions * BILLION
 
 
-def test_the_default_clears_an_earlier_run_beside_a_new_etcd_that_has_overtaken_the_snapshot():
-    record_run()
-    assert bump_finding(WITHOUT_BUMP).data[GROWN] == 2 * BILLION
+def test_after_a_total_loss_the_default_comes_from_the_clock():
+    before = unreachable_revision(time.time())
+    restored = SNAPSHOT + default_bump_after_total_loss()
+    assert before <= restored <= unreachable_revision(time.time() + 1)
+
+
+def test_after_a_total_loss_the_default_clears_a_run_that_is_ahead_of_the_clock():
+    ahead = 2 * unreachable_revision(time.time())
+    record_run(bump=ahead)
+    assert default_bump_after_total_loss() >= ahead + BILLION
+
+
+def test_the_default_from_the_clock_needs_no_attention():
+    assert bump_finding(WITHOUT_BUMP, no_etcd()).has_mark(NO_ACTION)
+
+
+@pytest.mark.parametrize(
+    ("running", "is_from_clock"),
+    [
+        pytest.param(real_cluster_keys(), False, id="the same cluster"),
+        pytest.param(empty_cluster_keys(), True, id="started empty"),
+        pytest.param(real_cluster_keys(OTHER_UID), True, id="installed again"),
+    ],
+)
+def test_only_the_snapshots_own_cluster_tells_which_revision_clients_have_seen(tmp_path, running, is_from_clock):
+    plan = replace(plan_restoring(real_cluster_keys(), tmp_path), cluster=WITHOUT_BUMP.cluster)
+    bump = bump_finding(plan, serve(running)).data.get(GROWN, BILLION)
+    assert (bump > BILLION) == is_from_clock
 
 
 def test_the_default_leaves_room_for_writes_since_a_run_that_restored_an_older_snapshot():

@@ -1,0 +1,36 @@
+"""The commands that lead past blocking checks: with another source that a check offers, or by ignoring the checks."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+
+from runbook.base.errors import NextStep
+from runbook.guidance.ignored_checks import advice_to_ignore
+from runbook.model.finding import OTHER_SOURCES, Finding
+
+_SOURCE_OPTION = "--snapshot"
+
+
+def add_ways_past_checks(steps: Sequence[NextStep], findings: Sequence[Finding], command: str) -> tuple[NextStep, ...]:
+    """Return a refusal's next steps, with the forms of ``command`` that pass its blocking findings.
+
+    Another source is a remedy, so it comes first. Ignoring a check comes last.
+    """
+    return (*_advise_other_sources(findings, command), *steps, *advice_to_ignore(findings, command))
+
+
+def _advise_other_sources(findings: Sequence[Finding], command: str) -> Iterator[NextStep]:
+    for finding in findings:
+        if finding.is_blocking:
+            for source, consequence in finding.data.get(OTHER_SOURCES, {}).items():
+                yield NextStep(_with_source(command, source), consequence)
+
+
+def _with_source(command: str, source: str) -> str:
+    words = shlex.split(command)
+    if _SOURCE_OPTION in words:
+        words[words.index(_SOURCE_OPTION) + 1] = source
+    else:
+        words += [_SOURCE_OPTION, source]
+    return shlex.join(words)

@@ -1,0 +1,116 @@
+"""When the disks are compared with a backup, and which sources the refusal offers."""
+
+import errno
+from dataclasses import replace
+
+import pytest
+
+from runbook.checks.preflight.newer_disk import NewerDisk
+from runbook.guidance.past_checks import add_ways_past_checks
+from runbook.model.earlier_look import EarlierLook
+from runbook.model.finding import OTHER_SOURCES, Severity
+from runbook.model.recovery_report import RecoveryReport
+from runbook.model.recovery_url import is_choice_left_open
+from runbook.model.stakes import ServiceLevel
+from tests.support.broken_clusters import no_etcd
+from tests.support.cluster_data import empty_cluster_keys, real_cluster_keys
+from tests.support.healthy_cluster import RUN_INPUTS
+from tests.support.running_clusters import choose_latest, find_on_disks, judge_alone, plan_restoring, serve
+
+CHECK = NewerDisk()
+APPROVED = replace(RUN_INPUTS, content_sha256="a" * 64)
+
+
+@pytest.fixture
+def plan(tmp_path, monkeypatch):
+    find_on_disks(monkeypatch)
+    return choose_latest(plan_restoring(real_cluster_keys(), tmp_path))
+
+
+def judge(plan, *changes, inputs=RUN_INPUTS):
+    (finding,) = judge_alone(CHECK, plan, *changes, inputs=inputs)
+    return finding
+
+
+@pytest.mark.parametrize(
+    ("source", "is_open"),
+    [
+        pytest.param("s3://backups/prod?latest", True, id="latest with the log"),
+        pytest.param("s3://backups/prod?latest=verified", True, id="latest without the log"),
+        pytest.param("host://m1/opt/backup/", True, id="a directory"),
+        pytest.param("file:///srv/etcd.db", False, id="a file"),
+        pytest.param("etcd.db", False, id="a relative path"),
+        pytest.param("s3://backups/prod/a.db.zst", False, id="a file in a store"),
+        pytest.param("s3://backups/prod?name=a.db", False, id="a name"),
+        pytest.param("s3://backups/prod?latest&name=a.db.zst&until=70", False, id="a name with its log"),
+        pytest.param("s3://backups/prod?at=2026-04-09T14:00:00Z", False, id="at"),
+        pytest.param("s3://backups/prod?latest&until=70", False, id="until"),
+        pytest.param("member://freshest", False, id="a member"),
+        pytest.param("file:///srv/copy-of-etcd/", False, id="a copy of a data directory"),
+    ],
+)
+def test_only_a_selector_leaves_the_choice_to_runbook(source, is_open):
+    assert is_choice_left_open(source) == is_open
+
+
+def test_a_checksum_names_the_backup(plan):
+    assert not CHECK.applies(plan.with_snapshot(replace(plan.snapshot, sha256="a" * 64)))
+
+
+def test_a_serving_cluster_is_not_refused(plan):
+    assert judge(plan, serve(real_cluster_keys())).severity is Severity.OK
+
+
+def test_a_dead_cluster_without_a_newer_disk_is_not_refused(plan, monkeypatch):
+    find_on_disks(monkeypatch, lambda *_: None)
+    assert judge(plan, no_etcd()).severity is Severity.OK
+
+
+def test_a_dead_cluster_with_a_newer_disk_is_offered_the_disk_and_the_named_backup(plan):
+    finding = judge(plan, no_etcd())
+    assert finding.severity is Severity.BLOCKS
+    assert list(finding.data[OTHER_SOURCES]) == ["member://freshest", "s3://backups/prod/a.db.zst"]
+
+
+def test_the_offered_backup_includes_the_shipped_log_that_was_applied(plan):
+    report = RecoveryReport(revision=1234, base="a.db.zst")
+    report.add_note("followed", "")
+    plan = plan.with_snapshot(replace(plan.snapshot, recovery_report=report))
+    assert "s3://backups/prod?latest&name=a.db.zst&until=1234" in judge(plan, no_etcd()).data[OTHER_SOURCES]
+
+
+def test_the_quorum_of_a_host_that_has_started_empty_does_not_count(plan):
+    def stop_others(target, command, result):
+        return result if target.name == "m1" else no_etcd()(target, command, result)
+
+    assert judge(plan, serve(empty_cluster_keys()), stop_others).severity is Severity.BLOCKS
+
+
+@pytest.mark.parametrize(
+    ("inputs", "severity"),
+    [
+        pytest.param(replace(RUN_INPUTS, earlier_look=EarlierLook(had_quorum=True)), Severity.OK, id="began serving"),
+        pytest.param(replace(RUN_INPUTS, earlier_look=EarlierLook()), Severity.BLOCKS, id="began dead"),
+        pytest.param(APPROVED, Severity.OK, id="approved serving"),
+        pytest.param(replace(APPROVED, missing_at_preview=(ServiceLevel.DOWN,)), Severity.BLOCKS, id="approved dead"),
+    ],
+)
+def test_only_a_loss_that_was_accepted_for_a_serving_cluster_stays_accepted(plan, inputs, severity):
+    assert judge(plan, no_etcd(), inputs=inputs).severity is severity
+
+
+def test_a_full_disk_on_this_machine_blocks_and_offers_the_named_backup(plan, monkeypatch):
+    def run_out_of_space(*_):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    find_on_disks(monkeypatch, run_out_of_space)
+    assert list(judge(plan, no_etcd()).data[OTHER_SOURCES]) == ["s3://backups/prod/a.db.zst"]
+
+
+def test_the_printed_commands_replace_a_source_that_was_typed(plan):
+    typed = "runbook run plan.yaml --snapshot 's3://backups/prod?latest' --yes"
+    steps = add_ways_past_checks((), [judge(plan, no_etcd())], typed)
+    assert [step.command for step in steps] == [
+        "runbook run plan.yaml --snapshot member://freshest --yes",
+        "runbook run plan.yaml --snapshot s3://backups/prod/a.db.zst --yes",
+    ]
