@@ -31,7 +31,7 @@ _CORRECT_THE_PLAN = "correct spec.snapshot.from, or the hosts in the plan"
 
 
 class ClusterInUse(ContentCheck, id="ClusterInUse"):
-    """No cluster that is in use is replaced by an empty or a different cluster."""
+    """No cluster in use is replaced by an empty or different one."""
 
     rank = Rank.OTHER_CLUSTER
     reads_data = True

@@ -35,7 +35,7 @@ class DiskSearch:
 
 
 class NewerDisk(ContentCheck, ExaminingCheck[DiskSearch], id="NewerDisk"):
-    """No member's disk has newer data than the backup that runbook has chosen.
+    """No disk has newer data than the backup that runbook chose.
 
     The disks are copied to your machine only if the cluster has no quorum.
     """

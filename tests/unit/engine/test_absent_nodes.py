@@ -316,6 +316,7 @@ def test_checks_of_the_whole_cluster_are_skipped_for_a_returning_node() -> None:
         "ApiAddress", "Bump", "ControlPlaneNodes", "Encryption", "KnownObjects", "KubeletObeys", "Members", "Peers",
         "RestoreNeeded", "SnapshotContent", "SnapshotWhole", "SnapshotsCluster", "Token", "WhatIsLost",
         "FollowedLogEnd", "SnapshotChoice", "ApiServersListed", "AdmissionWebhooks", "BackupsCluster",
+        "ClusterInUse", "NewerDisk",
         "ClusterApiRestore", "RestoredControllers", "SnapshotCa", "SnapshotUsers", "StepSyntax", "SourceOld",
     }  # fmt: skip
     assert {check.id() for check in all_checks("verify") if check.skip_on_catch_up} == {"NoSecondCluster"}
