@@ -213,10 +213,11 @@ def test_after_a_short_prompt_the_guards_are_repeated_once(responder: FakeRespon
     passes = while_the_prompt_waits(responder, late, LOST, before=[late, LOST])
     responder.type("run", str(responder.plan_path))
     guards = ids(RESTORE.first_checks.only(lambda check: bool(check.guards)))
+    of_unchanged_data = {"SnapshotWhole", "SnapshotContent", "BackupsCluster", "NewerDisk"}
     assert passes == [
         ids(RESTORE.first_checks),
         {"Reachable", "Locks", "WorkspaceOwner"},
-        guards - {"SnapshotWhole", "SnapshotContent", "BackupsCluster"} | {"RestoreNeeded", "Listeners", "DataInPlace"},
+        guards - of_unchanged_data | {"RestoreNeeded", "Listeners", "DataInPlace"},
     ]
     first = [line for line in all_runs()[0].read_lines() if line.get("step") == "CheckEverything"]
     assert [line.get("to") or line["check"] for line in first] == ["ACTING", "Clocks", "WhatIsLost", "DONE"]
