@@ -72,6 +72,7 @@ def restore_plan(lab: Lab, name: str, snapshot: Path, ssh: Path) -> Json:
         "snapshot": {"from": snapshot.as_uri()},
         "nodes": [{"name": node.name, "host": node.ip, "peerURLs": [node.url(2380)]} for node in lab.nodes],
         "ssh": {"identityFile": str(ssh / lab.identity.name), "knownHostsFile": str(ssh / lab.known_hosts.name)},
+        "cluster": {"bumpRevision": Cluster.bump_revision},  # the comparison must know the restored revision
         "verify": {"nodesReady": False, "pods": False},
     }
     return {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": name}, "spec": spec}
