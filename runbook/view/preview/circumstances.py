@@ -12,7 +12,7 @@ from runbook.model.step import RunInputs
 from runbook.view.preview import addresses, estimate, fresh_hosts
 from runbook.view.preview.stakes import SummaryRow
 
-ROUTINE_NOTES = ("disk", "verified", "majority", "window", "kept")
+ROUTINE_NOTES = ("disk", "verified", "majority", "window")
 """Notes about a snapshot that was built from a log. Unless they raise a doubt, only ``--explain`` shows them."""
 
 

@@ -17,7 +17,7 @@ from runbook.guidance.before_the_run import hosts_with_other_data
 from runbook.guidance.outage import may_have_second_cluster
 from runbook.guidance.run_selection import ENDED_STATES
 from runbook.model import check_ids
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, Severity
 from runbook.model.generation import OLD_DATA
 from runbook.model.plan import NewerCopy
 from runbook.model.repair_order import nodes_discarding_writes
@@ -39,6 +39,7 @@ OPEN = "open"
 """What is lost is not decided yet."""
 REPAIR = "repair"
 """The run keeps the cluster's data. A member that it drops may have had other writes, which nobody counts."""
+_NOTES_ABOUT_THE_LOG = ("verified", "majority", "window", "kept")
 
 
 @dataclass(frozen=True)
@@ -180,7 +181,7 @@ def find_run_loss(history: RunHistory) -> RunLoss:
     # What a count could not see may still be a hazard that the first checks have named.
     hazards = {**({} if isinstance(count.amount, Counted) else first.hazards), **count.hazards}
     hazards |= parse_hazards(result.data for result in checked if result.check != check_ids.WHAT_IS_LOST)
-    notes = [result.saw for result in newest if not final or {"note", "newer_copies"} & {*result.data}]
+    notes = [result.saw for result in newest if not final or _adds_to_final_count(result)]
     found = objects_found(amount)
     has_writes = bool(found and (found.created or found.changed))
     what = _classify_loss(history)
@@ -234,6 +235,13 @@ def is_restore_under_way(history: RunHistory) -> bool:
 def describe_writes_in(copies: Sequence[NewerCopy]) -> str:
     """Return the part of the loss that only these copies have; "" without any."""
     return newer_copies.describe_writes(to_plain(copies))
+
+
+def _adds_to_final_count(result: CheckResult) -> bool:
+    """Return True for a finding about the source that a reader of the loss needs."""
+    if result.severity == Severity.OK and result.data.get("note") in _NOTES_ABOUT_THE_LOG:
+        return False
+    return "note" in result.data or "newer_copies" in result.data
 
 
 def _first_count(history: RunHistory, figures: Mapping[str, Any], results: Sequence[CheckResult]) -> LossCount:
