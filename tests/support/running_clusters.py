@@ -10,10 +10,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from runbook.etcd_files.changes import Changes
 
 from runbook.checks.runner import inspect
 from runbook.cluster.key_listing import LIST_SCRIPT
-from runbook.etcd_files.changes import Changes
 from runbook.members.recovery.newer_disk import NewerDisk
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding

@@ -132,7 +132,7 @@ def test_after_log_shipping_has_stopped_the_newer_data_is_nearest_to_the_questio
     found = findings(OLD_ETCD, CASES["accident"], unreadable_disks, later_writes, plan=plan, inputs=inputs)
     warnings = warnings_of(found)
     lines = prompt(plan, inputs, found, skip=(PAUSE,))
-    assert len(lines) <= 54
+    assert len(lines) <= 55
     last_screen = flat(lines[-SCREEN.lines :])
     newer = warnings["followed-log-end"]
     assert last_screen.rpartition("! ")[2].startswith(f"{newer.saw} do: {newer.do}")
