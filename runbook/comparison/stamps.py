@@ -6,6 +6,9 @@ from collections.abc import Container, Mapping
 from typing import NamedTuple
 
 from runbook.cluster.identity import PUBLISHED_CAS_KEY
+from runbook.etcd_files.format import inventory
+from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.model.services import COMPONENTS
 
 NODES = b"/registry/minions/"
@@ -42,6 +45,19 @@ class Stamp(NamedTuple):
 
 Stamps = Mapping[bytes, Stamp]
 """The live keys of a database, without Leases and events."""
+
+
+def stamps_of(content: Content) -> Stamps:
+    """Return the keys of a snapshot."""
+    stamps = {
+        key: Stamp(revision, revision)
+        for key, revision in inventory.unpack(content.inventory)
+        if not key.startswith(CONSTANTLY_WRITTEN_KEYS)
+    }
+    for key, created in inventory.unpack(content.created):
+        if key in stamps:
+            stamps[key] = Stamp(stamps[key].changed, created)
+    return stamps
 
 
 def counts_as_loss(key: bytes, known: Container[bytes]) -> bool:

@@ -10,10 +10,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from runbook.etcd_files.changes import Changes
 
 from runbook.checks.runner import inspect
 from runbook.cluster.key_listing import LIST_SCRIPT
+from runbook.comparison.changes import Changes
+from runbook.comparison.summary import summarize
 from runbook.members.recovery.newer_disk import NewerDisk
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding
@@ -92,7 +93,7 @@ def choose_latest(plan: Plan) -> Plan:
 
 
 def find_newer_orders(*_: object) -> NewerDisk:
-    return NewerDisk("member://freshest", "m2", LIVING, Changes([b"/registry/configmaps/default/orders"]).summary())
+    return NewerDisk("member://freshest", "m2", LIVING, summarize(Changes([b"/registry/configmaps/default/orders"])))
 
 
 def find_on_disks(patch: pytest.MonkeyPatch, find: Callable[..., NewerDisk | None] = find_newer_orders) -> None:

@@ -17,7 +17,8 @@ from runbook.checks.preflight.snapshot_content import ContentCheck, content_in, 
 from runbook.checks.unknown_answers import advise_on_unknown
 from runbook.cluster import identity
 from runbook.cluster.identity import Identity
-from runbook.etcd_files import changes, usage
+from runbook.comparison.summary import count_and_name, format_names
+from runbook.etcd_files import usage
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_member
 from runbook.model.check import Answers, hosts_that_answered
@@ -80,7 +81,7 @@ class ClusterInUse(ContentCheck, id="ClusterInUse"):
             has_lost_its_data = not usage.was_installed(listing.keys) and not is_empty_snapshot(content)
             objects = usage.find_objects_of_users(listing.keys)
             if objects and not has_lost_its_data:
-                names = changes.format_names(changes.count_and_name(objects), _NAMED_OBJECTS)
+                names = format_names(count_and_name(objects), _NAMED_OBJECTS)
                 saw = f"{source}, and the cluster on {hosts} is in use: it has {plural(len(objects), 'object')} "
                 yield self.blocks("", f"{saw}that Kubernetes did not create ({names})", _CORRECT_THE_PLAN)
                 return

@@ -20,7 +20,7 @@ from runbook.cluster import identity
 from runbook.comparison.changes import VERBS, Changes, compare
 from runbook.comparison.count import SALVAGED
 from runbook.comparison.hazards import HAZARDS, JOBS_RUN_AGAIN
-from runbook.comparison.stamps import Stamp, Stamps, continues, share_a_write
+from runbook.comparison.stamps import Stamps, continues, share_a_write, stamps_of
 from runbook.comparison.summary import (
     count_and_name,
     describe_by_kind,
@@ -30,9 +30,8 @@ from runbook.comparison.summary import (
     select_counts,
     summarize,
 )
-from runbook.etcd_files.format import inventory, outside_keys
+from runbook.etcd_files.format import outside_keys
 from runbook.etcd_files.format.content import Content
-from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.etcd_files.wal.summary import LogTail
 from runbook.etcd_files.wal.writes import printable_key
 from runbook.members.recovery.election import Standing
@@ -151,7 +150,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
             yield from self._compare_with_member(
                 newest,
                 content,
-                _read_stamps(content),
+                stamps_of(content),
                 source,
                 _describe_unseen_writes(plan, of_same_cluster),
                 elsewhere,
@@ -190,7 +189,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         notes = report.notes
         data_by_note = {note["id"]: note["data"] for note in notes}
         source = _date_built_snapshot(data_by_note, content, now)
-        restored = _read_stamps(content) if running else {}
+        restored = stamps_of(content) if running else {}
         candidates = [member for member in running if _may_be_replaced_cluster(member, notes, content)]
         comparable = [member for member in candidates if _has_same_history(member.data, restored, content)]
         # After an earlier restore, the log is of a history that the cluster has left. Its changes are not what is lost.
@@ -368,18 +367,6 @@ def _uncompared_stakes(members: Sequence[RunningKeys]) -> Stakes:
 
 def _disk_standings(notes: Sequence[Note]) -> dict[str, str]:
     return {note["data"]["name"]: note["data"].get("standing", "") for note in notes if note["id"] == "disk"}
-
-
-def _read_stamps(content: Content) -> Stamps:
-    stamps = {
-        key: Stamp(revision, revision)
-        for key, revision in inventory.unpack(content.inventory)
-        if not key.startswith(CONSTANTLY_WRITTEN_KEYS)
-    }
-    for key, created in inventory.unpack(content.created):
-        if key in stamps:
-            stamps[key] = Stamp(stamps[key].changed, created)
-    return stamps
 
 
 def _describe_outside_keys(live: RunningKeys, content: Content) -> str:

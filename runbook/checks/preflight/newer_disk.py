@@ -9,7 +9,7 @@ from runbook.checks.facts.cluster import STATUS
 from runbook.checks.preflight.running_cluster import RUNNING_CLUSTER, find_foreign_members, find_serving_members
 from runbook.checks.preflight.snapshot_content import ContentCheck, content_in
 from runbook.checks.surveyed import ExaminingCheck
-from runbook.etcd_files import changes
+from runbook.comparison.summary import describe_by_kind, first_names
 from runbook.etcd_files.format.content import Content
 from runbook.members.recovery import newer_disk
 from runbook.members.recovery.disks import open_host_disks
@@ -90,8 +90,8 @@ class NewerDisk(ContentCheck, ExaminingCheck[DiskSearch], id="NewerDisk"):
         elif newer := search.newer:
             saw = (
                 f"the disk of {newer.host} has newer data than the backup: it is at revision {newer.revision}, and the "
-                f"backup at {content.revision}; changes since the backup: {changes.describe_by_kind(newer.summary)}; "
-                f"for example: {changes.first_names(newer.summary)}"
+                f"backup at {content.revision}; changes since the backup: {describe_by_kind(newer.summary)}; "
+                f"for example: {first_names(newer.summary)}"
             )
             do = f"restore from {newer.source} to keep these changes, or name the backup to discard them"
             sources = {

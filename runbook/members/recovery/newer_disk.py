@@ -8,11 +8,10 @@ from typing import Any
 
 from runbook.base import scratch
 from runbook.base.errors import Refused
-from runbook.etcd_files import changes
-from runbook.etcd_files.changes import Stamp
-from runbook.etcd_files.format import inventory
+from runbook.comparison.changes import compare
+from runbook.comparison.stamps import stamps_of
+from runbook.comparison.summary import describe_effects, summarize
 from runbook.etcd_files.format.content import Content, read_open
-from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.election import Standing
 from runbook.members.recovery.sources import build_from_members
@@ -25,7 +24,7 @@ from runbook.sources.copies.copy import copy_from_content
 
 @dataclass(frozen=True)
 class NewerDisk:
-    """Data that ``source`` restores. ``summary`` has its changes since the backup; see ``Changes.summary``."""
+    """Data that ``source`` restores. ``summary`` has its changes since the backup; see ``summarize``."""
 
     source: str
     host: str
@@ -51,8 +50,8 @@ def find_newer_disk(disks: Sequence[Disk], backup: Content) -> NewerDisk | None:
             continue
         source = f"member://{member}"
         if lineage.continues(copy_from_content(source, content), copy_from_content("", backup)):
-            summary = changes.compare(_read_stamps(backup), _read_stamps(content), lambda _: False).summary()
-            if changes.describe_effects(summary):
+            summary = summarize(compare(replaced=stamps_of(content), served=stamps_of(backup)))
+            if describe_effects(summary):
                 return NewerDisk(source, report.member, content.revision, summary)
         if member == FRESHEST:
             untried = [name for name in untried if name not in _list_covered_members(report)]
@@ -71,13 +70,3 @@ def _list_covered_members(report: RecoveryReport) -> list[str]:
     disks = [note["data"] for note in report.notes if note["id"] == "disk"]
     covered = [disk["name"] for disk in disks if disk.get("standing") in (Standing.SAME, Standing.BEHIND)]
     return [report.member, *covered]
-
-
-def _read_stamps(content: Content) -> dict[bytes, Stamp]:
-    """Return the revisions of all objects except Leases and events."""
-    created = dict(inventory.unpack(content.created))
-    return {
-        key: Stamp(revision, created.get(key, revision))
-        for key, revision in inventory.unpack(content.inventory)
-        if not key.startswith(CONSTANTLY_WRITTEN_KEYS)
-    }
