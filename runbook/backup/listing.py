@@ -15,9 +15,12 @@ from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, plural, rough_age, size
 from runbook.members.choice_warnings import warning_about_newer_suspects
 from runbook.model.cron import longest_gap
+from runbook.model.fork import Forks
+from runbook.sources.copies.given_up import warn_of_unused_records
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.foreign import names
 from runbook.sources.opening.stored import Backup
+from runbook.sources.selection import judge_by_forks, read_forks, read_past_given_up
 from runbook.stores import catalogue
 from runbook.stores.base import Store
 from runbook.stores.cluster_names import all_names_of
@@ -59,21 +62,26 @@ def list_store(
     retry = NextStep(typed or argument.command_line("list"), "once the problem is fixed")
     with translate_errors([retry]), store.cached_listing():
         contents = catalogue.read(store, now) if read_all else catalogue.read_overview(store, now)
+        forks = read_forks(store, contents, Forks.for_members(argument.restore.members if argument.restore else ()))
+        contents = read_past_given_up(store, contents, forks, now)
         files = StoreFiles.from_store(store)
         others = other_backups.summarize(_choose_shown(files))
-        own = find_own_window(argument, contents, files, now)
+        own = find_own_window(argument, contents, files, forks, now)
         if max_age:
             others = other_tools_window.read_newest_files(own, files, others, max_age, now)
         window = other_tools_window.add_other_tools(own, files, others, now, trusts_names=not max_age)
         drill = find_last_drill(store, _names_in_evidence(argument, contents, window))
-        warnings = store.missing_disks()
+        warnings = [*store.missing_disks(), *map(str, warn_of_unused_records(forks))]
+    given_up = {
+        item.name for item in contents.items if item.sidecar and judge_by_forks(store, item.sidecar, forks).abandoned
+    }
     newest = contents.newest(window.snapshot.cluster if argument.restore and window.snapshot else argument.cluster)
     screen = Screen(Screen.current().columns or _DEFAULT_COLUMNS)
     lines = []
     for label, text in window_rows.build_rows(window, drill, now):
         lines += screen.labelled(label, text, _LABEL_WIDTH)
     if contents.items or contents.orphans or not others:
-        lines += _format_table(*_build_table(contents, argument, now), screen)
+        lines += _format_table(*_build_table(contents, given_up, argument, now), screen)
         warnings += _warnings(contents, newest, argument, now)
     if others:
         lines += _format_table(*other_backups.build_table(others, now, _verify_command(argument)), screen)
@@ -83,7 +91,9 @@ def list_store(
         **window_rows.build_document(window, drill),
         "newest": newest.name if newest else None,
         "snapshots": [
-            _item_document(item, now) | {"segments": len(contents.segments(item.name))} for item in contents.items
+            _item_document(item, now)
+            | {"segments": len(contents.segments(item.name)), "given_up": item.name in given_up}
+            for item in contents.items
         ],
         "unread": contents.unread,
         "orphans": [orphan.name for orphan in contents.orphans],
@@ -152,7 +162,7 @@ def _format_table(rows: Sequence[Sequence[str]], notes: Sequence[str], screen: S
 
 
 def _build_table(
-    contents: catalogue.Catalogue, store_argument: StoreArgument, now: datetime
+    contents: catalogue.Catalogue, given_up: Collection[str], store_argument: StoreArgument, now: datetime
 ) -> tuple[list[tuple[str, ...]], list[str]]:
     if not contents.items:
         notes = [
@@ -165,7 +175,7 @@ def _build_table(
                 "docs/reference/stores.md."
             )
         return [], notes
-    rows = [("", "AGE", "REVISION", "STORED", "NAME"), *(_format_row(item, now) for item in contents.items)]
+    rows = [("", "AGE", "REVISION", "STORED", "NAME"), *(_format_row(item, given_up, now) for item in contents.items)]
     notes = [f"{item.name}: {item.why or 'never verified'}" for item in contents.items if not item.is_good]
     usable = {item.name for item in contents.items if item.is_good}
     notes += [
@@ -175,6 +185,8 @@ def _build_table(
     ]
     if usable:
         notes.append("a snapshot marked with + was verified, and has no known problem")
+    if usable.intersection(given_up):
+        notes.append("a snapshot marked with x was verified too, but has writes that a restore or a rollback gave up")
     if plain := sum(not item.sidecar.stored.recipients for item in contents.items if item.sidecar):
         notes.append(f"snapshots that are not encrypted: {plain} of {len(contents.items)}")
     notes += _notes_about_bundles(contents)
@@ -183,8 +195,10 @@ def _build_table(
     return rows, notes
 
 
-def _format_row(item: catalogue.CatalogueItem, now: datetime) -> tuple[str, ...]:
-    mark = "+" if item.is_good else "-"
+def _format_row(item: catalogue.CatalogueItem, given_up: Collection[str], now: datetime) -> tuple[str, ...]:
+    mark = "-"
+    if item.is_good:
+        mark = "x" if item.name in given_up else "+"
     stored_size = size(item.entry.size)
     if item.sidecar is None:
         return mark, "?", "?", stored_size, item.name

@@ -17,7 +17,11 @@ from runbook.base.state_directory import state_path
 from runbook.base.text import columns, format_timestamp, plural, size, utc
 from runbook.base.waits import WAITS
 from runbook.model.backup_plan import Backup, LogShipping
+from runbook.model.fork import NO_FORKS, Forks
 from runbook.model.retention import DatedSnapshot, RetentionCounts, decide_retention
+from runbook.sources.copies.copy import copy_from_sidecar
+from runbook.sources.copies.given_up import withhold_if_given_up
+from runbook.sources.selection import read_forks
 from runbook.stores import catalogue, hold
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import Catalogue, CatalogueItem
@@ -111,9 +115,10 @@ class Pruner:
                 )
             now = min(now, hosts_time + log_window.MAX_CLOCK_LEAD)
         window = log_window.decide(backup, contents, now, is_clock_confirmed=bool(hosts_time))
-        decision = decide(contents, backup.name, backup.keep, now, window.seconds, held)
+        forks = read_forks(self._store, contents)
+        decision = decide(contents, backup.name, backup.keep, now, window.seconds, held, forks)
         if window.doubt and contents.logs:
-            as_planned = decide(contents, backup.name, backup.keep, now, backup.follow.keep, held)
+            as_planned = decide(contents, backup.name, backup.keep, now, backup.follow.keep, held, forks)
             if len(as_planned.segments) > len(decision.segments):
                 return replace(decision, log_warning=f"old shipped logs are not pruned, because {window.doubt}")
         return replace(
@@ -195,10 +200,11 @@ def decide(
     now: datetime,
     log_keep: float = LogShipping.keep,
     held: str = "",
+    forks: Forks = NO_FORKS,
 ) -> PruneDecision:
     """Turn the policy's decision about one cluster into files. Other clusters in the store have their own plans."""
     snapshots = [(item, item.sidecar) for item in contents.items if item.sidecar and item.sidecar.cluster == cluster]
-    dated = [_as_dated_snapshot(item, sidecar, contents) for item, sidecar in snapshots]
+    dated = [_as_dated_snapshot(item, sidecar, contents, forks) for item, sidecar in snapshots]
     retention = decide_retention(dated, keep, timedelta(seconds=log_keep), now, held=bool(held))
     verdicts = [
         RetentionVerdict(replace(sidecar, name=item.name), tuple(retention.keep_reasons[item.name]))
@@ -226,7 +232,7 @@ def decide(
     )
 
 
-def _as_dated_snapshot(item: CatalogueItem, sidecar: Sidecar, contents: Catalogue) -> DatedSnapshot:
+def _as_dated_snapshot(item: CatalogueItem, sidecar: Sidecar, contents: Catalogue, forks: Forks) -> DatedSnapshot:
     uid = sidecar.identity.uid if sidecar.identity else ""
     return DatedSnapshot(
         item.name,
@@ -240,6 +246,7 @@ def _as_dated_snapshot(item: CatalogueItem, sidecar: Sidecar, contents: Catalogu
         has_bundle=bool(sidecar.bundle),
         has_complete_bundle=bool(sidecar.bundle and not sidecar.bundle.is_incomplete),
         history=f"{sidecar.cluster_id} {uid}" if sidecar.cluster_id else "",
+        is_given_up=withhold_if_given_up(copy_from_sidecar(item.name, sidecar), forks).abandoned,
     )
 
 

@@ -7,7 +7,7 @@ import functools
 import itertools
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 from runbook.backup import restorable
 from runbook.backup.arguments import StoreArgument
@@ -18,6 +18,8 @@ from runbook.cluster.identity import SetupStage
 from runbook.members.followed import segment
 from runbook.members.followed.read_back import FEW_SEGMENTS, ReadBack
 from runbook.members.followed.restoring import FIRST_MOMENT_DELAY, BaseSnapshot
+from runbook.model.fork import Fork, Forks
+from runbook.sources.copies.given_up import GIVEN_UP, AllGivenUp
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.selection import only_others_count
 from runbook.stores.base import Store, StoreTrouble
@@ -61,6 +63,8 @@ class RecoveryWindow:
     """``?latest`` would take another tool's file, if that is newer."""
     is_unchecked: bool = False
     """The answer rests on files that were not read: the ``source``, or, without a ``period``, any that may be good."""
+    forks: Sequence[Fork] = ()
+    """The restores and rollbacks that the store has on record, oldest first."""
 
     @property
     def cluster_uid(self) -> str:
@@ -79,6 +83,29 @@ class RecoveryWindow:
 
     @property
     def gaps(self) -> list[Period]:
+        """The periods since the first log began that no log has, without the interruptions of restores."""
+        gaps = []
+        for period in self.unlogged:
+            forks = self.list_forks_in(period)
+            if not forks:
+                gaps.append(period)
+            elif period.end - forks[-1].time > CLOCK_TOLERANCE:  # log shipping did not go on after the restore
+                gaps.append(Period(forks[-1].time, period.end))
+        return gaps
+
+    def list_forks_in(self, unlogged: Period) -> list[Fork]:
+        """Return the forks that explain a period without a log. They are dated by another machine's clock."""
+        return [fork for fork in self.forks if self._find_nearest_unlogged(fork.time) == unlogged]
+
+    def _find_nearest_unlogged(self, time: datetime) -> Period | None:
+        def measure_distance(period: Period) -> timedelta:
+            return max(period.start - time, time - period.end, timedelta())
+
+        near = [period for period in self.unlogged if measure_distance(period) <= CLOCK_TOLERANCE]
+        return min(near, key=measure_distance, default=None)
+
+    @property
+    def unlogged(self) -> list[Period]:
         """The periods since the first log began that no log has."""
         if not (self.period and self.logged):
             return []
@@ -88,22 +115,27 @@ class RecoveryWindow:
         return gaps
 
 
-def find_own_window(argument: StoreArgument, contents: Catalogue, files: StoreFiles, now: datetime) -> RecoveryWindow:
+def find_own_window(
+    argument: StoreArgument, contents: Catalogue, files: StoreFiles, forks: Forks, now: datetime
+) -> RecoveryWindow:
     """Choose among runbook's own snapshots and logs, as ``?latest`` does. Raises StoreTrouble."""
     if only_others_count(files, contents) and not argument.signed_by:
         return RecoveryWindow(obstacle="the store has no usable backup", admits_other_tools=True)
-    window = _choose_own_data(argument, contents, now)
+    window = _choose_own_data(argument, contents, forks, now)
     is_restricted = bool(argument.signed_by or argument.needs_bundle)
-    return replace(window, admits_other_tools=bool(window.cluster_uid) and not is_restricted)
+    forks_of_cluster = [fork for fork in forks.recorded if fork.may_be_of(window.cluster_uid)]
+    return replace(window, admits_other_tools=bool(window.cluster_uid) and not is_restricted, forks=forks_of_cluster)
 
 
-def _choose_own_data(argument: StoreArgument, contents: Catalogue, now: datetime) -> RecoveryWindow:
+def _choose_own_data(argument: StoreArgument, contents: Catalogue, forks: Forks, now: datetime) -> RecoveryWindow:
     if not contents.items:
         return RecoveryWindow(obstacle="the store has no snapshot that runbook has saved")
     store = argument.store
     read_back = ReadBack(store, argument.signed_by, FEW_SEGMENTS)
     try:
-        point = restorable.choose_latest(store, contents, argument.cluster, read_back)
+        point = restorable.choose_latest(store, contents, argument.cluster, read_back, forks)
+    except AllGivenUp as error:
+        return RecoveryWindow(obstacle=str(error))
     except StoreTrouble as error:
         if error.is_transient:
             raise
@@ -145,7 +177,9 @@ def _measure_window(
         )
         end = base.sidecar.taken_at
     window = replace(window, doubts=[*window.doubts, *_doubt_base(base)])
-    logs = list(_measure_older_logs(base, good, contents, end))
+    # A log that was given up can still be restored by asking for a moment, so it is shown whole.
+    has_given_up = any(warning.id == GIVEN_UP for warning in base.warnings)
+    logs = list(_measure_other_logs(base, good, contents, now if has_given_up else end))
     if base.segments:
         logs.append(Period(base.sidecar.taken_at, end))
     start = min(end, *(sidecar.taken_at for sidecar in good))
@@ -179,12 +213,12 @@ def _find_intact_end(base: BaseSnapshot, signers: Sequence[str]) -> tuple[dateti
     return _time_of(intact.end) if intact.end else base.sidecar.taken_at, isinstance(fault, segment.LaterSegment)
 
 
-def _measure_older_logs(
+def _measure_other_logs(
     chosen: BaseSnapshot, good: Sequence[Sidecar], contents: Catalogue, latest: datetime
 ) -> Iterator[Period]:
     """Yield what the other logs have, up to their first missing segment. Of each, one segment is read."""
     for sidecar in good:
-        if sidecar.name == chosen.sidecar.name or sidecar.taken_at > latest:
+        if (sidecar.name == chosen.sidecar.name and not chosen.cut) or sidecar.taken_at > latest:
             continue
         stored = contents.segments(sidecar.name)
         unbroken = [name for number, name in enumerate(stored) if name == segment_name(sidecar.name, number)]

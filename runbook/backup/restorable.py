@@ -7,6 +7,7 @@ from dataclasses import KW_ONLY, dataclass
 from runbook.base.errors import Refused
 from runbook.members.followed import restoring
 from runbook.members.followed.read_back import ReadBack
+from runbook.model.fork import NO_FORKS, Forks
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import Catalogue
 from runbook.stores.sealing import Unsealable
@@ -44,9 +45,11 @@ def find_restore_point(
     return RestorePoint(choice.at, choice.revision)
 
 
-def choose_latest(store: Store, contents: Catalogue, cluster: str, read_back: ReadBack) -> LatestChoice:
+def choose_latest(
+    store: Store, contents: Catalogue, cluster: str, read_back: ReadBack, known: Forks = NO_FORKS
+) -> LatestChoice:
     """Choose as a restore does. Raises StoreTrouble, Refused and Unsealable where that would fail."""
-    (base,) = restoring.find_bases(store, cluster, "", listed=contents)
+    (base,) = restoring.find_bases(store, cluster, "", listed=contents, known=known)
     if base.segments and (fault := read_back.find_fault(base.sidecar, contents)):
         return LatestChoice(base=base, fault=fault, is_base_damaged=read_back.is_base_damaged(base.sidecar, contents))
     if base.end:

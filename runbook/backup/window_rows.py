@@ -13,8 +13,10 @@ from runbook.base import formats
 from runbook.base.errors import NextStep, Refused
 from runbook.base.text import duration, format_timestamp, utc
 from runbook.members.followed.restoring import FIRST_MOMENT_DELAY
+from runbook.stores.fork_records import fork_document
 from runbook.stores.upload import rfc3339
 
+_MAX_FORKS_SHOWN = 5
 LastDrill = Mapping[str, Any]
 """What the newest evidence of a drill says: ``file``, and ``verdict`` in words; if readable, ``finished`` and more.
 
@@ -33,6 +35,7 @@ def build_document(window: RecoveryWindow, drill: LastDrill | None) -> dict[str,
         "doubts": list(window.doubts),
         "log_periods": [_period_document(log) for log in window.logged],
         "log_gaps": [_period_document(gap) for gap in window.gaps],
+        "forks": [fork_document(fork) for fork in window.forks],
         "last_drill": drill,
         "unchecked": _describe_unchecked(window),
     }
@@ -54,6 +57,8 @@ def build_rows(window: RecoveryWindow, drill: LastDrill | None, now: datetime) -
         yield "Restorable", f"unknown: {window.obstacle}"
     else:
         yield "Restorable", f"no: {window.obstacle}"
+    if window.forks:
+        yield "Restores", "\n".join(_describe_forks(window))
     yield "Last drill", _describe_drill(drill, now)
     yield "Unchecked", _describe_unchecked(window)
 
@@ -94,16 +99,26 @@ def _describe_log(window: RecoveryWindow) -> Iterator[str]:
         yield "none, so you can restore only to the times of the snapshots"
     elif window.period and window.period.start + FIRST_MOMENT_DELAY < window.logged[0].start:
         yield f"before {utc(window.logged[0].start)}, only the times of the snapshots"
-    gaps = {gap.start: gap for gap in window.gaps}
+    unlogged = {period.start: period for period in window.unlogged}
+    gaps = {gap.end: gap for gap in window.gaps}
     for log in window.logged:
         yield f"any moment from {_format_period(log)}"
-        if log.end in gaps:
-            yield f"GAP: no log from {_format_period(gaps[log.end])}"
+        if period := unlogged.get(log.end):
+            yield from (f"{fork.kind.upper()} at {utc(fork.time)}" for fork in window.list_forks_in(period))
+            if period.end in gaps:
+                yield f"GAP: no log from {_format_period(gaps[period.end])}"
     if window.has_later_format:
         yield f"{window.log_fault}; {formats.UPGRADE}"
     elif window.log_fault:
         yield f"BROKEN: {window.log_fault}"
         yield "a restore with ?latest is refused; its error message gives you a source with ?until= that still works"
+
+
+def _describe_forks(window: RecoveryWindow) -> Iterator[str]:
+    if earlier := window.forks[:-_MAX_FORKS_SHOWN]:
+        yield f"{len(earlier)} earlier ones are listed with --output json"
+    yield from (fork.describe_effect() for fork in window.forks[-_MAX_FORKS_SHOWN:])
+    yield "?latest leaves out the writes that were given up; until=, at= and a snapshot's name still reach them"
 
 
 def _describe_drill(drill: LastDrill | None, now: datetime) -> str:

@@ -42,6 +42,8 @@ class Waits:
     """For a store to show whether it still has a staged snapshot. The answer is only for a warning."""
     source_proof: float = 8.0
     """For a source to show a rollback that it still has the staged snapshot. Otherwise a host keeps its copy."""
+    fork_record: float = 10.0
+    """After the verification, for the hosts and the store to take the record of a restore. The run ends without it."""
     store_first_request: float = 10.0
     """How long the first request of an operation is retried: short, so that the responder soon sees an error."""
     store_transfer: float = 60.0

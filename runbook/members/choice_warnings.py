@@ -20,6 +20,7 @@ from runbook.members.followed.restoring import (
     warning_about_faulty,
 )
 from runbook.members.recovery.moment import rfc3339
+from runbook.model.fork import Forks
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import SnapshotReference
 from runbook.sources.copies.in_store import warnings_about_missing_disks, warnings_about_strange_owner
@@ -46,18 +47,18 @@ def find_choice_warnings(
         last_write = rfc3339(best.last_write) or selected.overtaken.at
         revision = selected.overtaken.revision if best.revision is None else best.revision
         reached = replace(selected.overtaken, at=last_write, revision=revision)
-        yield from _warn_of_newer_data(store, listed, reached, reference.moment)
+        yield from _warn_of_newer_data(store, listed, reached, reference.moment, selected.forks)
     if not chosen or not listed:
         return
     yield from selected.warnings
     yield from warnings_about_missing_disks(store)
     yield from warnings_about_strange_owner(store, chosen.name)
     for name in sorted(all_names_of(listed.items, chosen.cluster)):
-        yield from _warn_of_newer_data(store, listed, replace(chosen, cluster=name), reference.moment)
+        yield from _warn_of_newer_data(store, listed, replace(chosen, cluster=name), reference.moment, selected.forks)
 
 
 def _warn_of_newer_data(
-    store: Store, listed: Catalogue, chosen: Sidecar, moment: datetime | None
+    store: Store, listed: Catalogue, chosen: Sidecar, moment: datetime | None, forks: Forks
 ) -> Iterator[ChoiceWarning]:
     if suspects := [
         suspect
@@ -70,14 +71,16 @@ def _warn_of_newer_data(
     if faulty := listed.faulty(chosen.cluster, chosen.taken_at, moment):
         yield warning_about_faulty(faulty)
     if not moment:
-        yield from _warn_of_newer_log(store, listed, chosen)
+        yield from _warn_of_newer_log(store, listed, chosen, forks)
 
 
-def _warn_of_newer_log(store: Store, listed: Catalogue, chosen: Sidecar) -> Iterator[ChoiceWarning]:
+def _warn_of_newer_log(store: Store, listed: Catalogue, chosen: Sidecar, forks: Forks) -> Iterator[ChoiceWarning]:
     item = listed.newest_with_log(chosen.cluster)
     if not (item and item.is_good and item.sidecar):
         return
-    log = BaseSnapshot(store, item.sidecar, listed.segments(item.name))
+    log = BaseSnapshot(store, item.sidecar, listed.segments(item.name)).stop_at_fork(forks)
+    if log.is_given_up:
+        return
     try:
         end = log.end_reaching(chosen)
         if not end or end.revision == chosen.revision:

@@ -47,3 +47,4 @@ class Event(StrEnum):
     STEP = "step"
     SUPERSEDED = "superseded"
     UNDELIVERED = "undelivered"
+    UNRECORDED = "unrecorded"

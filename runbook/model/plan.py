@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 
 from runbook.base.ip_versions import with_port
 from runbook.model.bundle import Bundle
+from runbook.model.fork import NO_FORKS, Forks
 from runbook.model.mirrored_pod import MirroredPod
 from runbook.model.network_address import host_and_port, normalize_host
 from runbook.model.own_step import OwnStep
@@ -640,6 +641,8 @@ class RestorePlan(Plan):
     readdress: tuple[Move, ...] = field(default=(), metadata=key("spec.restore.readdress"))
     steps: tuple[OwnStep, ...] = ()
     endpoint: str = ""
+    forks: Forks = field(default=NO_FORKS, compare=False)
+    """Before ``?latest`` chooses: the forks that this machine and the hosts have on record."""
 
     @property
     def uses_new_directory(self) -> bool:

@@ -24,7 +24,7 @@ FORMS: Forms = {
         f"{_COMMON_FIELDS} snapshot cluster owner",
         when_set="notify runs_as strategy start_kubelet fresh_hosts readdress endpoint newer_copies steps "
         "ignore_checks older_copies",
-        left_out=_FILE_FIELDS,
+        left_out=f"{_FILE_FIELDS} forks",
     ),
     model.RepairPlan: Form(
         _COMMON_FIELDS,

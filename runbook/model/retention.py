@@ -7,6 +7,7 @@ The invariant: what the plan promises, and the store could restore before prunin
    stay for as long as they would if they did.
 2. A log stays whole, with its base, until its end is older than ``follow.keep``.
 3. The newest data stays, however old: the newest verified snapshot, a log that goes beyond it, and the newest bundle.
+   If a restore has given up that data, the newest data that it has not given up stays too.
 4. What cannot be judged stays: a snapshot with a problem, or with an unknown or future time.
 5. Under a hold, everything stays.
 
@@ -61,6 +62,8 @@ class DatedSnapshot:
     has_complete_bundle: bool = False
     history: str = ""
     """Revisions can be compared if this is the same, and not empty."""
+    is_given_up: bool = False
+    """Whether it has writes that a restore has given up."""
 
 
 @dataclass(frozen=True)
@@ -83,6 +86,9 @@ def decide_retention(
     ]
 
     kept_logs = _find_newest_logs(newest_first, sound_snapshots, now)
+    present = [snapshot for snapshot in sound_snapshots if not snapshot.is_given_up]
+    if present != sound_snapshots:
+        kept_logs |= _find_newest_logs(present, present, now)
     for snapshot in snapshots:
         if snapshot.log_end and (held or now - snapshot.log_end <= log_keep):
             kept_logs.add(snapshot.name)
@@ -123,6 +129,7 @@ def _find_irreplaceable(sound_snapshots: Sequence[DatedSnapshot]) -> dict[str, l
     ]
     return {
         "has the highest revision": sorted(comparable, key=lambda snapshot: -snapshot.revision),
+        "newest that no restore gave up": [snapshot for snapshot in sound_snapshots if not snapshot.is_given_up],
         "has the newest bundle": [snapshot for snapshot in sound_snapshots if snapshot.has_bundle],
         "has the newest complete bundle": [snapshot for snapshot in sound_snapshots if snapshot.has_complete_bundle],
     }

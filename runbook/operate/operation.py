@@ -18,13 +18,14 @@ from runbook.model.events import Event
 from runbook.model.finding import Finding
 from runbook.model.generation import GenerationOptions
 from runbook.model.plan import Snapshot
-from runbook.model.states import HostAnswers, answers_other_than_yes
+from runbook.model.states import NOT_BEGUN, HostAnswers, answers_other_than_yes
 from runbook.model.step import Action, Command, Effect, Phase, Result, Step, Target
 from runbook.model.workers import workers_beyond_limit
 from runbook.operate.consent import newer_writes, revival
 from runbook.operate.consent.checking import RunChecks, record_findings
 from runbook.operate.consent.guard import Guard
 from runbook.operate.consent.prompt import Consent
+from runbook.operate.forks.recording import ForkRecorder
 from runbook.operate.late_rollback.rollback_data import RollbackData
 from runbook.operate.nodes import changed_manifests, workers
 from runbook.operate.own_steps.step_runner import OwnStepRunner
@@ -67,6 +68,7 @@ class EtcdOperation(Operation):
         self._guard = Guard(self.active_run, checks, self.choices.consent)
         self.unjournalled_hosts = workers_beyond_limit(self.active_run.approved_plan)
         self._loss_counter = LossCounter(self.active_run, self.directory)
+        self._fork_recorder = ForkRecorder(self.active_run, has_real_hosts=bool(self.directory))
 
     def look_before(self, step: Step) -> Sequence[Finding]:
         return self._guard.reconsider(step)
@@ -91,6 +93,7 @@ class EtcdOperation(Operation):
         run = self.active_run
         if step.phase is Phase.VERIFY:
             self._loss_counter.start()
+            self._fork_recorder.start()
         if run.generation.is_rollback:
             RollbackData(run, self.choices.generation_options).prepare_for(step)
         else:
@@ -140,6 +143,7 @@ class EtcdOperation(Operation):
 
     def wait_for_loss_count(self) -> None:
         self._loss_counter.wait_and_record()
+        self._fork_recorder.wait()
 
     def count_loss_again(self) -> None:
         """Count the lost data again and journal it, because a node that was absent has set its data aside.
@@ -147,7 +151,9 @@ class EtcdOperation(Operation):
         That node's old data may have writes that no other member had.
         """
         self._loss_counter.start(recount=True)
+        self._fork_recorder.start(again=True)
         self._loss_counter.wait_and_record()
+        self._fork_recorder.wait()
 
     def find_objections(self, step: Step, nodes: Sequence[Target]) -> HostAnswers:
         return newer_writes.find_objections(self.active_run, step, nodes)
@@ -212,4 +218,8 @@ class EtcdOperation(Operation):
         return relay_uploads(self.active_run.approved_plan, actions) if self.directory else actions
 
     def remove_run(self, *, accept: bool = False, discard_kept: bool = False) -> None:
+        verification = (current for current in self.active_run.steps if current.step.phase is Phase.VERIFY)
+        if all(current.state in NOT_BEGUN for current in verification):  # otherwise the record was written then
+            self._fork_recorder.start()
+            self._fork_recorder.wait()
         removal.remove_run_files(self.active_run, accept=accept, discard_kept=discard_kept)

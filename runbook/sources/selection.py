@@ -16,16 +16,18 @@ from functools import partial
 from runbook.base import formats
 from runbook.base.text import duration, list_first_few, utc
 from runbook.etcd_files.format.content import Content
+from runbook.model.fork import NO_FORKS, Forks
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, SnapshotReference
 from runbook.planfile.sources import store_file_url
 from runbook.sources.copies import before_a_time, in_store, late_arrivals, lineage, newer_unread
 from runbook.sources.copies.copy import Copy, copy_from_sidecar
+from runbook.sources.copies.given_up import AllGivenUp, warn_of_given_up, warn_of_unused_records, withhold_if_given_up
 from runbook.sources.copies.in_store import StoreChoice, StoreFiles
 from runbook.sources.copies.reading import BackupReader, ReadBackup
 from runbook.sources.foreign import names
 from runbook.sources.foreign.belonging import WantedCluster
-from runbook.stores import catalogue, cluster_names
+from runbook.stores import catalogue, cluster_names, fork_records
 from runbook.stores.base import NotThere, Store, StoreEntry, StoreTrouble
 from runbook.stores.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
 
@@ -59,6 +61,8 @@ class SelectedSnapshot:
     """What the comparison with the store's other copies has shown, if a snapshot of runbook was chosen."""
     overtaken: Sidecar | None = field(default=None, compare=False, repr=False)
     """The newest snapshot of runbook, if another tool's file is later."""
+    forks: Forks = field(default=NO_FORKS, compare=False, repr=False)
+    """The forks that the choice has respected."""
 
     @property
     def sha256(self) -> str:
@@ -103,12 +107,14 @@ def find(
     needs_bundle: bool = False,
     listed: catalogue.Catalogue | None = None,
     wanted: WantedCluster | None = None,
+    known: Forks = NO_FORKS,
 ) -> SelectedSnapshot:
     """Return the requested snapshot, as of ``now``. Of runbook's snapshots, only the sidecars are read.
 
     If several clusters share the store, only the snapshots of ``cluster`` count. With ``own_only``, no other tool's
     backup is read. With ``needs_bundle``, none is chosen over a snapshot of runbook.
     ``listed`` is the store's content, if the caller has read it. ``wanted`` is as in ``StoreFiles``.
+    ``known`` are the forks that are on record outside the store.
 
     Raises:
         NoneFits: no snapshot fits, or the cluster is unclear; the message lists what exists.
@@ -118,8 +124,41 @@ def find(
         return _select_by_name(store, reference.name)
     with store.cached_listing():
         listed = listed or catalogue.read_newest(store, now, reference.moment)
-        store_files = None if own_only else StoreFiles.from_store(store, wanted)
-        return _choose(store, reference, now, cluster, listed, store_files, needs_bundle=needs_bundle)
+        forks = NO_FORKS if reference.moment else read_forks(store, listed, known)
+        listed = read_past_given_up(store, listed, forks, now)
+        store_files = None if own_only else replace(StoreFiles.from_store(store, wanted), forks=forks)
+        return _choose(store, reference, now, cluster, listed, store_files, forks, needs_bundle=needs_bundle)
+
+
+def read_forks(store: Store, listed: catalogue.Catalogue, known: Forks = NO_FORKS) -> Forks:
+    """Return the ``known`` forks, and those that the store has on record. Raises StoreTrouble."""
+    return fork_records.add_records(known, store, listed.fork_records)
+
+
+def read_past_given_up(store: Store, listed: catalogue.Catalogue, forks: Forks, now: datetime) -> catalogue.Catalogue:
+    """Return the whole catalogue if a cluster's newest snapshot was given up, because any older one may be the best."""
+    newest = (listed.newest(cluster) for cluster in {item.sidecar.cluster for item in listed.items if item.sidecar})
+    is_given_up = any(item and item.sidecar and judge_by_forks(store, item.sidecar, forks).withheld for item in newest)
+    return catalogue.read(store, now) if listed.unread and is_given_up else listed
+
+
+def judge_by_forks(store: Store, sidecar: Sidecar, forks: Forks) -> Copy:
+    """Describe a snapshot of runbook. It is withheld if a fork has given up some of its writes."""
+    return withhold_if_given_up(copy_from_sidecar(f"{store.url}/{sidecar.name}", sidecar), forks)
+
+
+def choose_instead_of_given_up(
+    store_files: StoreFiles | None, newest: Sidecar, passed_over: AllGivenUp
+) -> tuple[ReadBackup, StoreChoice]:
+    """Return another tool's backup in place of runbook's own, which were all given up. Otherwise raise that error."""
+    if not store_files or not store_files.backups:
+        raise passed_over
+    try:
+        best, choice = choose_foreign_backup(store_files, None, objection=partial(describe_other_cluster, newest))
+    except (NoneFits, AllGivenUp):
+        raise passed_over from None
+    warnings = warn_of_given_up(passed_over.copies, best.copy.last_write)
+    return best, replace(choice, store_warnings=(*warnings, *choice.store_warnings))
 
 
 def _choose(
@@ -129,6 +168,7 @@ def _choose(
     cluster: str,
     listed: catalogue.Catalogue,
     store_files: StoreFiles | None,
+    forks: Forks,
     *,
     needs_bundle: bool,
 ) -> SelectedSnapshot:
@@ -143,15 +183,26 @@ def _choose(
         return earlier
     if store_files and not (listed.items or listed.orphans):
         _require_all_searched(store_files)
-    good = find_usable(store, listed, reference.moment, now, cluster)
+    usable = find_usable(store, listed, reference.moment, now, cluster)
+    copies = [judge_by_forks(store, sidecar, forks) for sidecar in usable]
+    given_up = [copy for copy in copies if copy.withheld]
+    good = [sidecar for sidecar, copy in zip(usable, copies, strict=True) if not copy.withheld]
+    if not good:
+        others = None if needs_bundle else store_files
+        best, choice = choose_instead_of_given_up(others, usable[0], AllGivenUp(store.url, given_up))
+        return _select_foreign(best.backup.entry, choice)
     newest = good[0]
     require_no_gap(store, listed, newest, reference.moment)
-    selected = SelectedSnapshot(newest.name, newest, newest.stored.size, newest.taken_at, listed)
+    warnings = (*warn_of_given_up(given_up, newest.taken_at.timestamp()), *warn_of_unused_records(forks))
+    selected = SelectedSnapshot(newest.name, newest, newest.stored.size, newest.taken_at, listed, forks=forks)
     if not store_files:
-        return selected
+        return replace(selected, warnings=warnings)
     choice = rank_with_own(store_files, good, needs_bundle=needs_bundle, until=reference.moment)
+    choice = replace(choice, store_warnings=(*warnings, *choice.store_warnings))
     if choice.chosen:
-        return replace(_select_foreign(choice.chosen.backup.entry, choice), listing=listed, overtaken=newest)
+        return replace(
+            _select_foreign(choice.chosen.backup.entry, choice), listing=listed, overtaken=newest, forks=forks
+        )
     return replace(selected, warnings=choice.warnings())
 
 
@@ -222,7 +273,7 @@ def rank_with_own(
         return f"it may have writes after {utc(until)}" if until and not content.renewed else ""
 
     withheld = "" if newest.uid else f"nothing shows that it is from the same cluster as {good[0].name}"
-    reading = BackupReader(objection, doubt=doubt, wanted=store_files.wanted)
+    reading = BackupReader(objection, doubt=doubt, wanted=store_files.wanted, forks=store_files.forks)
     store_files = store_files.up_to(until)
     store_files.read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
     choice = StoreChoice(reading, reading.rank(known))
@@ -295,7 +346,9 @@ def choose_foreign_backup(
     """
     store = store_files.store
     reading = BackupReader(
-        lambda content: _describe_too_new(until, revision, content) or objection(content), wanted=store_files.wanted
+        lambda content: _describe_too_new(until, revision, content) or objection(content),
+        wanted=store_files.wanted,
+        forks=store_files.forks,
     )
     try:
         store_files = store_files.up_to(until)
@@ -307,6 +360,8 @@ def choose_foreign_backup(
         newer_unread.require_none(choice, until=until)
     faulty = list_first_few([f"{item.name} ({item.why or 'not verified'})" for item in listed.items]) if listed else ""
     if not (best := choice.chosen):
+        if given_up := [copy for copy in choice.ranking.copies if copy.abandoned and not copy.unusable]:
+            raise AllGivenUp(store.url, given_up)
         what = f"{store.url} has no usable backup{f' taken up to {utc(until)}' if until else ''}"
         saw = in_store.describe_faults(reading.find_skipped(choice.ranking) or reading.read)
         hidden = (warning.saw for warning in _warn_of_unseen(store_files))
@@ -319,7 +374,7 @@ def choose_foreign_backup(
             f"{list_first_few([best.copy.source, *rivals])}"
         )
         raise NoneFits(what, "name this cluster's folder")
-    warnings = _warn_of_store(store_files, best, until)
+    warnings = (*_warn_of_store(store_files, best, until), *warn_of_unused_records(store_files.forks))
     if faulty:
         do = f"look at `{store.command_line('list')}`: newer data may still be usable"
         warnings += (ChoiceWarning("newer-faulty", f"skipping runbook's own snapshots: {faulty}", do),)

@@ -10,6 +10,7 @@ from functools import cached_property, partial
 from runbook.base.background import run_in_thread
 from runbook.cluster.identity import describe_mismatch
 from runbook.stores.base import NotThere, Store, StoreEntry, StoreTrouble
+from runbook.stores.fork_records import is_name_in_store
 from runbook.stores.hold import is_hold
 from runbook.stores.sidecar import (
     BUNDLE_SUFFIX,
@@ -87,6 +88,8 @@ class Catalogue:
     """How many snapshots are not among the ``items``, because their sidecars were not asked for."""
     bundle_sizes: Mapping[str, int] = field(default_factory=dict)
     """The size in bytes that the store lists for each bundle, by the name of its snapshot."""
+    fork_records: tuple[StoreEntry, ...] = ()
+    """The files in which restores have recorded what they gave up."""
 
     @cached_property
     def _not_good(self) -> list[CatalogueItem]:
@@ -334,11 +337,15 @@ class _Reader:
             known.update([name, name + SUFFIX, name + BUNDLE_SUFFIX])
         for log in self.logs.values():
             known.update(entry.name for entry in log)
+        records = tuple(entry for entry in self._files.values() if is_name_in_store(entry.name))
+        known.update(entry.name for entry in records)
         foreign = [name for name in self._files if not (name in known or EVIDENCE_MARK in name or is_hold(name))]
         items = _with_misdated(_sort_by_state(list(self._items.values())))
         unread = len(self.snapshots) - len(items)
         bundle_sizes = {name: self._files[name + BUNDLE_SUFFIX].size for name in bundled}
-        return Catalogue(tuple(items), tuple(orphans), tuple(foreign), self.logs, bundled, unread, bundle_sizes)
+        return Catalogue(
+            tuple(items), tuple(orphans), tuple(foreign), self.logs, bundled, unread, bundle_sizes, records
+        )
 
     def _start_reading(self, entry: StoreEntry) -> Callable[[], CatalogueItem]:
         """Start a read, and return the function that waits for it."""

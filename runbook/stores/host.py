@@ -60,6 +60,7 @@ NAME = load(__file__, "name_file", "host.NAME")
 Unlike a rename, a link never replaces an existing file."""
 TRIAL = load(__file__, "try_writing", "host.TRIAL")
 """Does all that a write does, with random bytes: a full disk with compression still has room for zeros."""
+MAKE_DIRECTORY = load(__file__, "make_directory", "host.MAKE_DIRECTORY")
 REMOVE = load(__file__, "remove_file", "host.REMOVE")
 
 
@@ -84,6 +85,10 @@ class HostStore(Store):
     def require_writable(self) -> None:
         """Check that the store can be written to, with a trial write under names that no list shows."""
         self._run_or_raise("write into", TRIAL, new_nonce())
+
+    def create_directory(self) -> None:
+        """Create the store's directory, unless it exists."""
+        self._run_or_raise("create", MAKE_DIRECTORY)
 
     def entries(self) -> list[StoreEntry]:
         """Return regular files only, without those that are still being written."""

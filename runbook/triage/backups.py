@@ -16,12 +16,14 @@ from runbook.base.text import list_first_few, plural
 from runbook.cluster import writers
 from runbook.discovery import stored_snapshot
 from runbook.etcd_files.format.content import Content
+from runbook.model.fork import NO_FORKS, Forks, UnusedRecord
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.snapshot_url import parse_reference
 from runbook.planfile.locations import check_store_url
 from runbook.sources import earlier_backups
 from runbook.sources.copies import in_store
 from runbook.sources.copies.copy import Copy, CopyState
+from runbook.sources.copies.given_up import warn_of_unused_records
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.copies.reading import BackupLead, BackupReader
 from runbook.sources.copies.search import Hit, Listing
@@ -29,7 +31,8 @@ from runbook.sources.foreign import names
 from runbook.sources.foreign.belonging import UNPROVEN, WantedCluster
 from runbook.sources.opening.opener import OpenedSnapshot
 from runbook.sources.opening.stored import Backup
-from runbook.sources.selection import NoneFits, choose_foreign_backup, find
+from runbook.sources.selection import NoneFits, choose_foreign_backup, find, read_forks
+from runbook.stores import fork_records
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sidecar import Sidecar, is_name
 from runbook.survey.facts.snapshot import SearchedPlace, SnapshotCandidate, UnreadSource, is_part_of
@@ -72,7 +75,10 @@ class SearchedHost:
 
 
 class Backups:
-    """Reads each backup at most once in a triage. ``given`` is the ``--snapshot``, and ``store_at`` opens a URL."""
+    """Reads each backup at most once in a triage. ``given`` is the ``--snapshot``, and ``store_at`` opens a URL.
+
+    ``local_forks`` are those of this machine's runs.
+    """
 
     def __init__(
         self,
@@ -80,6 +86,7 @@ class Backups:
         hosts: Sequence[SearchedHost],
         store_at: Callable[[str], Store],
         wanted: WantedCluster,
+        local_forks: Forks = NO_FORKS,
     ) -> None:
         self.given = given
         self.hosts = hosts
@@ -92,6 +99,7 @@ class Backups:
             wanted=wanted,
             position_reader=positions.peek_at_backup,
         )
+        self.reading.forks = self._add_forks_on_hosts(local_forks)
         self.searched: list[SearchedPlace] = []
         self._runbook_offers: dict[str, list[CopyOffer]] = {}
         self._host_by_backup: dict[Backup, SearchedHost] = {}
@@ -112,6 +120,25 @@ class Backups:
         if store:
             return store.option.startswith("at=")
         return bool(self.given.url)
+
+    @property
+    def forks(self) -> Forks:
+        """The forks that are on record on this machine, on the hosts, and in the stores that were read."""
+        return self.reading.forks
+
+    def _add_forks_on_hosts(self, forks: Forks) -> Forks:
+        for host in self.hosts:
+            for hit in host.data.hits_of_kind("fork"):
+                if hit.exposed:
+                    continue
+                directory, name = posixpath.split(hit.path)
+                try:
+                    store = self._store_at(f"host://{host.name}{directory}")
+                    forks = fork_records.add_records(forks, store, [replace(hit.entry, name=name)])
+                except StoreTrouble as error:
+                    unused = UnusedRecord(f"host://{host.name}{hit.path}", f"cannot be read ({error.what})")
+                    forks = forks.add((), [unused])
+        return forks
 
     @cached_property
     def records(self) -> SwapRecord:
@@ -267,9 +294,12 @@ class Backups:
 
     def _read_runbook_store(self, runbook_store: RunbookStore, known: Sequence[Copy], unplanned: str = "") -> None:
         try:
-            self._runbook_offers[runbook_store.store.url] = [
-                replace(offer, unplanned_host=unplanned) for offer in runbook_store.offers(known)
-            ]
+            store = runbook_store.store
+            listed = runbook_store.read_catalogue()
+            if not runbook_store.withheld:  # a place that is not trusted has no say
+                self.reading.forks = read_forks(store, listed, self.forks)
+            offers = replace(runbook_store, forks=self.forks).offers(listed, known)
+            self._runbook_offers[store.url] = [replace(offer, unplanned_host=unplanned) for offer in offers]
         except StoreTrouble as error:
             url = runbook_store.store.url
             self.searched.append(SearchedPlace(url, limit=f"{url} is not used: {error}"))
@@ -308,6 +338,7 @@ class Backups:
 
     def describe_passed_over(self, named: Sequence[Copy]) -> Iterator[str]:
         """Yield the warnings about files that are passed over, unless the verdict has ``named`` them as newer."""
+        yield from (warning.saw for warning in warn_of_unused_records(self.forks))
         read = {read_file.backup.place for read_file in self.reading.read if read_file.copy in named}
         if self._has_read_hosts:
             for host in self.hosts:

@@ -12,6 +12,7 @@ from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.history import read_events
 from runbook.sources.copies import in_store, lineage
 from runbook.sources.copies.copy import Copy, CopyKind, Presence
+from runbook.sources.copies.given_up import withhold_if_given_up
 from runbook.sources.copies.ranking import Ranking, rank
 from runbook.sources.copies.timing import Timing, judge_timing
 from runbook.sources.foreign.belonging import OTHER_CA
@@ -55,7 +56,7 @@ def may_need_other_copies(cluster: ClusterFacts) -> bool:
 
 def choose_best_backup(backups: Backups) -> SnapshotCandidate:
     """Return the best of the backups that were read, without a look at any disk."""
-    offers = list(backups.offers())
+    offers = _withhold_given_up(list(backups.offers()), backups)
     ranking = rank([offer.copy for offer in offers])
     return _choose_snapshot_source(_find_best_offer(offers, ranking, CopyKind.BACKUP), ranking, backups)
 
@@ -67,7 +68,7 @@ def with_ranked_copies(cluster: ClusterFacts, locations: CopyLocations) -> Clust
     offers = _apply_ca_and_run_records(offers, backups)
     logs = [] if cluster.dispute or cluster.survivor else orphan_logs.find_member_logs(cluster, locations.disks)
     offers += _offer_with_orphan_log(offers, logs, locations)
-    offers, undecided = _withhold_competing_copies(cluster, offers)
+    offers, undecided = _withhold_competing_copies(cluster, _withhold_given_up(offers, backups))
     ranking = _rank_offers(offers)
     backups.searched += [SearchedPlace("", limit=saw) for saw in orphan_logs.describe_unused_logs(logs, ranking.chosen)]
     _date_named_store(backups, offers)
@@ -176,6 +177,10 @@ def _apply_ca_and_run_records(offers: Sequence[CopyOffer], backups: Backups) -> 
         run_records.withhold_replaced_by_repairs(copies, [offer.copy for offer in offers if offer.is_kept_by_run])
     )
     return [replace(offer, copy=copy) for offer, copy in zip(offers, backups.records.mark_copies(copies), strict=True)]
+
+
+def _withhold_given_up(offers: Sequence[CopyOffer], backups: Backups) -> list[CopyOffer]:
+    return [replace(offer, copy=withhold_if_given_up(offer.copy, backups.forks)) for offer in offers]
 
 
 def _reconsider_other_ca(copy: Copy, fitting: Sequence[Copy]) -> Copy:

@@ -15,6 +15,7 @@ from runbook.discovery import stored_snapshot
 from runbook.members.followed import restoring, segment
 from runbook.members.followed.as_copies import IntactLog, backup_of, follow_log, read_snapshot
 from runbook.members.recovery.moment import rfc3339
+from runbook.model.fork import NO_FORKS, Forks
 from runbook.model.snapshot_url import LATEST
 from runbook.sources import selection
 from runbook.sources.copies import in_store, late_arrivals, lineage
@@ -48,11 +49,17 @@ class RunbookStore:
     given: SnapshotCandidate | None = None
     with_log: bool = True
     withheld: str = ""
+    forks: Forks = NO_FORKS
 
-    def offers(self, known: Sequence[Copy]) -> Iterator[CopyOffer]:
+    def read_catalogue(self) -> catalogue.Catalogue:
+        """Read as much of the store's content as most choices need. Raises StoreTrouble."""
+        return catalogue.read_newest(self.store, datetime.now(UTC), at_least=_NEWEST_SIDECARS)
+
+    def offers(self, listed: catalogue.Catalogue, known: Sequence[Copy]) -> Iterator[CopyOffer]:
         """Yield its copies. A large one that a ``known`` copy continues stays unread. Raises StoreTrouble."""
         now = datetime.now(UTC)
-        listed = catalogue.read_newest(self.store, now, at_least=_NEWEST_SIDECARS)
+        # A log that a fork has given up is offered too, so the bases are found without the store's records.
+        listed = replace(selection.read_past_given_up(self.store, listed, self.forks, now), fork_records=())
         name = (self.given and self.given.cluster) or cluster_names.find_name_by_cas(
             listed.items, self.wanted.fingerprints
         )
@@ -64,13 +71,15 @@ class RunbookStore:
             known = ()
         series = SnapshotSeries(good, partial(self._offer_snapshot, cluster=name, known=known))
         ends = series.find_history_ends()
+        last_present = series.find_newest(lambda sidecar: not self._is_given_up(sidecar))
+        if last_present and last_present not in ends:
+            ends.append(last_present)
         for late in late_arrivals.find_late_snapshots(listed, newest)[: late_arrivals.MAX_COMPARED]:
             series.offer(late)
-        is_alone = not in_store.StoreFiles.from_store(
-            self.store
-        ).backups  # otherwise ?latest may mean another tool's file
+        # Otherwise ?latest may mean another tool's file, or an earlier snapshot.
+        is_newest_meant = not (in_store.StoreFiles.from_store(self.store).backups or self._is_given_up(newest))
         first = series.offer(newest)
-        if self.given and first.snapshot and is_alone and not _is_behind_a_disk(first.copy, disks):
+        if self.given and first.snapshot and is_newest_meant and not _is_behind_a_disk(first.copy, disks):
             series.offers[newest.name] = self._offer_as_given(first, first.snapshot, newest)
         yield from series.offers.values()
         for last in ends:
@@ -80,7 +89,7 @@ class RunbookStore:
             )
             if base.segments:
                 base_offer = series.offers.get(base.sidecar.name) or series.judge(base.sidecar)
-                is_latest = is_alone and last is newest
+                is_latest = is_newest_meant and last is newest
                 if base_offer.snapshot:
                     yield from self._offer_shipped_log(base, series.offer(last), known, disks, is_latest)
                 else:
@@ -89,6 +98,9 @@ class RunbookStore:
         yield from map(series.judge, suspects)
         yield from self._offer_passed_over([item for item in listed.items if item.sidecar not in suspects], series)
         yield from self._offer_unread(listed, newest.cluster)
+
+    def _is_given_up(self, sidecar: Sidecar) -> bool:
+        return bool(selection.judge_by_forks(self.store, sidecar, self.forks).withheld)
 
     def _offer_unread(self, listed: catalogue.Catalogue, cluster: str) -> Iterator[CopyOffer]:
         """Yield one entry for the snapshots whose metadata files were not read."""
@@ -178,13 +190,26 @@ class RunbookStore:
         disks: Sequence[Copy],
         is_latest: bool,
     ) -> Iterator[CopyOffer]:
-        """Yield the part of the log that is intact, if it goes beyond the ``newest`` snapshot of its history."""
+        """Yield the log with all of its writes. If a fork has given up its end, also yield the part before that."""
         end = self._find_log_end(base, known)
-        is_latest = is_latest and lineage.continues_its_log(end.copy, newest.copy)
         is_latest = is_latest and not _is_behind_a_disk(end.copy, disks)
+        stopped = base.stop_at_fork(self.forks)
+        if stopped.cut and not stopped.is_given_up and (end.copy.revision or 0) > stopped.cut.revision:
+            is_latest = False
+            at_fork = stopped.shorten_to_cut(segment.Header(at=end.shipped_at, revision=end.copy.revision or 0))
+            yield from self._offer_log_end(stopped, IntactLog(stopped.copy_at(at_fork), at_fork.at), newest, is_latest)
+        yield from self._offer_log_end(base, end, newest, is_latest)
+
+    def _offer_log_end(
+        self, base: restoring.BaseSnapshot, end: IntactLog, newest: CopyOffer, is_latest: bool
+    ) -> Iterator[CopyOffer]:
+        """Yield the part of the log that is intact, if it goes beyond the ``newest`` snapshot of its history."""
+        is_latest = is_latest and lineage.continues_its_log(end.copy, newest.copy)
         url = f"{self.store.url}?latest" if is_latest else f"{self.store.url}?latest&name={base.sidecar.name}"
         loses = f"every change since {rfc3339(end.shipped_at)}, where the shipped log ends"
-        if end.fault:
+        if base.cut:
+            loses = f"every change after revision {base.cut.revision}, where {base.cut.fork} has cut the history"
+        elif end.fault:
             loses += f", because {end.fault}"
             yield CopyOffer(Copy(url, state=CopyState.DAMAGED, unusable=end.fault))
         if not end.copy.is_ahead_of(newest.copy):

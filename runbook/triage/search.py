@@ -17,6 +17,7 @@ from runbook.members.recovery.disks import Disk, HostDisk
 from runbook.model.plan import Node
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
+from runbook.operate.forks.known import find_local_forks
 from runbook.sources.copies import search
 from runbook.sources.foreign.belonging import WantedCluster
 from runbook.stores.base import Store
@@ -129,7 +130,8 @@ class CopySearch:
             wanted = WantedCluster(
                 [member.node for member in cluster.members], ca_certificates, uids, by_kubeadm, fingerprints
             )
-            self._backups = Backups(self._read_named_file(), hosts, functools.cache(self._store_at), wanted)
+            forks = find_local_forks(wanted.members, self.given.store.url if self.given.store else "")
+            self._backups = Backups(self._read_named_file(), hosts, functools.cache(self._store_at), wanted, forks)
         return self._backups
 
     def _search_hosts(self, bare: set[str]) -> tuple[list[SearchedHost], list[str]]:

@@ -38,6 +38,11 @@ class SnapshotSeries:
                 return ends
         return []
 
+    def find_newest(self, fits: Callable[[Sidecar], bool]) -> Sidecar | None:
+        """Judge and return the newest snapshot that fits, and is not damaged."""
+        fitting = filter(fits, self.good)
+        return next((sidecar for sidecar in fitting if self.offer(sidecar).copy.state is not CopyState.DAMAGED), None)
+
     def up_to(self, last: Sidecar, listed: Catalogue) -> Catalogue:
         """Return the store's content without the damaged snapshots, and without the good ones after this one."""
         later = {sidecar.name for sidecar in self.good[: self.good.index(last)]}

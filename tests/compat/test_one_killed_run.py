@@ -48,7 +48,8 @@ def resumed(at, *options):
     (directory,) = (at.home / "state/runs").iterdir()
     assert [line["running"] for line in Run(directory).read_lines() if line["event"] == "build"] == [told["running"]]
     at.restored()
-    assert at.sh("m1", "find /var/lib -name '*etcd-runbook*' -o -name '.test-*'") == ""
+    left = at.sh("m1", "find /var/lib -path '*etcd-runbook?*' -o -name '.test-*'").split()
+    assert left == ["/var/lib/etcd-runbook/forks", f"/var/lib/etcd-runbook/forks/{directory.name}.json"]
 
 
 def test_a_killed_run_of_the_last_release_is_resumed(fresh_lab, tmp_path, record_property):

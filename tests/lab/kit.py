@@ -304,12 +304,13 @@ class LabResponder:
     def tree(self) -> set[str]:
         """Every file of the places that a run may touch, with its host, type, mode and owner; the manifests' contents.
 
-        A set, so that a failed comparison lists what differs. An empty workspace is left out: an earlier test made it.
+        A set, so that a failed comparison lists what differs. The records of forks are left out, and so is the
+        workspace itself, because they stay after `finish`.
         """
         text = (
             "cd / && find etc/kubernetes var/lib -xdev \\( -path var/lib/etcd/member -o -path var/lib/etcd-wal "
-            "-o -path var/lib/etcd-runbook -empty -o -path var/lib/kubelet -o -path 'var/lib/runbook-lab*' \\) -prune "
-            "-o -printf '%y %m %u %p\\n' | sort;"
+            "-o -path var/lib/etcd-runbook/forks -o -path var/lib/kubelet -o -path 'var/lib/runbook-lab*' \\) -prune "
+            "-o ! -path var/lib/etcd-runbook -printf '%y %m %u %p\\n' | sort;"
             "sha256sum etc/kubernetes/manifests/*"
         )
         seen = {h.name: self.lab.exec(h.name, ["sh", "-c", text], check=True).stdout for h in self.lab.nodes}

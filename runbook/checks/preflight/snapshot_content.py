@@ -35,6 +35,7 @@ from runbook.model.finding import Finding, Rank
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.model.unknown_answer import UnknownAnswer
+from runbook.sources.copies.copy import plausible_time
 from runbook.sources.opening import flaws, opener
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.on_node import Fetched, HostSnapshot, begin_fetch
@@ -42,6 +43,12 @@ from runbook.sources.opening.opener import open_snapshot
 
 MAX_KINDS = 10
 """Maximum number of kinds in a message, the most frequent first."""
+SNAPSHOT_END = "snapshot_end"
+"""In a finding's data: the revision at which the snapshot's cluster was, even if a compaction has left no key of it."""
+SNAPSHOT_WRITTEN = "snapshot_written"
+"""In a finding's data: the snapshot's last write according to its Leases, in seconds since 1970; 0 if unknown."""
+IN_PLACE = "in_place"
+"""In a finding's data: whether the snapshot was taken from the plan's members. Runs up to 0.9.0 lack all three."""
 
 
 class Obstacle(Enum):
@@ -224,7 +231,7 @@ class SnapshotContent(ContentCheck, id=check_ids.SNAPSHOT_CONTENT):
             saw = f"the snapshot is from other etcd members than those in the plan: {members}"
             yield self.warns("", saw, "make sure that the snapshot is from this cluster", rank=Rank.OTHER_CLUSTER)
         if not content_flaws:
-            yield self.ok("", summary, {CLUSTER_UID: content.identity.uid})
+            yield self.ok("", summary, _describe_for_journal(plan, content))
 
     def _compare_kubernetes(self, content: Content, answers: Answers) -> Iterator[Finding]:
         """Warn if an API server has another minor version of Kubernetes than the snapshot's kubeadm-config."""
@@ -295,3 +302,14 @@ class KnownObjects(ContentCheck, id="KnownObjects"):
 def _suggest_similar(keys: Sequence[str]) -> str:
     """Suggest similar objects; "" if there are none. A key is ``/registry/KIND/NAME``."""
     return f" (did you mean {' or '.join(key.split('/', 3)[-1] for key in keys)}?)" if keys else ""
+
+
+def _describe_for_journal(plan: Plan, content: Content) -> dict[str, object]:
+    """Return what later runs must know about this run's snapshot."""
+    own_urls = {url for node in plan.members for url in node.peer_urls}
+    return {
+        CLUSTER_UID: content.identity.uid,
+        SNAPSHOT_END: max(content.revision, content.compacted),
+        SNAPSHOT_WRITTEN: plausible_time(content.renewed),
+        IN_PLACE: any(own_urls.intersection(member.peer_urls) for member in content.members),
+    }

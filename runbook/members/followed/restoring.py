@@ -20,22 +20,34 @@ from runbook.etcd_files.wal.entries import Entries
 from runbook.members.followed import segment
 from runbook.members.recovery.moment import ShippedTimes, rfc3339
 from runbook.members.recovery.rebuild import LogToApply, open_database, rebuild
+from runbook.model.fork import NO_FORKS, Cut, DataPoint, Forks
 from runbook.model.plan import ChoiceWarning, Recovery
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import BEFORE_DELETE, pin_shipped_log
 from runbook.model.times import parse_time
 from runbook.sources.copies import in_store, late_arrivals, lineage
 from runbook.sources.copies.copy import Copy, copy_from_sidecar
+from runbook.sources.copies.given_up import (
+    FORK_WARNINGS,
+    AllGivenUp,
+    warn_of_given_up,
+    warn_of_unused_records,
+    withhold_if_given_up,
+)
 from runbook.sources.copies.in_store import StoreChoice, StoreFiles, warnings_about_missing_disks
 from runbook.sources.copies.reading import ReadBackup
 from runbook.sources.copies.timing import Timing, judge_timing
 from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.selection import (
     choose_foreign_backup,
+    choose_instead_of_given_up,
     describe_other_cluster,
     find_usable,
+    judge_by_forks,
     only_others_count,
     rank_with_own,
+    read_forks,
+    read_past_given_up,
     require_no_gap,
 )
 from runbook.stores import catalogue
@@ -79,6 +91,33 @@ class BaseSnapshot:
     """See :class:`ShippedTimes`."""
     begun_at_moment: BaseSnapshot | None = None
     """A snapshot without a log whose date is the time that was asked for. It is taken if no log has that time."""
+    cut: Cut | None = None
+    """Set if a fork has given up the writes after a revision that the snapshot or its log may have passed."""
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether the snapshot itself has writes that a fork has given up."""
+        return self.cut is not None and self.sidecar.revision > self.cut.revision
+
+    def stop_at_fork(self, forks: Forks) -> BaseSnapshot:
+        """Return the base with its ``cut``. If the end of its log cannot be read, the log may have passed that."""
+        snapshot = copy_from_sidecar(self.sidecar.name, self.sidecar)
+        cut = forks.find_cut(DataPoint(self.sidecar.revision, snapshot.last_write, snapshot.uid))
+        if not cut or not self.segments:
+            return replace(self, cut=cut if cut and self.sidecar.revision > cut.revision else None)
+        with contextlib.suppress(StoreTrouble, segment.LaterSegment):
+            if end := self.end:
+                cut = forks.find_cut(DataPoint(max(self.sidecar.revision, end.revision), end.at, snapshot.uid))
+                if cut and max(self.sidecar.revision, end.revision) < cut.revision:
+                    cut = None
+        return replace(self, cut=cut)
+
+    def describe_given_up(self, forks: Forks) -> Copy:
+        """Describe all that the store has of this base. The copy is withheld if a fork has given up a part of it."""
+        with contextlib.suppress(StoreTrouble, segment.LaterSegment):
+            if (end := replace(self, cut=None).end) and end.revision > self.sidecar.revision:
+                return withhold_if_given_up(replace(self.copy_at(end), source=self.url_until(end)), forks)
+        return judge_by_forks(self.store, self.sidecar, forks)
 
     def read_segments(self) -> Iterator[segment.Segment]:
         """Read by number, not by the store's list, so that a gap shows. Raises StoreTrouble and Unsealable."""
@@ -110,8 +149,16 @@ class BaseSnapshot:
 
     @cached_property
     def end(self) -> segment.Header | None:
-        """The last header of the log. Raises StoreTrouble and LaterSegment."""
-        return segment.newest_header(self.store, self.segments) if self.segments else None
+        """The last header of the log, or one that stands for the ``cut``. Raises StoreTrouble and LaterSegment."""
+        end = segment.newest_header(self.store, self.segments) if self.segments else None
+        return self.shorten_to_cut(end) if end else None
+
+    def shorten_to_cut(self, end: segment.Header) -> segment.Header:
+        """Return the revision and the time at which a log that has reached this header stops counting."""
+        if not self.cut or end.revision <= self.cut.revision:
+            return end
+        written = max(self.cut.fork.source_written, int(self.sidecar.taken_at.timestamp()))
+        return replace(end, revision=self.cut.revision, at=min(end.at, written))
 
     def url_until(self, end: segment.Header) -> str:
         """Return the source that restores this log up to a segment."""
@@ -160,17 +207,22 @@ def find_bases(
     followed: bool = False,
     listed: catalogue.Catalogue | None = None,
     continues: ContinuityTest = continues_by_metadata,
+    known: Forks = NO_FORKS,
 ) -> list[BaseSnapshot]:
     """Return the bases to try for a moment, newest first; only the one with that ``name``, if given.
 
     A deletion may be in any log. A base is dated before its copy begins, and by another clock than its Leases, so a
     time just after it may still be in the previous log. ``followed`` leaves out snapshots without a log.
+    Without a moment and a name, the writes are left out that the store's forks or the ``known`` ones have given up.
     Raises StoreTrouble, and Refused if no snapshot is old enough.
     """
     now = datetime.now(UTC)
     listed = listed or _read_catalogue(store, now, until, name)
     latest = _parse_until_time(until)
+    forks = NO_FORKS if until or name else read_forks(store, listed, known)
+    listed = read_past_given_up(store, listed, forks, now)
     all_bases = _list_bases(store, listed, find_usable(store, listed, None, now, cluster), latest)
+    all_bases = _leave_out_given_up(all_bases, forks)
     if followed and not (all_bases := [base for base in all_bases if base.segments]):
         raise Refused(f"no snapshot in {store.url} has a shipped log", reference="followed-log-missing")
     old_enough = [base for base in all_bases if _is_requested(base.sidecar, name, until)]
@@ -204,6 +256,18 @@ def _list_bases(
         faulty = [item for alias in names for item in listed.faulty(alias, sidecar.taken_at, latest)]
         bases.append(BaseSnapshot(store, sidecar, listed.segments(sidecar.name), unread, faulty, disk_warnings))
     return bases
+
+
+def _leave_out_given_up(newest_first: Sequence[BaseSnapshot], forks: Forks) -> list[BaseSnapshot]:
+    """Return the bases that no fork has given up, with logs that stop at the forks. Raises AllGivenUp."""
+    bases = [base.stop_at_fork(forks) for base in newest_first]
+    copies = [base.describe_given_up(forks) for base in bases if base.cut]
+    given_up = [copy for copy in copies if copy.withheld]
+    present = [base for base in bases if not base.is_given_up]
+    if not present:
+        raise AllGivenUp(bases[0].store.url, given_up)
+    warnings = (*warn_of_given_up(given_up, present[0].sidecar.taken_at.timestamp()), *warn_of_unused_records(forks))
+    return [replace(base, warnings=(*base.warnings, *warnings)) for base in present] if warnings else present
 
 
 def _take_oldest_at_its_date(newest_first: Sequence[BaseSnapshot], until: str) -> BaseSnapshot:
@@ -279,11 +343,12 @@ def find_bases_of_any_tool(
     needs_bundle: bool = False,
     wanted: WantedCluster | None = None,
     continues: ContinuityTest = continues_by_metadata,
+    known: Forks = NO_FORKS,
 ) -> Iterator[BaseSnapshot]:
     """Return the bases to try, as :func:`find_bases` does, but include the backups of other tools."""
     with store.cached_listing():
         return _find_bases_of_any_tool(
-            StoreFiles.from_store(store, wanted), cluster, until, name, needs_bundle, continues
+            StoreFiles.from_store(store, wanted), cluster, until, name, needs_bundle, continues, known
         )
 
 
@@ -300,17 +365,26 @@ def _read_catalogue(store: Store, now: datetime, until: str, name: str) -> catal
 
 
 def _find_bases_of_any_tool(
-    shelf: StoreFiles, cluster: str, until: str, name: str, needs_bundle: bool, continues: ContinuityTest
+    shelf: StoreFiles, cluster: str, until: str, name: str, needs_bundle: bool, continues: ContinuityTest, known: Forks
 ) -> Iterator[BaseSnapshot]:
     store = shelf.store
     now = datetime.now(UTC)
     listed = _read_catalogue(store, now, until, name)
+    if not (until or name):
+        shelf = replace(shelf, forks=read_forks(store, listed, known))
+        listed = replace(read_past_given_up(store, listed, shelf.forks, now), fork_records=())  # they are read now
     if not is_name(name) and (name or only_others_count(shelf, listed)):
         named = tuple(backup for backup in shelf.backups if name in ("", backup.entry.name))
         return _find_foreign_bases(replace(shelf, backups=named), until, listed)
     if until and shelf.backups and not (name or needs_bundle):
         return _find_own_then_foreign_bases(shelf, cluster, until, listed, continues)
-    own_bases = find_bases(store, cluster, until, name, listed=listed, continues=continues)
+    try:
+        own_bases = find_bases(store, cluster, until, name, listed=listed, continues=continues, known=shelf.forks)
+    except AllGivenUp as error:
+        newest = find_usable(store, listed, None, now, cluster)[0]
+        return iter(
+            [_base_of_foreign_backup(*choose_instead_of_given_up(None if needs_bundle else shelf, newest, error))]
+        )
     if until or name:
         return iter(own_bases)
     (base,) = own_bases
@@ -318,10 +392,13 @@ def _find_bases_of_any_tool(
         end = base.end
     except segment.LaterSegment:  # the restore from that log names the format
         return iter(own_bases)
-    good = find_usable(store, listed, None, now, cluster)
+    usable = find_usable(store, listed, None, now, cluster)
+    good = [one for one in usable if one == base.sidecar or not judge_by_forks(store, one, shelf.forks).withheld]
     choice = rank_with_own(shelf, good, base.copy_at(end) if end else None, needs_bundle=needs_bundle)
-    if choice.chosen:
-        return iter([_base_of_foreign_backup(choice.chosen, choice)])
+    if best := choice.chosen:
+        about_forks = (warning for warning in base.warnings if warning.id in FORK_WARNINGS)
+        choice = replace(choice, store_warnings=(*about_forks, *choice.store_warnings))
+        return iter([_base_of_foreign_backup(best, choice)])
     return iter([replace(base, warnings=(*base.warnings, *choice.warnings()))])
 
 
@@ -461,7 +538,8 @@ class StoredLog:
         The part before a bad segment can be restored, but only by asking for a moment in that part.
         """
         report, name = RecoveryReport(complete=False), self.base.sidecar.name
-        until, wanted = recovery.until, Recovery(base=name, until=recovery.until, decrypt=recovery.decrypt)
+        until = recovery.until or (str(self.base.cut.revision) if self.base.cut else "")
+        wanted = Recovery(base=name, until=until, decrypt=recovery.decrypt)
         with contextlib.closing(Entries()) as entries:
             try:
                 fault = self.load(open_database(snapshot).applied(), entries)
@@ -513,6 +591,8 @@ class StoredLog:
         name, end = self.base.sidecar.name, rfc3339(self.end)
         if self.base.segments:
             saw = f"applies the shipped log to {name}; the log has the writes up to {end}"
+            if cut := self.base.cut:
+                saw += f", but those after revision {cut.revision} were given up by {cut.fork}"
             report.add_note("followed", saw, end=end, segments=len(self.base.segments))
         else:
             saw = f"{name} has no shipped log, so the data ends at {end}"

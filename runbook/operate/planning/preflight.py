@@ -39,6 +39,7 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import READ_ONLY_CLAIM, Hosts
+from runbook.operate.forks.known import with_known_forks
 from runbook.operate.nodes.absent_hosts import exclude_silent_hosts
 from runbook.operate.planning.run_inputs import check_command
 from runbook.operate.planning.webhook_ports import find_unreachable_webhooks
@@ -175,7 +176,7 @@ def fetch_and_run_checks(plan: Plan, inputs: RunInputs) -> PreflightResult:
     """Run all read-only checks on all participating hosts in parallel. Download a snapshot from a store first."""
     # before connecting to the hosts: from a lab's network, no store can be reached
     plan = capture_deleted_objects(plan, check_command(plan, inputs), sys.stderr, save_copies=False)
-    with snapshot_supply.local_snapshot_for_checks(plan, sys.stderr) as fetched_plan:
+    with snapshot_supply.local_snapshot_for_checks(with_known_forks(plan, inputs.absent), sys.stderr) as fetched_plan:
         verdict = run_first_checks(fetched_plan, exclude_silent_hosts(plan, inputs))
     if verdict.error:
         verdict.error.next = add_ways_past_checks(verdict.error.next, verdict.findings, check_command(plan, inputs))

@@ -13,6 +13,7 @@ from runbook.model.command_lines import format_plan_arguments, step_arguments
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.step import RunInputs
+from runbook.operate.forks.known import with_known_forks
 from runbook.operate.own_steps.step_options import NO_OPTIONS, StepOptions
 from runbook.operate.planning.run_inputs import (
     check_command,
@@ -74,12 +75,13 @@ class PreparedRun:
 def prepare_run(
     plan: Plan, without: Sequence[str] = (), *, unattended: bool = False, ignored_checks: Sequence[str] = ()
 ) -> PreparedRun:
-    """Return the restore that `run` would carry out now. Nothing is changed, and only a store may be asked.
+    """Return the restore that `run` would carry out now. Nothing is changed, and only a store and records are read.
 
     Raises UsageError if too many nodes are left out, and Refused if the snapshot cannot be found, or is damaged.
     """
     _require_ignorable(plan, without, ignored_checks)
     arguments = format_plan_arguments(plan, RunInputs(absent=tuple(without)).ignoring(ignored_checks))
+    plan = with_known_forks(plan, without)
     plan = store_selection.select_snapshot(plan, f"runbook run {arguments}", sys.stderr)
     with waiting.showing_activity(sys.stderr, HASHING_MESSAGE):
         inputs, snapshot_note = hash_inputs_in_background(plan, unattended=unattended)

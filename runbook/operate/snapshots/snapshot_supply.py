@@ -41,6 +41,7 @@ from runbook.operate.snapshots.store_selection import (
 )
 from runbook.operate.snapshots.unavailable import (
     SnapshotUnavailable,
+    offering_given_up_copies,
     refusing_if_unavailable,
     required_store_location,
     translating_recovery_errors,
@@ -170,7 +171,7 @@ def _build_on_stored_base(
 ) -> RestorePlan:
     """Build on the newest base that has the moment: with its followed log, or else with the hosts' log."""
     requested_name = source.name or parse_reference(recovery.base).name
-    with translating_recovery_errors():
+    with translating_recovery_errors(), offering_given_up_copies(plan):
         store = open_snapshot_store(replace(plan, snapshot=source))
         continues = partial(log_continues, source)
         if not source.signed_by:
@@ -182,9 +183,14 @@ def _build_on_stored_base(
                 needs_bundle=bool(plan.fresh_hosts),
                 wanted=wanted_cluster(plan),
                 continues=continues,
+                known=plan.forks,
             )
         else:
-            bases = iter(restoring.find_bases(store, plan.name, recovery.until, requested_name, continues=continues))
+            bases = iter(
+                restoring.find_bases(
+                    store, plan.name, recovery.until, requested_name, continues=continues, known=plan.forks
+                )
+            )
         newest_base = next(bases)
         late_warnings = tuple(restoring.warn_of_late_snapshots(newest_base, partial(has_no_newer_writes, source)))
 

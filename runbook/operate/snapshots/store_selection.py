@@ -18,6 +18,7 @@ from runbook.model.snapshot_url import SnapshotReference, is_store_reference, pa
 from runbook.operate.snapshots.private_keys import load_keys_if_encrypted
 from runbook.operate.snapshots.unavailable import (
     SnapshotUnavailable,
+    offering_given_up_copies,
     refusing_if_unavailable,
     required_store_location,
     translating_store_errors,
@@ -141,7 +142,7 @@ def find_in_store(store: Store, plan: RestorePlan) -> SelectedSnapshot:
     reference = parse_reference(source.source)
     if source.name:
         reference = SnapshotReference(reference.store_url, source.name)
-    with translating_store_errors(required_store_location(source)):
+    with translating_store_errors(required_store_location(source)), offering_given_up_copies(plan):
         selection = find(
             store,
             reference,
@@ -150,6 +151,7 @@ def find_in_store(store: Store, plan: RestorePlan) -> SelectedSnapshot:
             own_only=bool(source.signed_by),
             needs_bundle=bool(plan.fresh_hosts),
             wanted=wanted_cluster(plan),
+            known=plan.forks,
         )
         if source.signed_by and not is_signed(selection.sidecar, source.signed_by):
             problem = f"{store.url}/{selection.name} is not signed by a key in spec.snapshot.signedBy"

@@ -7,13 +7,14 @@ import shlex
 from collections.abc import Iterator, Sequence
 
 from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey
-from runbook.base.errors import NextStep, Refused, Unavailable
+from runbook.base.errors import NextStep, Refused, Unavailable, command
 from runbook.base.references import references
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.file_kind import DECRYPTED_NAME
 from runbook.hosts.upload import SourceError
-from runbook.model.plan import Snapshot, StoreLocation
+from runbook.model.plan import Plan, Snapshot, StoreLocation
 from runbook.model.snapshot_url import store_command
+from runbook.sources.copies.given_up import AllGivenUp
 from runbook.sources.copies.newer_unread import NewerBackupUnread
 from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flawed
@@ -134,6 +135,20 @@ def translating_recovery_errors() -> Iterator[None]:
         raise SnapshotUnavailable(error.what, error.do) from error
     except (OSError, SourceError) as error:
         raise SnapshotUnavailable(f"cannot build the snapshot: {error}", "no partial copy was kept") from error
+
+
+@contextlib.contextmanager
+def offering_given_up_copies(plan: Plan) -> Iterator[None]:
+    """Turn the error that all copies were given up into SnapshotUnavailable, with the commands that restore them."""
+    try:
+        yield
+    except AllGivenUp as error:
+        steps = [
+            NextStep(command(("runbook", "run", str(plan.file)), {"--snapshot": source}), note)
+            for source, note in error.offers.items()
+        ]
+        remedy = f"to restore that backup anyway, type: {steps[0].command}"
+        raise SnapshotUnavailable(error.what, remedy, steps, "backups-given-up") from error
 
 
 def required_store_location(source: Snapshot) -> StoreLocation:

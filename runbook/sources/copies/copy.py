@@ -12,11 +12,11 @@ from runbook.base.text import utc
 from runbook.cluster.identity import SYSTEM_NAMESPACES, ClusterProfile, Identity, SetupStage
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.position import Position
+from runbook.model import fork
 from runbook.sources.foreign.belonging import WantedCluster, public_keys
 from runbook.stores.sidecar import Sidecar
 
-CLOCK_TOLERANCE = 300
-"""Seconds by which two machines may date the same moment."""
+CLOCK_TOLERANCE = fork.CLOCK_TOLERANCE
 BUMP = 100_000_000
 """Without a Raft index, so many revisions are taken for a restore's bump. etcd's manual suggests ten times as many."""
 _FIRST_ENTRIES = 100
@@ -128,6 +128,11 @@ class Copy:
     """Whether ``last_write`` is only when it was stored."""
     count: int = 1
     """How many unread files it stands for."""
+
+    @property
+    def end(self) -> fork.DataPoint | None:
+        """Where its data ends; None if its revision is unknown."""
+        return None if self.revision is None else fork.DataPoint(self.revision, self.last_write, self.uid)
 
     @property
     def revision_at_log_start(self) -> int:

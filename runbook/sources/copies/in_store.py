@@ -10,6 +10,7 @@ from functools import partial
 
 from runbook.base.text import list_first_few, plural
 from runbook.etcd_files.format.content import Content
+from runbook.model.fork import NO_FORKS, Forks
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import PACKED_SUFFIXES
 from runbook.sources.copies import before_a_time, lineage
@@ -46,6 +47,8 @@ class StoreFiles:
     """The hosts for which a backup is chosen. They tell their cluster from a clone."""
     unfetched: tuple[str, ...] = ()
     """The backups that :meth:`up_to` has left out by their dates alone, each with the store's trouble."""
+    forks: Forks = NO_FORKS
+    """The forks that the choice must respect. There are none if the user has named a file or a moment."""
 
     @classmethod
     def from_store(cls, store: Store, wanted: WantedCluster | None = None) -> StoreFiles:

@@ -16,6 +16,7 @@ from typing import Any
 from runbook.base.text import plural
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.encryption_tools import has_encrypted_suffix
+from runbook.model.fork import NO_FORKS, Forks
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import (
     CLOCK_TOLERANCE,
@@ -27,6 +28,7 @@ from runbook.sources.copies.copy import (
     with_misfits,
     without_kubeadm,
 )
+from runbook.sources.copies.given_up import withhold_if_given_up
 from runbook.sources.copies.ranking import Ranking, rank
 from runbook.sources.foreign import encrypted, names
 from runbook.sources.foreign.belonging import WantedCluster
@@ -153,6 +155,8 @@ class _Series:
     def note(self, lead: BackupLead, file: ReadBackup) -> None:
         """Add a file that was read."""
         self.read[lead], copy = file, replace(file.copy, withheld="")
+        if copy.abandoned:  # the search must go on to an earlier file
+            return
         self.best = rank([self.best, copy] if self.best else [copy]).chosen
 
     @cached_property
@@ -161,7 +165,11 @@ class _Series:
 
     def may_have_better(self, lead: BackupLead, best: Copy) -> bool:
         """Return True unless the dates, or the files that were read, show that this file is older."""
-        usable = {other: file.copy for other, file in self.read.items() if file.opened and not file.copy.unusable}
+        usable = {
+            other: file.copy
+            for other, file in self.read.items()
+            if file.opened and not (file.copy.unusable or file.copy.abandoned)
+        }
         dates = self.claims[lead], _file_time(lead)
         dates_lie = any(copy.last_write > _file_time(other) + CLOCK_TOLERANCE for other, copy in usable.items())
         if best.last_write and not dates_lie:
@@ -212,6 +220,7 @@ class BackupReader:
     """Says why data that may fit is only named, and not chosen."""
     wanted: WantedCluster = field(default_factory=WantedCluster)
     position_reader: PositionReader = lambda _: None
+    forks: Forks = NO_FORKS
     read: list[ReadBackup] = field(default_factory=list)
     deltas: list[Backup] = field(default_factory=list)
     """Another tool's files with the writes after a snapshot. runbook cannot apply them."""
@@ -353,7 +362,8 @@ class BackupReader:
             copy = replace(
                 file.copy, unusable=self.objection(content), withheld=file.copy.withheld or self.doubt(content)
             )
-            file = replace(file, copy=series.judge(with_misfits(copy, self.wanted), content))
+            copy = series.judge(with_misfits(copy, self.wanted), content)
+            file = replace(file, copy=withhold_if_given_up(copy, self.forks))
         if self.by_kubeadm is False:
             file = replace(file, copy=without_kubeadm(file.copy))
         series.note(lead, file)

@@ -5,6 +5,7 @@
 # many files to list. Each line that it prints ends with a path:
 #   file|kept|history|old SECONDS BYTES PATH   a file; a run's snapshot; a repair's database; what a restore replaced
 #   swap SECONDS 0 PATH                        the marker of a run that has put data in place
+#   fork SECONDS BYTES PATH                    a run's record of the writes that it has given up
 #   data PATH                                  a directory with snap/db, other than etcd's own
 #   place|slow|deep|broken PATH                searched; not to its end; below the depth; a link that leads nowhere
 #   more COUNT PATH                            a folder with so many further files
@@ -102,6 +103,7 @@ of_runs() {
     [ ! -d "$workspace" ] || find "$workspace/" -maxdepth 3 -type f -uid "$(must id -u)" ! -path "$unprintable" \
       \( \( -name before-repair.db -o -name snapshot.db \) -printf 'kept %T@ %s %p\n' \
       -o \( -name swapped -o -name entered \) -printf 'swap %T@ 0 %p\n' \
+      -o -path '*/forks/*.json' ! -name '.*' -printf 'fork %T@ %s %p\n' \
       -o -name history.db -printf 'history %T@ %s %p\n' \)
   done
   for path in "$data"/.*"$old_ending" "${data%/*}"/.*"$old_ending"; do

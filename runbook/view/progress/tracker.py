@@ -67,6 +67,8 @@ SENTENCES: Mapping[str, str] = {
     Event.SKIP: "",  # each of these steps says so in its turn
     Event.SNAPSHOT_KEPT: "runbook could not confirm that the source still has the snapshot, so {host} keeps {path}",
     Event.SUPERSEDED: "the hosts refuse commands from this machine: {said}",
+    Event.UNRECORDED: "  ! {place} has no record of the writes that this run has given up ({said}); save a new "
+    "snapshot soon, so that ?latest cannot bring those writes back",
 }
 
 
