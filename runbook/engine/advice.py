@@ -21,7 +21,12 @@ class Advice(Protocol):
         """Return the sentences for the run's state. The answers are not journalled yet."""
 
     def describe_refused_rollback(
-        self, history: RunHistory, run_id: str, answers: HostAnswers, without_old_data: Sequence[str] = (), /
+        self,
+        history: RunHistory,
+        members: Sequence[Target],
+        answers: HostAnswers,
+        without_old_data: Sequence[str] = (),
+        /,
     ) -> ClosingSentences:
         """Return the sentences if a rollback may not start."""
 

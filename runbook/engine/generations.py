@@ -99,7 +99,7 @@ def _require_own_data_in_place(run: ActiveRun) -> None:
         raise error_type(
             f"{run.inputs.run} cannot be rolled back now: {describe_objections(objections)}",
             reference="cannot-roll-back",
-            **run.advice.describe_refused_rollback(run.history, run.inputs.run, objections),
+            **run.advice.describe_refused_rollback(run.history, run.executor.members, objections),
         )
 
 

@@ -119,7 +119,7 @@ def require_safe_to_swap_back(run: ActiveRun, nodes: Sequence[Target]) -> None:
     raise error_type(
         f"{run.inputs.run} cannot be rolled back now: {describe_objections(objections)}",
         reference="cannot-roll-back",
-        **run.advice.describe_refused_rollback(run.history, run.inputs.run, objections, names_without_old_data),
+        **run.advice.describe_refused_rollback(run.history, run.executor.members, objections, names_without_old_data),
         by_hand=manual_commands,
     )
 

@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping, Sequence
+from pathlib import Path
+from urllib.parse import quote
 
-from runbook.base.errors import ClosingSentences, NextStep
+from runbook.base.errors import ClosingSentences, NextStep, command
 from runbook.base.pasting import Prose
 from runbook.base.text import format_timestamp, group_hosts_by_message
 from runbook.guidance import explanation, host_facts, run_commands
 from runbook.guidance.run_commands import advice_without_hosts, format_hosts_answer
+from runbook.model.data_directories import hidden_dirs_parent
+from runbook.model.hidden_directories import HiddenDirectory
+from runbook.model.recovery_url import FRESHEST
 from runbook.model.run_status import UNFINISHED_ROLLBACK
-from runbook.model.states import HostAnswer
+from runbook.model.states import FINISHED, HostAnswer
+from runbook.model.step import Effect, Target
 from runbook.runs.run_history import RunHistory
 
 SILENT_NOW_TEXT = "does not answer now"
@@ -47,9 +54,13 @@ def describe_from_journal(history: RunHistory, run_id: str) -> ClosingSentences:
 
 
 def describe_refused_rollback(
-    history: RunHistory, run_id: str, answers: Mapping[str, HostAnswer], hosts_without_old_data: Sequence[str] = ()
+    history: RunHistory,
+    members: Sequence[Target],
+    answers: Mapping[str, HostAnswer],
+    hosts_without_old_data: Sequence[str] = (),
 ) -> ClosingSentences:
     """Return the sentences if a rollback may not start: a host says no, is silent, or has lost its old data."""
+    run_id = members[0].inputs.run
     silent_hosts = [host for host, answer in answers.items() if answer.is_unknown]
     rollback_command = run_commands.rollback_command(history, run_id).command
     if silent_hosts:
@@ -75,14 +86,36 @@ def describe_refused_rollback(
         )
     else:
         meaning = "a rollback now would discard data that is not from this run, or get stuck half-way"
-        runs_note = "lists all runs; if a later run restored the current data, roll that run back first"
-        advice = [NextStep("runbook runs", runs_note)]
+        advice = [NextStep("runbook runs", "lists all runs, and so shows whether a later run has replaced the data")]
+        if restore := _advise_restoring_set_aside_data(history, members):
+            meaning += "; a new restore can still bring back the data that this run has set aside"
+            advice.insert(0, restore)
     current_state = f"this command changed nothing\n{_describe_hosts(history, answers)}"
     return {
         "facts": current_state,
         "meaning": meaning,
         "next": (*advice, NextStep(f"runbook status {run_id}", "shows the state of each host")),
     }
+
+
+def _advise_restoring_set_aside_data(history: RunHistory, members: Sequence[Target]) -> NextStep | None:
+    """Return the restore of the data that a rollback would bring back; None if the run has set no data aside.
+
+    That restore works whatever has replaced the run's data since, so no other run has to be rolled back.
+    """
+    if history.is_on_fresh_hosts or history.state_of_effect(Effect.REPLACES_DATA) not in FINISHED:
+        return None
+    directories = [HiddenDirectory.OLD.path_in(hidden_dirs_parent(target), target.data_tag) for target in members]
+    member = FRESHEST if len(set(directories)) == 1 else members[0].name
+    source = f"member://{member}?dir={quote(directories[0])}/member"
+    plan_file = Path(str(history.header.get("plan_file", "")))
+    if not os.path.isfile(plan_file):  # the run was adopted, or its file was moved
+        plan_file = members[0].plan.file
+    wanted = "the rollback" if history.generation.is_rollback else "the restore"
+    return NextStep(
+        command(("runbook", "run", str(plan_file)), {"--snapshot": source}),
+        f"restores the data from before {wanted} of {members[0].inputs.run}, once you have confirmed what is lost",
+    )
 
 
 def describe_missing_run_dir(history: RunHistory, run_id: str, hosts: Sequence[str]) -> ClosingSentences:

@@ -44,6 +44,8 @@ def set_source(tree: Mapping, source: str) -> None:
     snapshot.items["from"] = Scalar(snapshot.items.get("from", snapshot).position, source, plain=False)
     if source.partition("://")[0] not in OBJECT_STORE_SCHEMES:  # the plan's store may be the very thing that is down
         snapshot.items.pop("store", None)
+    if source.startswith("member://"):  # a member's data has no fixed checksum, so this is the former source's
+        snapshot.items.pop("sha256", None)
 
 
 def text_with_source(text: bytes, source: str) -> bytes:

@@ -386,3 +386,13 @@ def test_old_data_that_is_older_than_the_snapshot_is_not_returned_to_by_accident
     assert simulation.error.next[0].command.endswith("--accept-older")
     assert "was behind" in simulation.error.message
     assert "empty" not in simulation.error.message, "the election has found the data of a real cluster"
+
+
+def test_after_a_later_restore_the_refusal_has_the_restore_of_the_old_data(simulation: Simulation) -> None:
+    assert simulation.session("forward") == "complete"
+    for host in simulation.world.hosts.values():
+        host.nodes[f"{DATA}/member"] = replace(host.nodes[f"{DATA}/member"], inode=10**9)
+    assert simulation.session("backward").startswith("Refused: ")
+    restore = simulation.error.next[0]
+    assert restore.verb == "run"
+    assert restore.command.endswith(f"--snapshot 'member://freshest?dir={DATA}/.{RUN}.old/member'")
