@@ -203,6 +203,7 @@ def rows_of_checks() -> list[str]:
 def references() -> dict[str, set[int]]:
     """The exit codes of each reference, as the program's source raises them."""
     kinds = {kind.__name__: kind.code for kind in (*KINDS, BadArchive, NoSnapshot, NotFound)}
+    kinds["SnapshotUnavailable"] = Refused.code
     found: dict[str, set[int]] = {}
     for path in Path(runbook.__file__).parent.rglob("*.py"):
         for node in ast.walk(ast.parse(path.read_text())):

@@ -148,7 +148,7 @@ def offering_given_up_copies(plan: Plan) -> Iterator[None]:
             for source, note in error.offers.items()
         ]
         remedy = f"to restore that backup anyway, type: {steps[0].command}"
-        raise SnapshotUnavailable(error.what, remedy, steps, "backups-given-up") from error
+        raise SnapshotUnavailable(error.what, remedy, steps, reference="backups-given-up") from error
 
 
 def required_store_location(source: Snapshot) -> StoreLocation:
