@@ -128,6 +128,8 @@ class CatchUp:
         reason = next(filter(None, reasons), None)
         if reason is None:
             return
+        self.run.journal.append(Event.REPLACED, {}, host=self.name)
+        self.run.copies.replicate()
         raise Halted(
             f"this run can no longer restore {self.name}: {reason}",
             reference="absent-node-replaced",

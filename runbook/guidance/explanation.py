@@ -92,18 +92,29 @@ def _describe_uncleaned_hosts(history: RunHistory) -> list[str]:
 
 def _are_only_checks_pending(history: RunHistory) -> bool:
     return all(
-        states.get(history.step_with_effect(Effect.RESTARTS_WATCHERS)) in FINISHED for states in history.absent.values()
+        history.absent[name].get(history.step_with_effect(Effect.RESTARTS_WATCHERS)) in FINISHED
+        for name in history.awaited_nodes
     )
 
 
 def _describe_pending_nodes(history: RunHistory) -> list[str]:
     """Return statements on what is pending on the absent nodes."""
-    if not history.absent or history.closed:
+    if history.closed:
         return []
-    names = ", ".join(history.absent)
+    replaced = [
+        f"this run can no longer restore {name}, because its etcd member was removed or replaced; leave {name} as it is"
+        for name in history.replaced_nodes
+    ]
+    return [*replaced, *_describe_awaited_nodes(history)]
+
+
+def _describe_awaited_nodes(history: RunHistory) -> list[str]:
+    if not history.awaited_nodes:
+        return []
+    names = ", ".join(history.awaited_nodes)
     if _are_only_checks_pending(history):
         return [f"{names}: only the last checks are pending, and `runbook resume` runs them"]
-    they, are = ("it", "is") if len(history.absent) == 1 else ("they", "are")
+    they, are = ("it", "is") if len(history.awaited_nodes) == 1 else ("they", "are")
     catch_up = catch_up_command(history, history.run_id)
     boot_note = ABSENT_ETCD_FAILS_REQUESTS if history.api_only_hosts or history.etcd_unit else ABSENT_ETCD_HARMLESS
     return [
@@ -115,12 +126,12 @@ def _describe_pending_nodes(history: RunHistory) -> list[str]:
 def absent_node_notes(history: RunHistory) -> list[str]:
     """Return notes on the absent nodes, one sentence each."""
     pending = [] if history.repairs or history.is_on_fresh_hosts else _describe_pending_nodes(history)
-    if not pending or _are_only_checks_pending(history):
+    if not pending or not history.awaited_nodes or _are_only_checks_pending(history):
         return pending
-    names = ", ".join(history.absent)
-    they, them, are = ("it", "it", "is") if len(history.absent) == 1 else ("they", "them", "are")
+    names = ", ".join(history.awaited_nodes)
+    they, them, are = ("it", "it", "is") if len(history.awaited_nodes) == 1 else ("they", "them", "are")
     catch_up = catch_up_command(history, history.run_id)
-    can_lose_another = len(history.members) - len(history.absent) - 1 > len(history.members) // 2
+    can_lose_another = len(history.members) - len(history.awaited_nodes) - 1 > len(history.members) // 2
     delete_node_hint = ""
     if not (history.api_only_hosts or history.etcd_unit):
         delete_node_hint = f", `kubectl delete node {names.replace(',', '')}`"

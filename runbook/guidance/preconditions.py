@@ -252,7 +252,7 @@ def require_finishable(history: RunHistory, run_id: str, *, accept: bool) -> Non
     if history.absent and not accept and not history.finishing:
         sentences = next_steps.describe_from_journal(history, run_id)
         sentences["next"] = (
-            run_commands.catch_up_command(history, run_id),
+            *run_commands.advise_catching_up(history, run_id),
             NextStep(f"runbook finish {run_id} --accept"),
         )
         raise UsageError(

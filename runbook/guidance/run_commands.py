@@ -58,7 +58,16 @@ def catch_up_command(history: RunHistory, run_id: str) -> NextStep:
     """The command that lets absent nodes catch up."""
     if history.status == RunStatus.ROLLED_BACK and not history.generation.is_rollback:
         return NextStep(rollback_command(history, run_id).command)
-    return NextStep(f"runbook resume {run_id}")
+    without = [f"--without {name}" for name in history.replaced_nodes]
+    return NextStep(" ".join([f"runbook resume {run_id}", *without]))
+
+
+def advise_catching_up(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
+    """Return the command for the pending steps of absent nodes, unless it would be refused for each of them."""
+    if not history.awaited_nodes:
+        return ()
+    catch_up = catch_up_command(history, run_id)
+    return (NextStep(catch_up, f"once {format_hosts_answer(history.awaited_nodes)}: runs the pending steps there"),)
 
 
 def advised_commands(history: RunHistory, run_id: str) -> tuple[str, ...]:
@@ -138,18 +147,16 @@ def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         finish_note = "closes the run, and keeps the damaged files"
     if history.absent and history.status in (RunStatus.COMPLETE, RunStatus.ROLLED_BACK):
         names = ", ".join(history.absent)
-        catch_up_step = NextStep(
-            catch_up_command(history, run_id),
-            f"once {format_hosts_answer(list(history.absent))}: runs the pending steps there",
-        )
+        catch_up_steps = advise_catching_up(history, run_id)
         close_step = NextStep(
             f"runbook finish {run_id} --accept",
             f"closes the run without {names}{(f': {finish_note}' if is_complete else '')}",
         )
         if is_complete:
-            return catch_up_step, report, close_step, rollback_command(history, run_id)
-        retry_steps = [step for step in _retry_advice(history, run_id) if step.command != catch_up_step.command]
-        return *retry_steps, catch_up_step, report, close_step
+            return *catch_up_steps, report, close_step, rollback_command(history, run_id)
+        catch_up_commands = [step.command for step in catch_up_steps]
+        retry_steps = [step for step in _retry_advice(history, run_id) if step.command not in catch_up_commands]
+        return *retry_steps, *catch_up_steps, report, close_step
     if history.generation.is_rollback and history.status in UNFINISHED_ROLLBACK:
         return _unfinished_rollback_advice(history, run_id)
     if (record := own_steps.find_stopping_step(history)) and not awaited_hosts(history):

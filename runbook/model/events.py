@@ -36,6 +36,7 @@ class Event(StrEnum):
     PAUSES_ADDED = "pauses"
     PRESENT = "present"
     OUTCOME_CHECKED = "proven"
+    REPLACED = "replaced"
     REVIVED = "revived"
     RUN = "run"
     SERVING = "serving"

@@ -97,6 +97,7 @@ REQUIRED_FIELDS: Mapping[str, Mapping[str, TypeCheck]] = {
     },
     Event.ABSENT: {"hosts": _is_text_list},
     Event.PRESENT: {"host": _is_text},
+    Event.REPLACED: {"host": _is_text},
     Event.SNAPSHOT_KEPT: {"host": _is_text, "path": _is_text},
     Event.SETTINGS: {"base": _is_text, "sha256": _is_sha256},
     Event.INPUTS_KNOWN: {"snapshot_sha256": _is_text, "preview_digest": _is_text},

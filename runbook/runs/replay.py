@@ -60,6 +60,8 @@ def apply_line(history: RunHistory, line: Line) -> None:
             history.absent |= {name: dict(history.steps) for name in line["hosts"] if name not in history.absent}
         case Event.PRESENT:
             history.absent.pop(line["host"], None)
+        case Event.REPLACED:
+            history.replaced_in_generation[line["host"]] = history.generation.number
         case Event.ELECTION:
             _apply_election(history, line)
         case Event.SOURCE:

@@ -138,6 +138,8 @@ class RunHistory:
     """The run was ended without this journal: on another machine, or by hand."""
     absent: dict[str, dict[str, StepState]] = field(default_factory=dict)
     """Absent nodes, with the state of each step on each node, which shows the pending steps."""
+    replaced_in_generation: dict[str, int] = field(default_factory=dict)
+    """For each absent node whose member was found to be removed or replaced: the generation that has found that."""
     closed_without: dict[str, str] = field(default_factory=dict)
     """Hosts without which the run was closed, with the reason. The run's files are still on them."""
     kept: tuple[KeptPath, ...] = ()
@@ -248,6 +250,16 @@ class RunHistory:
     def non_participants(self) -> tuple[str, ...]:
         """The nodes that do not take part now: the absent ones, and those that a repair has never needed."""
         return (*self.header.get(EXCLUDED_NODES_FIELD, ()), *self.absent)
+
+    @property
+    def replaced_nodes(self) -> list[str]:
+        """The absent nodes whose pending steps cannot run. A late rollback makes new members, and so includes them."""
+        return [name for name in self.absent if self.replaced_in_generation.get(name) == self.generation.number]
+
+    @property
+    def awaited_nodes(self) -> list[str]:
+        """The absent nodes that can still catch up."""
+        return [name for name in self.absent if name not in self.replaced_nodes]
 
     @property
     def is_unsigned(self) -> bool:

@@ -50,7 +50,7 @@ def _find_waiting_run(node: Node) -> RunHistory | None:
         names = [other.name for other in plan.members if _is_same_host(node, other)] if plan else []
         if names:
             is_open = not (history.closed or history.finishing)
-            return history if is_open and names[0] in history.absent else None
+            return history if is_open and names[0] in history.awaited_nodes else None
     return None
 
 

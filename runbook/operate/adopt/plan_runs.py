@@ -6,6 +6,7 @@ This changes nothing. Only the hosts in the responder's file are asked, whatever
 from __future__ import annotations
 
 import contextlib
+import posixpath
 import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -26,6 +27,8 @@ from runbook.operate.adopt.host_copies import NO_RUN_DIRECTORY, PLAN_FILE, Adopt
 from runbook.operate.adopt.journal_choice import JournalChoice
 from runbook.planfile import load as planfile
 from runbook.runs import local_checks
+
+_TAKES_OVER = "takes over the run, and locks out its owner. Ask the owner first, if you can"
 
 
 @dataclass(frozen=True)
@@ -113,7 +116,7 @@ def advise_takeover(plan: Plan, on_hosts: RunOnHosts) -> NextStep:
         command = adopt_command(answering_targets(plan, on_hosts)[0].host, on_hosts.id)
     else:
         command = format_command("adopt", plan, on_hosts.id if on_hosts.has_namesakes else "")
-    return NextStep(command, "takes over the run, and locks out its owner. Ask the owner first, if you can")
+    return NextStep(command, _TAKES_OVER)
 
 
 def answering_targets(plan: Plan, on_hosts: RunOnHosts) -> list[Target]:
@@ -159,7 +162,7 @@ def find_run(hosts: Hosts, plan: Plan, verb: str, run_id: str = "") -> RunOnHost
     open_runs = [run for run in candidates if run.is_open_run_of_plan]
     open_runs = [run for run in open_runs if listing.list_locked_hosts(run.id)] or open_runs
     if not open_runs:
-        raise no_run_error(listing)
+        raise no_run_error(listing, verb=verb)
     if len(open_runs) > 1:
         raise _several_runs_error(plan, verb, open_runs)
     return open_runs[0]
@@ -170,7 +173,7 @@ def _find_named_run(hosts: Hosts, listing: RunListing, verb: str, run_id: str) -
         raise no_run_error(listing, run_id)
     run = read_run(hosts, listing, run_id)
     if run.choice.history.was_refused or not (run.is_of_plan or verb == "status"):
-        raise no_run_error(listing, run_id)
+        raise no_run_error(listing, run_id, verb=verb)
     return run
 
 
@@ -199,7 +202,7 @@ def advice_to_repeat(command: str) -> Iterator[None]:
         raise
 
 
-def no_run_error(listing: RunListing, run_id: str = "") -> UsageError:
+def no_run_error(listing: RunListing, run_id: str = "", *, verb: str = "") -> UsageError:
     """Return the error if the hosts lack the run with this ID, or any open run of the plan."""
     plan = listing.plan
     known_runs = listing.known_runs
@@ -211,10 +214,13 @@ def no_run_error(listing: RunListing, run_id: str = "") -> UsageError:
         remarks.append(f"{listed(silent_hosts)} did not answer, and may have the run")
     if other_ids := listing.list_run_ids():
         remarks.append(f"the hosts have other runs: {', '.join(other_ids)}")
-    locking_ids = [other_id for other_id in other_ids if other_id != run_id and listing.list_locked_hosts(other_id)]
+    locking_ids = [other_id for other_id in other_ids if listing.list_locked_hosts(other_id)]
+    if verb != "adopt":  # only `adopt` refuses a run that the hosts have, if it is another plan's
+        locking_ids = [other_id for other_id in locking_ids if other_id != run_id]
     shows = "shows the run that has locked the hosts, and how to take it over"
     looks = [NextStep(format_command("status", plan, other_id), shows) for other_id in locking_ids]
-    next_steps = [*looks, NextStep("runbook runs", "lists the runs on this machine, also the closed ones")]
+    takeovers = [_advise_adopting_other_run(listing, other_id) for other_id in locking_ids if verb == "adopt"]
+    next_steps = [*looks, *takeovers, NextStep("runbook runs", "lists the runs on this machine, also the closed ones")]
     if not (run_id or locking_ids or silent_hosts):
         next_steps.append(NextStep(triage_command(plan), "if the cluster is down: shows how to recover"))
     subject = f"{run_id} is not" if run_id else f"no run of {plan.file} is"
@@ -225,6 +231,13 @@ def no_run_error(listing: RunListing, run_id: str = "") -> UsageError:
         meaning="\n".join(remarks),
         next=tuple(next_steps),
     )
+
+
+def _advise_adopting_other_run(listing: RunListing, run_id: str) -> NextStep:
+    """Return the `adopt` for a run of another plan, through a host that it has locked."""
+    host = listing.list_locked_hosts(run_id)[0]
+    workspace = posixpath.dirname(listing.run_dirs(run_id).get(host, ""))
+    return NextStep(adopt_command(listing.plan.node(host), run_id, workspace), _TAKES_OVER)
 
 
 def _several_runs_error(plan: Plan, verb: str, open_runs: Sequence[RunOnHosts]) -> UsageError:

@@ -64,6 +64,7 @@ SENTENCES: Mapping[str, str] = {
     Event.MANIFEST: "{host}: the changed {file} is accepted (sha256 {is}, was {was})",
     Event.OUTCOME_CHECKED: "the hosts were asked how the run ended",
     Event.PAUSES_ADDED: "`resume --pause-at` has added a pause",
+    Event.REPLACED: "the etcd member of {host} was removed or replaced, so its pending steps cannot run",
     Event.SKIP: "",  # each of these steps says so in its turn
     Event.SNAPSHOT_KEPT: "runbook could not confirm that the source still has the snapshot, so {host} keeps {path}",
     Event.SUPERSEDED: "the hosts refuse commands from this machine: {said}",

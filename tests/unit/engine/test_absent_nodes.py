@@ -9,6 +9,8 @@ import pytest
 
 from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.guidance import explanation, host_facts
+from runbook.guidance.explanation import absent_node_notes
+from runbook.guidance.run_commands import advice_for_run
 from runbook.model.check import CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import EMPTY_PROBE, Phase, Step
@@ -360,6 +362,10 @@ def test_a_node_that_has_lost_its_place_in_the_cluster_is_left_as_it_is(
     assert simulation.error.reference == "absent-node-replaced"
     assert NextStep(simulation.error.next[0]).command == f"runbook finish {RUN} --accept"
     assert not any("resume" in step for step in simulation.error.next)
+
+    history = replay(simulation.lines)
+    assert [step.verb for step in advice_for_run(history, RUN)] == ["report", "finish", "rollback"]
+    assert not any(word in note for note in absent_node_notes(history) for word in ("resume", "mask", "member remove"))
 
 
 def test_the_node_with_the_snapshot_may_be_gone_when_an_absent_one_is_back() -> None:

@@ -284,3 +284,11 @@ def test_a_step_that_a_colleague_has_ended_is_not_called_a_failure(
 
     team.patch.setattr(OwnStepRunner, "act", act_and_lose_the_run)
     assert team.stops(code=6) == reference
+
+
+def test_adopt_prints_its_command_for_a_locking_run_with_another_name(team: Colleagues) -> None:
+    team.stops()
+    team.check_out("{name: fake}", "{name: team}")
+    team.use_machine("colleague")
+    (command,) = (step for step in team.document("adopt", FILE, code=2)["next"] if step.startswith("runbook adopt "))
+    assert f"--run {team.document(*shlex.split(command)[1:])['run']}" in command
