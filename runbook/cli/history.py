@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+from collections.abc import Iterator
 from pathlib import Path
 
 import click
@@ -16,11 +17,12 @@ from runbook.cli.options import OUTPUT, namespace_option, parse_since
 from runbook.discovery.init import InitRequest, make_plan, parse_login
 from runbook.hosts.connecting import enter_lab
 from runbook.members.recovery.disks import open_host_disks
-from runbook.members.recovery.history import read_events, read_newest_log
+from runbook.members.recovery.history import LogEvent, read_newest_log
 from runbook.model.login_options import LoginOptions
 from runbook.model.object_name import ObjectName, parse_object
-from runbook.model.plan import Plan
+from runbook.model.plan import RestorePlan
 from runbook.model.step import RunInputs, Target
+from runbook.operate.forks.earlier_logs import LogSearch
 from runbook.planfile import load as planfile
 from runbook.view import history as view
 
@@ -68,7 +70,8 @@ def history(
     """List recent changes from a member's write-ahead log, oldest first. This works even if etcd is down.
 
     Use it to find the moment just before somebody deleted or damaged an object. The contents of objects are never
-    shown, and nothing is changed on any host.
+    shown, and nothing is changed on any host. A restore begins a new log, so earlier changes come from the run's old
+    data, or from the shipped log in the plan's store.
     """
     if bool(plan) == bool(hosts):
         raise click.UsageError("give either a restore plan or --host")
@@ -81,7 +84,7 @@ def history(
         generated = make_plan(InitRequest(hosts, parse_login(login_options)))
         loaded_plan, _ = planfile.read(generated.text.encode(), Path("plan.yaml"))
     try:
-        _print_changes(loaded_plan, selection, output)
+        _print_changes(loaded_plan.as_restore, selection, output)
     except Refused as error:
         add_advice(error, "runbook history --help")
         raise
@@ -94,25 +97,42 @@ def _parse_object_option(name: str, namespace: str) -> ObjectName | None:
         raise click.UsageError(f"--object {name!r} {error}") from None
 
 
-def _print_changes(plan: Plan, selection: view.ChangeFilter, output: str) -> None:
+def _print_changes(plan: RestorePlan, selection: view.ChangeFilter, output: str) -> None:
     enter_lab(plan)
     with contextlib.ExitStack() as stack:
         try:
             members = [Target(plan, RunInputs(), node) for node in plan.members]
-            disk = read_newest_log(stack.enter_context(open_host_disks(members, SSH_WINDOW_SIZE)))
+            disks = stack.enter_context(open_host_disks(members, SSH_WINDOW_SIZE))
+            disk = read_newest_log(disks)
         except OSError as error:
             raise Refused(f"cannot copy the log: {error}", reference="member-data-unreadable") from error
+        log_search = LogSearch(plan, selection.since, stack)
+        logs = log_search.open_logs(disk, disks)
+        problems = log_search.problems
+        if disk.log and disk.log.why:
+            problems.append(f"The log of {disk.name} ends early: {disk.log.why}.")
+
         search = view.ChangeSearch(selection)
-        matches = filter(search, read_events(disk))
-        first_match = list(itertools.islice(matches, 1))
-        if not first_match and selection.name and selection.name.fault and not search.left_out:
-            raise click.UsageError(" ".join([f"--object {selection.name} {selection.name.fault}.", *search.hints()]))
-        changes = itertools.chain(first_match, matches)
+        rows = _require_possible_name(search.select(logs), search, selection)
         if output == "json":
-            lines = view.format_json(disk.name, changes, search)
+            lines = view.format_json(disk.name, rows, search, logs, problems)
         else:
-            lines = view.format_table(changes, search, folded=not (selection.everything or selection.name))
+            lines = view.format_table(rows, search, folded=not (selection.everything or selection.name))
         for line in lines:
             click.echo(line)
-        early_end_note = f" It ends early: {disk.log.why}." if disk.log and disk.log.why else ""
-        click.echo("\n".join(Screen.current().wrap(f"From the log of {disk.name}.{early_end_note} {HINT}")), err=True)
+        remarks = " ".join([*view.describe_reach(logs, selection.since), *problems, HINT])
+        click.echo("\n".join([*Screen.current().wrap(remarks), *view.describe_earlier_sources(logs)]), err=True)
+
+
+def _require_possible_name(
+    rows: Iterator[LogEvent | view.Restore], search: view.ChangeSearch, selection: view.ChangeFilter
+) -> Iterator[LogEvent | view.Restore]:
+    """Return the rows. Raises UsageError if no change matches, and no object can have the wanted name."""
+    first_rows = []
+    for row in rows:
+        first_rows.append(row)
+        if isinstance(row, LogEvent):
+            return itertools.chain(first_rows, rows)
+    if selection.name and selection.name.fault and not search.left_out:
+        raise click.UsageError(" ".join([f"--object {selection.name} {selection.name.fault}.", *search.hints()]))
+    return iter(first_rows)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from runbook.base.layout import Screen
@@ -22,9 +22,36 @@ from runbook.etcd_files.wal.requests import in_range
 from runbook.etcd_files.wal.writes import printable_key
 from runbook.members.recovery.history import DELETION_VERBS, LogEvent
 from runbook.members.recovery.moment import rfc3339
+from runbook.model.fork import Fork
 from runbook.model.object_name import ObjectName
+from runbook.stores.fork_records import fork_document
 
 _ROW = "{:20}  {:>12}  {:12}  {:>9}  {}"
+
+
+@dataclass(frozen=True)
+class Restore:
+    """The restore or rollback with which a log begins. ``fork`` is None if it is not on record."""
+
+    at: int
+    fork: Fork | None = None
+
+    def __str__(self) -> str:
+        return self.fork.describe_effect() if self.fork else f"etcd was restored at about {rfc3339(self.at)}"
+
+
+@dataclass(frozen=True)
+class ChangeLog:
+    """One log with its changes. ``begins_at`` is in seconds since 1970. It and ``first_revision`` are 0 if unknown."""
+
+    name: str
+    events: Iterator[LogEvent]
+    begins_at: int = 0
+    first_revision: int = 0
+    source: str = ""
+    """For a log from before a restore: the source that takes an ``until=`` in it."""
+    restore: Restore | None = None
+    is_shipped: bool = False
 
 
 @dataclass(frozen=True)
@@ -86,6 +113,13 @@ class ChangeSearch:
             self._similar.add(event.key)
         return concerns and passes
 
+    def select(self, logs: Sequence[ChangeLog]) -> Iterator[LogEvent | Restore]:
+        """Yield the wanted changes of these logs, and each restore in the wanted time."""
+        for log in logs:
+            if log.restore and log.restore.at >= self._wanted.since:
+                yield log.restore
+            yield from filter(self, log.events)
+
     def nearest_names(self) -> list[str]:
         """Return the nearest names that do have such changes, if the wanted one has none."""
         return self._similar.names() if self._similar and not self._has_match else []
@@ -103,12 +137,18 @@ class ChangeSearch:
             yield visible(f"The nearest names with such changes: {listed(nearest)}.")
 
 
-def format_table(events: Iterable[LogEvent], search: ChangeSearch, *, folded: bool = False) -> Iterator[str]:
+def format_table(events: Iterable[LogEvent | Restore], search: ChangeSearch, *, folded: bool = False) -> Iterator[str]:
     """Yield a table. ``folded``: the objects that were deleted with their namespace share a line."""
     yield _ROW.format("TIME", "REVISION", "VERB", "SIZE", "OBJECT")
-    event = None
+    has_change = False
     terminating: dict[bytes, Counter[str]] = {}
     for event in events:
+        if isinstance(event, Restore):
+            yield from _format_unfinished_deletions(terminating)
+            terminating = {}
+            yield from Screen.current().wrap(f"--- {event}", rest="    ")
+            continue
+        has_change = True
         namespace = namespace_of(event.key)
         if folded and namespace in terminating and event.verb in DELETION_VERBS and not event.end:
             terminating[namespace][kind_of(event.key)] += event.verb != "terminate"
@@ -121,11 +161,39 @@ def format_table(events: Iterable[LogEvent], search: ChangeSearch, *, folded: bo
         yield _format_row(event)
         if namespace_object in terminating and event.verb == "delete":
             yield from _format_namespace_contents(namespace_object, terminating.pop(namespace_object))
-    for namespace, kinds in terminating.items():
-        yield from _format_namespace_contents(namespace, kinds)
-    if event is None:
+    yield from _format_unfinished_deletions(terminating)
+    if not has_change:
         hints = list(search.hints()) or ["Without options, `runbook history` shows all names and times in the log."]
         yield from Screen.current().wrap(" ".join(["No change matches.", *hints]))
+
+
+def _format_unfinished_deletions(terminating: dict[bytes, Counter[str]]) -> Iterator[str]:
+    for namespace, kinds in terminating.items():
+        yield from _format_namespace_contents(namespace, kinds)
+
+
+def describe_reach(logs: Sequence[ChangeLog], since: float) -> Iterator[str]:
+    """Yield sentences on which logs were read, and on how far back they reach."""
+    oldest = logs[0]
+    yield f"From {', then '.join(log.name for log in logs)}."
+    if not oldest.begins_at:
+        yield "No Lease renewal shows how far back that reaches."
+    elif oldest.restore and oldest.begins_at > since:
+        yield (
+            f"That reaches back only to the restore at {rfc3339(oldest.begins_at)}. Earlier changes can be listed "
+            "only from a run's old data, until `runbook finish`, or from the shipped log in the plan's store."
+        )
+    elif 0 < since < oldest.begins_at:
+        yield f"That reaches back only to {rfc3339(oldest.begins_at)}, and not as far as --since."
+    else:
+        yield f"That reaches back to {rfc3339(oldest.begins_at)}."
+
+
+def describe_earlier_sources(logs: Sequence[ChangeLog]) -> Iterator[str]:
+    """Yield the sources that restore a moment from before a restore."""
+    for log in logs:
+        if log.source:
+            yield f"To go back to a revision in {log.name}, use this source:\n  {log.source}&until=REVISION"
 
 
 def _format_row(event: LogEvent) -> str:
@@ -148,10 +216,16 @@ def _format_namespace_contents(namespace: bytes, kinds: Counter[str]) -> list[st
     return Screen.current().wrap(sentence, "  ")
 
 
-def format_json(member: str, events: Iterable[LogEvent], search: ChangeSearch) -> Iterator[str]:
+def format_json(
+    member: str,
+    events: Iterable[LogEvent | Restore],
+    search: ChangeSearch,
+    logs: Sequence[ChangeLog],
+    problems: Sequence[str],
+) -> Iterator[str]:
     """Yield the lines of one JSON document."""
     yield f'{{"exit_code": 0, "member": {as_json(member)}, "changes": ['
-    for number, event in enumerate(events):
+    for number, event in enumerate(event for event in events if isinstance(event, LogEvent)):
         change = {"time": rfc3339(event.time), "revision": event.revision, "exact": event.exact, "verb": event.verb}
         names = {
             "object": printable_key(name_of(event.key)),
@@ -159,4 +233,21 @@ def format_json(member: str, events: Iterable[LogEvent], search: ChangeSearch) -
             "range_end": printable_key(event.end),
         }
         yield f"{',' if number else ' '}{as_json({**change, **names, 'size': event.size})}"
-    yield f'], "nearest": {as_json(search.nearest_names())}}}'
+    rest = {
+        "nearest": search.nearest_names(),
+        "reaches_back_to": rfc3339(logs[0].begins_at) or None,
+        "logs": [_describe_log(log) for log in logs],
+        "warnings": list(problems),
+    }
+    yield f"], {as_json(rest).removeprefix('{')}"
+
+
+def _describe_log(log: ChangeLog) -> dict[str, object]:
+    return {
+        "name": log.name,
+        "source": log.source or None,
+        "begins_at": rfc3339(log.begins_at) or None,
+        "first_revision": log.first_revision or None,
+        "begins_with_restore": log.restore is not None,
+        "fork": fork_document(log.restore.fork) if log.restore and log.restore.fork else None,
+    }

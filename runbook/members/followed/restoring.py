@@ -583,6 +583,11 @@ class StoredLog:
             return f"{self.base.store.url}/{segment_name(sidecar.name, good_segments)} {error}"
         return ""
 
+    def load_without_snapshot(self, entries: Entries) -> str:
+        """Do as :meth:`load`, from where the first segment begins. Raises Unsealable if that segment is bad."""
+        first = segment.read(self.base.store, segment_name(self.base.sidecar.name, 0))
+        return self.load(first.header.last - len(list(first.entries(self.identities))), entries)
+
     def _ends_before(self, snapshot: catalogue.CatalogueItem) -> bool:
         taken = time_in_name(snapshot.name)
         return bool(taken and taken.timestamp() > self.end)

@@ -11,12 +11,13 @@ from __future__ import annotations
 import contextlib
 import itertools
 import sqlite3
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.protobuf import is_terminating
 from runbook.etcd_files.wal import requests as pb
+from runbook.etcd_files.wal.entries import Entries
 from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.moment import lease_time
 
@@ -66,14 +67,26 @@ def read_events(disk: Disk, *, uncertain: bool = False) -> Iterator[LogEvent]:
     ``uncertain``: also those at its end, which may have been acknowledged although their commit is not on record.
     """
     last = max(disk.applied, disk.log.known_commit if disk.log else 0, disk.entries.last if uncertain else 0)
+    known_revisions = {disk.applied: disk.revision} if disk.is_position_consistent else {}
+    return _read_events(disk.entries.between(0, last), known_revisions)
+
+
+def read_events_after(revision: int, entries: Entries) -> Iterator[LogEvent]:
+    """Yield the changes in a shipped log, which continues a snapshot with this revision."""
+    start = entries.first - 1
+    return _read_events(itertools.chain([(start, b"")], entries.between(0, entries.last)), {start: revision})
+
+
+def _read_events(entries: Iterable[tuple[int, bytes]], known_revisions: Mapping[int, int]) -> Iterator[LogEvent]:
+    """Yield the changes in these entries. ``known_revisions`` has the revision after some of them, by their index."""
     with contextlib.closing(sqlite3.connect("")) as db:  # an unnamed temporary file
         db.executescript(_TABLES)
         tracker = _Tracker(db)
-        for index, data in disk.entries.between(0, last):
+        for index, data in entries:
             with contextlib.suppress(IndexError, ValueError, TypeError, AttributeError, RecursionError):
                 tracker.take(*pb.parse_request(data))
-            if index == disk.applied and disk.is_position_consistent:
-                tracker.hint(tracker.writes, tracker.guesses, disk.revision)
+            if index in known_revisions:
+                tracker.hint(tracker.writes, tracker.guesses, known_revisions[index])
         _confirm_hints(db)
         yield from _number_events(db)
 

@@ -25,6 +25,7 @@ from runbook.members.recovery.rebuild import LogToApply, rebuild
 from runbook.members.recovery.sources import build_from_snapshot
 from runbook.members.remote_database import open_remote_database
 from runbook.members.remote_reader import Unreadable
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.object_name import ObjectName
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
@@ -141,6 +142,12 @@ def _shows_deletion(disks: Sequence[Disk], name: ObjectName) -> bool:
         if disk.log
         for event in read_events(disk)
     )
+
+
+def find_old_data(nodes: Sequence[Target], disks: Sequence[HostDisk]) -> dict[str, int]:
+    """Return the hidden directories with the data that runs have replaced, each with the time of that."""
+    ending = HiddenDirectory.OLD.value
+    return {kept.path: kept.time for kept in _find_kept_data(nodes, disks) if kept.path.endswith(ending)}
 
 
 def _find_kept_data(nodes: Sequence[Target], disks: Sequence[HostDisk]) -> list[_KeptData]:

@@ -48,20 +48,26 @@ def _list_local_forks(peer_urls: Collection[str], store_url: str) -> Iterator[Fo
 
 
 def with_known_forks(plan: Plan, absent: Collection[str]) -> Plan:
-    """Return the plan with the forks that its source must respect, if that is ``?latest``.
-
-    A host that does not answer adds none. The checks report that host.
-    """
+    """Return the plan with the forks that its source must respect, if that is ``?latest``."""
     if not isinstance(plan, RestorePlan) or not _selects_latest(plan.snapshot):
         return plan
+    return replace(plan, forks=find_known_forks(plan, absent))
+
+
+def find_known_forks(plan: RestorePlan, absent: Collection[str] = ()) -> Forks:
+    """Return the forks that this machine and the plan's members have on record.
+
+    A host that does not answer adds none. Whatever asks that host next reports it.
+    """
     forks = find_local_forks(plan.members, plan.snapshot.place_of_backups)
-    if not (plan.fresh_hosts or find_missing_login_files(plan)):
-        present = [node for node in plan.members if node.name not in absent]
-        # In threads, because no store can be reached from a lab's network.
-        for reading in [run_in_thread(partial(_read_host, plan, node, forks)) for node in present]:
-            on_host = await_result(reading)
-            forks = forks.add(on_host.recorded, on_host.unused)
-    return replace(plan, forks=forks)
+    if plan.fresh_hosts or find_missing_login_files(plan):
+        return forks
+    present = [node for node in plan.members if node.name not in absent]
+    # In threads, because no store can be reached from a lab's network.
+    for reading in [run_in_thread(partial(_read_host, plan, node, forks)) for node in present]:
+        on_host = await_result(reading)
+        forks = forks.add(on_host.recorded, on_host.unused)
+    return forks
 
 
 def _selects_latest(source: Snapshot) -> bool:

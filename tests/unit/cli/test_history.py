@@ -32,7 +32,7 @@ def _log(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("runbook.cli.history.enter_lab", lambda _: None)
     monkeypatch.setattr("runbook.cli.history.open_host_disks", lambda *_: contextlib.nullcontext())
     monkeypatch.setattr("runbook.cli.history.read_newest_log", lambda _: SimpleNamespace(name="m1", log=None))
-    monkeypatch.setattr("runbook.cli.history.read_events", lambda _: iter(log))
+    monkeypatch.setattr("runbook.operate.forks.earlier_logs.read_events", lambda _: iter(log))
 
 
 def history(*words: str, code: int = 0) -> Result:
