@@ -135,5 +135,7 @@ def _no_host_without_a_lab(request: pytest.FixtureRequest, monkeypatch: pytest.M
 
     if not any(map(request.node.get_closest_marker, ("lab", "real", "vm"))):
         monkeypatch.setattr(socket.socket, "connect", guarded)
+        # The records of forks are read over connections of their own, which no fake host replaces.
+        monkeypatch.setattr("runbook.operate.forks.known._read_host", lambda _plan, _node, known: known)
     yield
     assert not dialled

@@ -373,7 +373,7 @@ class BackupReader:
 
     def rank(self, known: Sequence[Copy] = ()) -> Ranking:
         """Rank the files that were read together with other copies, which come first among equals."""
-        return rank([*known, *self.copies])
+        return rank([*(withhold_if_given_up(copy, self.forks) for copy in known), *self.copies])
 
     @property
     def copies(self) -> list[Copy]:
