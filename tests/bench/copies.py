@@ -10,18 +10,45 @@ import pickle
 import sys
 import tempfile
 from collections import Counter
+from collections.abc import Sequence
 from pathlib import Path
 
-from tests.scattered import pool, without_lab
+from tests.scattered import lives, pool, without_lab
 from tests.scattered.generator import scatter
 
 
-def kept(home: Path) -> pool.Pool:
+def kept(home: Path, make=pool.make):
     index = home / "pool.pickle"
     if not index.exists():
         home.mkdir(parents=True, exist_ok=True)
-        index.write_bytes(pickle.dumps(pool.make(home)))
+        index.write_bytes(pickle.dumps(make(home)))
     return pickle.loads(index.read_bytes())  # noqa: S301 - written above
+
+
+def judge_lives(home: Path, seeds: Sequence[int], *, shows: bool) -> int:
+    """Count what ``?latest`` and triage restore after up to three restores and rollbacks."""
+    made = kept(home / "lives", lives.make)
+    counts, faults = Counter(), Counter()
+    with without_lab.triage(made.pool) as triage:
+        for seed in seeds:
+            life = lives.scatter_life(made, seed)
+            outcome = lives.find_outcome(triage, life)
+            if shows:
+                print(f"\nseed {seed}: {life}\n?latest: {outcome.latest}\n{outcome.warnings}\n{outcome.verdict}")
+            for fault in outcome.find_faults(life):
+                faults[fault] += 1
+                print(f"seed {seed}: {fault}", flush=True)
+            records = "all" if life.has_all_records else "some" if life.recorded else "none"
+            result = "blocks"
+            if outcome.latest:
+                result = "present" if life.present.continues(outcome.latest) else "given up"
+            counts[records, result] += 1
+    print("| records | `?latest` takes the present history | blocks | brings back what was given up |")
+    print("|---|--:|--:|--:|")
+    for records in ("all", "some", "none"):
+        print("|", records, "|", *(f"{counts[records, result]} |" for result in ("present", "blocks", "given up")))
+    print(f"faults: {dict(faults) or 'none'}")
+    return 1 if faults else 0
 
 
 def main() -> int:
@@ -30,8 +57,12 @@ def main() -> int:
     parser.add_argument("--first", type=int, default=0, help="the first seed")
     parser.add_argument("--show", type=int, nargs="+", help="only these seeds, with their copies and the verdict")
     parser.add_argument("--keep", type=Path, help="keep the pool in this directory, and use it again")
+    parser.add_argument("--lives", action="store_true", help="scenes with up to three restores and rollbacks")
     options, counts = parser.parse_args(), Counter()
     seeds = options.show or range(options.first, options.first + options.seeds)
+    if options.lives:
+        with tempfile.TemporaryDirectory() as home:
+            return judge_lives(Path(options.keep or home).resolve(), seeds, shows=bool(options.show))
     with (
         tempfile.TemporaryDirectory() as home,
         without_lab.triage(kept(Path(options.keep or home).resolve())) as triage,

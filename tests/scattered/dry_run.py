@@ -26,7 +26,7 @@ from runbook.view.preview.restore import summarize_stakes
 from tests.support.backup_plan import NODES
 
 
-def _make_plan(home: Path, snapshot: dict[str, object]) -> Plan:
+def make_plan(home: Path, snapshot: dict[str, object]) -> Plan:
     login = home / "login"
     login.touch()
     ssh = {"identityFile": os.fspath(login), "knownHostsFile": os.fspath(login)}
@@ -38,7 +38,7 @@ def _make_plan(home: Path, snapshot: dict[str, object]) -> Plan:
 
 def choose_latest(home: Path, store: Path) -> tuple[float, str]:
     """Return the last write of what ``?latest`` restores, and its warnings of newer copies; (0, "") if it refuses."""
-    plan = _make_plan(home, {"from": f"{store.as_uri()}?latest"})
+    plan = make_plan(home, {"from": f"{store.as_uri()}?latest"})
     with contextlib.suppress(Refused), local_snapshot(plan, "again", None) as fetched:
         report = fetched.snapshot.recovery_report
         warnings = [warning.saw for warning in fetched.snapshot.warnings if warning.id == "newer-copy"]
@@ -60,7 +60,7 @@ def summarize(home: Path, source: SnapshotCandidate, open_disks: Callable[[str],
 
     with (
         mock.patch.object(recovered_snapshot, "open_host_disks", open_host_disks),
-        local_snapshot(_make_plan(home, snapshot), "again", None) as plan,
+        local_snapshot(make_plan(home, snapshot), "again", None) as plan,
     ):
         restored = content.read(plan.snapshot.path)
         no_answers = [(node, None) for node in plan.nodes]

@@ -37,6 +37,8 @@ NAMESPACE, CONFIG = cluster_data.NAMESPACE.decode(), cluster_data.CONFIG.decode(
 DEPLOYMENT = "/registry/deployments/default/shop"
 OURS = ("first", "new-ca", "bumped", "unbumped", "rolled-back", "rebuilt")
 """The histories that have run on the cluster's hosts."""
+LIFE = "life"
+"""Begins the name of each history in ``lives``. Those have run on the cluster's hosts too."""
 CLONES = ("clone", "clone-with-our-ca")
 ROLLED_BACK_AFTER = 5
 """Hours for which the restore with a bump has run, if it is rolled back."""
@@ -157,7 +159,7 @@ class Writer:
             member.state()  # commits the database
             copy_disk(member.data, state.home / member.name)
         self.pool.states.setdefault(self.history, []).append(state)
-        if self.history in OURS:
+        if self.history in OURS or self.history.startswith(LIFE):
             with _clock(state.at + 2):
                 self.follower.run_round()
             for file in sorted(self.store.iterdir()):
@@ -178,7 +180,7 @@ def _clock(at: int) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def _writer(pool: Pool, history: str, restored: State | None = None, *flags: str) -> Iterator[Writer]:
+def start_writer(pool: Pool, history: str, restored: State | None = None, *flags: str) -> Iterator[Writer]:
     program = programs.find_etcd(None, "3.5").path
     with sandbox() as box:
         members = [Member(box, program, name) for name in (pool.peers if history in OURS else ["m1"])]
@@ -200,41 +202,51 @@ def _writer(pool: Pool, history: str, restored: State | None = None, *flags: str
         yield Writer(pool, history, members, restored)
 
 
-def make(home: Path, peers: dict[str, str] | None = None, ca: str = "", objects: dict[str, str] | None = None) -> Pool:
-    """Make a pool in an empty directory. The cluster begins with these ``objects``."""
-    pool = Pool(home, peers or dict.fromkeys(("m1", "m2", "m3"), ""), ca or authority())
+def begin_pool(home: Path, peers: dict[str, str], ca: str = "") -> Pool:
+    """Return a pool without states."""
+    pool = Pool(home, peers, ca or authority())
     pool.key.touch(0o600)
     pool.key.write_text(str(IDENTITY))
-    usual = {NAMESPACE: cluster_data.namespace_json(), CONFIG: "{}", DEPLOYMENT: "{}"}
-    with _writer(pool, "first") as writer:
+    return pool
+
+
+def usual_objects() -> dict[str, str]:
+    return {NAMESPACE: cluster_data.namespace_json(), CONFIG: "{}", DEPLOYMENT: "{}"}
+
+
+def make(home: Path, peers: dict[str, str] | None = None, ca: str = "", objects: dict[str, str] | None = None) -> Pool:
+    """Make a pool in an empty directory. The cluster begins with these ``objects``."""
+    pool = begin_pool(home, peers or dict.fromkeys(("m1", "m2", "m3"), ""), ca)
+    usual = usual_objects()
+    with start_writer(pool, "first") as writer:
         writer.set_up(objects or usual, pool.ca)
         writer.live(range(24))
         writer.history = "new-ca"
         writer.set_up({}, pool.new_ca)
         writer.live(range(24, 30))
     first = pool.states["first"]
-    with _writer(pool, "bumped", first[14], "--bump-revision=1000000000", "--mark-compacted") as writer:
+    with start_writer(pool, "bumped", first[14], "--bump-revision=1000000000", "--mark-compacted") as writer:
         writer.live(range(24, 34))
-    with _writer(pool, "unbumped", first[19]) as writer:
+    with start_writer(pool, "unbumped", first[19]) as writer:
         writer.live(range(24, 34))
     bump = round_up_bump(pool.states["bumped"][ROLLED_BACK_AFTER - 1].revision + REVISION_MARGIN - first[-1].revision)
-    with _writer(pool, "rolled-back", first[-1], f"--bump-revision={bump}", "--mark-compacted") as writer:
+    with start_writer(pool, "rolled-back", first[-1], f"--bump-revision={bump}", "--mark-compacted") as writer:
         writer.live(range(24 + ROLLED_BACK_AFTER, 34))
-    with _writer(pool, "rebuilt") as writer:
+    with start_writer(pool, "rebuilt") as writer:
         anew = cluster_data.namespace_json("rebuilt", pool.now - 17 * HOUR - 600)
         writer.set_up((objects or usual) | {NAMESPACE: anew}, pool.ca)
         writer.live(range(24, 30))
-    with _writer(pool, "clone", first[17], "--bump-revision=1000000000", "--mark-compacted") as writer:
+    with start_writer(pool, "clone", first[17], "--bump-revision=1000000000", "--mark-compacted") as writer:
         writer.set_up({}, authority())
         writer.live(range(36, 41))
-    with _writer(pool, "clone-with-our-ca", first[-1]) as writer:
+    with start_writer(pool, "clone-with-our-ca", first[-1]) as writer:
         writer.live(range(36, 41), renewals=30)
-    with _writer(pool, "empty") as writer:
+    with start_writer(pool, "empty") as writer:
         writer.set_up({NAMESPACE: cluster_data.namespace_json("started-empty", pool.now - 7 * HOUR - 600)}, pool.ca)
         writer.live(range(34, 37), renewals=30)
         writer.etcd.put(DEPLOYMENT, "{}")
         writer.live(range(37, 41), renewals=30)
-    with _writer(pool, "foreign") as writer:
+    with start_writer(pool, "foreign") as writer:
         writer.set_up(usual | {NAMESPACE: cluster_data.namespace_json(cluster_data.OTHER_UID)}, authority())
         writer.live(range(5, 41, 11), renewals=50)
     return pool

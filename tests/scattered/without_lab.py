@@ -67,13 +67,13 @@ class Triage:
 
     def judged(self, scene: Scene, *, searches: bool) -> tuple[Judgement, str]:
         """Return the judgement, and triage's text. ``searches``: the hosts' real script lists the files."""
-        with self._staged(scene, searches):
+        with self.staged(scene, searches):
             answer, _ = self._ask_triage(scene, searches)
         return answer.judgement, answer.text
 
     def answer(self, scene: Scene, max_age: float) -> Answer:
         """Also make the dry run of the recommended plan, and ask for the age of a store that was named."""
-        with self._staged(scene, searches=False):
+        with self.staged(scene, searches=False):
             answer, source = self._ask_triage(scene, searches=False)
             held_copy.release_all()
             if (chosen := answer.judgement.chosen) and chosen in scene.usable and scene.has_key:
@@ -92,7 +92,7 @@ class Triage:
         return answer
 
     @contextlib.contextmanager
-    def _staged(self, scene: Scene, searches: bool) -> Iterator[None]:
+    def staged(self, scene: Scene, searches: bool) -> Iterator[None]:
         (self.home / NAMED).mkdir(parents=True)
         with contextlib.ExitStack() as stack:
             stack.callback(shutil.rmtree, self.home)
