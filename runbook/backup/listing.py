@@ -62,7 +62,8 @@ def list_store(
     retry = NextStep(typed or argument.command_line("list"), "once the problem is fixed")
     with translate_errors([retry]), store.cached_listing():
         contents = catalogue.read(store, now) if read_all else catalogue.read_overview(store, now)
-        forks = read_forks(store, contents, Forks.for_members(argument.restore.members if argument.restore else ()))
+        members = argument.restore.members if argument.restore else ()
+        forks = read_forks(store, contents, Forks.for_members(node.peer_urls for node in members))
         contents = read_past_given_up(store, contents, forks, now)
         files = StoreFiles.from_store(store)
         others = other_backups.summarize(_choose_shown(files))

@@ -12,12 +12,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import cached_property
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from runbook.base.text import utc
-
-if TYPE_CHECKING:
-    from runbook.model.plan import Node
 
 CLOCK_TOLERANCE = 300
 """Seconds by which two machines may date the same moment."""
@@ -113,9 +110,9 @@ class Forks:
     unused: tuple[UnusedRecord, ...] = ()
 
     @classmethod
-    def for_members(cls, members: Iterable[Node]) -> Forks:
+    def for_members(cls, peer_urls_by_member: Iterable[Iterable[str]]) -> Forks:
         """Return an empty collection for the cluster with these members."""
-        return cls(peer_urls=frozenset(url for node in members for url in node.peer_urls))
+        return cls(peer_urls=frozenset(url for urls in peer_urls_by_member for url in urls))
 
     def add(self, forks: Iterable[Fork], unused: Iterable[UnusedRecord] = ()) -> Forks:
         """Return these forks with further ones. A restore onto a clone gives up nothing of the original."""

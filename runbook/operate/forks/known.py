@@ -28,7 +28,7 @@ _MAX_RUNS = 50
 
 def find_local_forks(members: Sequence[Node], store_url: str = "") -> Forks:
     """Return the forks of this machine's runs on these members, and of its restores from this store."""
-    known = Forks.for_members(members)
+    known = Forks.for_members(node.peer_urls for node in members)
     return known.add(_list_local_forks(known.peer_urls, store_url))
 
 
