@@ -121,7 +121,8 @@ def test_triage_reads_only_the_newest_metadata_files_and_counts_the_others(monke
         newest = store.put(NOW - age * HOUR, 1000 - age)
     monkeypatch.setattr(RunbookStore, "_read", lambda *_: None)
     monkeypatch.setattr(store, "read_small", Mock(side_effect=store.read_small))
-    copies = [offer.copy for offer in RunbookStore(store, WantedCluster()).offers(())]
+    runbook_store = RunbookStore(store, WantedCluster())
+    copies = [offer.copy for offer in runbook_store.offers(runbook_store.read_catalogue(), ())]
     assert copies[0].revision == newest.revision
     assert sum(copy.count for copy in copies) == 500
     assert store.read_small.call_count < 120
