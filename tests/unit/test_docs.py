@@ -244,7 +244,7 @@ def test_commands_can_be_typed(name: str) -> None:
     text = (ROOT / name).read_text(encoding="utf-8")
     targets = set(re.findall(r"^([a-z0-9.-]+):", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE))
     for line in lines(text):
-        filled_in = line.replace("until=TIME", "until=2026-04-09T14:05:00Z")
+        filled_in = line.replace("until=TIME", "until=2026-04-09T14:05:00Z").replace("until=REVISION", "until=24")
         if (arguments := typed(filled_in, "runbook")) is not None:
             try:
                 parse(arguments)
