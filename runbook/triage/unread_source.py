@@ -26,7 +26,7 @@ def find_unread_source(backups: Backups, offers: Sequence[CopyOffer], ranking: R
         return backups.unreadable
     for file in backups.reading.find_newer_unread(ranking):
         if is_part_of(file.copy.source, store.url):
-            return UnreadSource(file.copy.source, str(NewerBackupUnread(file)))
+            return UnreadSource(file.copy.source, str(NewerBackupUnread(file)).removesuffix("."))
     in_store = [offer for offer in offers if backups.is_in_named_store(offer)]
     for offer in in_store:
         if offer.is_unfetched:
