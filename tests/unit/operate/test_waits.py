@@ -197,7 +197,7 @@ def test_each_change_of_the_cluster_during_each_wait_gets_the_expected_outcome(r
     if code == 2:
         assert cluster.prompts[-1].startswith("More is at stake")
     if change == "new writes" and code == 2:
-        assert cluster.prompts[-1].count("70 created" if "rollback" in wait.__name__ else "70 objects") == 1
+        assert cluster.prompts[-1].count("70 configmaps" if "rollback" in wait.__name__ else "70 objects") == 1
     elif change == "new writes" and where == "script":
         assert "70 objects" in " ".join(typed.err.split())
     if code == 2 and journals:
