@@ -7,6 +7,8 @@ from enum import StrEnum
 
 MANIFESTS_ENDING = ".manifests"
 """The saved manifests are kept beside the run's directory, under that directory's name with this ending."""
+KEEP_NOTHING = ("nothing",)
+"""In the place of the names to keep: also delete a directory that contains what was kept for an earlier run."""
 
 
 class KeepReason(StrEnum):
@@ -17,6 +19,7 @@ class KeepReason(StrEnum):
     OTHER_CLUSTER = "other-cluster"
     NOT_BROUGHT_BACK = "not-brought-back"
     LEFT_HALF_WAY = "left-half-way"
+    EARLIER_RUN = "earlier-run"
 
 
 _EXPLANATIONS = {
@@ -25,6 +28,7 @@ _EXPLANATIONS = {
     KeepReason.OTHER_CLUSTER: "this data belongs to another or an empty cluster, and nobody agreed to lose its writes",
     KeepReason.NOT_BROUGHT_BACK: "a rollback was meant to bring this data back, but the cluster lacks writes of it",
     KeepReason.LEFT_HALF_WAY: "the run has left this node half-way, so the node may need these files to work again",
+    KeepReason.EARLIER_RUN: "this directory contains data that was kept when an earlier run was closed",
 }
 
 

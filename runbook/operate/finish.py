@@ -118,8 +118,15 @@ def _list_notices(history: RunHistory, options: FinishOptions) -> list[str]:
 def _format_question(plan: Plan, history: RunHistory, options: FinishOptions) -> str:
     if history.closed and not history.closed_without:
         return "Remove these files, although they may be the only copy? This cannot be undone."
-    keeps = [] if had_no_data(history) else only_copies.list_keeps(history)
-    return "\n".join([*_describe_keeps(keeps, options), _ask_about_removal(plan, history, keeps, options)])
+    keeps = only_copies.list_keeps(history)
+    if had_no_data(history):  # the hosts have only empty directories, which `finish` removes
+        keeps = [keep for keep in keeps if keep.reason is KeepReason.LEFT_HALF_WAY]
+    if not history.closed:
+        return "\n".join([*_describe_keeps(keeps, options), _ask_about_removal(plan, history, keeps, options)])
+    lines = _describe_keeps([keep for keep in keeps if keep.host in history.closed_without], FinishOptions())
+    also_kept = "the kept files, and " if options.discard_kept and history.kept else ""
+    hosts = ", ".join(history.closed_without)
+    return "\n".join([*lines, f"Remove {also_kept}the run's remaining files from {hosts}? This cannot be undone."])
 
 
 def _describe_keeps(keeps: Sequence[Keep], options: FinishOptions) -> list[str]:
@@ -135,8 +142,6 @@ def _describe_keeps(keeps: Sequence[Keep], options: FinishOptions) -> list[str]:
 
 def _ask_about_removal(plan: Plan, history: RunHistory, keeps: Sequence[Keep], options: FinishOptions) -> str:
     names = ", ".join(node.name for node in plan.nodes if node.name not in history.non_participants)
-    if history.closed:
-        names = ", ".join(history.closed_without)
     if keeps and not options.discard_kept:
         return f"{UNDO_FIRST}\nRemove all other files of the run from {names}? A rollback is impossible afterwards."
     if not all(repair.changes_hosts for repair in plan.repair):

@@ -76,7 +76,8 @@ class LossAtStop:
     def written_after(self, revision: int) -> list[bytes]:
         """Return the lost objects that were created or changed after this revision."""
         keys = [*self.changes.created, *self.changes.changed] if self.changes else []
-        return [key for key in keys if last_write(key, self.stamps[key]) > revision]
+        objects = [key for key in keys if key.startswith(f"{ETCD_PREFIX}/".encode())]
+        return [key for key in objects if last_write(key, self.stamps[key]) > revision]
 
 
 @dataclass(frozen=True)

@@ -16,7 +16,7 @@ from runbook.engine.run_handle import RunHandle
 from runbook.guidance import next_steps, only_copies, run_commands
 from runbook.guidance.before_the_run import had_no_data
 from runbook.model.events import Event
-from runbook.model.kept_files import Keep, KeptPath
+from runbook.model.kept_files import KEEP_NOTHING, Keep, KeepReason, KeptPath
 from runbook.model.plan import Node
 from runbook.model.run_status import RunStatus
 from runbook.model.states import NOT_BEGUN, HostAnswer, ProbeVerdict, describe_command_failure, describe_objections
@@ -34,7 +34,7 @@ def remove_run_files(active_run: RunHandle, *, accept: bool = False, discard_kep
 
     First, each host must show that the cluster serves. The first removal makes a rollback impossible, so it is
     journalled beforehand. ``accept``: hosts need not serve, and a host that does not answer counts as gone.
-    ``discard_kept``: also remove what may be the only copy.
+    ``discard_kept``: also remove what may be the only copy. For a closed run, that is only what has been named as kept.
     """
     history = active_run.history
     targets = _targets_to_clean(active_run, history) if active_run.has_begun_locking else {}
@@ -47,7 +47,7 @@ def remove_run_files(active_run: RunHandle, *, accept: bool = False, discard_kep
     _require_serving(active_run, history, targets, accept=accept)
     active_run.journal.append(Event.FINISHING)
 
-    keeps = [] if discard_kept else only_copies.list_keeps(history)
+    keeps = None if discard_kept and not history.closed else only_copies.list_keeps(history)
     idle_targets = [target for name, target in targets.items() if claim_results[name].ok and name not in not_found]
     actions = {target.name: _list_actions(active_run, history, target, keeps) for target in idle_targets}
     if discard_kept:
@@ -63,7 +63,7 @@ def remove_run_files(active_run: RunHandle, *, accept: bool = False, discard_kep
     absent_with_files = [] if history.closed else [name for name in history.absent if history.was_lock_begun_on(name)]
     skipped_hosts = dict.fromkeys(absent_with_files, "absent")
     skipped_hosts |= {host: failure for host, failure in failures.items() if host in targets}
-    kept = _list_kept_paths(history, keeps, results)
+    kept = _list_kept_paths(history, keeps or (), results)
     fields = {"without": skipped_hosts, "not_found_on": not_found, "kept": to_plain(kept)}
     active_run.journal.append(Event.CLOSED, {key: value for key, value in fields.items() if value})
 
@@ -74,14 +74,17 @@ def _claim(active_run: RunHandle, hosts: Sequence[str]) -> dict[str, Result]:
     return {host: Result(0) if result.code == CLAIM_NOT_RECORDED else result for host, result in results.items()}
 
 
-def _list_actions(active_run: RunHandle, history: RunHistory, target: Target, keeps: Sequence[Keep]) -> list[Action]:
+def _list_actions(
+    active_run: RunHandle, history: RunHistory, target: Target, keeps: Sequence[Keep] | None
+) -> list[Action]:
     """Return the commands that clean one host. None uses the wrapper, because that needs free space for its records.
 
     If the run was closed without some hosts, they still have its lock. A halted run has all its locks.
+    ``keeps`` is None if the responder wants nothing kept.
     """
     may_be_locked = history.closed or history.status == RunStatus.HALTED
     unlock = active_run.procedure.lock_step.undo(target) if may_be_locked and _has_lock(active_run, target) else ()
-    names_to_keep = [keep.name for keep in keeps if keep.host == target.name]
+    names_to_keep = KEEP_NOTHING if keeps is None else [keep.name for keep in keeps if keep.host == target.name]
     return [
         *(replace(command, skips_wrapper=True) for command in unlock if isinstance(command, Command)),
         *active_run.procedure.sweep(target, names_to_keep),
@@ -93,17 +96,20 @@ def _list_discarding_actions(active_run: RunHandle, history: RunHistory) -> dict
     keeping_hosts = {kept.host for kept in history.kept}
     nodes = [node for node in active_run.plan.nodes if node.name in keeping_hosts]
     targets = [Target(active_run.plan, active_run.inputs, node) for node in nodes]
-    return {target.name: [*active_run.procedure.sweep(target, ())] for target in targets}
+    return {target.name: [*active_run.procedure.sweep(target, KEEP_NOTHING)] for target in targets}
 
 
 def _list_kept_paths(history: RunHistory, keeps: Sequence[Keep], results: Mapping[str, Result]) -> list[KeptPath]:
     """Return what the cleaned hosts report as kept, and what an earlier `finish` has kept on the other hosts."""
     outputs = {host: result.out for host, result in results.items() if result.ok}
     kept_paths = [kept for kept in history.kept if kept.host not in outputs]
-    for keep in keeps:
-        for path in outputs.get(keep.host, "").splitlines():
-            if posixpath.basename(path) == keep.name:
-                kept_paths.append(KeptPath(keep.host, printable(path), keep.reason.value))
+    reasons = {(keep.host, keep.name): keep.reason for keep in keeps}
+    for host, output in outputs.items():
+        for path in output.splitlines():
+            name = posixpath.basename(path)
+            if history.run_id in name:
+                reason = reasons.get((host, name), KeepReason.EARLIER_RUN)
+                kept_paths.append(KeptPath(host, printable(path), reason.value))
     return kept_paths
 
 

@@ -206,6 +206,18 @@ def test_a_node_that_was_left_half_way_keeps_its_manifests_and_its_data(cluster,
     assert not [path for path in m3.nodes if path.endswith("/snapshot.db")]
 
 
+def test_discarding_the_kept_files_spares_those_of_a_node_that_has_only_now_returned(cluster):
+    responder = cluster.responder
+    disks_show(responder, UNREAD)
+    cluster.interrupt("SwapData", "run", str(responder.plan_path), "--yes")
+    responder.silent = {"m3"}
+    responder.type("resume", "--without", "m3")
+    finish(responder, "--accept")
+    responder.silent = set()
+    kept = finish(responder, cluster.history.run_id, "--discard-kept")
+    assert [(entry["host"], entry["reason"]) for entry in kept] == [("m3", "left-half-way")]
+
+
 @pytest.mark.parametrize(
     ("with_m3", "created", "keeping_hosts"),
     [

@@ -1,9 +1,11 @@
 # Deletes this run's hidden directories with the data in them, and the run's own directory.
 #
 # Arguments: data directory or "" on a worker, WAL directory or "", run, run directory, the data directory's parent or
-# "", and perhaps the names of the directories to keep, with spaces between them. Prints the path of each directory that
-# it keeps. Removes only files with this run's ID, of all generations, and an empty workspace. It needs no free space.
-: from name_hidden_directories.sh "${hidden_prefix-}" "${kept_marker-}" "${trash_name-}" name_hidden_directories
+# "", and perhaps the names of the directories to keep, with spaces between them, or `nothing`. Prints the path of each
+# directory that it keeps. Removes only files with this run's ID, of all generations, and an empty workspace. It needs no
+# free space.
+: from name_hidden_directories.sh "${hidden_prefix-}" "${kept_marker-}" "${old_ending-}" "${trash_name-}"
+: from name_hidden_directories.sh name_hidden_directories
 
 set -u
 data=$1
@@ -21,6 +23,10 @@ for dir in "$data_parent" "$data" "$wal"; do
       # A directory without any file is not worth keeping. One that cannot be listed is kept.
       files=
       case $names_to_keep in *" ${child##*/} "*) files=$(find "$child" ! -type d) || files=unknown ;; esac
+      # The strategy new-directory sets the whole data directory aside, with what was kept there for an earlier run.
+      if [ "$names_to_keep" != " nothing " ] && ls "$child"/.*"$old_ending/$kept_marker" > /dev/null 2>&1; then
+        files=nested
+      fi
       if [ -n "$files" ]; then
         touch -- "$child/$kept_marker" || :
         printf '%s\n' "$child"
