@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 
 from runbook.base.errors import NextStep
 from runbook.guidance.ignored_checks import advice_to_ignore
+from runbook.model.command_lines import with_source
 from runbook.model.finding import OTHER_SOURCES, Finding
-
-_SOURCE_OPTION = "--snapshot"
 
 
 def add_ways_past_checks(steps: Sequence[NextStep], findings: Sequence[Finding], command: str) -> tuple[NextStep, ...]:
@@ -21,16 +19,9 @@ def add_ways_past_checks(steps: Sequence[NextStep], findings: Sequence[Finding],
 
 
 def _advise_other_sources(findings: Sequence[Finding], command: str) -> Iterator[NextStep]:
+    if NextStep(command).verb == "resume":  # a run cannot change its source
+        return
     for finding in findings:
         if finding.is_blocking:
             for source, consequence in finding.data.get(OTHER_SOURCES, {}).items():
-                yield NextStep(_with_source(command, source), consequence)
-
-
-def _with_source(command: str, source: str) -> str:
-    words = shlex.split(command)
-    if _SOURCE_OPTION in words:
-        words[words.index(_SOURCE_OPTION) + 1] = source
-    else:
-        words += [_SOURCE_OPTION, source]
-    return shlex.join(words)
+                yield NextStep(with_source(command, source), consequence)

@@ -131,3 +131,13 @@ def repeat_command(verb: str, run_id: str, without: Sequence[str] = (), *options
     """Return the same command, to be typed again. Empty ``options`` are left out."""
     without_arguments = (word for name in without for word in ("--without", name))
     return shlex.join(["runbook", verb, run_id, *without_arguments, *(option for option in options if option)])
+
+
+def with_source(command: str, source: str) -> str:
+    """Return a command line of `run` or `preview` with this ``--snapshot`` in place of any that it has."""
+    words = shlex.split(command)
+    if "--snapshot" in words:
+        words[words.index("--snapshot") + 1] = source
+    else:
+        words += ["--snapshot", source]
+    return shlex.join(words)

@@ -96,7 +96,9 @@ def find_newer_orders(*_: object) -> NewerDisk:
     return NewerDisk("member://freshest", "m2", LIVING, summarize(Changes([b"/registry/configmaps/default/orders"])))
 
 
-def find_on_disks(patch: pytest.MonkeyPatch, find: Callable[..., NewerDisk | None] = find_newer_orders) -> None:
+def find_on_disks(
+    patch: pytest.MonkeyPatch, find: Callable[..., NewerDisk | None] = find_newer_orders, disks=()
+) -> None:
     """Let this function stand for the comparison of the disks, which needs real hosts."""
-    patch.setattr("runbook.checks.preflight.newer_disk.open_host_disks", contextlib.nullcontext)
+    patch.setattr("runbook.checks.preflight.newer_disk.open_host_disks", lambda _: contextlib.nullcontext(disks))
     patch.setattr("runbook.members.recovery.newer_disk.find_newer_disk", find)

@@ -78,7 +78,7 @@ class ClusterInUse(ContentCheck, id="ClusterInUse"):
         listings = [parse_live_keys(listing) for _, (listing,) in hosts_that_answered(answers, replaced)]
         complete = [listing for listing in listings if listing and listing.is_complete]
         for listing in complete:
-            has_lost_its_data = not usage.was_installed(listing.keys) and not is_empty_snapshot(content)
+            has_lost_its_data = content.identity.kubeadm_config and not usage.was_installed(listing.keys)
             objects = usage.find_objects_of_users(listing.keys)
             if objects and not has_lost_its_data:
                 names = format_names(count_and_name(objects), _NAMED_OBJECTS)

@@ -27,7 +27,7 @@ from runbook.planfile.sources import store_file_url
 
 @dataclass(frozen=True)
 class DiskSearch:
-    """What the disks have shown. ``failure`` says why this machine could not compare them."""
+    """What the disks have shown. ``failure`` says why they could not all be compared."""
 
     newer: newer_disk.NewerDisk | None = None
     has_quorum: bool = False
@@ -77,9 +77,11 @@ class NewerDisk(ContentCheck, ExaminingCheck[DiskSearch], id="NewerDisk"):
             return DiskSearch()
         try:
             with open_host_disks([Target(plan, inputs, node) for node in members]) as disks:
-                return DiskSearch(newer_disk.find_newer_disk(disks, content))
+                newer = newer_disk.find_newer_disk(disks, content)
+                unanswered = [f"{disk.name}: {disk.read_error}" for disk in disks if disk.is_host_silent]
+                return DiskSearch(newer, failure="; ".join(unanswered))
         except OSError as error:
-            return DiskSearch(failure=error.strerror or str(error))
+            return DiskSearch(failure=f"this machine: {error.strerror or error}")
 
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Block if a disk is newer, and offer both sources. Other checks warn of a disk that cannot be read."""
@@ -100,8 +102,8 @@ class NewerDisk(ContentCheck, ExaminingCheck[DiskSearch], id="NewerDisk"):
             }
             yield replace(self.blocks("", saw, do), data={OTHER_SOURCES: sources})
         elif search.failure:
-            saw = f"it is unknown whether a disk has newer data, because this machine cannot copy it: {search.failure}"
-            do = "fix that failure on this machine, or name the backup"
+            saw = f"it is unknown whether a disk has newer data, because a disk could not be copied ({search.failure})"
+            do = "fix that failure, or name the backup"
             sources = {pinned: "restores the backup, and discards any newer data"}
             yield replace(self.blocks("", saw, do), data={OTHER_SOURCES: sources})
         else:

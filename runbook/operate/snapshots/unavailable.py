@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 from collections.abc import Iterator, Sequence
 
 from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey
@@ -12,6 +11,7 @@ from runbook.base.references import references
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.file_kind import DECRYPTED_NAME
 from runbook.hosts.upload import SourceError
+from runbook.model.command_lines import with_source
 from runbook.model.plan import Plan, Snapshot, StoreLocation
 from runbook.model.snapshot_url import store_command
 from runbook.sources.copies.given_up import AllGivenUp
@@ -47,20 +47,11 @@ class SourceUndecided(SnapshotUnavailable):
         newer = NextStep(command, "after fixing the problem")
         if self._trouble.is_unopened:
             newer = NextStep(
-                _with_source(command, DECRYPTED_NAME), "after you have decrypted or unpacked the newer file"
+                with_source(command, DECRYPTED_NAME), "after you have decrypted or unpacked the newer file"
             )
         if not self._trouble.older:
             return [newer]
-        return [newer, NextStep(_with_source(command, self._trouble.older), "or this, which loses the newer data")]
-
-
-def _with_source(command: str, source: str) -> str:
-    """Return a command with this ``--snapshot`` in place of any that it has."""
-    words = shlex.split(command)
-    if "--snapshot" in words:
-        at = words.index("--snapshot")
-        del words[at : at + 2]
-    return shlex.join([*words, "--snapshot", source])
+        return [newer, NextStep(with_source(command, self._trouble.older), "or this, which loses the newer data")]
 
 
 @contextlib.contextmanager

@@ -77,7 +77,7 @@ def _claim(active_run: RunHandle, hosts: Sequence[str]) -> dict[str, Result]:
 def _list_actions(
     active_run: RunHandle, history: RunHistory, target: Target, keeps: Sequence[Keep] | None
 ) -> list[Action]:
-    """Return the commands that clean one host. None uses the wrapper, because that needs free space for its records.
+    """Return the commands that clean one host. They skip the wrapper, which needs free space for its records.
 
     If the run was closed without some hosts, they still have its lock. A halted run has all its locks.
     ``keeps`` is None if the responder wants nothing kept.

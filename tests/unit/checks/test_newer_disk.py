@@ -2,6 +2,7 @@
 
 import errno
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -105,6 +106,16 @@ def test_a_full_disk_on_this_machine_blocks_and_offers_the_named_backup(plan, mo
 
     find_on_disks(monkeypatch, run_out_of_space)
     assert list(judge(plan, no_etcd()).data[OTHER_SOURCES]) == ["s3://backups/prod/a.db.zst"]
+
+
+def test_a_disk_whose_host_stops_answering_is_not_taken_for_an_older_one(plan, monkeypatch):
+    silent = SimpleNamespace(name="m2", is_host_silent=True, read_error="no answer")
+    find_on_disks(monkeypatch, lambda *_: None, [silent])
+    assert list(judge(plan, no_etcd()).data[OTHER_SOURCES]) == ["s3://backups/prod/a.db.zst"]
+
+
+def test_resume_is_offered_no_other_source(plan):
+    assert add_ways_past_checks((), [judge(plan, no_etcd())], "runbook resume prod-1") == ()
 
 
 def test_the_printed_commands_replace_a_source_that_was_typed(plan):

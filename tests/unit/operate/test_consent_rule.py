@@ -81,3 +81,9 @@ def test_the_final_count_knows_the_objects_from_after_a_revision():
     restored = LiveKeys(10, {NODE: Stamp(6, 5)}, set())
     loss = compare_keys("m1", LiveKeys(90, {NODE: Stamp(85, 5), SECRET: Stamp(80, 80)}, set()), restored)
     assert (loss.written_after(79), loss.written_after(80)) == ([SECRET], [])
+
+
+def test_a_key_outside_the_prefix_of_kubernetes_needs_no_consent():
+    restored = LiveKeys(10, {NODE: Stamp(6, 5)}, set())
+    loss = compare_keys("m1", LiveKeys(90, {NODE: Stamp(6, 5), b"/calico/x": Stamp(80, 80)}, set()), restored)
+    assert loss.written_after(79) == []

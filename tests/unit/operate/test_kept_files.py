@@ -186,7 +186,7 @@ def test_a_directory_without_files_is_not_kept(responder):
     [
         pytest.param("StopApiServers", [], id="lost while preparing"),
         pytest.param("SwapData", [".manifests"], id="lost with its control plane stopped"),
-        pytest.param("StartEtcd", [".manifests", ".old"], id="lost after the swap"),
+        pytest.param("StartEtcd", [".old", ".manifests"], id="lost after the swap"),
     ],
 )
 def test_a_node_that_was_left_half_way_keeps_its_manifests_and_its_data(cluster, step, kept_endings):
