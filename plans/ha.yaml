@@ -102,6 +102,7 @@ spec:
     strategy: swap              # swap (rename directories inside the data directory) | new-directory
     owner: keep                 # keep (owner, mode and security label of the old directory) | user:group
     startKubelet: false         # true starts stopped kubelets after the data is restored, if the cluster is down
+    protect: true               # false restores volumes and Jobs exactly as the snapshot has them
 
   timeouts: {stop: 120s, quorum: 120s, apiServer: 180s, nodesReady: 300s, command: 60s, restore: 30m}
 

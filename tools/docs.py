@@ -28,6 +28,7 @@ from runbook.model.run_status import Trigger
 from runbook.model.trouble import MEANINGS
 from runbook.operate.adopt.journal_choice import HostsContradict
 from runbook.procedures import registry
+from runbook.procedures.etcd.steps.protect import with_edit_steps
 from runbook.runs.journal import JournalDamaged
 from runbook.sources.foreign.unpacking import BadArchive, NoSnapshot
 from runbook.supervisors.kubeadm.reverting import rules as reverting
@@ -289,7 +290,7 @@ def _reference(context: click.Context) -> Iterator[str]:
 
 def steps() -> str:
     """The steps of a restore, from their classes."""
-    procedure = registry.RESTORE
+    procedure = with_edit_steps(registry.RESTORE)
     lines = ["| phase | step | undo | ID |", "|---|---|---|---|"]
     lines += [f"| {s.phase.name.lower()} | {s.title()} | {s.undo_short or '–'} | `{s.id()}` |" for s in procedure.steps]
     lines += ["", "A rollback after the API servers have started uses most of these steps again, and also these:", ""]

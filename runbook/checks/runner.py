@@ -20,6 +20,7 @@ from runbook.base.clock import Clock
 from runbook.base.text import listed, plural
 from runbook.base.untrusted import brief
 from runbook.checks.asking import Survey
+from runbook.checks.preflight.protection import correct_for_edits
 from runbook.checks.surveyed import ExaminingCheck, LookingCheck, SurveyAnswers, Surveyed, is_slow
 from runbook.checks.unknown_answers import with_unknown_answers
 from runbook.checks.waiting import note_awaited
@@ -96,7 +97,7 @@ def inspect(
         awaited = [_with_exceeded_wait(finding, check.retry_seconds(plan)) for finding in findings_by_check[check.id()]]
         for finding in (*awaited, *final_findings.get(check.id(), ())):
             all_findings.append(_downgrade_for_worker(finding) if finding.host in optional_hosts else finding)
-    return apply_ignored_checks(all_findings, plan, inputs)
+    return apply_ignored_checks(correct_for_edits(all_findings), plan, inputs)
 
 
 def _with_exceeded_wait(finding: Finding, wait: float) -> Finding:

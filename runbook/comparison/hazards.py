@@ -217,10 +217,36 @@ JOBS_RUN_AGAIN = Hazard(
     kubectl=("get", "jobs", "--all-namespaces"),
     has_several_kinds=True,
 )
+VOLUMES_UNCHECKED = Hazard(
+    "volumes-unchecked",
+    "Volumes",
+    row="runbook cannot tell whether these need the reclaim policy Retain: {}",
+    advice="if you have set Retain on one of them since the snapshot, set it again as soon as the API answers",
+    is_urgent=True,
+    task="runbook could not tell whether these PersistentVolumes need the reclaim policy Retain: {}; set it at once on "
+    "each one that you had rescued, or whose claim is missing or being deleted",
+    kubectl=("get", "persistentvolumes"),
+)
+# The run prevents the next two. Each of its edits has its own task.
+VOLUMES_RETAINED = Hazard(
+    "volumes-retained",
+    "Protected",
+    row="these volumes get the reclaim policy Retain, so that Kubernetes does not erase them: {}",
+    advice="no action needed",
+)
+JOBS_FINISHED = Hazard(
+    "jobs-finished",
+    "Protected",
+    row="these keep the record of what they have done since the snapshot, so that they do not repeat it: {}",
+    advice="no action needed",
+    has_several_kinds=True,
+)
 
 HAZARDS = {
     hazard.id: hazard
     for hazard in (
+        JOBS_FINISHED,
+        VOLUMES_RETAINED,
         NAMESPACES_BACK,
         NAMESPACES_REPLACED,
         NAMESPACES_GONE,
@@ -233,6 +259,7 @@ HAZARDS = {
         VOLUMES_REPLACED,
         VOLUMES_GONE,
         VOLUMES_BACK,
+        VOLUMES_UNCHECKED,
         JOBS_RUN_AGAIN,
     )
 }

@@ -130,7 +130,7 @@ def _read_local(path: Path, prefix: str) -> _Nodes:
 
 def _read_on_host(host: HostFacts, prefix: str, path: str) -> _Nodes:
     with scratch.create_file(0) as file, contextlib.closing(HostDisk(target_of(host))) as disk:
-        disk.download_keys(path, f"{prefix}/minions/", file)
+        disk.download_keys(path, [f"{prefix}/minions/"], file)
         return read_nodes(file, prefix)
 
 

@@ -87,7 +87,16 @@ class Engine(ActiveRun):
             self._require_never_served()
             generations.abandon_and_refuse(self, history.why or "resumed", "the rollback was cancelled")
         adopted_outcome.require_resumable(self)
+        self._reopen_edits()
         self._run_pending_steps()
+
+    def _reopen_edits(self) -> None:
+        """Until the outage begins, the data may change. So the edits that an earlier engine has chosen are outdated."""
+        if self.history.has_begun_to_replace_data:
+            return
+        for index, step_run in enumerate(self.steps):
+            if Effect.STAGES_EDITS in step_run.step.effects:
+                self.steps[index] = StepRun(step_run.step, self.executor, StepState.PENDING)
 
     def _run_pending_steps(self) -> None:
         """Run each unfinished step in order, then release the locks."""

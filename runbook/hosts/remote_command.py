@@ -85,6 +85,8 @@ def log_result(host: str, action: Action, result: Result) -> None:
         return
     if not result.ok and isinstance(action, Command) and action.on_output:  # an own step may print anything
         result = replace(result, err=make_safe(result.err))
+    if isinstance(action, Command) and action.secret_output:
+        result = replace(result, out="")
     output_field = {} if result.ok else {"said": result.tail(LOGGED_LINES, raw=True)}
     logger().debug(
         "command",

@@ -21,6 +21,8 @@ class Event(StrEnum):
     COPY = "copy"
     COUNTING = "counting"
     DISCARDED = "discarded"
+    EDITS_CHOSEN = "edits"
+    EDITS_WRITTEN = "edited"
     ELECTION = "election"
     END = "end"
     ENGINE = "engine"

@@ -635,6 +635,7 @@ class RestorePlan(Plan):
     owner: str = field(default="keep", metadata=key("spec.restore.owner"))
     strategy: Literal["swap", "new-directory"] = field(default="swap", metadata=key("spec.restore.strategy"))
     start_kubelet: bool = field(default=False, metadata=key("spec.restore.startKubelet"))
+    protect: bool = field(default=True, metadata=key("spec.restore.protect"))
     fresh_hosts: FreshHosts | None = field(default=None, metadata=key("spec.restore.freshHosts"))
     newer_copies: tuple[NewerCopy, ...] = field(default=(), metadata=key("spec.snapshot.newerCopies"))
     older_copies: tuple[NewerCopy, ...] = field(default=(), metadata=key("spec.snapshot.olderCopies"))

@@ -23,7 +23,7 @@ FORMS: Forms = {
     model.RestorePlan: Form(
         f"{_COMMON_FIELDS} snapshot cluster owner",
         when_set="notify runs_as strategy start_kubelet fresh_hosts readdress endpoint newer_copies steps "
-        "ignore_checks older_copies",
+        "ignore_checks older_copies protect",
         left_out=f"{_FILE_FIELDS} forks",
     ),
     model.RepairPlan: Form(

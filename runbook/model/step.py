@@ -19,6 +19,7 @@ from runbook.base.shell import Script
 from runbook.base.text import duration
 from runbook.base.tool_output import readable_lines
 from runbook.model.earlier_look import EarlierLook
+from runbook.model.edits import EDITS_TO_BE_CHOSEN, ChosenEdits
 from runbook.model.generation import FIRST_GENERATION, Generation, generation_directory, generation_tag
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.reason import Reason
@@ -70,6 +71,8 @@ class Effect(Enum):
     """Gives the hosts the snapshot, so a snapshot in a store must be on this machine first."""
     STAGES_OBJECTS = auto()
     """Gives a host the deleted objects, so they must be on this machine first."""
+    STAGES_EDITS = auto()
+    """Gives the hosts the edited objects, so the edits must be chosen first. It is repeated until the outage begins."""
     RESTORES_DATA = auto()
     """Restores the snapshot next to the current data."""
     BEGINS_OUTAGE = auto()
@@ -79,6 +82,8 @@ class Effect(Enum):
     """Puts the restored data in place."""
     STARTS_ETCD = auto()
     """Starts etcd, and waits until all members are verified to hold the same data."""
+    WRITES_EDITS = auto()
+    """Writes to the restored data, before any client can."""
     EXPOSES_DATA = auto()
     """Lets clients see the data in place and write to it. Once it has begun, a rollback discards writes."""
     ENDS_OUTAGE = auto()
@@ -117,6 +122,8 @@ class Command:
     """A failure is recorded, and the step continues."""
     large_output: bool = False
     """The output may be tens of MB."""
+    secret_output: bool = False
+    """The output has keys or the content of objects, so no log gets it, even if the command fails."""
     may_leave_processes: bool = False
     """The command runs a script from the plan, which may leave processes running."""
     retry_variant: Command | None = None
@@ -323,6 +330,10 @@ class RunInputs:
     again, because an address may have moved by then."""
     was_revived: bool = False
     """Somebody else has started services during this generation's outage, so the steps may find them running."""
+    edits: ChosenEdits = EDITS_TO_BE_CHOSEN
+    """The edits of the restored objects. A rollback has none."""
+    unwritten_transactions: tuple[int, ...] | None = None
+    """The numbers of those of their transactions that etcd did not apply. None until a host has reported them."""
     workers: WorkersBefore = field(default_factory=WorkersBefore)
     """Filled in only for the checks."""
     alarms: frozenset[str] | None = None
@@ -460,6 +471,8 @@ class Step(ABC):
     """The action that was started on a host, for a step that is not verified as done; "" if not worth a message."""
     undoing_text: ClassVar[str] = ""
     """The same for a step that is being undone."""
+    why_without_hosts: ClassVar[str] = "the plan has no host for it"
+    """Why the step is skipped if it selects no host."""
     effects: ClassVar[tuple[Effect, ...]] = ()
     """What the step brings about, as far as other parts of the program need to know."""
     lasting_postconditions: ClassVar[tuple[str, ...]] = ()

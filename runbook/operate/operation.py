@@ -8,12 +8,14 @@ from pathlib import Path
 
 from runbook.base.errors import Halted
 from runbook.checks.preflight.snapshot_integrity import snapshot_sha256_from
+from runbook.comparison.protection.transactions import PackedEdits
 from runbook.engine.lifecycle import StepRunner
 from runbook.engine.operation import Operation
 from runbook.engine.probing import ask_once
 from runbook.engine.run_handle import RunHandle
 from runbook.hosts.local_command import run_locally
 from runbook.model.check import CheckStep
+from runbook.model.edits import NO_EDITS
 from runbook.model.events import Event
 from runbook.model.finding import Finding
 from runbook.model.generation import GenerationOptions
@@ -25,6 +27,7 @@ from runbook.operate.consent import newer_writes, revival
 from runbook.operate.consent.checking import RunChecks, record_findings
 from runbook.operate.consent.guard import Guard
 from runbook.operate.consent.prompt import Consent
+from runbook.operate.edits import RunEdits, choose_from_hosts
 from runbook.operate.forks.recording import ForkRecorder
 from runbook.operate.late_rollback.rollback_data import RollbackData
 from runbook.operate.nodes import changed_manifests, workers
@@ -69,6 +72,11 @@ class EtcdOperation(Operation):
         self.unjournalled_hosts = workers_beyond_limit(self.active_run.approved_plan)
         self._loss_counter = LossCounter(self.active_run, self.directory)
         self._fork_recorder = ForkRecorder(self.active_run, has_real_hosts=bool(self.directory))
+        self._edits = RunEdits(self.active_run, self.choose_edits)
+
+    def choose_edits(self) -> PackedEdits:
+        """Return the edits that protect the restored objects. The snapshot may have to be fetched for that."""
+        return choose_from_hosts(self.active_run) if self.directory else PackedEdits(NO_EDITS)
 
     def look_before(self, step: Step) -> Sequence[Finding]:
         return self._guard.reconsider(step)
@@ -98,6 +106,7 @@ class EtcdOperation(Operation):
             RollbackData(run, self.choices.generation_options).prepare_for(step)
         else:
             self._prepare_restore_for(step)
+            self._edits.prepare_for(step)
         if step is run.procedure.lock_step:
             self._guard.before_locking(step)
 
@@ -215,6 +224,7 @@ class EtcdOperation(Operation):
         return None
 
     def prepare_for_sending(self, actions: Mapping[str, Sequence[Action]]) -> Mapping[str, Sequence[Action]]:
+        actions = self._edits.add_content(actions)
         return relay_uploads(self.active_run.approved_plan, actions) if self.directory else actions
 
     def remove_run(self, *, accept: bool = False, discard_kept: bool = False) -> None:

@@ -6,6 +6,7 @@ from typing import Any
 
 from runbook import __version__
 from runbook.guidance.stakes import ACCEPTED_STAKES_KEY
+from runbook.model.edits import PROTECTS
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.procedure import Procedure
@@ -91,6 +92,8 @@ def _snapshot_fields(plan: Plan) -> dict[str, object]:
     if not isinstance(plan, RestorePlan):
         return {"snapshot": ""}
     fields: dict[str, object] = {"snapshot": plan.snapshot.source}
+    if plan.protect:
+        fields[PROTECTS] = True
     if plan.snapshot_option:
         fields[SNAPSHOT_GIVEN] = True
     if plan.snapshot.store:

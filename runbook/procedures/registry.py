@@ -12,12 +12,14 @@ from typing import Any
 from runbook.base import formats
 from runbook.base.errors import UsageError
 from runbook.model.check import Check
+from runbook.model.edits import PROTECTS
 from runbook.model.own_step import list_own_steps, parse_listed_steps
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, RestorePlan
 from runbook.model.procedure import Procedure
 from runbook.model.repair import Repair
 from runbook.model.repairs import RevertManifests, Undelete, repairs_in_header
 from runbook.procedures.etcd.procedure import FRESH_HOSTS_NAME, NEW_ADDRESSES_NAME, PROCEDURE, WITH_UNITS
+from runbook.procedures.etcd.steps.protect import with_edit_steps
 from runbook.procedures.own_steps import with_own_steps
 
 RESTORE = PROCEDURE
@@ -36,6 +38,8 @@ def procedure_for_plan(plan: Plan, absent: Collection[str] = ()) -> Procedure:
         restore = RESTORE
     if plan.steps:
         restore = with_own_steps(restore, list_own_steps(plan.steps))
+    if isinstance(plan, RestorePlan) and plan.protect:
+        restore = with_edit_steps(restore)
     return _repair_procedure(plan.repair, present, plan.is_stacked) if plan.repair else restore
 
 
@@ -45,6 +49,8 @@ def procedure_of_run(header: Mapping[str, Any]) -> Procedure:
     restore = _restore_named(header.get("procedure"))
     if own_steps := parse_listed_steps(header):
         restore = with_own_steps(restore, own_steps)
+    if header.get(PROTECTS):
+        restore = with_edit_steps(restore)
     stacked = not (header.get("api_hosts") or header.get("etcd_unit"))
     procedure = _repair_procedure(repairs, tuple(header.get("nodes", ())), stacked) if repairs else restore
     if (name := str(header.get("procedure", procedure.name))) != procedure.name:

@@ -99,6 +99,7 @@ REQUIRED_FIELDS: Mapping[str, Mapping[str, TypeCheck]] = {
     Event.PRESENT: {"host": _is_text},
     Event.REPLACED: {"host": _is_text},
     Event.SNAPSHOT_KEPT: {"host": _is_text, "path": _is_text},
+    Event.EDITS_WRITTEN: {"unwritten": lambda value: isinstance(value, list) and all(map(_is_count, value))},
     Event.SETTINGS: {"base": _is_text, "sha256": _is_sha256},
     Event.INPUTS_KNOWN: {"snapshot_sha256": _is_text, "preview_digest": _is_text},
     Event.SUPERSEDED: {"adopt": _is_text},

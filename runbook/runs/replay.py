@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from runbook.comparison.amount import Counted
 from runbook.comparison.count import COMPARED_HOSTS, LossCount
+from runbook.model.edits import ChosenEdits
 from runbook.model.events import Event
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.kept_files import KeptPath
@@ -100,6 +101,10 @@ def apply_line(history: RunHistory, line: Line) -> None:
             _apply_loss_count(history, line)
         case Event.SNAPSHOT_KEPT:
             history.kept_snapshot = KeptSnapshot(line["host"], line["path"])
+        case Event.EDITS_CHOSEN:
+            history.edits = ChosenEdits.from_stored(line)
+        case Event.EDITS_WRITTEN:
+            history.unwritten_transactions = tuple(line["unwritten"])
         case Event.MANUAL_COMMANDS:
             history.manual_instructions = tuple(line["lines"])
         case Event.SUPERSEDED:

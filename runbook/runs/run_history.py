@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 from runbook.base.clock import seconds_between
 from runbook.comparison.count import LossCount
+from runbook.model.edits import NO_EDITS, ChosenEdits
 from runbook.model.finding import Finding
 from runbook.model.generation import FIRST_GENERATION, OLD_DATA, Generation
 from runbook.model.kept_files import KeptPath
@@ -131,6 +132,10 @@ class RunHistory:
     manual_instructions: tuple[str, ...] = ()
     """Manual instructions for the hosts on which a rollback is stuck."""
     kept_snapshot: KeptSnapshot | None = None
+    edits: ChosenEdits = NO_EDITS
+    """The newest choice of edits for the restored objects."""
+    unwritten_transactions: tuple[int, ...] | None = None
+    """Those of their transactions that etcd did not apply; None until a host has reported them."""
     take_back_command: str = ""
     """If the hosts refused this engine for a newer one: the command that takes the run back; else ""."""
     superseded_at: datetime | None = None

@@ -241,6 +241,7 @@ class FakeHost(Files):
             scripts.LEADER_LAST: self._pace,
             scripts.LOG_POSITION: self._log_position,
             scripts.LOG_WRITES: self._log_writes,
+            scripts.SEND_TRANSACTION: self._send_transaction,
             scripts.SNAPSHOT_REVISION: self._at_revision,
             scripts.REVISION_NOW: self._now,
             READ_LOCK_SCRIPT: self._who_holds_it,
@@ -280,11 +281,33 @@ class FakeHost(Files):
 
     def _log_writes(self, args: list[str], out: list[str], err: list[str]) -> Step:
         yield from ()
-        wal_dir, *positions = args
+        wal_dir, pattern, *positions = args
         data = self.read(f"{wal_dir}/0.wal") or ""
         noted = dict(position.rsplit(":", 1) for position in positions)
-        if self.world.client_writes[data] > int(noted.get(data.replace(" ", "-"), 0)):
+        shows_edits = "registry" in pattern and data.startswith("restored") and self.world.applied_transactions
+        if shows_edits or self.world.client_writes[data] > int(noted.get(data.replace(" ", "-"), 0)):
             out.append("written\n")
+        return 0
+
+    def _send_transaction(self, args: list[str], out: list[str], err: list[str]) -> Step:
+        """A line that writes succeeds only once, and the line after it only from then on."""
+        yield
+        world, line_number = self.world, int(args[1])
+        lines = (self.read(args[0]) or "").splitlines()
+        number = (line_number + 1) // 2
+        if line_number > len(lines) or not world.answers(self) or number in world.refused_transactions:
+            return 1
+        is_applied = number in world.applied_transactions
+        if "\tput " not in lines[line_number - 1]:
+            return 0 if is_applied else 1
+        if is_applied:
+            return 1
+        if not self.lineage().startswith("restored"):
+            world.violation(f"{self.name}: an edit was written to {self.lineage()}")
+        if any("kube-apiserver" in host.containers for host in world.hosts.values() if host.name not in world.absent):
+            world.violation(f"{self.name}: an edit was written although an API server runs")
+        world.applied_transactions.add(number)
+        yield
         return 0
 
     def _who_holds_it(self, args: list[str], out: list[str], err: list[str]) -> Step:

@@ -40,12 +40,15 @@ LAYOUTS = {
     "worker-steps": (replace(USUAL, own_steps=True, workers=True),),
     "worker-steps-undo": (replace(UNDO, own_steps=True, workers=True, after="OwnStep-2"),),
     "own-steps-rollback": (replace(USUAL, own_steps=True, what="backward"),),
+    "edits": (replace(USUAL, edits=True), replace(USUAL, edits=True, nodes=1), replace(USUAL, edits=True, apis=2)),
     "crash-loop": (replace(USUAL, broken=True),),
     "etcd-put-back": (replace(USUAL, meddle="etcd.yaml"),),
     "api-put-back": (replace(USUAL, meddle="kube-apiserver.yaml"),),
 }
 """By story, the layouts among which the seed chooses."""
 OUTAGE = ("StopApiServers", "StopEtcd", "SwapData", "StartEtcd", "StartApiServers")
+
+EDITING = ("StageEdits", "WriteEdits")
 
 
 class Place(NamedTuple):
@@ -104,6 +107,8 @@ class _Census(FaultInjector):
         if self.steps and step not in self.steps:
             return
         if self.layout.own_steps and step not in own_steps.IDS:  # the other stories have those places
+            return
+        if self.layout.edits and step not in EDITING:
             return
         place = Place(step, last.get("to", ""), caller.f_locals.get("event") or caller.f_code.co_name)
         in_script = place

@@ -10,10 +10,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from runbook.base.errors import RunbookError
+from runbook.comparison.protection.transactions import PackedEdits
 from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
 from runbook.guidance import host_facts
 from runbook.guidance.engine_advice import EngineAdvice
+from runbook.model.edits import NO_EDITS, PROTECTS
 from runbook.model.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, GenerationOptions
 from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, default_client_urls
 from runbook.model.services import API_AND_CONTROLLERS, ETCD
@@ -23,7 +25,7 @@ from runbook.operate.nodes.absent_hosts import declare_absent
 from runbook.operate.operation import EtcdOperation, ResponderChoices
 from runbook.operate.own_steps.step_options import NO_OPTIONS
 from runbook.procedures.etcd.procedure import PROCEDURE
-from runbook.procedures.registry import procedure_for_plan
+from runbook.procedures.registry import procedure_of_run
 from runbook.procedures.replay import replay
 from runbook.runs.journal import FIRST_PREV, Journal, Line, now
 from runbook.runs.replicas import HostCopies
@@ -38,6 +40,7 @@ SHA256 = hashlib.sha256(b"s").hexdigest()
 RUN_INPUTS = RunInputs(RUN, SHA256, "nobody@nowhere")
 LATE_INPUTS = {"snapshot_sha256": SHA256, "preview_digest": "d"}
 STAMP = now()
+NOTHING_TO_EDIT = PackedEdits(NO_EDITS)
 
 
 def state_after_step(step: str) -> str:
@@ -86,6 +89,10 @@ class FakeOperation(EtcdOperation):
     """No check reads the fake's snapshot, and no command runs on this machine."""
 
     ledger: Ledger | None = None
+    edits: PackedEdits = NOTHING_TO_EDIT
+
+    def choose_edits(self) -> PackedEdits:
+        return self.edits
 
     def late_inputs(self) -> Mapping[str, str]:
         return LATE_INPUTS
@@ -150,15 +157,17 @@ class Simulation:
     moments: int = 0
     ledger: Ledger | None = None
     """What the plan's own commands have done, if it has any."""
+    edits: PackedEdits | None = None
+    """What an engine finds if it chooses the edits now. None: the run has no steps for edits."""
 
     def __post_init__(self) -> None:
         self.world = World(self.plan)
         self.before = {host.name: frozenset(host.nodes) for host in self.world.hosts.values()}
         if self.plan.steps:
             self.ledger = Ledger(self.world)
-            MemoryJournal(FaultInjector(), self.lines).append(
-                "run", {"run": RUN, **NO_OPTIONS.header_fields(self.plan)}
-            )
+        if self.plan.steps or self.edits:
+            header = {"run": RUN, PROTECTS: bool(self.edits), **NO_OPTIONS.header_fields(self.plan)}
+            MemoryJournal(FaultInjector(), self.lines).append("run", header)
         if self.broken:
             self.world.fall_apart()
 
@@ -236,12 +245,14 @@ class Simulation:
         declare_absent(self.plan, journal, without)
         self.world.absent = set(replay(self.lines).absent)
         hosts = FakeHosts(self.world, targets, journal.epoch, injector)
-        procedure = procedure_for_plan(self.plan) if self.plan.steps else PROCEDURE
+        procedure = procedure_of_run(replay(self.lines).header) if self.plan.steps or self.edits else PROCEDURE
         present = [node.name for node in self.plan.nodes if node.name not in replay(self.lines).non_participants]
         copies = HostCopies(hosts, present, journal, dict)
         context = RunContext(RUN, procedure, hosts, journal, copies, self.world, EngineAdvice(), without)
         choices = ResponderChoices(accepted_manifests=accepting, generation_options=options or GenerationOptions())
-        return Engine(context, self.plan, inputs, lambda run: FakeOperation(run, choices, ledger=self.ledger))
+        edits = self.edits or NOTHING_TO_EDIT
+        make_operation = functools.partial(FakeOperation, choices=choices, ledger=self.ledger, edits=edits)
+        return Engine(context, self.plan, inputs, make_operation)
 
     def adopt(self) -> bool:
         """The responder's machine is lost: go on with the best copy of the journal; False where no host has one."""
@@ -307,9 +318,19 @@ class Simulation:
                 aside = host.glob(f"{host.hidden}/.{RUN}*.old")
                 kept = [host.read(f"{path}/member/snap/db") for path in aside]
                 found += [] if f"old {host.name}" in kept else [f"{host.name}: kept is {kept}, not the old data"]
+        found += self._find_faults_of_edits() if generation == 0 else []
         if self.ledger:
             found += self.ledger.faults(self.plan, replay(self.lines))
         return found + [v for v in self.world.violations if v not in found]
+
+    def _find_faults_of_edits(self) -> list[str]:
+        """Every edit must be in the restored data, and the journal must know that."""
+        count = self.edits.chosen.transaction_count if self.edits else 0
+        missing = set(range(1, count + 1)) - self.world.applied_transactions
+        if missing:
+            return [f"the transactions {sorted(missing)} of the edits were not applied"]
+        unwritten = replay(self.lines).unwritten_transactions
+        return [f"the journal has {unwritten} as the unwritten edits"] if count and unwritten != () else []
 
     def after_finish(self) -> list[str]:
         """What ``finish`` leaves, which must be nothing."""

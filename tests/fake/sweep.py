@@ -28,6 +28,7 @@ from tests.fake import own_steps
 from tests.fake.hosts import FaultInjector
 from tests.fake.sessions import Simulation, plan
 from tests.fake.world import MANIFEST, FakeHost
+from tests.support import protection
 
 KINDS = ("engine", "laptop", "power", "blackout", "brownout", "silent")
 POWER_CUTS = ("power", "blackout", "brownout")
@@ -70,6 +71,8 @@ class Case:
     """The own steps are those with `on: workers` and `on: any`."""
     own_steps: bool = False
     """The plan has commands at each point, and a pause."""
+    edits: bool = False
+    """The run edits a volume and a Job."""
     where: str = field(default="", compare=False)
     """The step and the command of ``at``, for the reader of a failure."""
 
@@ -97,6 +100,7 @@ class Case:
             self.after,
             self.own_steps,
             self.workers,
+            self.edits,
         )
 
     def simulation(self) -> Simulation:
@@ -106,7 +110,8 @@ class Case:
             restore = replace(restore, steps=own_steps.WORKER_STEPS, workers=own_steps.WORKERS)
         elif self.own_steps:
             restore = replace(restore, steps=own_steps.STEPS)
-        simulation = Simulation(restore, broken=self.broken)
+        edits = protection.choose(protection.BEFORE, protection.SINCE).packed if self.edits else None
+        simulation = Simulation(restore, broken=self.broken, edits=edits)
         if self.what == "undo":
             simulation.until(self.after)
             return simulation

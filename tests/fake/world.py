@@ -34,6 +34,9 @@ class World:
         """Objects that clients have created in the data in place."""
         self.client_writes: Counter[str] = Counter()
         """By the text of a member's data, the writes of clients that its log has."""
+        self.applied_transactions: set[int] = set()
+        """The numbers of the transactions of the run's edits that the restored etcd has applied."""
+        self.refused_transactions: set[int] = set()
         self.plan = plan
         self.violations: list[str] = []
         self.sums: dict[str, str] = {}
@@ -75,6 +78,7 @@ class World:
             "endpoint hashkv": self._hashkv,
             "snapshot save": self._snapshot_save,
             "alarm list": self._alarm_list,
+            "get runbook": lambda host, argv: "",
         }
         for node in plan.nodes:
             self.hosts[node.name] = (MovingHost if plan.uses_new_directory and node.is_member else FakeHost)(self, node)

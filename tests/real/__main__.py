@@ -27,6 +27,7 @@ FILES = (
     "upgrades.py",
     "histories.py",
     "salvage.py",
+    "protection.py",
     *("layouts.py", "units.py", "fresh_hosts.py", "hand_edits.py"),
     "addresses.py",
     "safe_defaults.py",

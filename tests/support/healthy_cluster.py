@@ -6,6 +6,7 @@ The answers are cut from the samples beside this file, so the checks judge what 
 from __future__ import annotations
 
 import base64
+import contextlib
 import functools
 import ipaddress
 import json
@@ -68,7 +69,7 @@ from runbook.cluster.ports import REACH_SCRIPT
 from runbook.etcd_files.format.content import read
 from runbook.etcd_files.format.integrity import inspect_file
 from runbook.hosts.address import Address
-from runbook.members import remote_database
+from runbook.members import remote_database, replaced_objects
 from runbook.model.check import plan_hosts
 from runbook.model.finding import Finding, Severity
 from runbook.model.network_address import parse_ip_address
@@ -585,6 +586,8 @@ def _etcd(target: Target, words: tuple[str, ...]) -> str | None:
             return "".join(f"/registry/masterleases/{urlsplit(o.peer_urls[0]).hostname}\n\n" for o in target.plan.nodes)
         case ["get", key, "-w", "json"] if key.endswith((identity.KUBE_SYSTEM, identity.KUBEADM_CONFIG)):
             return json.dumps({"header": {}, "kvs": [{"key": b64(key)}]})
+        case ["get", "-w", "json", _, _]:
+            return '{"header": {}}'
         case ["get", "runbook", "-w", "json"]:
             return json.dumps({"header": {"revision": SERVED + 1}})
         case ["alarm", "list", *_]:
@@ -685,6 +688,7 @@ def findings(
     targets = [Target(plan, inputs, p) for p in plan_hosts(plan) if p.name not in inputs.absent]
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(snapshot_content, "begin_fetch", fetching or Fetching())
+        patch.setattr(replaced_objects, "open_host_disks", lambda _: contextlib.nullcontext([]))
         return inspect(LISTS[group], plan, inputs, fake, targets, FakeClock())
 
 

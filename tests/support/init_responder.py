@@ -29,7 +29,7 @@ class Disk:
     def __init__(self, files, downloads, n):
         self.files, self.downloads, self.host = files, downloads, n.node.host
 
-    def download_keys(self, path, prefix, out):
+    def download_keys(self, path, prefixes, out):
         self.downloads.append(self.host)
         if (self.host, path) not in self.files:
             raise SourceError("the connection was lost")

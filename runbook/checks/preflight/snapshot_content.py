@@ -13,6 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 from enum import Enum, auto
+from pathlib import Path
 
 from runbook.base.text import list_first_few, listed, plural
 from runbook.checks.facts.cluster import STATUS
@@ -36,7 +37,7 @@ from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.model.unknown_answer import UnknownAnswer
 from runbook.sources.copies.copy import plausible_time
-from runbook.sources.opening import flaws, opener
+from runbook.sources.opening import flaws, held_copy, opener
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.on_node import Fetched, HostSnapshot, begin_fetch
 from runbook.sources.opening.opener import open_snapshot
@@ -110,6 +111,16 @@ def _read_content(plan: Plan) -> Content:
         return fetch_from_node(plan).result().content
     begin_reading(plan)  # no flaw of the content is raised here, because SnapshotContent reports them all
     return open_snapshot(source, Use.IDENTIFY, wanted=tuple(expected_object_keys(plan).values())).content
+
+
+def path_on_this_machine(plan: Plan) -> Path:
+    """Return the file from which the snapshot's content was read."""
+    source = plan.as_restore.snapshot
+    if not source.node:
+        return open_snapshot(source, Use.IDENTIFY, wanted=tuple(expected_object_keys(plan).values())).path
+    if path := held_copy.path_of(fetch_from_node(plan).result().facts.sha256):
+        return path
+    raise FileNotFoundError(f"the copy of {describe_snapshot(plan)} is gone")
 
 
 def read_snapshot_content(plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot:

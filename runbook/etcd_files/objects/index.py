@@ -27,12 +27,16 @@ class WantedKeys:
     names: tuple[ObjectName, ...] = ()
     namespace: str = ""
     prefix: bytes = b""
+    prefixes: tuple[bytes, ...] = ()
+    """Several, in place of ``prefix``."""
 
     def __call__(self, key: bytes) -> bool:
         """Return True if the key is wanted."""
         if self.namespace:
             return is_in_namespace(self.namespace.encode(), key)
-        return any(matches(name, key) for name in self.names) if self.names else key.startswith(self.prefix)
+        if self.names:
+            return any(matches(name, key) for name in self.names)
+        return key.startswith(self.prefixes or self.prefix)
 
 
 class Index:

@@ -581,13 +581,13 @@ class HostDisk(Disk):
         """Replace the content of ``out`` with a file of the host. Raises SourceError and OSError."""
         self.files.download(path, out)
 
-    def download_keys(self, path: str, prefix: str, out: IO[bytes]) -> None:
-        """Write a database to ``out`` that has the current keys with this prefix.
+    def download_keys(self, path: str, prefixes: Sequence[str], out: IO[bytes]) -> None:
+        """Write a database to ``out`` that has the current keys with these prefixes.
 
         If the host cannot send only these keys, the whole database is downloaded.
         """
         try:
-            rows = self.files.run_task("newest", path, prefix)
+            rows = self.files.run_task("newest", path, *prefixes)
             write_snapshot(out, {b"key": ((base64.b64decode(name), base64.b64decode(stored)) for name, stored in rows)})
         except CannotSend:
             self.download(path, out)

@@ -8,12 +8,13 @@ from typing import Any
 from runbook.base.text import list_first_few, listed, plural, revisions
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.kubernetes import PLACEHOLDER
+from runbook.etcd_files.objects.editing import FORMER_POLICY
 from runbook.etcd_files.wal.writes import printable_key
 from runbook.members.recovery.note_texts import printable_names
 from runbook.members.salvage.database import DatabaseRemains
 from runbook.members.salvage.log import LogRemains
 from runbook.members.salvage.objects import LEADER_ANNOTATION
-from runbook.members.salvage.protection import FORMER_POLICY, LOST_OWNERS, DeletionProtection
+from runbook.members.salvage.protection import LOST_OWNERS, DeletionProtection
 from runbook.members.salvage.spans import ENDLESS, Span
 from runbook.members.salvage.survivors import Survivors
 from runbook.model.kinds import CONSTANTLY_WRITTEN

@@ -16,17 +16,18 @@ from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.kubernetes import PLACEHOLDER
 from runbook.etcd_files.format.object_names import parts_of
 from runbook.etcd_files.format.tally import ENCRYPTED, kind_path_of
+from runbook.etcd_files.objects import editing
 from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.controlled import has_ended
 from runbook.etcd_files.objects.decoding import Json, decode
 from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt, encrypt_like
-from runbook.members.salvage import editing, node_labels
+from runbook.members.salvage import node_labels
 from runbook.members.salvage.objects import LEADER_ANNOTATION, examine
 from runbook.members.salvage.survivors import Survivors
 from runbook.model import kinds
 
-FORMER_POLICY, LOST_OWNERS = "runbook/reclaim-policy", "runbook/lost-owners"
-"""The annotations of what was changed."""
+LOST_OWNERS = "runbook/lost-owners"
+"""The annotation that has the references to owners which were removed from an object."""
 _CRDS = "apiextensions.k8s.io/customresourcedefinitions"
 _API_SERVERS = "pods/kube-system/kube-apiserver-"
 _WITHOUT_CRD = (b"apiextensions.k8s.io", b"apiregistration.k8s.io", b"services")
@@ -133,9 +134,7 @@ class DeletionProtection:
                     self.absent[claim].append(key)
             policy = field_at(volume, ("spec", "persistentVolumeReclaimPolicy"))
             if policy not in (None, "Retain") and not is_safe:
-                self._replace(
-                    key, editing.with_annotation(editing.with_retain_policy(plain), FORMER_POLICY, str(policy))
-                )
+                self._replace(key, editing.with_retain_policy(plain, str(policy)))
                 self.retained.append(key)
 
     def _is_held(self, volume: bytes, claim: bytes, uid: str) -> bool:

@@ -20,10 +20,10 @@ from runbook.members.salvage.build import salvage
 from runbook.model.plan import Recovery, RestorePlan, Snapshot
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import RunInputs, Target
-from runbook.operate.snapshots.encryption_keys import find_encryption_keys
 from runbook.runs import directory as runs
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.opener import open_snapshot
+from runbook.supervisors.encryption_keys import find_encryption_keys
 
 
 def build_snapshot(

@@ -25,13 +25,13 @@ from runbook.model.sequels import ask_one
 from runbook.model.states import FINISHED
 from runbook.model.step import Command, Effect, Result, RunInputs, Target
 from runbook.model.transport import READ_ONLY_CLAIM, Hosts
-from runbook.operate.snapshots.encryption_keys import read_encryption_keys
 from runbook.operate.undelete import deleted_copies
 from runbook.operate.undelete.deletion_choice import DeletionChooser
 from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.planfile import load as planfile
 from runbook.runs.run_history import RunHistory
 from runbook.stores.copying import shared_copy
+from runbook.supervisors.encryption_keys import read_encryption_keys
 from runbook.supervisors.registry import supervisor
 from runbook.undelete import cluster_objects
 from runbook.undelete.kept_copy import KeptCopy

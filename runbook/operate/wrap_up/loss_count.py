@@ -11,9 +11,8 @@ import functools
 from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
 from pathlib import Path
-from typing import IO, Any, NamedTuple
+from typing import Any, NamedTuple
 
-from runbook.base import scratch
 from runbook.base.background import run_in_thread
 from runbook.base.debug_log import logger
 from runbook.base.errors import RunbookError
@@ -42,10 +41,8 @@ from runbook.model.events import Event
 from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import Target
+from runbook.operate.snapshots.run_snapshot import open_run_snapshot
 from runbook.runs.run_history import RunHistory
-from runbook.sources.opening import held_copy
-from runbook.sources.opening.flaws import Use
-from runbook.sources.opening.opener import open_snapshot
 from runbook.stores.copying import progress
 
 
@@ -79,7 +76,7 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
             recovery = members[0].plan.as_restore.snapshot.recovery
             report = None if history.generation.is_rollback else history.recovery
             is_from_set_aside_data = bool(recovery and recovery.member_dir)
-            open_served = functools.cache(lambda: _open_run_snapshot(present[0].target, present[0].disk, stack))
+            open_served = functools.cache(lambda: open_run_snapshot(present[0].target, present[0].disk, stack))
             loss = None if report or history.absent else at_the_stop.count_without_logs(disks, open_served)
             if loss is None:
                 at_the_stop.read_ends([member.disk for member in present])
@@ -152,20 +149,6 @@ def _open_set_aside_disk(target: Target) -> HostDisk:
     return HostDisk(
         target, member_dir=f"{data_directories.hidden_dirs_parent(target)}/{old_dir_name}/member", wal_dir=wal_dir
     )
-
-
-def _open_run_snapshot(target: Target, disk: HostDisk, stack: contextlib.ExitStack) -> IO[bytes]:
-    """Open this machine's copy if it is still the run's snapshot. Otherwise fetch the one that a host has."""
-    source = target.plan.as_restore.snapshot
-    is_local = not source.node and (source.is_fetched or not source.needs_supply)
-    with contextlib.suppress(RunbookError, OSError):
-        if is_local and open_snapshot(source, Use.IDENTIFY).facts.sha256 == target.inputs.sha256:
-            return stack.enter_context(source.path.open("rb"))
-    if path := held_copy.path_of(target.inputs.sha256):
-        return stack.enter_context(path.open("rb"))
-    copy = stack.enter_context(scratch.create_file(0))
-    disk.download(str(target.inputs.generation.snapshot_path(target.run_dir)), copy)
-    return copy
 
 
 def _write_loss_list(path: Path, loss: at_the_stop.LossAtStop) -> Mapping[str, str]:

@@ -35,6 +35,7 @@ from runbook.checks.preflight.members import ControlPlaneNodes, Members
 from runbook.checks.preflight.newer_disk import NewerDisk
 from runbook.checks.preflight.newest_data import BackupsCluster, FollowedLogEnd, SnapshotChoice, SourceOld
 from runbook.checks.preflight.peer_network import ApiAddress, PeerPorts
+from runbook.checks.preflight.protection import Protection
 from runbook.checks.preflight.quota import Quota
 from runbook.checks.preflight.restore_needed import RestoreNeeded
 from runbook.checks.preflight.restored_controllers import RestoredControllers
@@ -65,6 +66,7 @@ from runbook.checks.static_pods.manifests import (
 from runbook.checks.static_pods.new_directory import HostPath, OldDirectory
 from runbook.checks.step_syntax import StepSyntax
 from runbook.checks.systemd.units import EtcdUnit, UnitsUsable
+from runbook.checks.verify.edits import EditsWritten
 from runbook.checks.verify.endpoint import EndpointAnswers
 from runbook.checks.verify.etcd import EtcdHealthy
 from runbook.checks.verify.restored_data import ServesRestoredData
@@ -125,6 +127,7 @@ PREFLIGHT = CheckList(
         Token(),
         Bump(),
         WhatIsLost(),
+        Protection(),
         DisksWork(),
         DiskSpace(),
         Quota(),
@@ -165,6 +168,7 @@ VERIFY = CheckList(
         StillReachable(),
         EtcdHealthy(),
         ServesRestoredData(),
+        EditsWritten(),
         NoSecondCluster(),
         EndpointAnswers(),
         NodesReady(),
@@ -224,6 +228,7 @@ ON_FRESH_HOSTS = CheckList(
             Token(),
             Bump(),
             WhatIsLost(),
+            Protection(),
             SourceOld(),
             DataDisk(),
             DiskSpace(),

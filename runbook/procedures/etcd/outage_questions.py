@@ -9,6 +9,11 @@ from runbook.model.step import Command, Probe, Target, probe
 from runbook.procedures.etcd import cluster, data, scripts
 from runbook.procedures.kept_data import current_wal_dir
 
+ANY_OBJECT = "/(registry|masterleases|leases)/"
+"""Under a prefix other than /registry, the leases show a write. Every API server writes those."""
+ONLY_LEASES = "/(masterleases|leases)/"
+"""For a log that may have the run's own edits."""
+
 
 def _log_position_command(target: Target) -> Command:
     return _log_question(target, scripts.LOG_POSITION, current_wal_dir(target))
@@ -18,7 +23,8 @@ def _probe_clients_wrote(target: Target, position: str, is_swapped: bool) -> Pro
     wal_dir = current_wal_dir(target)
     if is_swapped:
         wal_dir = target.node.paths.wal_dir or f"{data_directories.data_dir_after_swap(target)}/member/wal"
-    question = _log_question(target, scripts.LOG_WRITES, wal_dir, *position.split())
+    pattern = ONLY_LEASES if is_swapped and target.inputs.edits.transaction_count else ANY_OBJECT
+    question = _log_question(target, scripts.LOG_WRITES, wal_dir, pattern, *position.split())
     return probe("clients have written", question, lambda result: "" if result.out == "written\n" else "they have not")
 
 

@@ -346,10 +346,10 @@ def position(_out: Output, _: object, path: str) -> list[list[Any]]:
     raise ValueError
 
 
-def newest(out: Output, _: object, path: str, prefix: str) -> Iterator[list[Any]]:
-    """Yield the last change of each key with this prefix, the newest first."""
+def newest(out: Output, _: object, path: str, *prefixes: str) -> Iterator[list[Any]]:
+    """Yield the last change of each key with one of these prefixes, the newest first."""
     seen = set()
-    wanted = prefix.encode()
+    wanted = tuple(prefix.encode() for prefix in prefixes)
     for revision, stored in newest_first(out, path):
         key = next(fields(stored))[1] if stored else b""
         if key.startswith(wanted) and key not in seen:

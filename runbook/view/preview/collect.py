@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook import __version__
 from runbook.model.check import CheckList, CheckStep
+from runbook.model.edits import EDITS_TO_BE_CHOSEN
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.portable_plan import make_portable
@@ -73,7 +74,7 @@ def with_placeholders(plan: Plan, inputs: RunInputs) -> RunInputs:
     sha256 = inputs.sha256
     if source and (source.node or source.needs_supply):
         sha256 = source.sha256 or "$SHA256"
-    return replace(inputs, run="$RUN", user_at_machine="$HOLDER", sha256=sha256)
+    return replace(inputs, run="$RUN", user_at_machine="$HOLDER", sha256=sha256, edits=EDITS_TO_BE_CHOSEN)
 
 
 def outline_run(plan: Plan, inputs: RunInputs, procedure: Procedure) -> RunOutline:

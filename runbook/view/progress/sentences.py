@@ -76,7 +76,7 @@ def _describe_finished_step(row: StepRow, entry: StepChange, title: str, *, with
     left_out = [name for name in workers if name not in entry.saw]
     if not entry.saw:
         if row.state == StepState.SKIPPED:
-            return f"skipped, because the plan has no host for it: {title}"
+            return f"skipped, because {row.step.why_without_hosts}: {title}"
         return (
             "not done: you must do this step by hand"
             if left_out

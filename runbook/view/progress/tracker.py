@@ -60,6 +60,8 @@ SENTENCES: Mapping[str, str] = {
     Event.MANUAL_COMMANDS: "",  # the error that follows shows the lines
     Event.COPY: "  ! {host} did not save its copy of the journal: {said}",
     Event.COUNTING: "counting the lost changes in the replaced data; the cluster keeps serving during the count",
+    Event.EDITS_CHOSEN: "the edits that protect volumes and Jobs were chosen",
+    Event.EDITS_WRITTEN: "",  # the verification and the result report a failure
     Event.LOCAL_APPROVED: "the plan's local commands were approved for this machine",
     Event.MANIFEST: "{host}: the changed {file} is accepted (sha256 {is}, was {was})",
     Event.OUTCOME_CHECKED: "the hosts were asked how the run ended",

@@ -49,7 +49,7 @@ from runbook.runs.run_history import RunHistory
 from runbook.undelete.note_ids import DELETED_TWICE, MEANWHILE, OTHER_CLUSTER
 from runbook.view.preview.changed_objects import describe_namespaces
 from runbook.view.preview.follow_up import ClusterAddOns, describe_task, find_api_host, list_follow_up_tasks
-from runbook.view.report import attempts, data_loss, hazard_tasks, other_ca
+from runbook.view.report import attempts, data_loss, edit_tasks, hazard_tasks, other_ca
 from runbook.view.report.loss_text import describe_loss
 
 LASTING_CHECKS = {reference_of_check(check) for check in (check_ids.MEMBERS, check_ids.PEERS)}
@@ -85,15 +85,18 @@ def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, 
         RunInputs(history.run_id, absent=tuple(history.absent), generation=history.generation), history.header
     )
     always = list_follow_up_tasks(plan, inputs, _find_add_ons(history)) if plan else []
+    api_host = find_api_host(plan, inputs) if plan else None
     return [
+        *edit_tasks.list_urgent_tasks(history, api_host),
         *own_steps.manual_tasks(history, plan),
         *_salvage_tasks(history),
-        *hazard_tasks.list_tasks(history, find_api_host(plan, inputs) if plan else None),
+        *hazard_tasks.list_tasks(history, api_host),
         *other_ca.list_tasks(history, plan),
         *always,
         *_growth_tasks(history),
         *_tasks_from_checks(history),
         *_cluster_api_tasks(history),
+        *edit_tasks.list_optional_tasks(history, api_host),
     ]
 
 
@@ -290,6 +293,7 @@ def document(history: RunHistory, plan: Plan | None) -> dict[str, Any]:
     return {
         "lost": data_loss.find_run_loss(history).document(),
         "stakes": stakes.latest_stakes(history).to_stored(),
+        "edits": edit_tasks.document(history) if has_restored(history) else [],
         "follow_up": list_manual_tasks(history, plan),
         "open_warnings": list_open_warnings(history),
         "kept_snapshot": _kept_snapshot(history),
@@ -306,7 +310,10 @@ def _kept_snapshot(history: RunHistory) -> dict[str, str] | None:
 
 def format_tasks_and_warnings(history: RunHistory, plan: Plan | None) -> list[str]:
     """Return the work by hand and the open warnings, for the end of a command."""
-    lines = _format_tasks(history, plan)
+    lines: list[str] = []
+    for number, sentence in enumerate(edit_tasks.describe_edits(history) if has_restored(history) else ()):
+        lines += _format_labelled("" if number else "Protected:", sentence)
+    lines += _format_tasks(history, plan)
     for number, open_warning in enumerate(_warnings_to_read(history)):
         lines += _format_labelled("" if number else "Warnings:", f"! {describe_warning(open_warning)}")
     return lines
@@ -315,7 +322,7 @@ def format_tasks_and_warnings(history: RunHistory, plan: Plan | None) -> list[st
 def count_tasks_and_warnings(history: RunHistory, plan: Plan | None) -> str:
     """Count what :func:`format_tasks_and_warnings` has, for a screen from which it has scrolled away."""
     counts = []
-    if tasks := list_manual_tasks(history, plan):
+    if tasks := edit_tasks.shorten_for_screen(list_manual_tasks(history, plan), history.run_id):
         counts.append(f"{plural(len(tasks), 'task')} to do by hand")
     if still_open := _warnings_to_read(history):
         counts.append(plural(len(still_open), "warning"))
@@ -349,7 +356,7 @@ def format_summary(history: RunHistory) -> list[str]:
 
 def _format_tasks(history: RunHistory, plan: Plan | None) -> list[str]:
     lines: list[str] = []
-    for number, task in enumerate(list_manual_tasks(history, plan), 1):
+    for number, task in enumerate(edit_tasks.shorten_for_screen(list_manual_tasks(history, plan), history.run_id), 1):
         rows = _format_labelled("Do by hand:" if number == 1 else "", f"{number}. {describe_task(task)}")
         lines += map(without_backticks, rows)
         if task["command"]:

@@ -11,12 +11,14 @@ from runbook.base.state_directory import state_path
 from runbook.comparison.amount import Counted, PartlyCounted, Uncounted, add_gaps, describe_gap, objects_found
 from runbook.comparison.changes import VERBS
 from runbook.comparison.count import CountedObjects, LossCount, OtherCluster, name_loss_list, parse_newer_copies
-from runbook.comparison.hazards import ACCESS_BACK, ACCESS_CHANGED, parse_hazards
+from runbook.comparison.hazards import ACCESS_BACK, ACCESS_CHANGED, JOBS_RUN_AGAIN, parse_hazards
+from runbook.comparison.protection.remaining import apply_edits
 from runbook.guidance import stakes
 from runbook.guidance.before_the_run import hosts_with_other_data
 from runbook.guidance.outage import may_have_second_cluster
 from runbook.guidance.run_selection import ENDED_STATES
 from runbook.model import check_ids
+from runbook.model.edits import NO_EDITS
 from runbook.model.finding import Finding, Severity
 from runbook.model.generation import OLD_DATA
 from runbook.model.plan import NewerCopy
@@ -181,6 +183,10 @@ def find_run_loss(history: RunHistory) -> RunLoss:
     # What a count could not see may still be a hazard that the first checks have named.
     hazards = {**({} if isinstance(count.amount, Counted) else first.hazards), **count.hazards}
     hazards |= parse_hazards(result.data for result in checked if result.check != check_ids.WHAT_IS_LOST)
+    if JOBS_RUN_AGAIN.id in count.hazards and final:  # the count has seen what has happened since the checks
+        hazards[JOBS_RUN_AGAIN.id] = count.hazards[JOBS_RUN_AGAIN.id]
+    if history.edits != NO_EDITS or history.has_begun_to_replace_data:
+        hazards = apply_edits(hazards, history.edits, history.unwritten_transactions or ())
     notes = [result.saw for result in newest if not final or _adds_to_final_count(result)]
     found = objects_found(amount)
     has_writes = bool(found and (found.created or found.changed))

@@ -137,6 +137,9 @@ Encryption:
 RestoreNeeded WhatIsLost:
   rollback: Its own question says what is discarded.
   repairs: It keeps the data that the cluster serves.
+Protection:
+  rollback: It brings the old data back exactly as it was.
+  repairs: It keeps the data that the cluster serves.
 NewerData:
   restores: WhatIsLost, and the rollback's question, name the writes that are lost.
   restart renewCertificates clearAlarm prepareRestore fence: It sets no data aside.

@@ -15,6 +15,7 @@ from runbook.model.plan import RunsAs
 from runbook.model.states import StepState
 from runbook.model.step import EMPTY_PROBE, Command, Step, Target
 from runbook.operate.nodes.absent_hosts import require_api_servers_stopped
+from runbook.procedures.etcd.steps.protect import with_edit_steps
 from runbook.procedures.registry import RESTORE, procedure_for_plan, procedure_of_run
 from runbook.runs.run_history import RunHistory
 from runbook.supervisors.base import EditingSupervisor
@@ -92,8 +93,8 @@ def test_with_another_supervisor_no_step_handles_a_pod(entries: str, monkeypatch
 def test_a_restore_of_units_handles_no_pod_and_has_the_same_steps() -> None:
     made = replace(plan(apis=1), runs_as=RunsAs("systemd", "systemd", "etcd.service"))
     procedure, targets = procedure_for_plan(made), [Target(made, RUN_INPUTS, node) for node in made.nodes]
-    assert [step.id() for step in procedure.steps] == [step.id() for step in RESTORE.steps]
-    assert procedure_of_run({"procedure": procedure.name}) is procedure is not RESTORE
+    assert [step.id() for step in procedure.steps] == [step.id() for step in with_edit_steps(RESTORE).steps]
+    assert procedure_of_run({"procedure": procedure.name, "protects": True}) is procedure
     sent = {
         word for step in procedure.steps for target in step.select_targets(targets, ()) for word in words(step, target)
     }

@@ -5,6 +5,7 @@ import subprocess
 import pytest
 
 from runbook.procedures.etcd import scripts
+from runbook.procedures.etcd.outage_questions import ANY_OBJECT, ONLY_LEASES
 from tests.support.wal import Files, proto, put
 
 PREALLOCATED = 1 << 16
@@ -46,17 +47,23 @@ def log(tmp_path):
 def test_only_a_write_after_the_saved_log_position_counts(tmp_path, log, happen, is_written):
     position = ask(scripts.LOG_POSITION, tmp_path)
     save(happen(log), tmp_path)
-    assert ask(scripts.LOG_WRITES, tmp_path, *position) == ["written"] * is_written
+    assert ask(scripts.LOG_WRITES, tmp_path, ANY_OBJECT, *position) == ["written"] * is_written
 
 
 def test_without_a_position_the_whole_log_counts(tmp_path, log):
-    assert ask(scripts.LOG_WRITES, tmp_path) == ["written"]
+    assert ask(scripts.LOG_WRITES, tmp_path, ANY_OBJECT) == ["written"]
+
+
+def test_beside_the_runs_own_edits_only_the_lease_of_an_api_server_counts(tmp_path, log):
+    assert ask(scripts.LOG_WRITES, tmp_path, ONLY_LEASES) == []
+    save(log.entry(3, 1, put("/registry/masterleases/10.0.1.10")), tmp_path)
+    assert ask(scripts.LOG_WRITES, tmp_path, ONLY_LEASES) == ["written"]
 
 
 def test_a_log_that_is_half_moved_away_shows_no_write(tmp_path, log):
     position = ask(scripts.LOG_POSITION, tmp_path)
     (tmp_path / log.name).unlink()
-    assert ask(scripts.LOG_WRITES, tmp_path, *position) == []
+    assert ask(scripts.LOG_WRITES, tmp_path, ANY_OBJECT, *position) == []
 
 
 def test_another_log_with_the_same_names_counts_whole(tmp_path, log):
@@ -64,8 +71,8 @@ def test_another_log_with_the_same_names_counts_whole(tmp_path, log):
     other = tmp_path / "other"
     other.mkdir()
     save(log, other)
-    assert ask(scripts.LOG_WRITES, other, *position) == ["written"]
+    assert ask(scripts.LOG_WRITES, other, ANY_OBJECT, *position) == ["written"]
 
 
 def test_a_member_without_data_has_no_position_and_no_write(tmp_path):
-    assert ask(scripts.LOG_POSITION, tmp_path / "gone") == ask(scripts.LOG_WRITES, tmp_path / "gone") == []
+    assert ask(scripts.LOG_POSITION, tmp_path / "gone") == ask(scripts.LOG_WRITES, tmp_path / "gone", ANY_OBJECT) == []

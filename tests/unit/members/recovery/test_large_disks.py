@@ -283,7 +283,7 @@ def test_writes_that_an_alarm_has_refused_do_not_move_a_deletion(host):
 def test_the_nodes_come_without_the_database(dead, host, most):
     disk = host.disk(dead.data)
     with tempfile.TemporaryFile() as out:
-        disk.download_keys(disk.database_path, "/registry/minions/", out)
+        disk.download_keys(disk.database_path, ["/registry/minions/"], out)
         assert [node.name for node in read_nodes(out)] == ["w2"]
     assert host.spent() < most
 

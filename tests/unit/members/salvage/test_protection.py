@@ -8,10 +8,10 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.cluster.kubeadm_objects import PHASES
+from runbook.etcd_files.objects import editing
 from runbook.etcd_files.objects.decoding import decode
 from runbook.etcd_files.objects.encryption import PROVIDERS, EncryptionKey, decrypt
 from runbook.etcd_files.wal.records import encode_message
-from runbook.members.salvage import editing
 from tests.support.objects import run_command
 from tests.unit.members.salvage.disks import History
 
@@ -115,11 +115,14 @@ def test_an_edit_of_protobuf_changes_nothing_else():
         encode_message(b"v1", b"PersistentVolume"), encode_message(owners, encode_message(0, 0, 0, 0, b"Delete"))
     )
     found = decode(
-        editing.with_annotation(editing.with_retain_policy(editing.without_owners(volume, {"gone"})), "a", "b")
+        editing.with_annotation(
+            editing.with_retain_policy(editing.without_owners(volume, {"gone"}), "Delete"), "a", "b"
+        )
     )
     edited = found.body
+    annotations = {"runbook/reclaim-policy": "Delete", "a": "b"}
     assert found.unknown == [(".metadata.#99", b"new")]
-    assert edited["metadata"] == {"ownerReferences": [{"uid": "there"}], "annotations": {"a": "b"}}
+    assert edited["metadata"] == {"ownerReferences": [{"uid": "there"}], "annotations": annotations}
     assert edited["spec"] == {"persistentVolumeReclaimPolicy": "Retain"}
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from runbook.etcd_files.objects.encryption import EncryptionKey, parse_keys
 from runbook.hosts.connecting import enter_lab
@@ -18,14 +18,15 @@ from runbook.supervisors.registry import supervisor
 def read_encryption_keys(ask: Callable[[Command], Result], path: str) -> list[EncryptionKey]:
     """Return the keys in a host's file; none if it cannot be read. The caller names the objects that need them."""
     try:
-        return parse_keys(ask(Command(("cat", "--", path), changes=False)).out.encode())
+        return parse_keys(ask(Command(("cat", "--", path), changes=False, secret_output=True)).out.encode())
     except ValueError:
         return []
 
 
-def find_encryption_keys(plan: Plan) -> list[EncryptionKey]:
+def find_encryption_keys(plan: Plan, absent: Collection[str] = ()) -> list[EncryptionKey]:
     """Return the keys of the first host that has any."""
-    return next(filter(None, (_read_api_server_keys(Target(plan, RunInputs(), node)) for node in plan.api_hosts)), [])
+    targets = [Target(plan, RunInputs(), node) for node in plan.api_hosts if node.name not in absent]
+    return next(filter(None, map(_read_api_server_keys, targets)), [])
 
 
 def _read_api_server_keys(target: Target) -> list[EncryptionKey]:

@@ -1,0 +1,70 @@
+"""Read what the choice of edits needs, and make that choice. The dry run and the run both do it here."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import IO
+
+from runbook.base.errors import Refused
+from runbook.checks.facts.host import bundled_control_plane
+from runbook.comparison.protection.choice import choose_edits, list_candidates
+from runbook.comparison.protection.stored_objects import NAMESPACES, RestoredObjects, StoredObject
+from runbook.comparison.protection.transactions import PackedEdits, pack_edits
+from runbook.etcd_files.format.protobuf import parse_uid_and_creation
+from runbook.etcd_files.objects.encryption import EncryptionKey
+from runbook.members.recovery.rebuild import open_database, refusing_damage
+from runbook.members.replaced_objects import ReplacedObjects, read_replaced_objects
+from runbook.model.edits import ChosenEdits
+from runbook.model.plan import Plan
+from runbook.model.step import RunInputs, Target
+from runbook.model.transport import Hosts
+from runbook.supervisors.encryption_keys import find_encryption_keys
+from runbook.supervisors.kubeadm import fit
+
+
+def choose_edits_for(snapshot: IO[bytes], plan: Plan, inputs: RunInputs, hosts: Hosts) -> PackedEdits:
+    """Return the edits of this snapshot, given what the hosts have now. Nothing is changed."""
+    try:
+        with refusing_damage():
+            restored = RestoredObjects(open_database(snapshot), partial(_read_keys, plan, inputs))
+            candidates = list_candidates(restored)
+            replaced = _read_replaced(restored, candidates, plan, inputs, hosts)
+            planned, doubts = choose_edits(restored, candidates, replaced.values if replaced else None)
+    except Refused as error:
+        return PackedEdits(ChosenEdits(failure=error.message))
+    return pack_edits(planned, ChosenEdits(doubts=tuple(doubts), compared_with=replaced.member if replaced else ""))
+
+
+def _read_keys(plan: Plan, inputs: RunInputs) -> Sequence[EncryptionKey]:
+    if not plan.fresh_hosts:
+        return find_encryption_keys(plan, inputs.absent)
+    control_plane = bundled_control_plane(plan)
+    return fit.encryption_keys(control_plane) if control_plane else ()
+
+
+def _read_replaced(
+    restored: RestoredObjects, candidates: Sequence[StoredObject], plan: Plan, inputs: RunInputs, hosts: Hosts
+) -> ReplacedObjects | None:
+    if plan.fresh_hosts or not candidates:
+        return None
+    kube_system = restored.find(NAMESPACES, "kube-system")
+    wanted = defaultdict(list)
+    for stored in filter(None, (kube_system, *candidates)):
+        wanted[restored.prefix_of_kind(stored.kind)].append(stored.key)
+    members = [Target(plan, inputs, node) for node in plan.members if node.name not in inputs.absent]
+    return read_replaced_objects(members, hosts, wanted, partial(_is_same_cluster, restored, kube_system))
+
+
+def _is_same_cluster(
+    restored: RestoredObjects, kube_system: StoredObject | None, values: Mapping[bytes, bytes]
+) -> bool:
+    """Return False for an empty cluster, and for one with another UID. Neither knows the snapshot's objects."""
+    if kube_system is None or kube_system.key not in values:
+        return bool(values)
+    try:
+        sides = [restored.decrypt(kube_system.key, value) for value in (kube_system.value, values[kube_system.key])]
+    except Refused:
+        return True  # each Job and CronJob is still recognised by its own UID
+    return parse_uid_and_creation(sides[0]) == parse_uid_and_creation(sides[1])

@@ -1,0 +1,83 @@
+"""List the edits that the run would make to protect volumes and finished Jobs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from runbook.checks.edit_choice import choose_edits_for
+from runbook.checks.hazard_findings import warn_of_hazard
+from runbook.checks.preflight.snapshot_content import ContentCheck, content_in, path_on_this_machine
+from runbook.checks.surveyed import ExaminingCheck
+from runbook.comparison.hazards import ABOUT, HAZARDS, JOBS_RUN_AGAIN, parse_hazards
+from runbook.comparison.protection.remaining import apply_edits
+from runbook.comparison.protection.wording import describe_edit
+from runbook.etcd_files.format.content import Content
+from runbook.hosts.commands import is_member
+from runbook.members.replaced_objects import page_question
+from runbook.model import check_ids
+from runbook.model.check import Answers
+from runbook.model.edits import CRON_JOBS, VOLUMES, ChosenEdits
+from runbook.model.finding import Finding, Rank, Severity
+from runbook.model.plan import Plan
+from runbook.model.step import Command, RunInputs, Target
+from runbook.model.transport import Hosts
+
+
+class Protection(ContentCheck, ExaminingCheck[ChosenEdits | None], id=check_ids.PROTECTION):
+    """Volumes and Jobs that the run edits to prevent harm."""
+
+    advice = "No action is needed. To restore the data exactly as it is, set `spec.restore.protect: false`."
+    severity = Severity.WARNS
+    rank = Rank.DATA
+    always_recorded = True
+    reads_data = True
+
+    def applies(self, plan: Plan) -> bool:
+        """Apply unless the plan wants the data exactly as it is."""
+        return plan.as_restore.protect
+
+    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
+        """Return the question for the present state of the snapshot's volumes, Jobs and CronJobs."""
+        return (
+            [page_question(target, "$FIRST_KEY", "$END")] if is_member(target) and not target.plan.fresh_hosts else ()
+        )
+
+    def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> ChosenEdits | None:
+        """Choose the edits. Return None if the snapshot has no object that could need one, or was not read."""
+        content = content_in(answers)
+        if not content or not (content.unfinished_jobs or content.kinds.keys() & {VOLUMES, CRON_JOBS}):
+            return None
+        with path_on_this_machine(plan).open("rb") as snapshot:
+            return choose_edits_for(snapshot, plan, inputs, hosts).chosen
+
+    def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+        """Report the edits. The run chooses them again directly before its outage, unless none is possible."""
+        chosen = self.examine_result(answers)
+        if chosen is None:
+            yield self.ok("", "the snapshot has no volume, CronJob or unfinished Job", {"needless": True})
+            return
+        saw = "; ".join(map(describe_edit, chosen.edits)) or "no object is known to need an edit"
+        yield self.ok("", saw, chosen.to_stored())
+        if chosen.failure:
+            saw = f"the snapshot's volumes and Jobs cannot be examined, so none is protected: {chosen.failure}"
+            yield self.warns("", saw, "use another snapshot, or check these objects as soon as the API answers")
+        for hazard_id, objects in apply_edits({}, chosen).items():
+            if hazard_id != JOBS_RUN_AGAIN.id:  # `correct_for_edits` joins that one with the comparison's
+                yield warn_of_hazard(self, HAZARDS[hazard_id], objects.names, objects.count)
+
+
+def correct_for_edits(findings: Sequence[Finding]) -> list[Finding]:
+    """Return the findings, with the warning about Jobs that may run again as it is after the run's edits."""
+    own_data = (finding.data for finding in findings if finding.check == Protection.id())
+    stored = next((data for data in own_data if "edits" in data), None)
+    if stored is None:
+        return list(findings)
+    hazards = apply_edits(parse_hazards(finding.data for finding in findings), ChosenEdits.from_stored(stored))
+    others = [finding for finding in findings if finding.data.get(ABOUT) != JOBS_RUN_AGAIN.id]
+    jobs = hazards.get(JOBS_RUN_AGAIN.id)
+    if jobs is None:
+        return others
+    corrected = warn_of_hazard(Protection(), JOBS_RUN_AGAIN, jobs.names, jobs.count)
+    check = next((finding.check for finding in findings if finding.data.get(ABOUT) == JOBS_RUN_AGAIN.id), None)
+    return [*others, replace(corrected, check=check or corrected.check)]

@@ -1,0 +1,34 @@
+"""After the restore, check that every edit of a volume or a Job was written."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from runbook.base.text import list_first_few, plural
+from runbook.model.check import UNVERIFIED_RESULT, Answers, Check
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.step import RunInputs
+
+MAX_NAMES = 20
+
+
+class EditsWritten(Check, id="EditsWritten"):
+    """The edits of volumes and Jobs were written."""
+
+    advice = "Do the tasks under `Do by hand` for these objects at once, and then type `runbook finish --accept`."
+    guards = UNVERIFIED_RESULT
+    skip_on_catch_up = True
+
+    def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Judge by what the host has reported. The objects themselves may have changed since the API answers."""
+        edits = inputs.edits.edits
+        if inputs.edits.transaction_count and inputs.unwritten_transactions is None:
+            saw = "it is unknown whether the edits of volumes and Jobs were written: no host has reported that"
+            yield self.blocks("", saw, "make sure that all hosts answer, then type `runbook resume`")
+        elif unwritten := inputs.edits.select_unwritten(inputs.unwritten_transactions or ()):
+            names = list_first_few([edit.object_name for edit in unwritten], MAX_NAMES)
+            saw = f"these objects could not be edited, so Kubernetes may erase them or run them again: {names}"
+            yield self.blocks("", saw, "do their tasks under `Do by hand` at once, then type `runbook finish --accept`")
+        else:
+            yield self.ok("", f"{plural(len(edits), 'edit was', 'edits were')} written" if edits else "none was needed")

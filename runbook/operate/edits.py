@@ -1,0 +1,114 @@
+"""The edits of one engine: choose them before the outage, hand them to their step, and learn what was written.
+
+The journal gets only the objects' names. Their values stay in memory until each member's host has them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+
+from runbook.base.debug_log import logger
+from runbook.base.errors import RunbookError
+from runbook.base.untrusted import parse_digits
+from runbook.checks.edit_choice import choose_edits_for
+from runbook.cluster.commands import path_in_run_dir
+from runbook.comparison.protection.transactions import PackedEdits
+from runbook.engine.probing import ask_once
+from runbook.engine.run_handle import RunHandle
+from runbook.hosts.commands import read_only_command
+from runbook.hosts.upload import SourceError
+from runbook.members.recovery.disks import HostDisk
+from runbook.model import check_ids
+from runbook.model.edits import NO_EDITS, UNWRITTEN_FILE, ChosenEdits
+from runbook.model.events import Event
+from runbook.model.states import FINISHED
+from runbook.model.step import Action, Effect, Step, Upload
+from runbook.operate.snapshots.run_snapshot import open_run_snapshot
+
+
+def choose_from_hosts(run: RunHandle) -> PackedEdits:
+    """Return the edits for the run's snapshot and the data that the hosts have now. This never stops a run."""
+    member = run.executor.members[0]
+    try:
+        with contextlib.ExitStack() as stack:
+            snapshot = open_run_snapshot(member, stack.enter_context(contextlib.closing(HostDisk(member))), stack)
+            return choose_edits_for(snapshot, run.plan, run.inputs, run.hosts)
+    except (RunbookError, SourceError, OSError) as error:
+        failure = error.message if isinstance(error, RunbookError) else str(error)
+    except Exception as error:
+        logger().error("choosing the edits failed", error=type(error).__name__)  # its text may quote an object
+        failure = f"runbook has a bug ({type(error).__name__})"
+    return PackedEdits(ChosenEdits(failure=failure))
+
+
+class RunEdits:
+    """``choose`` reads the snapshot and the hosts, and returns the edits."""
+
+    def __init__(self, active_run: RunHandle, choose: Callable[[], PackedEdits]) -> None:
+        self._active_run = active_run
+        self._choose = choose
+        self._packed = PackedEdits(NO_EDITS)
+
+    def prepare_for(self, step: Step) -> None:
+        """Choose the edits before their step copies them. Once they are written, journal the outcome."""
+        history = self._active_run.history
+        if Effect.STAGES_EDITS in step.effects:
+            self._record_choice(step)
+            return
+        were_written = bool(history.edits.sha256) and history.state_of_effect(Effect.WRITES_EDITS) in FINISHED
+        if were_written and history.unwritten_transactions is None:
+            self._record_outcome()
+
+    def add_content(self, actions: Mapping[str, Sequence[Action]]) -> Mapping[str, Sequence[Action]]:
+        """Return the actions, with the edited objects as the content of their upload."""
+
+        def fill(action: Action) -> Action:
+            if isinstance(action, Upload) and action.sha256 == self._packed.chosen.sha256:
+                return replace(action, content=self._packed.content)
+            return action
+
+        if not self._packed.content:
+            return actions
+        return {host: list(map(fill, host_actions)) for host, host_actions in actions.items()}
+
+    def _record_choice(self, staging_step: Step) -> None:
+        run = self._active_run
+        history = run.history
+        first_look = next((finding.data for finding in history.findings if finding.check == check_ids.PROTECTION), {})
+        if first_look.get("needless"):
+            return
+        packed = self._choose()
+        chosen = packed.chosen
+        if not chosen.compared_with:  # what an earlier look has found must not be dropped in silence
+            if self._is_staged(staging_step):
+                return
+            chosen = chosen.with_unwritten(history.edits.edits or ChosenEdits.from_stored(first_look).edits)
+        self._packed = packed
+        if chosen != history.edits:
+            run.journal.append(Event.EDITS_CHOSEN, chosen.to_stored())
+            run.rebind()
+
+    def _is_staged(self, staging_step: Step) -> bool:
+        """Return True if every member's host has the edits that an earlier engine has chosen."""
+        run = self._active_run
+        probes = {target.name: staging_step.done(target) for target in run.executor.targets_of(staging_step)}
+        return bool(probes) and all(answer.is_yes for answer in ask_once(run.hosts, probes).values())
+
+    def _record_outcome(self) -> None:
+        """Ask the hosts that wrote the edits. If none answers, that is tried again before the next step."""
+        run = self._active_run
+        writers = run.history.last_change(run.history.step_with_effect(Effect.WRITES_EDITS)).saw
+        questions = {
+            target.name: [read_only_command("cat", "--", path_in_run_dir(target, UNWRITTEN_FILE))]
+            for target in run.executor.members
+            if target.name in writers
+        }
+        for (answer,) in run.hosts.ask(questions).values():
+            label, _, rest = answer.out.partition(":")
+            numbers = [parse_digits(word) for word in rest.split()]
+            if answer.ok and label == "unwritten" and None not in numbers:
+                run.journal.append(Event.EDITS_WRITTEN, {"unwritten": numbers})
+                run.rebind()
+                return

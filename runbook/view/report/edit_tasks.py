@@ -1,0 +1,89 @@
+"""The edits of the restored objects in the result, and the task that each one gives."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from runbook.base.plain_data import to_plain
+from runbook.base.text import plural, printable
+from runbook.comparison.protection.wording import Task, describe_edit, task_after_edit, task_after_failure
+from runbook.model.edits import Edit
+from runbook.model.generation import OLD_DATA
+from runbook.model.step import Target
+from runbook.runs.run_history import RunHistory
+from runbook.view.preview.follow_up import format_kubectl_command
+
+AFTER_EDIT = "after-edit"
+AFTER_FAILURE = "edit-not-written"
+"""The IDs of the tasks."""
+MAX_ON_SCREEN = 5
+"""Edits that a screen shows with their tasks. Nearly every CronJob of a cluster has one."""
+
+
+def _split_edits(history: RunHistory) -> tuple[list[Edit], list[Edit]]:
+    """Return the edits that were written, and those that were not. The old data has none."""
+    if history.generation.data_to_restore == OLD_DATA:
+        return [], []
+    unwritten = history.edits.select_unwritten(history.unwritten_transactions or ())
+    left_out = set(unwritten)
+    return [edit for edit in history.edits.edits if edit not in left_out], unwritten
+
+
+def document(history: RunHistory) -> list[dict[str, Any]]:
+    """Return each edit for programs, once the data with the edits serves."""
+    written, unwritten = _split_edits(history)
+    return [
+        {**to_plain(edit), "written": is_written}
+        for edits, is_written in ((written, True), (unwritten, False))
+        for edit in edits
+    ]
+
+
+def describe_edits(history: RunHistory) -> list[str]:
+    """Return a sentence for each of the first edits that were written, and count the others."""
+    written, _ = _split_edits(history)
+    sentences = [printable(describe_edit(edit)) for edit in written[:MAX_ON_SCREEN]]
+    if further := written[MAX_ON_SCREEN:]:
+        sentences.append(f"and {plural(len(further), 'more edit')}")
+    return sentences
+
+
+def list_urgent_tasks(history: RunHistory, api_host: Target | None) -> list[dict[str, str]]:
+    """Return the tasks for the objects that the run could not protect."""
+    _, unwritten = _split_edits(history)
+    tasks = [_place_task(AFTER_FAILURE, task_after_failure(edit), api_host) for edit in unwritten]
+    if history.edits.failure and history.generation.data_to_restore != OLD_DATA:
+        why = (
+            "check at once that each PersistentVolume without a claim has the reclaim policy Retain, and that no Job "
+            f"runs a second time; runbook could not examine them: {history.edits.failure}"
+        )
+        tasks.append(_place_task(AFTER_FAILURE, Task("", why, (("get", "persistentvolumes,jobs", "-A"),)), api_host))
+    return tasks
+
+
+def list_optional_tasks(history: RunHistory, api_host: Target | None) -> list[dict[str, str]]:
+    """Return, for each edit that was written, how to undo it or how to run its Job again."""
+    written, _ = _split_edits(history)
+    return [_place_task(AFTER_EDIT, task_after_edit(edit), api_host) for edit in written]
+
+
+def shorten_for_screen(tasks: Sequence[dict[str, str]], run_id: str) -> list[dict[str, str]]:
+    """Return all tasks of a run, with one task in place of those for the edits that a screen does not show."""
+    further = [index for index, task in enumerate(tasks) if task.get("id") == AFTER_EDIT][MAX_ON_SCREEN:]
+    if not further:
+        return list(tasks)
+    why = f"read the tasks for {plural(len(further), 'more edit')} in the report"
+    summary = {"why": why, "on": "", "command": f"runbook report {run_id}", "when": ""}
+    return [*tasks[: further[0]], summary, *tasks[further[-1] + 1 :]]
+
+
+def _place_task(task_id: str, task: Task, api_host: Target | None) -> dict[str, str]:
+    commands = [format_kubectl_command(api_host, *words) for words in task.kubectl] if api_host else []
+    return {
+        "id": task_id,
+        "why": printable(task.why),
+        "on": api_host.name if api_host else "",
+        "command": printable(" | ".join(commands)),
+        "when": task.when,
+    }

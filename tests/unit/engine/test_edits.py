@@ -1,0 +1,122 @@
+"""The edits of restored objects, through a run on the fake hosts."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from runbook.checks.verify.edits import EditsWritten
+from runbook.model.step import Phase
+from runbook.procedures.registry import procedure_for_plan, procedure_of_run
+from runbook.procedures.replay import replay
+from tests.fake import own_steps
+from tests.fake.sessions import NOTHING_TO_EDIT, Simulation, plan
+from tests.fake.sweep import no_checks
+from tests.support.protection import BEFORE, JOB, PASSWORD, RUNNING, SINCE, VOLUME, choose, job
+
+BOTH = {1, 2}
+"""The transactions of the volume, and of the Job with its pod."""
+
+
+@pytest.fixture
+def simulation():
+    no_checks()
+    return Simulation(plan(), edits=choose(BEFORE, SINCE).packed)
+
+
+def list_blocking(simulation):
+    engine = simulation.engine()
+    return [finding for finding in EditsWritten().judge(engine.plan, engine.inputs, {}) if finding.is_blocking]
+
+
+def list_commands(simulation, step):
+    return [line["host"] for line in simulation.lines if line["event"] == "begin" and line["step"] == step]
+
+
+def test_one_member_writes_the_edits_before_any_api_server_starts(simulation):
+    assert simulation.session("forward") == "complete"
+    assert simulation.world.applied_transactions == BOTH
+    assert list_commands(simulation, "WriteEdits") == ["m1"]
+    assert simulation.faults(restored=True) == []
+    assert list_blocking(simulation) == []
+
+
+def test_the_journal_has_no_content_of_an_object(simulation):
+    simulation.session("forward")
+    assert PASSWORD.encode() in simulation.edits.content
+    assert PASSWORD not in json.dumps(simulation.lines)
+
+
+def test_without_edits_no_host_is_asked_or_changed_for_them():
+    no_checks()
+    simulation = Simulation(plan(), edits=NOTHING_TO_EDIT)
+    assert simulation.session("forward") == "complete"
+    lines = [line for line in simulation.lines if line.get("step") in ("StageEdits", "WriteEdits")]
+    assert [line["saw"] for line in lines] == [{}, {}]
+
+
+def test_an_edit_that_etcd_refuses_is_named_and_the_restore_goes_on(simulation):
+    simulation.world.refused_transactions = {2}
+    assert simulation.session("forward") == "complete"  # the fake runs no check
+    assert simulation.world.applied_transactions == {1}
+    (finding,) = list_blocking(simulation)
+    assert JOB in finding.saw
+    assert VOLUME not in finding.saw
+
+
+def test_a_resume_before_the_outage_chooses_again():
+    no_checks()
+    simulation = Simulation(plan(), edits=choose(BEFORE, {**SINCE, JOB: job(RUNNING)}).packed)
+    simulation.until("StageEdits")
+    simulation.edits = choose(BEFORE, SINCE).packed
+    assert simulation.session("forward") == "complete"
+    assert simulation.world.applied_transactions == BOTH
+
+
+@pytest.mark.parametrize("step", ["StageEdits", "StopApiServers", "StartEtcd"])
+def test_the_edits_on_the_hosts_are_written_although_the_old_data_cannot_be_read_any_more(simulation, step):
+    simulation.until(step)
+    simulation.edits = choose(BEFORE, None).packed
+    assert simulation.adopt()
+    assert simulation.session("forward") == "complete"
+    assert simulation.world.applied_transactions == BOTH
+
+
+def test_the_runs_own_writes_are_no_sign_that_clients_have_used_the_data(simulation):
+    simulation.until("WriteEdits")
+    assert simulation.session("backward") == "rolled-back"
+    assert not replay(simulation.lines).generation.is_rollback
+    assert simulation.faults(restored=False) == []
+
+
+def test_another_member_writes_the_edits_if_the_first_one_is_absent(simulation):
+    simulation.until("StartEtcd")
+    assert simulation.session("forward", silent=["m1"], without=["m1"]) == "complete"
+    assert simulation.session("forward") == "complete"
+    assert list_commands(simulation, "WriteEdits") == ["m2"]
+    assert simulation.faults(restored=True) == []
+
+
+def test_a_late_rollback_edits_nothing(simulation):
+    simulation.session("forward")
+    assert simulation.session("backward") == "rolled-back"
+    assert list_commands(simulation, "WriteEdits") == ["m1"]
+    assert list_blocking(simulation) == []
+
+
+def test_the_edits_are_chosen_after_the_plans_own_steps_before_the_outage():
+    steps = procedure_for_plan(replace(plan(), steps=own_steps.STEPS)).steps
+    assert [step.id() for step in steps if step.phase is Phase.PREPARE][-1] == "StageEdits"
+
+
+@pytest.mark.parametrize(
+    "procedure",
+    [
+        pytest.param(procedure_for_plan(replace(plan(), protect=False)), id="protect: false"),
+        pytest.param(procedure_of_run({"procedure": "kubeadm", "version": "0.9.0"}), id="a run of an earlier release"),
+    ],
+)
+def test_a_run_that_does_not_protect_has_no_steps_for_edits(procedure):
+    assert procedure.find_step("WriteEdits") is None
