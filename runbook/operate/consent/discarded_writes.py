@@ -19,7 +19,7 @@ from runbook.comparison.changes import Changes, compare
 from runbook.comparison.count import LossCount
 from runbook.comparison.stamps import Stamps
 from runbook.comparison.summary import summarize
-from runbook.guidance.stakes import latest_stakes
+from runbook.guidance.stakes import accepted_stakes, latest_stakes
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.plan import Plan
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
@@ -79,6 +79,10 @@ def assess_rollback(
     ``source_host`` is the member whose data returns, if that is decided.
     """
     writes = count_discarded(plan, inputs, history, hosts, source_host)
+    return _assess(plan, inputs, history, writes)
+
+
+def _assess(plan: Plan, inputs: RunInputs, history: RunHistory, writes: DiscardedWrites) -> Assessment:
     members = tuple(node.name for node in plan.members if node.name not in inputs.absent)
     stakes = replace(writes.revisions_at_stake, hosts=members, service=writes.service, loss=writes.loss)
     return Assessment(stakes, (), partial(_rollback_question, history, writes))
@@ -90,8 +94,23 @@ def assess_begun_rollback(plan: Plan, inputs: RunInputs, history: RunHistory, ho
     return assess_rollback(plan, inputs, history.before_generation, hosts, source_host)
 
 
+def look_at_begun_rollback(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> Assessment:
+    """Return the same stakes, but leave the old data unread at the first look, unless a question needs its objects."""
+    if accepted_stakes(history):  # a later look may have to say how much more is lost
+        return assess_begun_rollback(plan, inputs, history, hosts)
+    writes = count_discarded(plan, inputs, history.before_generation, hosts, with_objects=False)
+    assessment = _assess(plan, inputs, history.before_generation, writes)
+    return replace(assessment, question=lambda: assess_begun_rollback(plan, inputs, history, hosts).question())
+
+
 def count_discarded(
-    plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts, source_host: str = ""
+    plan: Plan,
+    inputs: RunInputs,
+    history: RunHistory,
+    hosts: Hosts,
+    source_host: str = "",
+    *,
+    with_objects: bool = True,
 ) -> DiscardedWrites:
     """Return what a rollback would change. Reads only. No answer is no reason to refuse the rollback."""
     members = [Target(plan, inputs, node) for node in plan.members if node.name not in inputs.absent]
@@ -117,7 +136,8 @@ def count_discarded(
             return uncounted
         if not newest.has_leader and len(running_members) < len(members):  # a silent member may have later writes
             return uncounted
-        returning = _read_returning_keys(members, history, hosts, source_host) if newest.is_complete else None
+        can_compare = with_objects and newest.is_complete
+        returning = _read_returning_keys(members, history, hosts, source_host) if can_compare else None
         objects = None if returning is None else compare(replaced=newest.keys, served=returning)
         return replace(uncounted, revisions=newest.revision - start_revision, objects=objects)
     return DiscardedWrites()

@@ -102,7 +102,8 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
     if loss.changes is None:
         return fields
     accepted = accepted_stakes(history)
-    if accepted and accepted.revision and accepted.loss:  # without a count, the revision may be another cluster's
+    # Without a count, the revision that a restore has accepted may be another cluster's.
+    if accepted and accepted.revision and (accepted.loss or history.generation.is_rollback):
         fields["unaccepted"] = count_and_name(loss.written_after(accepted.revision))
     counts = {**select_counts(summary), "named": summary["named"]}
     return {**fields, **counts, "member": loss.member, "revision": loss.revision, "details": _describe_changes(summary)}
