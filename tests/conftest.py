@@ -123,6 +123,14 @@ def _no_questions(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture(autouse=True)
+def _no_edits_without_objects(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Fake hosts have no objects to compare a snapshot's with. A module that serves some sets ``SERVES_OBJECTS``."""
+    has_hosts = any(map(request.node.get_closest_marker, ("lab", "real", "vm")))
+    if not (has_hosts or getattr(request.module, "SERVES_OBJECTS", False)):
+        monkeypatch.setattr("runbook.checks.preflight.protection.Protection.examine", lambda *_: None)
+
+
+@pytest.fixture(autouse=True)
 def _no_host_without_a_lab(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Sample plans have the lab's addresses. Outside a lab, those may be somebody's machines."""
     dialled, connect = [], socket.socket.connect

@@ -19,6 +19,7 @@ from tests.support.journal_lines import HEADER, line, step
 from tests.support.protection import BEFORE, JOB, PASSWORD, RUNNING, SINCE, VOLUME, choose, cron_job, job
 from tests.support.snapshot_file import snapshot
 
+SERVES_OBJECTS = True
 DELETED_JOB = "jobs/shop/deleted"
 
 
