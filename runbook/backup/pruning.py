@@ -115,7 +115,7 @@ class Pruner:
                 )
             now = min(now, hosts_time + log_window.MAX_CLOCK_LEAD)
         window = log_window.decide(backup, contents, now, is_clock_confirmed=bool(hosts_time))
-        forks = read_forks(self._store, contents)
+        forks = read_forks(self._store, contents, Forks.for_members(node.peer_urls for node in backup.hosts.members))
         decision = decide(contents, backup.name, backup.keep, now, window.seconds, held, forks)
         if window.doubt and contents.logs:
             as_planned = decide(contents, backup.name, backup.keep, now, backup.follow.keep, held, forks)

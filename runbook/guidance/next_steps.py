@@ -112,8 +112,9 @@ def _advise_restoring_set_aside_data(history: RunHistory, members: Sequence[Targ
     if not os.path.isfile(plan_file):  # the run was adopted, or its file was moved
         plan_file = members[0].plan.file
     wanted = "the rollback" if history.generation.is_rollback else "the restore"
+    without = [word for name in history.absent for word in ("--without", name)]
     return NextStep(
-        command(("runbook", "run", str(plan_file)), {"--snapshot": source}),
+        command(("runbook", "run", str(plan_file), *without), {"--snapshot": source}),
         f"restores the data from before {wanted} of {members[0].inputs.run}, once you have confirmed what is lost",
     )
 

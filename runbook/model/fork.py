@@ -125,11 +125,13 @@ class Forks:
         """Return where this data's branch was cut; None if nothing on record has ended that branch.
 
         Data that was still written after a fork shows that the fork has not ended its branch: the fork was on a clone
-        with the same addresses, or somebody has gone back without a record.
+        with the same addresses, or somebody has gone back without a record. Revisions that the run has itself seen in
+        the replaced data are from before the fork, whatever the clocks say.
         """
         forks = [fork for fork in self.recorded if fork.may_be_of(data.uid)]
         while cut := _Branches(tuple(forks)).find_cut(data):
-            if data.last_write <= cut.fork.at + CLOCK_TOLERANCE:
+            was_seen = data.revision <= cut.fork.replaced_revision
+            if was_seen or data.last_write <= cut.fork.at + CLOCK_TOLERANCE:
                 return cut
             forks.remove(cut.fork)
         return None

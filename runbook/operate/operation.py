@@ -229,7 +229,9 @@ class EtcdOperation(Operation):
 
     def remove_run(self, *, accept: bool = False, discard_kept: bool = False) -> None:
         verification = (current for current in self.active_run.steps if current.step.phase is Phase.VERIFY)
-        if all(current.state in NOT_BEGUN for current in verification):  # otherwise the record was written then
+        was_never_tried = all(current.state in NOT_BEGUN for current in verification)
+        has_failed = any(line["event"] == Event.UNRECORDED for line in self.active_run.history.lines)
+        if (was_never_tried or has_failed) and not self.active_run.history.closed:
             self._fork_recorder.start()
             self._fork_recorder.wait()
         removal.remove_run_files(self.active_run, accept=accept, discard_kept=discard_kept)

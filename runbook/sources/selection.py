@@ -153,6 +153,8 @@ def choose_instead_of_given_up(
     """Return another tool's backup in place of runbook's own, which were all given up. Otherwise raise that error."""
     if not store_files or not store_files.backups:
         raise passed_over
+    if not copy_from_sidecar(newest.name, newest).uid:  # nothing could show that another file is of the same cluster
+        raise passed_over
     try:
         best, choice = choose_foreign_backup(store_files, None, objection=partial(describe_other_cluster, newest))
     except (NoneFits, AllGivenUp):

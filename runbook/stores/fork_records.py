@@ -23,6 +23,8 @@ HOST_DIRECTORY = "forks"
 STORE_SUFFIX = ".fork.json"
 MAX_RECORDS = 100
 """Only so many of the newest records in one place are read."""
+_MAX_FORKS_OF_RUN = 12
+"""A restore and its late rollbacks. Judging a copy takes time that grows with the square of the number of forks."""
 _MAX_BYTES = 1 << 16
 _MAX_TEXT_LENGTH = 120
 
@@ -83,7 +85,10 @@ def parse_record(text: bytes) -> list[Fork]:
         raise LaterRecord(later)
     if format_name != str(formats.FORKS):
         raise ValueError(f"its format is not {formats.FORKS}")
-    return [_parse_fork(fork) for fork in record.children("forks")]
+    forks = record.children("forks")
+    if len(forks) > _MAX_FORKS_OF_RUN:
+        raise ValueError(f"it has more than {_MAX_FORKS_OF_RUN} forks")
+    return [_parse_fork(fork) for fork in forks]
 
 
 def add_records(known: Forks, store: Store, entries: Sequence[StoreEntry]) -> Forks:
@@ -93,7 +98,11 @@ def add_records(known: Forks, store: Store, entries: Sequence[StoreEntry]) -> Fo
     """
     forks: list[Fork] = []
     unused = []
-    for entry in sorted(entries, key=lambda entry: entry.modified_at, reverse=True)[:MAX_RECORDS]:
+    newest_first = sorted(entries, key=lambda entry: entry.modified_at, reverse=True)
+    if len(newest_first) > MAX_RECORDS:
+        problem = f"has {len(newest_first)} records of restores, of which only the newest {MAX_RECORDS} are read"
+        unused.append(UnusedRecord(store.url, problem))
+    for entry in newest_first[:MAX_RECORDS]:
         url = f"{store.url}/{printable(entry.name)}"
         try:
             forks += parse_record(store.read_small(entry.name, _MAX_BYTES))

@@ -11,7 +11,7 @@ import time
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from pathlib import Path
 
@@ -221,7 +221,8 @@ class SnapshotContent(ContentCheck, id=check_ids.SNAPSHOT_CONTENT):
         content_flaws = list(flaws.find_content_flaws(content, is_raw=plan.as_restore.snapshot.allow_missing_trailer))
         for flaw in content_flaws:
             report = self.blocks if flaw.rules_out(Use.RESTORE) else self.warns
-            yield report("", f"{describe_snapshot(plan)}: {flaw.saw}", flaw.do or self.advice)
+            finding = report("", f"{describe_snapshot(plan)}: {flaw.saw}", flaw.do or self.advice)
+            yield replace(finding, data=_describe_for_journal(plan, content))
         if not content.keys:
             return
         version = content.storage_version or content.cluster_version

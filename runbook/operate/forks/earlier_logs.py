@@ -173,6 +173,8 @@ def _list_swaps(forks: Forks, old_data: dict[str, int], current: ChangeLog) -> l
     unexplained = {posixpath.basename(path): _Swap(at, old_data=f"{path}/member") for path, at in old_data.items()}
     swaps = []
     for fork in forks.recorded:
+        if not fork.happened_on(forks.peer_urls):  # a store can be shared with other clusters
+            continue
         old = unexplained.pop(HiddenDirectory.OLD.name_for(generation_tag(fork.run, fork.generation)), None)
         swaps.append(_Swap(fork.at, fork, old.old_data if old else ""))
     swaps = sorted([*swaps, *unexplained.values()], key=lambda swap: swap.at, reverse=True)

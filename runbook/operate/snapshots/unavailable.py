@@ -54,6 +54,20 @@ class SourceUndecided(SnapshotUnavailable):
         return [newer, NextStep(with_source(command, self._trouble.older), "or this, which loses the newer data")]
 
 
+class OnlyGivenUpCopies(SnapshotUnavailable):
+    """Every backup has writes that a restore has given up. The user may still name one."""
+
+    def __init__(self, trouble: AllGivenUp, plan: Plan) -> None:
+        self._offers = trouble.offers
+        best, *_ = self.list_choices(command(("runbook", "run", str(plan.file)), {}))
+        remedy = f"to restore that backup anyway, type: {best.command}"
+        super().__init__(trouble.what, remedy, reference="backups-given-up")
+
+    def list_choices(self, command: str) -> list[NextStep]:
+        """Return this command with each backup that is offered."""
+        return [NextStep(with_source(command, source), note) for source, note in self._offers.items()]
+
+
 @contextlib.contextmanager
 def refusing_if_unavailable(retry_command: str) -> Iterator[None]:
     """Turn SnapshotUnavailable into Refused: nothing has been started."""
@@ -61,7 +75,7 @@ def refusing_if_unavailable(retry_command: str) -> Iterator[None]:
         yield
     except SnapshotUnavailable as error:
         next_steps = [*error.next_steps, NextStep(retry_command, "after fixing the problem")]
-        if isinstance(error, SourceUndecided):
+        if isinstance(error, SourceUndecided | OnlyGivenUpCopies):
             next_steps = error.list_choices(retry_command)
         raise Refused(
             f"spec.snapshot.from: {error}",
@@ -134,12 +148,7 @@ def offering_given_up_copies(plan: Plan) -> Iterator[None]:
     try:
         yield
     except AllGivenUp as error:
-        steps = [
-            NextStep(command(("runbook", "run", str(plan.file)), {"--snapshot": source}), note)
-            for source, note in error.offers.items()
-        ]
-        remedy = f"to restore that backup anyway, type: {steps[0].command}"
-        raise SnapshotUnavailable(error.what, remedy, steps, reference="backups-given-up") from error
+        raise OnlyGivenUpCopies(error, plan) from error
 
 
 def required_store_location(source: Snapshot) -> StoreLocation:

@@ -53,3 +53,8 @@ def test_a_restore_onto_other_members_counts_only_for_those_members():
     on_clone = make_fork(100, hours_ago=1, in_place=False, peer_urls=("https://clone:2380",))
     assert Forks(peer_urls=frozenset({"https://prod:2380"})).add([on_clone]).recorded == ()
     assert Forks(peer_urls=frozenset({"https://clone:2380"})).add([on_clone]).recorded == (on_clone,)
+
+
+def test_a_slow_clock_does_not_bring_back_a_revision_that_the_run_has_replaced():
+    restore = make_fork(100, hours_ago=2, replaced_revision=300)
+    assert Forks().add([restore]).find_giver(DataPoint(300, restore.at + HOUR)) == restore
