@@ -22,7 +22,7 @@ from runbook.operate.snapshots import approved_data
 from runbook.planfile import load as planfile
 from runbook.runs.directory import Run, all_runs
 from tests.fake.hosts import FakeHosts, FaultInjector
-from tests.fake.sessions import SHA256
+from tests.fake.sessions import SHA256, keep_only_counted_data
 from tests.fake.world import World
 from tests.support.errors import next_steps
 from tests.support.events import check_events
@@ -84,13 +84,7 @@ class FakeResponder:
         for module in ("runbook.operate.consent.checking", "runbook.checks.runner"):
             everywhere(self.patch, f"{module}.inspect", inspect)
         everywhere(self.patch, "runbook.base.clock.RealClock", lambda: self.world)
-        keep_set_aside_data = only_copies._keep_set_aside_data
-
-        def unless_never_counted(history, **options):
-            """The fake hosts have no databases to count in. A test that is about the count gives the run one."""
-            return keep_set_aside_data(history, **options) if history.set_aside_writes else ()
-
-        self.patch.setattr(only_copies, "_keep_set_aside_data", unless_never_counted)
+        self.patch.setattr(only_copies, "_keep_set_aside_data", keep_only_counted_data)
         source_sha256 = approved_data.source_sha256
 
         def unless_made_up(plan, *more):

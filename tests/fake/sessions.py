@@ -8,12 +8,13 @@ import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from unittest import mock
 
 from runbook.base.errors import RunbookError
 from runbook.comparison.protection.transactions import PackedEdits
 from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
-from runbook.guidance import host_facts
+from runbook.guidance import host_facts, only_copies
 from runbook.guidance.engine_advice import EngineAdvice
 from runbook.model.edits import NO_EDITS, PROTECTS
 from runbook.model.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, GenerationOptions
@@ -142,6 +143,11 @@ class MemoryJournal(Journal):
         return self.joined
 
 
+def keep_only_counted_data(history, *, is_back, keep=only_copies._keep_set_aside_data):
+    """The fake hosts have no databases to count in. A test that is about the count gives the run one."""
+    return keep(history, is_back=is_back) if history.set_aside_writes else ()
+
+
 @dataclass
 class Simulation:
     """One run in one world, over the lives of its engines."""
@@ -195,7 +201,8 @@ class Simulation:
             engine = self.engine(injector, without, tuple(accepting))
             if what == "finish":
                 self.world.finishing = True
-                engine.operation.remove_run(accept=accept)
+                with mock.patch.object(only_copies, "_keep_set_aside_data", keep_only_counted_data):
+                    engine.operation.remove_run(accept=accept)
             elif what in ("backward", "restored"):
                 engine.roll_back(OLD_DATA if what == "backward" else RESTORED_DATA, "asked")
             else:

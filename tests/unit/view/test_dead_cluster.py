@@ -104,7 +104,8 @@ def test_finish_does_not_claim_to_remove_old_data_that_never_was(state, events):
     lines.append(line("state", 3, to=state, **{"from": "verifying"}))
     history = replay([*lines, *(line(event, 4) for event in events)])
     notes = [command.note for command in run_commands.advice_for_run(history, "r") if command.verb == "finish"]
-    for text in (explanation.describe_meaning(history), finish._format_question(healthy_cluster.PLAN, history), *notes):
+    question = finish._format_question(healthy_cluster.PLAN, history, finish.FinishOptions())
+    for text in (explanation.describe_meaning(history), question, *notes):
         assert "the old data" not in text
 
 
