@@ -46,6 +46,8 @@ ELSEWHERE = {
     "backups-cluster",
     "cluster-in-use",
     "newer-disk",
+    "protection",
+    "edits-written",
     "followed-log-end",
     "new-addresses",
     "signing",

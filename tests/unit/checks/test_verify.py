@@ -80,6 +80,7 @@ def test_a_plan_can_turn_off_the_node_and_pod_checks() -> None:
         "NoSecondCluster",
         "EndpointAnswers",
         "ManifestLinks",
+        "EditsWritten",
         "WorkByHand",
     }
 

@@ -53,7 +53,8 @@ def test_the_only_good_copy_is_asked_about_and_never_offered_for_removal(simulat
     error = roll_back(simulation)
     assert isinstance(error, Refused)
     assert [step.command.split()[-1] for step in error.next[:2]] == ["--keep-uncertain", "--drop-uncertain"]
-    assert "finish" not in {step.verb for step in error.next} | offered(simulation)
+    assert "finish" not in {step.verb for step in error.next}
+    assert "m3" in list_keeping_hosts(simulation)
     assert roll_back(simulation, keep_uncertain=True) == "m3"
     assert "finish" in offered(simulation)
 

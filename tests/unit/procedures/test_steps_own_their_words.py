@@ -7,6 +7,7 @@ from pathlib import Path
 
 import runbook
 from runbook.model.step import Effect
+from runbook.procedures.etcd.steps.protect import with_edit_steps
 from runbook.procedures.registry import sample_procedures
 
 ROOT = Path(runbook.__file__).parent
@@ -25,5 +26,5 @@ def test_no_step_is_named_outside_the_procedures() -> None:
 def test_a_restore_has_a_step_for_every_effect_and_a_repair_begins_no_outage() -> None:
     restore, repair, on_new_machines, *_ = sample_procedures()
     assert {Effect.REPLACES_DATA, Effect.EXPOSES_DATA, Effect.VERIFIES} <= set(on_new_machines.effects)
-    assert set(restore.effects) == set(Effect) - {Effect.STAGES_OBJECTS}
+    assert set(with_edit_steps(restore).effects) == set(Effect) - {Effect.STAGES_OBJECTS}
     assert set(repair.effects) == {Effect.LOCKS, Effect.SAVES_CONFIG, Effect.VERIFIES}
