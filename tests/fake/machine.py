@@ -296,6 +296,7 @@ class FakeHost(Files):
         lines = (self.read(args[0]) or "").splitlines()
         number = (line_number + 1) // 2
         if line_number > len(lines) or not world.answers(self) or number in world.refused_transactions:
+            world.now += world.seconds_per_refusal
             return 1
         is_applied = number in world.applied_transactions
         if "\tput " not in lines[line_number - 1]:

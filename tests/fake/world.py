@@ -37,6 +37,8 @@ class World:
         self.applied_transactions: set[int] = set()
         """The numbers of the transactions of the run's edits that the restored etcd has applied."""
         self.refused_transactions: set[int] = set()
+        self.seconds_per_refusal = 0.0
+        """How long etcdctl waits for a transaction that fails."""
         self.plan = plan
         self.violations: list[str] = []
         self.sums: dict[str, str] = {}

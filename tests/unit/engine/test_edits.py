@@ -8,13 +8,15 @@ from dataclasses import replace
 import pytest
 
 from runbook.checks.verify.edits import EditsWritten
+from runbook.comparison.protection.transactions import MAX_WRITES
 from runbook.model.step import Phase
+from runbook.procedures.etcd.steps import protect
 from runbook.procedures.registry import procedure_for_plan, procedure_of_run
 from runbook.procedures.replay import replay
 from tests.fake import own_steps
 from tests.fake.sessions import NOTHING_TO_EDIT, Simulation, plan
 from tests.fake.sweep import no_checks
-from tests.support.protection import BEFORE, JOB, PASSWORD, RUNNING, SINCE, VOLUME, choose, job
+from tests.support.protection import BEFORE, JOB, PASSWORD, RUNNING, SINCE, VOLUME, choose, job, pod
 
 BOTH = {1, 2}
 """The transactions of the volume, and of the Job with its pod."""
@@ -64,6 +66,20 @@ def test_an_edit_that_etcd_refuses_is_named_and_the_restore_goes_on(simulation):
     (finding,) = list_blocking(simulation)
     assert JOB in finding.saw
     assert VOLUME not in finding.saw
+
+
+def test_writes_that_time_out_do_not_keep_the_api_down():
+    no_checks()
+    pods = {f"pods/shop/pay-{number}": pod() for number in range(8 * MAX_WRITES)}
+    simulation = Simulation(plan(), edits=choose({**BEFORE, **pods}, SINCE).packed)
+    simulation.until("StartEtcd")
+    world = simulation.world
+    world.refused_transactions = set(range(2, simulation.edits.chosen.transaction_count + 1))
+    world.seconds_per_refusal = protect.TRANSACTION_SECONDS
+    began = world.now
+    assert simulation.session("forward") == "complete"
+    assert world.now - began < 180
+    assert set(replay(simulation.lines).unwritten_transactions) == world.refused_transactions
 
 
 def test_a_resume_before_the_outage_chooses_again():

@@ -16,6 +16,8 @@ from runbook.procedures.etcd import host, scripts
 from runbook.procedures.etcd.member_probes import probe_planned_members
 
 TRANSACTION_SECONDS = 15.0
+WRITING_SECONDS = 120
+"""After this time, no further transaction is sent, and the restore goes on."""
 FILES = (EDITS_FILE, f"{EDITS_FILE}.proven", UNWRITTEN_FILE)
 """What both steps leave in the run's directory."""
 
@@ -94,8 +96,9 @@ class WriteEdits(_EditingStep, id="WriteEdits"):
                 path_in_run_dir(target, EDITS_FILE),
                 path_in_run_dir(target, UNWRITTEN_FILE),
                 str(target.inputs.edits.transaction_count or "$TRANSACTIONS"),
+                str(WRITING_SECONDS),
                 *clients.etcdctl(target, timeout=TRANSACTION_SECONDS).unmasked_argv(),
-                timeout=target.plan.timeouts.restore,
+                timeout=max(target.plan.timeouts.restore, 2 * WRITING_SECONDS),
             )
         ]
 
