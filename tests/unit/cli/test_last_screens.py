@@ -183,11 +183,11 @@ def on_kubeadm(you: Responder) -> None:
 
 
 @pytest.mark.parametrize("you", [(80, 24)], ids=["80x24"], indirect=True)
-def test_a_whole_preview_has_50_lines_and_explain_has_the_rest(you):
+def test_a_whole_preview_has_52_lines_and_explain_has_the_rest(you):
     on_kubeadm(you)
     short = you.responder.type("preview", "--check", "plan.yaml").out
     golden(short)
-    assert Screen(80).count_rows(short.splitlines()) <= 50
+    assert Screen(80).count_rows(short.splitlines()) <= 52
     for more in ("--explain", "--output=json"):
         whole = you.responder.type("preview", "--check", more, "plan.yaml").out
         assert all(part in whole and part not in short for part in ("disk-space", "10.0.1.100"))

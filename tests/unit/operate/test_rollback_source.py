@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from runbook.base.errors import Refused, RunbookError, UsageError
-from runbook.guidance import run_commands
+from runbook.guidance import only_copies, run_commands
 from runbook.model.generation import OLD_DATA, GenerationOptions
 from runbook.operate.rollback import RollbackOptions, _require_usable_source
 from runbook.procedures.replay import replay
@@ -39,15 +39,19 @@ def offered(simulation):
     return {step.verb for step in run_commands.advice_for_run(history, history.run_id)}
 
 
+def list_keeping_hosts(simulation):
+    return [keep.host for keep in only_copies.list_keeps(replay(simulation.lines))]
+
+
 def test_a_wiped_node_is_left_out_and_all_figures_are_journalled(simulation):
     simulation.world.alone["m1"] = "/registry/namespaces/default"
     assert roll_back(simulation) == "m2"
     (election,) = (line for line in simulation.lines if line["event"] == "election")
     assert (list(election["figures"]), election["with_data"]) == (["m1", "m2", "m3"], ["m2", "m3"])
-    assert "finish" in offered(simulation)
+    assert list_keeping_hosts(simulation) == []
 
 
-def test_the_only_good_copy_is_asked_about_and_never_offered_for_removal(simulation):
+def test_the_only_good_copy_is_asked_about_and_finish_would_keep_it(simulation):
     simulation.world.alone["m1"] = "/registry/namespaces/default"
     simulation.world.logs_lost.add("m2")
     error = roll_back(simulation)
@@ -56,7 +60,7 @@ def test_the_only_good_copy_is_asked_about_and_never_offered_for_removal(simulat
     assert "finish" not in {step.verb for step in error.next}
     assert "m3" in list_keeping_hosts(simulation)
     assert roll_back(simulation, keep_uncertain=True) == "m3"
-    assert "finish" in offered(simulation)
+    assert list_keeping_hosts(simulation) == []
 
 
 def test_two_real_histories_need_a_choice_and_the_other_one_is_kept(simulation):
@@ -65,7 +69,7 @@ def test_two_real_histories_need_a_choice_and_the_other_one_is_kept(simulation):
     assert [step.command.split()[-2:] for step in error.next[:3]] == [["--from", f"m{number}"] for number in (1, 2, 3)]
     assert roll_back(simulation, source_host="m3") == "m3"
     assert replay(simulation.lines).hosts_with_only_copy == ("m1",)
-    assert "finish" not in offered(simulation)
+    assert list_keeping_hosts(simulation) == ["m1"]
 
 
 def test_the_next_command_keeps_the_earlier_decisions(simulation):
