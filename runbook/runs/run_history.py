@@ -406,6 +406,15 @@ class RunHistory:
         return self.has_effect_begun(Effect.BEGINS_OUTAGE) or self.has_effect_begun(Effect.REPLACES_DATA)
 
     @property
+    def failed_transactions(self) -> Sequence[int]:
+        """The transactions of the edits that are not known to be written, although their step is over."""
+        if self.unwritten_transactions is not None:
+            return self.unwritten_transactions
+        has_ended = self.status in (RunStatus.COMPLETE, RunStatus.UNVERIFIED)
+        is_over = has_ended or self.state_of_effect(Effect.WRITES_EDITS) in FINISHED
+        return range(1, self.edits.transaction_count + 1) if is_over else ()
+
+    @property
     def has_had_files_on_hosts(self) -> bool:
         """True if the run got its directory on every node that takes part."""
         return self.steps.get(self.step_with_effect(Effect.LOCKS)) in (*FINISHED, StepState.UNDONE)

@@ -22,10 +22,10 @@ MAX_ON_SCREEN = 5
 
 
 def _split_edits(history: RunHistory) -> tuple[list[Edit], list[Edit]]:
-    """Return the edits that were written, and those that were not. The old data has none."""
+    """Return the edits that were written, and those that are not known to be. The old data has none."""
     if history.generation.data_to_restore == OLD_DATA:
         return [], []
-    unwritten = history.edits.select_unwritten(history.unwritten_transactions or ())
+    unwritten = history.edits.select_unwritten(history.failed_transactions)
     left_out = set(unwritten)
     return [edit for edit in history.edits.edits if edit not in left_out], unwritten
 

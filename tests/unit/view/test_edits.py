@@ -12,7 +12,7 @@ from runbook.model.plan import Snapshot, Verify
 from runbook.procedures.replay import replay
 from runbook.view.preview import consent
 from runbook.view.report import aftercare
-from runbook.view.report.data_loss import predict_loss
+from runbook.view.report.data_loss import find_run_loss, predict_loss
 from tests.support import protection
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, findings, fixed_answer
 from tests.support.journal_lines import HEADER, line, step
@@ -53,7 +53,9 @@ def predict_hazards(found):
 
 def replay_restore(choice, unwritten=()):
     steps = [step(1, name, to) for name in ("SwapData", "StartApiServers") for to in ("ACTING", "DONE")]
-    edits = [line("edits", 1, **choice.packed.chosen.to_stored()), line("edited", 2, unwritten=list(unwritten))]
+    edits = [line("edits", 1, **choice.packed.chosen.to_stored())]
+    if unwritten is not None:
+        edits.append(line("edited", 2, unwritten=list(unwritten)))
     lines = [line("run", 0, **HEADER), *edits, *steps, line("state", 3, to="complete", **{"from": "outage"})]
     return replay([{**entry, "seq": seq} for seq, entry in enumerate(lines)])
 
@@ -108,6 +110,13 @@ def test_an_edit_that_was_not_written_is_the_first_task():
     assert '"Retain"' in first["command"]
     written = {edit["name"]: edit["written"] for edit in aftercare.document(history, PLAN)["edits"]}
     assert written == {"disk": False, "pay": True}
+
+
+def test_an_edit_whose_outcome_no_host_has_reported_is_not_shown_as_written():
+    history = replay_restore(choose(BEFORE, SINCE), unwritten=None)
+    assert [edit["written"] for edit in aftercare.document(history, PLAN)["edits"]] == [False, False]
+    assert len(list_tasks(history, "edit-not-written")) == 2
+    assert not {"volumes-retained", "jobs-finished"} & set(find_run_loss(history).count.hazards)
 
 
 def test_what_is_unknown_is_a_task():
