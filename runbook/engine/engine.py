@@ -98,6 +98,17 @@ class Engine(ActiveRun):
             if Effect.STAGES_EDITS in step_run.step.effects:
                 self.steps[index] = StepRun(step_run.step, self.executor, StepState.PENDING)
 
+    def _stage_missing_edits(self) -> None:
+        """Choose and copy the edits once more, if the last look before the outage has found further ones."""
+        if self.status is not RunStatus.PREPARING or not self.history.edits.select_unwritten(()):
+            return
+        self._reopen_edits()
+        for staging in self.steps:
+            if Effect.STAGES_EDITS in staging.step.effects and not staging.is_finished:
+                self._prepare_for(staging.step)
+                if not staging.try_to_finish():
+                    self._raise_step_failure(staging)
+
     def _run_pending_steps(self) -> None:
         """Run each unfinished step in order, then release the locks."""
         worker_failures: list[str] = []
@@ -108,6 +119,8 @@ class Engine(ActiveRun):
             if step.is_own and worker_failures:
                 break  # own steps follow only a verification that has passed
             self._look_before(current)
+            if step.phase is Phase.OUTAGE:
+                self._stage_missing_edits()
             self._enter_phase(step.phase)
             self._prepare_for(step)
             if step.is_own:

@@ -99,8 +99,8 @@ class ChosenEdits:
 
     def with_unwritten(self, promised: Sequence[Edit]) -> ChosenEdits:
         """Add those of the promised edits that are missing here. No transaction writes them."""
-        names = {edit.object_name for edit in self.edits}
-        missing = [replace(edit, transactions=()) for edit in promised if edit.object_name not in names]
+        known = {(edit.object_name, edit.becomes) for edit in self.edits}
+        missing = [replace(edit, transactions=()) for edit in promised if (edit.object_name, edit.becomes) not in known]
         return replace(self, edits=(*self.edits, *missing))
 
     def to_stored(self) -> dict[str, Any]:

@@ -26,6 +26,7 @@ from runbook.model.events import Event
 from runbook.model.states import FINISHED
 from runbook.model.step import Action, Effect, Step, Upload
 from runbook.operate.snapshots.run_snapshot import open_run_snapshot
+from runbook.runs.entries import CheckResult, StepChange, entry_of
 
 
 def choose_from_hosts(run: RunHandle) -> PackedEdits:
@@ -61,6 +62,25 @@ class RunEdits:
         if were_written and history.unwritten_transactions is None:
             self._record_outcome()
 
+    def record_late_promises(self) -> None:
+        """Journal as unwritten what a look has listed as protected since the edits were staged, if those lack it.
+
+        Before the outage, the engine then stages the edits again. After the swap, no look sees the replaced data.
+        """
+        run = self._active_run
+        history = run.history
+        is_staged = history.state_of_effect(Effect.STAGES_EDITS) in FINISHED
+        if not is_staged or history.state_of_effect(Effect.REPLACES_DATA) in FINISHED:
+            return
+        staging_step = history.step_with_effect(Effect.STAGES_EDITS)
+        promised = NO_EDITS
+        for entry in map(entry_of, history.lines):
+            if isinstance(entry, StepChange) and entry.step == staging_step:
+                promised = NO_EDITS
+            elif isinstance(entry, CheckResult) and entry.check == check_ids.PROTECTION and "edits" in entry.data:
+                promised = ChosenEdits.from_stored(entry.data)
+        self._record(history.edits.with_unwritten(promised.edits))
+
     def add_content(self, actions: Mapping[str, Sequence[Action]]) -> Mapping[str, Sequence[Action]]:
         """Return the actions, with the edited objects as the content of their upload."""
 
@@ -86,7 +106,11 @@ class RunEdits:
                 return
             chosen = chosen.with_unwritten(history.edits.edits or ChosenEdits.from_stored(first_look).edits)
         self._packed = packed
-        if chosen != history.edits:
+        self._record(chosen)
+
+    def _record(self, chosen: ChosenEdits) -> None:
+        run = self._active_run
+        if chosen != run.history.edits:
             run.journal.append(Event.EDITS_CHOSEN, chosen.to_stored())
             run.rebind()
 

@@ -79,7 +79,9 @@ class EtcdOperation(Operation):
         return choose_from_hosts(self.active_run) if self.directory else PackedEdits(NO_EDITS)
 
     def look_before(self, step: Step) -> Sequence[Finding]:
-        return self._guard.reconsider(step)
+        findings = self._guard.reconsider(step)
+        self._edits.record_late_promises()
+        return findings
 
     def find_revival(self) -> Mapping[str, object] | None:
         return revival.find_revival(self.active_run)

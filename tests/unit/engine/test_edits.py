@@ -7,14 +7,17 @@ from dataclasses import replace
 
 import pytest
 
+from runbook.checks.preflight.protection import Protection
 from runbook.checks.verify.edits import EditsWritten
 from runbook.comparison.protection.transactions import MAX_WRITES
 from runbook.model.step import Phase
+from runbook.operate.consent.checking import first_check_step, record_findings
+from runbook.operate.consent.guard import Guard
 from runbook.procedures.etcd.steps import protect
 from runbook.procedures.registry import procedure_for_plan, procedure_of_run
 from runbook.procedures.replay import replay
 from tests.fake import own_steps
-from tests.fake.sessions import NOTHING_TO_EDIT, Simulation, plan
+from tests.fake.sessions import NOTHING_TO_EDIT, FakeOperation, Simulation, plan
 from tests.fake.sweep import no_checks
 from tests.support.protection import BEFORE, JOB, PASSWORD, RUNNING, SINCE, VOLUME, choose, job, pod
 
@@ -98,6 +101,60 @@ def test_the_edits_on_the_hosts_are_written_although_the_old_data_cannot_be_read
     assert simulation.adopt()
     assert simulation.session("forward") == "complete"
     assert simulation.world.applied_transactions == BOTH
+
+
+def find_edits_at_look(monkeypatch, simulation, step_id):
+    """Let the look before this step find that the volume was rescued, and that the Job has finished."""
+    reconsider = Guard.reconsider
+
+    def look(guard, step):
+        findings = reconsider(guard, step)
+        if step.id() == step_id:
+            run = guard._active_run
+            simulation.edits = choose(BEFORE, SINCE).packed
+            finding = Protection().ok("", "two edits", simulation.edits.chosen.to_stored())
+            record_findings(run, first_check_step(run.history), [finding])
+        return findings
+
+    monkeypatch.setattr(Guard, "reconsider", look)
+    monkeypatch.setattr(FakeOperation, "choose_edits", lambda _: simulation.edits)
+
+
+EARLIER_STATES = [
+    pytest.param(BEFORE, id="nothing was staged"),
+    pytest.param({**SINCE, VOLUME: BEFORE[VOLUME]}, id="only the Job was staged"),
+]
+
+
+@pytest.mark.parametrize("earlier", EARLIER_STATES)
+def test_edits_that_the_last_look_finds_are_staged_and_written(earlier, monkeypatch):
+    no_checks()
+    simulation = Simulation(plan(), edits=choose(BEFORE, earlier).packed)
+    first_of_outage = next(step for step in procedure_for_plan(plan()).steps if step.phase is Phase.OUTAGE)
+    find_edits_at_look(monkeypatch, simulation, first_of_outage.id())
+    assert simulation.session("forward") == "complete"
+    assert simulation.world.applied_transactions == BOTH
+    assert list_blocking(simulation) == []
+    assert simulation.faults(restored=True) == []
+
+
+@pytest.mark.parametrize("earlier", EARLIER_STATES)
+def test_an_edit_that_a_look_finds_during_the_outage_counts_as_unwritten(earlier, monkeypatch):
+    no_checks()
+    simulation = Simulation(plan(), edits=choose(BEFORE, earlier).packed)
+    find_edits_at_look(monkeypatch, simulation, "StopEtcd")
+    assert simulation.session("forward") == "complete"  # the fake runs no check
+    (finding,) = list_blocking(simulation)
+    assert VOLUME in finding.saw
+
+
+def test_an_edit_that_is_needless_by_the_time_of_the_choice_is_not_missed(monkeypatch):
+    no_checks()
+    simulation = Simulation(plan(), edits=NOTHING_TO_EDIT)
+    find_edits_at_look(monkeypatch, simulation, "StageEdits")
+    monkeypatch.setattr(FakeOperation, "choose_edits", lambda _: choose(BEFORE, BEFORE).packed)
+    assert simulation.session("forward") == "complete"
+    assert list_blocking(simulation) == []
 
 
 def test_the_runs_own_writes_are_no_sign_that_clients_have_used_the_data(simulation):
