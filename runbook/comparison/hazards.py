@@ -186,6 +186,17 @@ VOLUMES_REPLACED = Hazard(
     task="check that these PersistentVolumes, which had been deleted and created again, point to the right disks: {}",
     kubectl=("get", "persistentvolumes"),
 )
+VOLUMES_CHANGED = Hazard(
+    "volumes-changed",
+    "Volumes",
+    row="these get their earlier state back, which includes their reclaim policy: {}",
+    advice=_SAVE_VOLUMES,
+    find=lambda changes: sorted(_select(changes.changed, VOLUMES)),
+    is_urgent=True,
+    task="these PersistentVolumes have their earlier state back: {}; if you had given one of them the reclaim policy "
+    "Retain, set that again at once",
+    kubectl=("get", "persistentvolumes"),
+)
 VOLUMES_GONE = Hazard(
     "volumes-gone",
     "Volumes",
@@ -259,6 +270,7 @@ HAZARDS = {
         VOLUMES_REPLACED,
         VOLUMES_GONE,
         VOLUMES_BACK,
+        VOLUMES_CHANGED,
         VOLUMES_UNCHECKED,
         JOBS_RUN_AGAIN,
     )

@@ -10,7 +10,7 @@ from runbook.checks.hazard_findings import warn_of_hazard
 from runbook.checks.preflight.snapshot_content import ContentCheck, content_in, path_on_this_machine
 from runbook.checks.surveyed import ExaminingCheck
 from runbook.comparison.hazards import ABOUT, HAZARDS, JOBS_RUN_AGAIN, parse_hazards
-from runbook.comparison.protection.remaining import apply_edits
+from runbook.comparison.protection.remaining import REDUCED_BY_EDITS, apply_edits
 from runbook.comparison.protection.wording import describe_edit
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_member
@@ -68,16 +68,16 @@ class Protection(ContentCheck, ExaminingCheck[ChosenEdits | None], id=check_ids.
 
 
 def correct_for_edits(findings: Sequence[Finding]) -> list[Finding]:
-    """Return the findings, with the warning about Jobs that may run again as it is after the run's edits."""
+    """Return the findings, with the warnings about changed volumes and Jobs as they are after the run's edits."""
     own_data = (finding.data for finding in findings if finding.check == Protection.id())
     stored = next((data for data in own_data if "edits" in data), None)
     if stored is None:
         return list(findings)
     hazards = apply_edits(parse_hazards(finding.data for finding in findings), ChosenEdits.from_stored(stored))
-    others = [finding for finding in findings if finding.data.get(ABOUT) != JOBS_RUN_AGAIN.id]
-    jobs = hazards.get(JOBS_RUN_AGAIN.id)
-    if jobs is None:
-        return others
-    corrected = warn_of_hazard(Protection(), JOBS_RUN_AGAIN, jobs.names, jobs.count)
-    check = next((finding.check for finding in findings if finding.data.get(ABOUT) == JOBS_RUN_AGAIN.id), None)
-    return [*others, replace(corrected, check=check or corrected.check)]
+    corrected = list(findings)
+    for hazard in REDUCED_BY_EDITS:
+        check = next((finding.check for finding in findings if finding.data.get(ABOUT) == hazard.id), Protection.id())
+        corrected = [finding for finding in corrected if finding.data.get(ABOUT) != hazard.id]
+        if objects := hazards.get(hazard.id):
+            corrected.append(replace(warn_of_hazard(Protection(), hazard, objects.names, objects.count), check=check))
+    return corrected

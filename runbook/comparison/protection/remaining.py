@@ -5,9 +5,18 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 
 from runbook.comparison.count import CountedObjects
-from runbook.comparison.hazards import JOBS_FINISHED, JOBS_RUN_AGAIN, VOLUMES_RETAINED, VOLUMES_UNCHECKED
+from runbook.comparison.hazards import (
+    JOBS_FINISHED,
+    JOBS_RUN_AGAIN,
+    VOLUMES_CHANGED,
+    VOLUMES_RETAINED,
+    VOLUMES_UNCHECKED,
+)
 from runbook.comparison.summary import MAX_NAMES
 from runbook.model.edits import VOLUMES, ChosenEdits, Doubt, Edit
+
+REDUCED_BY_EDITS = (VOLUMES_CHANGED, JOBS_RUN_AGAIN)
+"""The hazards that a comparison finds, and that an edit prevents."""
 
 
 def apply_edits(
@@ -20,9 +29,13 @@ def apply_edits(
     job_doubts = [doubt for doubt in chosen.doubts if doubt.kind != VOLUMES]
     volume_doubts = [doubt for doubt in chosen.doubts if doubt.kind == VOLUMES]
     doubtful_volumes = [name for doubt in volume_doubts for name in doubt.names]
+    retained = [edit.name for edit in written if edit.kind == VOLUMES]
+    changed = hazards.get(VOLUMES_CHANGED.id, CountedObjects())
+    unprotected = [name for name in changed.names if name not in retained]
     corrected = {
         JOBS_FINISHED.id: _count([edit.object_name for edit in jobs]),
-        VOLUMES_RETAINED.id: _count([edit.name for edit in written if edit.kind == VOLUMES]),
+        VOLUMES_RETAINED.id: _count(retained),
+        VOLUMES_CHANGED.id: _count(unprotected, changed.count - len(changed.names)),
         VOLUMES_UNCHECKED.id: _count(doubtful_volumes, _count_unnamed(volume_doubts)),
         JOBS_RUN_AGAIN.id: _find_remaining_jobs(hazards.get(JOBS_RUN_AGAIN.id, CountedObjects()), jobs, job_doubts),
     }

@@ -29,6 +29,11 @@ def make_keys(*names):
             id="a volume has returned to its Node",
         ),
         pytest.param(Changes(created=make_keys("minions/w2")), {"nodes-gone": ["w2"]}, id="a worker has joined"),
+        pytest.param(
+            Changes(changed=make_keys("persistentvolumes/data")),
+            {"volumes-changed": ["data"]},
+            id="a volume has changed",
+        ),
         pytest.param(Changes(changed=make_keys("minions/w1")), {}, id="a heartbeat"),
     ],
 )

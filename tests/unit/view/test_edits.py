@@ -7,6 +7,10 @@ from dataclasses import replace
 import pytest
 
 from runbook.base.layout import Screen
+from runbook.checks.hazard_findings import warn_of_hazard
+from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.protection import Protection, correct_for_edits
+from runbook.comparison.hazards import HAZARDS
 from runbook.members import replaced_objects
 from runbook.model.plan import Snapshot, Verify
 from runbook.procedures.replay import replay
@@ -73,6 +77,12 @@ def test_the_dry_run_lists_the_edits_and_warns_only_of_the_other_jobs(tmp_path):
     assert hazards["jobs"]["names"] == [DELETED_JOB]
     assert JOB in consent.render(plan, RUN_INPUTS, found, screen=Screen(80, 24))
     assert PASSWORD not in repr(found)
+
+
+def test_the_dry_run_warns_only_of_the_changed_volumes_that_it_does_not_protect():
+    changed = warn_of_hazard(WhatIsLost(), HAZARDS["volumes-changed"], ["disk", "other"])
+    edits = Protection().ok("", "edits", choose(BEFORE, SINCE).packed.chosen.to_stored())
+    assert predict_hazards(correct_for_edits([changed, edits]))["volumes-changed"]["names"] == ["other"]
 
 
 def test_without_protection_the_dry_run_promises_no_edit(tmp_path):
