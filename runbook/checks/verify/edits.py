@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from runbook.base.text import list_first_few, plural
 from runbook.model.check import UNVERIFIED_RESULT, Answers, Check
+from runbook.model.edits import ChosenEdits
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
@@ -22,7 +23,6 @@ class EditsWritten(Check, id="EditsWritten"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by what the host has reported. The objects themselves may have changed since the API answers."""
-        edits = inputs.edits.edits
         if inputs.edits.transaction_count and inputs.unwritten_transactions is None:
             saw = "it is unknown whether the edits of volumes and Jobs were written: no host has reported that"
             yield self.blocks("", saw, "make sure that all hosts answer, then type `runbook resume`")
@@ -31,4 +31,16 @@ class EditsWritten(Check, id="EditsWritten"):
             saw = f"these objects could not be edited, so Kubernetes may erase them or run them again: {names}"
             yield self.blocks("", saw, "do their tasks under `Do by hand` at once, then type `runbook finish --accept`")
         else:
-            yield self.ok("", f"{plural(len(edits), 'edit was', 'edits were')} written" if edits else "none was needed")
+            yield self.ok("", _describe_outcome(inputs.edits))
+
+
+def _describe_outcome(chosen: ChosenEdits) -> str:
+    """Say what was written, and what is unknown. The result has a task for the latter."""
+    if chosen.failure:
+        return f"it is unknown whether any edit was needed: {chosen.failure}"
+    written = f"{plural(len(chosen.edits), 'edit was', 'edits were')} written"
+    if not chosen.doubts:
+        return written if chosen.edits else "none was needed"
+    doubtful = [f"{doubt.kind}/{name}" for doubt in chosen.doubts for name in doubt.names]
+    names = list_first_few(doubtful, MAX_NAMES, total=sum(doubt.count for doubt in chosen.doubts))
+    return f"{written if chosen.edits else 'no edit was written'}; it is unknown whether these needed one: {names}"

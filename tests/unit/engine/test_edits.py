@@ -10,6 +10,7 @@ import pytest
 from runbook.checks.preflight.protection import Protection
 from runbook.checks.verify.edits import EditsWritten
 from runbook.comparison.protection.transactions import MAX_WRITES
+from runbook.model.edits import ChosenEdits
 from runbook.model.step import Phase
 from runbook.operate.consent.checking import first_check_step, record_findings
 from runbook.operate.consent.guard import Guard
@@ -17,7 +18,7 @@ from runbook.procedures.etcd.steps import protect
 from runbook.procedures.registry import procedure_for_plan, procedure_of_run
 from runbook.procedures.replay import replay
 from tests.fake import own_steps
-from tests.fake.sessions import NOTHING_TO_EDIT, FakeOperation, Simulation, plan
+from tests.fake.sessions import NOTHING_TO_EDIT, RUN_INPUTS, FakeOperation, Simulation, plan
 from tests.fake.sweep import no_checks
 from tests.support.protection import BEFORE, JOB, PASSWORD, RUNNING, SINCE, VOLUME, choose, job, pod
 
@@ -170,6 +171,27 @@ def test_another_member_writes_the_edits_if_the_first_one_is_absent(simulation):
     assert simulation.session("forward") == "complete"
     assert list_commands(simulation, "WriteEdits") == ["m2"]
     assert simulation.faults(restored=True) == []
+
+
+@pytest.mark.parametrize(
+    ("chosen", "saw"),
+    [
+        pytest.param(ChosenEdits(), "none was needed", id="nothing to edit"),
+        pytest.param(
+            ChosenEdits(failure="the file is damaged"),
+            "it is unknown whether any edit was needed: the file is damaged",
+            id="not examined",
+        ),
+        pytest.param(
+            choose(BEFORE, None).packed.chosen,
+            f"no edit was written; it is unknown whether these needed one: {VOLUME}, {JOB}",
+            id="in doubt",
+        ),
+    ],
+)
+def test_the_verification_says_what_is_unknown(chosen, saw):
+    (finding,) = EditsWritten().judge(plan(), replace(RUN_INPUTS, edits=chosen), {})
+    assert finding.saw == saw
 
 
 def test_a_late_rollback_edits_nothing(simulation):
