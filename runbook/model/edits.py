@@ -58,6 +58,8 @@ class Edit:
     """How many of a Job's pods are marked as ended."""
     transactions: tuple[int, ...] = ()
     """The numbers of the transactions that write the object and its pods."""
+    cuts_off_run: bool = False
+    """The CronJob was running a Job that the snapshot lacks. With the edit, Kubernetes does not start that again."""
 
     @property
     def object_name(self) -> str:

@@ -201,7 +201,13 @@ class _Chooser:
         if later_time > former_time:
             plain = editing.with_last_schedule_time_of(cron_job.plain, later.plain)
             plain = editing.with_annotation(plain, FORMER_SCHEDULE_TIME, former_time or NEVER)
-            yield self._plan(stored, plain, EditReason.SCHEDULED_SINCE, former_time or NEVER, later_time)
+            edit, writes = self._plan(stored, plain, EditReason.SCHEDULED_SINCE, former_time or NEVER, later_time)
+            yield PlannedEdit(replace(edit, cuts_off_run=self._lacks_active_job(stored, later.body)), writes)
+
+    def _lacks_active_job(self, stored: StoredObject, later: Json) -> bool:
+        """Return True if the later version of a CronJob runs a Job that the snapshot does not have."""
+        names = (str(field_at(reference, ("name",))) for reference in field_at(later, ("status", "active")) or ())
+        return any(self._restored.find(JOBS, stored.namespace, name) is None for name in names)
 
     def end_pods(self) -> tuple[dict[bytes, list[Write]], list[StoredObject]]:
         """Return the writes that end the pods of the edited Jobs, by the Job's key; and the unreadable pods."""

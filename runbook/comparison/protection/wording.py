@@ -46,8 +46,11 @@ def task_after_edit(edit: Edit) -> Task:
         why = f"give {edit.object_name} its reclaim policy {edit.was} back; the restore has set Retain"
         return Task("only if Kubernetes may erase its data", why, (_set_policy(edit, edit.was),))
     if edit.kind == CRON_JOBS:
-        why = f"run {edit.object_name} once now; the restore has kept it from repeating its run of {edit.becomes}"
         create = ("-n", edit.namespace, "create", "job", f"{edit.name}-again", f"--from=cronjob/{edit.name}")
+        if edit.cuts_off_run:
+            why = f"run {edit.object_name} once now; the restore has cut off a run that Kubernetes does not start again"
+            return Task("", why, (create,))
+        why = f"run {edit.object_name} once now; the restore has kept it from repeating its run of {edit.becomes}"
         return Task("only if the restore has undone its work", why, (create,))
     why = f"run a copy of {edit.object_name}; the restore has kept its final status {edit.becomes}"
     return Task("only if the restore has undone its work", why, _copy_job(edit))

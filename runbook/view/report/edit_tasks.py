@@ -16,6 +16,7 @@ from runbook.view.preview.follow_up import format_kubectl_command
 
 AFTER_EDIT = "after-edit"
 AFTER_FAILURE = "edit-not-written"
+RUN_CUT_OFF = "run-cut-off"
 """The IDs of the tasks."""
 MAX_ON_SCREEN = 5
 """Edits that a screen shows with their tasks. Nearly every CronJob of a cluster has one."""
@@ -50,8 +51,8 @@ def describe_edits(history: RunHistory) -> list[str]:
 
 
 def list_urgent_tasks(history: RunHistory, api_host: Target | None) -> list[dict[str, str]]:
-    """Return the tasks for the objects that the run could not protect."""
-    _, unwritten = _split_edits(history)
+    """Return the tasks for the objects that the run could not protect, and for the runs that it has cut off."""
+    written, unwritten = _split_edits(history)
     tasks = [_place_task(AFTER_FAILURE, task_after_failure(edit), api_host) for edit in unwritten]
     if history.edits.failure and history.generation.data_to_restore != OLD_DATA:
         why = (
@@ -59,13 +60,13 @@ def list_urgent_tasks(history: RunHistory, api_host: Target | None) -> list[dict
             f"runs a second time; runbook could not examine them: {history.edits.failure}"
         )
         tasks.append(_place_task(AFTER_FAILURE, Task("", why, (("get", "persistentvolumes,jobs", "-A"),)), api_host))
-    return tasks
+    return tasks + [_place_task(RUN_CUT_OFF, task_after_edit(edit), api_host) for edit in written if edit.cuts_off_run]
 
 
 def list_optional_tasks(history: RunHistory, api_host: Target | None) -> list[dict[str, str]]:
     """Return, for each edit that was written, how to undo it or how to run its Job again."""
     written, _ = _split_edits(history)
-    return [_place_task(AFTER_EDIT, task_after_edit(edit), api_host) for edit in written]
+    return [_place_task(AFTER_EDIT, task_after_edit(edit), api_host) for edit in written if not edit.cuts_off_run]
 
 
 def shorten_for_screen(tasks: Sequence[dict[str, str]], run_id: str) -> list[dict[str, str]]:

@@ -20,7 +20,7 @@ from runbook.view.report.data_loss import find_run_loss, predict_loss
 from tests.support import protection
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, findings, fixed_answer
 from tests.support.journal_lines import HEADER, line, step
-from tests.support.protection import BEFORE, JOB, PASSWORD, RUNNING, SINCE, VOLUME, choose, cron_job, job
+from tests.support.protection import BEFORE, CRON_JOB, JOB, PASSWORD, RUNNING, SINCE, VOLUME, choose, cron_job, job
 from tests.support.snapshot_file import snapshot
 
 SERVES_OBJECTS = True
@@ -141,3 +141,19 @@ def test_many_cron_jobs_do_not_flood_the_screen():
     history = replay_restore(choose(*sides))
     assert len(list_tasks(history, "after-edit")) == 50
     assert "".join(aftercare.format_tasks_and_warnings(history, PLAN)).count("--from=cronjob/") == 5
+
+
+@pytest.mark.parametrize(
+    ("restored_jobs", "conditions"),
+    [
+        pytest.param({}, [""], id="the snapshot lacks the Job"),
+        pytest.param({"jobs/shop/report-1": job(RUNNING)}, [], id="the snapshot has the Job"),
+    ],
+)
+def test_a_run_of_a_cron_job_that_is_cut_off_must_be_started_again(restored_jobs, conditions):
+    running = cron_job("2026-04-09T13:00:00Z")
+    running["status"]["active"] = [{"kind": "Job", "namespace": "shop", "name": "report-1"}]
+    restored = {CRON_JOB: cron_job("2026-04-09T12:00:00Z"), **restored_jobs}
+    tasks = list_tasks(replay_restore(choose(restored, {CRON_JOB: running})), "run-cut-off")
+    assert [task["when"] for task in tasks] == conditions
+    assert all("--from=cronjob/report" in task["command"] for task in tasks)
