@@ -186,7 +186,7 @@ def find_run_loss(history: RunHistory) -> RunLoss:
     if JOBS_RUN_AGAIN.id in count.hazards and final:  # the count has seen what has happened since the checks
         hazards[JOBS_RUN_AGAIN.id] = count.hazards[JOBS_RUN_AGAIN.id]
     if history.edits != NO_EDITS or history.has_begun_to_replace_data:
-        hazards = apply_edits(hazards, history.edits, history.failed_transactions)
+        hazards = apply_edits(hazards, history.edits, history.failed_transactions, is_corrected=not final)
     notes = [result.saw for result in newest if not final or _adds_to_final_count(result)]
     found = objects_found(amount)
     has_writes = bool(found and (found.created or found.changed))

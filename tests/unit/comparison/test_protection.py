@@ -6,7 +6,9 @@ import json
 
 import pytest
 
+from runbook.comparison.count import CountedObjects
 from runbook.comparison.protection import transactions
+from runbook.comparison.protection.remaining import apply_edits
 from runbook.etcd_files.objects.decoding import PROTOBUF, decode
 from runbook.etcd_files.objects.encryption import PROVIDERS, EncryptionKey, decrypt
 from runbook.etcd_files.wal.records import encode_message
@@ -201,3 +203,31 @@ def test_the_stored_form_has_the_edits_without_any_content():
     chosen = choose(BEFORE, SINCE).packed.chosen
     assert PASSWORD not in json.dumps(chosen.to_stored())
     assert ChosenEdits.from_stored({**chosen.to_stored(), "later": "key"}) == chosen
+
+
+THIRTY_OTHERS = tuple(f"jobs/shop/a-{number}" for number in range(30))
+
+
+def test_jobs_that_the_comparison_only_counts_stay_counted():
+    compared = {"jobs": CountedObjects(31, THIRTY_OTHERS[:20])}
+    assert apply_edits(compared, choose(BEFORE, SINCE).packed.chosen)["jobs"].count == 30
+
+
+def test_an_unwritten_edit_is_named_although_the_comparison_only_counts_its_job():
+    compared = {"jobs": CountedObjects(31, THIRTY_OTHERS[:20])}
+    remaining = apply_edits(compared, choose(BEFORE, SINCE).packed.chosen, [2])["jobs"]
+    assert remaining.names[0] == JOB
+    assert remaining.count == 31
+
+
+def test_protected_volumes_that_the_comparison_only_counts_are_subtracted():
+    paths = [f"persistentvolumes/disk-{number:02}" for number in range(30)]
+    chosen = choose(dict.fromkeys(paths, volume()), dict.fromkeys(paths, volume("Retain"))).packed.chosen
+    compared = {"volumes-changed": CountedObjects(30, tuple(edit.name for edit in chosen.edits[:20]))}
+    assert "volumes-changed" not in apply_edits(compared, chosen)
+
+
+def test_a_count_that_is_already_corrected_does_not_shrink_again():
+    chosen = choose(BEFORE, SINCE).packed.chosen
+    corrected = apply_edits({"jobs": CountedObjects(31, THIRTY_OTHERS[:20])}, chosen)
+    assert apply_edits(corrected, chosen, is_corrected=True) == corrected
