@@ -56,6 +56,9 @@ class DiscardedWrites:
             written = "Nothing was written so far."
         if self.loss is None:
             return f"{written} runbook could not compare the objects."
+        if self.objects and self.objects.unfinished_jobs:  # only the keys of the returning data are read
+            unknown = "It is unknown which Jobs have finished in the data that returns; those do not run again."
+            return f"{written} {unknown}"
         return written if self.loss.has_objects else f"{written} The rollback changes no object so far."
 
     def format_objects(self, screen: Screen, below: Sequence[str]) -> list[str]:

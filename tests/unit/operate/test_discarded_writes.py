@@ -78,3 +78,12 @@ def test_a_member_without_a_leader_does_not_show_that_the_silent_ones_took_no_wr
     history = RunHistory(PROCEDURE.effects, generation=Generation(1, revision=70, bump=500))
     writes = count_discarded(plan(), RUN_INPUTS, history, SimpleNamespace(ask=ask))
     assert writes == DiscardedWrites(service=ServiceLevel.DOWN)
+
+
+@pytest.mark.parametrize(
+    ("unfinished_jobs", "is_said"),
+    [pytest.param([b"/registry/jobs/a/b"], True, id="a Job differs"), pytest.param([], False, id="no Job differs")],
+)
+def test_the_question_says_that_the_state_of_the_returning_jobs_is_unknown(unfinished_jobs, is_said):
+    changes = Changes(changed=[b"/registry/secrets/a/c", *unfinished_jobs], unfinished_jobs=unfinished_jobs)
+    assert ("It is unknown which Jobs" in DiscardedWrites(9, changes).describe()) == is_said
