@@ -35,6 +35,8 @@ class _Directory:
     path: str
     facts: dict[str, str] = field(default_factory=dict)
     hidden: list[str] = field(default_factory=list)
+    kept: list[str] = field(default_factory=list)
+    """Those of the hidden directories that `finish` has left on purpose."""
 
 
 def _parse_directories(text: str) -> list[_Directory]:
@@ -45,6 +47,8 @@ def _parse_directories(text: str) -> list[_Directory]:
             directories.append(_Directory(rest))
         elif directories and word == "hidden":
             directories[-1].hidden.append(rest)
+        elif directories and word == "kept":
+            directories[-1].kept.append(rest)
         elif directories:
             directories[-1].facts[word] = rest
     return directories
@@ -126,7 +130,7 @@ class DataDirectory(Check, id="DataDirectory"):
         runs = dict.fromkeys(leftover["run"] for leftover in leftovers if leftover)
         earlier_runs = [run for run in runs if run != inputs.run]
         if earlier_runs:
-            commands = "; ".join(f"runbook finish {run}" for run in earlier_runs)
+            commands = "; ".join(_format_removal(run, directories) for run in earlier_runs)
             saw = f"{node.paths.data_dir} contains data of earlier runs: {listed(earlier_runs)}"
             do = (
                 "when you no longer need this data, remove it (add --accept if you do so after this restore): "
@@ -135,6 +139,12 @@ class DataDirectory(Check, id="DataDirectory"):
             yield self.warns(node.name, saw, do, EARLIER_RUN_DATA, rank=Rank.MINOR)
         elif not missing and has_member:
             yield self.ok(node.name, "; ".join(map(_describe_directory, directories)))
+
+
+def _format_removal(run: str, directories: Sequence[_Directory]) -> str:
+    """Return the command that removes an earlier run's data. A plain `finish` does nothing for a closed run."""
+    is_kept = any(run in name for directory in directories for name in directory.kept)
+    return f"runbook finish {run} --discard-kept" if is_kept else f"runbook finish {run}"
 
 
 def _describe_directory(directory: _Directory) -> str:

@@ -2,8 +2,10 @@
 #
 # Arguments: data directory, WAL directory or "".
 : from must.sh must
+: from name_hidden_directories.sh "${kept_marker-}" name_hidden_directories
 
 set -u
+name_hidden_directories ""
 is_first=yes
 for directory in "$@"; do
   [ -n "$directory" ] || continue
@@ -26,6 +28,7 @@ for directory in "$@"; do
   INSIDE=$inside awk 'index($5, ENVIRON["INSIDE"]) == 1 { print "inside " $5 }' /proc/self/mountinfo || exit
   for hidden in "$directory"/.*; do
     if [ -e "$hidden" ]; then echo "hidden ${hidden##*/}"; fi
+    if [ -e "$hidden/$kept_marker" ]; then echo "kept ${hidden##*/}"; fi
   done
 done
 :
