@@ -38,6 +38,8 @@ from runbook.view.history import ChangeLog, Restore
 
 MAX_LOGS = 10
 """Each log costs a download, so no more than these are read."""
+_LEASE_RENEWAL_SECONDS = 10
+"""A log is dated by its first renewal of a Lease, which follows its first change within this time."""
 _LONGEST_OUTAGE = 3600
 """Seconds. A log whose first Lease renewal is later than this after the last known swap is from a further restore."""
 _MAX_UNDATED_EVENTS = 10_000
@@ -102,7 +104,9 @@ class LogSearch:
         """Return the logs of the data that a swap has replaced, newest first. The old data has the very last writes."""
         logs = self._open_old_data(swap.old_data) if swap.old_data else []
         for base in bases:
-            if logs and (self._reaches_back(logs[-1]) or logs[-1].begins_at <= began + CLOCK_TOLERANCE):
+            was_lost = bool(logs) and _has_started_anew(logs[-1], base)
+            is_whole = bool(logs) and logs[-1].begins_at <= began + CLOCK_TOLERANCE and not was_lost
+            if is_whole or (logs and self._reaches_back(logs[-1])):
                 break
             if len(logs) >= (limit if self.since else 1):
                 break
@@ -110,7 +114,12 @@ class LogSearch:
                 continue
             if not (shipped := self._open_shipped_log(base)):
                 break
-            logs.append(_end_before(shipped, logs[-1]) if logs else shipped)
+            if was_lost:
+                self.problems.append(
+                    f"etcd started again without its data at {rfc3339(logs[-1].begins_at)}. No log has the changes "
+                    "that had not been shipped by then."
+                )
+            logs.append(_end_before(shipped, logs[-1]) if logs and not was_lost else shipped)
         return logs
 
     def _open_old_data(self, directory: str) -> list[ChangeLog]:
@@ -159,6 +168,12 @@ class LogSearch:
         return ChangeLog(
             f"the shipped log of {sidecar.name}", events, taken, sidecar.revision + 1, url, is_shipped=True
         )
+
+
+def _has_started_anew(log: ChangeLog, base: BaseSnapshot) -> bool:
+    """Return True if a log begins after a snapshot, but not above its revision: etcd has lost its data in between."""
+    is_later = log.begins_at > base.sidecar.taken_at.timestamp() + _LEASE_RENEWAL_SECONDS
+    return is_later and 0 < log.first_revision < base.sidecar.revision
 
 
 def _begins_with_restore(disk: Disk) -> bool:
