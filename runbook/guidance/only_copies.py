@@ -137,7 +137,7 @@ def describe_lost_objects(history: RunHistory) -> list[str]:
     loss = Loss(found.created, found.changed) if found else Loss()
     if not (count and loss.has_objects):
         return []
-    sentences = [f"The {history.generation.outgoing_data} data is the only copy of {loss}."]
+    sentences = [f"The {history.generation.outgoing_data} data may be the only copy of {loss}."]
     if command := listing_command(count):
         sentences.append(f"For their names, type: {command}")
     return sentences

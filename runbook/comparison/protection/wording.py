@@ -44,7 +44,7 @@ def task_after_edit(edit: Edit) -> Task:
     """Return how to undo an edit that was written, or how to run its Job again."""
     if edit.kind == VOLUMES:
         why = f"give {edit.object_name} its reclaim policy {edit.was} back; the restore has set Retain"
-        return Task("only if Kubernetes may erase its data", why, (_set_policy(edit, edit.was),))
+        return Task("only if you want Kubernetes to erase its data", why, (_set_policy(edit, edit.was),))
     if edit.kind == CRON_JOBS:
         create = ("-n", edit.namespace, "create", "job", f"{edit.name}-again", f"--from=cronjob/{edit.name}")
         if edit.cuts_off_run:
