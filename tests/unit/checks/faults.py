@@ -19,6 +19,7 @@ from runbook.checks.repair.newcomers import BlankHosts
 from runbook.checks.runner import inspect
 from runbook.cluster import api_leases
 from runbook.model.check import Check, CheckList, plan_hosts
+from runbook.model.edits import ChosenEdits, Edit, EditReason
 from runbook.model.finding import Finding
 from runbook.model.plan import FreshHosts, OwnCheck, Plan, Snapshot, Tools, Verify
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -180,6 +181,11 @@ def another_cluster_in_use(bench: FaultSetup) -> Fault:
     plan = running.plan_restoring(cluster_data.real_cluster_keys(), bench.directory)
     other_cluster = cluster_data.real_cluster_keys(cluster_data.OTHER_UID)
     return Fault(plan, [running.serve(other_cluster), running.serve_objects([*running.INSTALLED, running.ORDERS])])
+
+
+def unwritten_edit(_: FaultSetup) -> Fault:
+    edit = Edit("persistentvolumes", "", "pv-1", next(iter(EditReason)), "Delete", "Retain", transactions=(1,))
+    return Fault(inputs=replace(RUN_INPUTS, edits=ChosenEdits((edit,)), unwritten_transactions=(1,)))
 
 
 def disk_after_the_backup(bench: FaultSetup) -> Fault:
@@ -383,6 +389,7 @@ GUARDED = {
     "new-addresses": Row("may be a copy", lambda _: move("10.0.2.10")),
     "backups-cluster": Row("the newest good backup", backup_of_another_cluster),
     "newer-disk": Row("has newer data", disk_after_the_backup),
+    "edits-written": Row("persistentvolumes/pv-1", unwritten_edit),
     "still-reachable": Row("no route", lambda _: Fault(replies=[Result(None, err="no route to host")])),
     "moved": Row("10.0.1.10", lambda _: Fault(moving.plan())),
     "own-checks": Row("`shop` failed", lambda _: failing_check("m2")),

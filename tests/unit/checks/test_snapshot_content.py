@@ -208,7 +208,7 @@ def test_created_changed_and_deleted_objects_are_counted_and_named() -> None:
             "services/specs 99 99 shop/web",
         ]
 
-    (finding, created, replaced, back, changed) = findings_of_check("WhatIsLost", lists(listing(edit)))
+    (finding, changed, back, replaced, created) = findings_of_check("WhatIsLost", lists(listing(edit)))
     assert (back.data["names"], changed.data["names"]) == (["roles/kube-system/x"], ["secrets/default/known"])
     assert {f.severity for f in (finding, created, replaced)} == {WARNS}
     assert "4 created (2 persistentvolumes, 1 certificates.cert-manager.io object, 1 service)" in finding.saw

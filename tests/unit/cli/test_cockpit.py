@@ -102,7 +102,7 @@ def test_a_followed_status_does_not_repeat_itself(responder: FakeResponder, outp
         assert len(shown.splitlines()) == 4
     else:
         assert shown.count("Type next:") == 2
-        assert re.findall(r"Start etcd \(10 of 15\): (.*)", shown) == ["in progress", "done"]
+        assert re.findall(r"Start etcd \(11 of 17\): (.*)", shown) == ["in progress", "done"]
 
 
 @pytest.mark.slow

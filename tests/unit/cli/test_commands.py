@@ -803,7 +803,7 @@ def test_finish_removes_nothing_where_the_run_has_moved_since_its_question(respo
     before = {name: host.tree() for name, host in responder.world.hosts.items()}
     view = json_lines.JsonView(io.StringIO())
     with pytest.raises(UsageError, match=run.id) as caught:
-        commands.finish(run, False, confirmed(meanwhile), view)
+        commands.finish(run, commands.FinishOptions(), confirmed(meanwhile), view)
     assert caught.value.reference == "run-moved-on"
     assert caught.value.next[0] == f"runbook status {run.id}"
     golden(caught.value.facts)
@@ -817,9 +817,8 @@ def test_finish_asks_without_holding_the_run(responder: FakeResponder) -> None:
     from runbook.view.progress import json_lines
 
     run, free = responder.restore(), []
-    commands.finish(
-        run, False, confirmed(lambda: free.append(run.find_engine_process())), json_lines.JsonView(io.StringIO())
-    )
+    confirm = confirmed(lambda: free.append(run.find_engine_process()))
+    commands.finish(run, commands.FinishOptions(), confirm, json_lines.JsonView(io.StringIO()))
     assert free == [None]
     assert replay_run(run).closed
 

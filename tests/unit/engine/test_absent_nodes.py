@@ -318,10 +318,11 @@ def test_checks_of_the_whole_cluster_are_skipped_for_a_returning_node() -> None:
         "ApiAddress", "Bump", "ControlPlaneNodes", "Encryption", "KnownObjects", "KubeletObeys", "Members", "Peers",
         "RestoreNeeded", "SnapshotContent", "SnapshotWhole", "SnapshotsCluster", "Token", "WhatIsLost",
         "FollowedLogEnd", "SnapshotChoice", "ApiServersListed", "AdmissionWebhooks", "BackupsCluster",
-        "ClusterInUse", "NewerDisk",
+        "ClusterInUse", "NewerDisk", "Protection", "WorkersInPlan",
         "ClusterApiRestore", "RestoredControllers", "SnapshotCa", "SnapshotUsers", "StepSyntax", "SourceOld",
     }  # fmt: skip
-    assert {check.id() for check in all_checks("verify") if check.skip_on_catch_up} == {"NoSecondCluster"}
+    left_out_afterwards = {check.id() for check in all_checks("verify") if check.skip_on_catch_up}
+    assert left_out_afterwards == {"NoSecondCluster", "EditsWritten"}
 
 
 def test_a_node_that_is_back_does_not_leave_a_later_runs_cluster() -> None:

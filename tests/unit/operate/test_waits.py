@@ -239,10 +239,23 @@ def test_predictions_and_readings_are_repeated_only_after_a_wait(responder, thin
         assert sum(check in checks for checks in cluster.passes) == passes
 
 
-GUARDS = [check.id() for check in RESTORE.first_checks if check.guards and not check.why_unchanging]
+GUARDS = [check for check in RESTORE.first_checks if check.guards and not check.why_unchanging]
 
 
-@pytest.mark.parametrize("guard", GUARDS)
+@pytest.mark.parametrize("guard", [check.id() for check in GUARDS if check.reads_data])
+def test_a_guard_that_reads_the_data_is_repeated_before_the_outage_if_the_files_have_changed(responder, guard):
+    cluster = WaitingCluster(responder, serves=False)
+
+    def copy_files_in():
+        cluster.files = "b" * 64
+        cluster.failing_check = guard
+
+    cluster.while_preparing(copy_files_in)
+    assert "it fails" in responder.type(*prompt(cluster), "--yes", code=3).err
+    assert not cluster.history.outages
+
+
+@pytest.mark.parametrize("guard", [check.id() for check in GUARDS if not check.reads_data])
 def test_each_guard_is_repeated_directly_before_the_outage_also_with_yes(responder, guard):
     cluster = WaitingCluster(responder)
     cluster.while_preparing(lambda: setattr(cluster, "failing_check", guard))

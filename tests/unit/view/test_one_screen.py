@@ -34,6 +34,7 @@ from runbook.view.progress.sentences import describe_findings
 from tests.support.golden import golden
 from tests.support.healthy_cluster import NAMES, PLAN, RUN_INPUTS, change_answer, findings, fixed_answer
 from tests.support.question_cases import CASES
+from tests.support.running_clusters import find_on_disks
 
 SCREEN = Screen(80, 24)
 DAY = 86_400
@@ -98,7 +99,8 @@ def warnings_of(found: list[Finding]) -> dict[str, Finding]:
 
 
 @pytest.mark.slow
-def test_a_dead_cluster_takes_thirty_lines_and_the_other_views_keep_the_rest() -> None:
+def test_a_dead_cluster_takes_thirty_lines_and_the_other_views_keep_the_rest(monkeypatch) -> None:
+    find_on_disks(monkeypatch, lambda *_: None)
     plan = plan_from_latest(time.time() - 95)
     found = findings(OLD_ETCD, *DEAD, plan=plan)
     warnings = warnings_of(found)
