@@ -16,6 +16,7 @@ from runbook.guidance.host_facts import APART_FROM_OWN_STEPS
 from runbook.model.finding import Finding, Severity
 from runbook.operate import rollback
 from runbook.operate.consent.prompt import Consent
+from runbook.procedures.etcd.steps.protect import with_edit_steps
 from runbook.procedures.registry import RESTORE, procedure_for_plan, procedure_of_run
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
@@ -351,7 +352,9 @@ def test_output_is_masked_and_bounded_and_stays_text(team: Team) -> None:
 
 def test_a_plan_without_steps_has_the_usual_procedure_and_first_line(team: Team) -> None:
     header = team.restore().read_lines()[0]
-    assert procedure_for_plan(team.plan) is procedure_of_run(header) is RESTORE
+    usual = [step.id() for step in with_edit_steps(RESTORE).steps]
+    for procedure in (procedure_for_plan(team.plan), procedure_of_run(header)):
+        assert [step.id() for step in procedure.steps] == usual
     assert not {"own_steps", "skipped_steps"} & header.keys()
 
 
