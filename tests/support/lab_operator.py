@@ -12,7 +12,8 @@ from tests.lab.repairkit import SSH_CLIENT, on
 
 FILES = """
 cd /etc; find systemd/system kubernetes/manifests etcd.env -type d -print -o -exec cksum {} + 2> /dev/null | sort
-find /var/lib /var/lib/etcd -maxdepth 1 \\( -name '.*' -o -name '*-runbook*' \\) ! -empty
+find /var/lib /var/lib/etcd -maxdepth 1 \\( -name '.*' -o -name '*-runbook?*' \\) ! -empty
+find /var/lib -maxdepth 3 -path '/var/lib/etcd-runbook/*' ! -name forks ! -path '*/forks/*.json'
 """
 
 
@@ -26,7 +27,7 @@ class Operator(Responder):
         assert "WARNING" not in self.plan.read_text()
 
     def files(self) -> dict[str, str]:
-        """By host, the services' settings, and what a run may leave."""
+        """By host, the services' settings, and what a run may leave, except the records of forks."""
         return {host.name: on(self, host.name, FILES) for host in self.lab.hosts}
 
     def serves(self, era: str) -> None:
