@@ -60,7 +60,8 @@ _FILE = click.Path(path_type=Path)
     metavar="URL",
     help=(
         "Take the objects from this source, in any form that `snapshot extract` accepts. Default: the old "
-        "revisions that etcd still has, then the backups that --plan names and the backups on the hosts."
+        "revisions that etcd still has, then the backups that --plan names, the backups on the hosts, and the data "
+        "that restores have replaced."
     ),
 )
 @click.option(
@@ -98,8 +99,8 @@ def undelete(
     with the object comes back too.
 
     You need no backup until etcd's next compaction, which comes five to ten minutes after the deletion. After that,
-    runbook searches the backups that --plan names and the backups on the hosts, and uses the newest one that contains
-    the objects.
+    runbook searches the backups that --plan names, the backups on the hosts, and the data that restores have replaced.
+    It uses the newest one that contains the objects.
     """
     if not (plan or hosts):
         raise missing_host_error("If you have a restore plan, give it as --plan FILE.")
@@ -206,9 +207,14 @@ class _Undeletion:
         """Return the source for each forgotten object that a backup has. Raises Refused and UsageError."""
         for warning in describe_missed_backups(self.draft.hosts):
             click.echo(visible(f"warning: {warning}"), err=True)
-        if not self._backups:
+        plan, _ = planfile.read(self.draft.render(entries).encode(), _default_plan_path(), repairs=True)
+        plan = naming_timeout_option(plan)
+        team_source = self.request.origin.plan.snapshot if self.request.origin else None
+        replaced = run_in_thread(bind(backup_search.places_of_replaced_data, plan, team_source, sys.stderr)).result()
+        if not (self._backups or replaced):
             return {}
-        click.echo(visible(f"etcd's history does not have {listed(error.forgotten)}; searching the backups"), err=True)
+        searched = "the backups, and the data that restores have replaced" if replaced else "the backups"
+        click.echo(visible(f"etcd's history does not have {listed(error.forgotten)}; searching {searched}"), err=True)
         planned = self._planned_backups
         on_hosts = [place for place in self._backups if place != planned]
         forgotten = [
@@ -216,8 +222,7 @@ class _Undeletion:
             for entry in entries
             if entry.target in error.forgotten
         ]
-        plan, _ = planfile.read(self.draft.render(entries).encode(), _default_plan_path(), repairs=True)
-        search = bind(backup_search.find_sources, naming_timeout_option(plan), forgotten, planned, on_hosts, sys.stderr)
+        search = bind(backup_search.find_sources, plan, forgotten, planned, on_hosts, replaced, sys.stderr)
         try:
             sources = run_in_thread(search).result()
         except (Refused, UsageError) as trouble:
@@ -229,7 +234,7 @@ class _Undeletion:
                 meaning="the backups that could not be read may have the newest state, so no other backup was taken",
                 next=(
                     NextStep(_retry_command(self.request, None), "after fixing the problem"),
-                    *(self._step_with(place) for place in on_hosts[:1]),
+                    *(self._step_with(place) for place in (*replaced[:1], *on_hosts[:1])),
                 ),
             ) from trouble
         if missing := [target for target in error.forgotten if target not in sources]:

@@ -141,6 +141,10 @@ class Forks:
         cut = self.find_cut(data)
         return cut.fork if cut and data.revision > cut.revision else None
 
+    def find_replacer(self, data: DataPoint) -> Fork | None:
+        """Return the fork that has replaced this data on the hosts; None if the data is of the present branch."""
+        return _Branches(tuple(fork for fork in self.recorded if fork.may_be_of(data.uid))).find_replacer(data)
+
     def why_given_up(self, data: DataPoint) -> str:
         """Return why this data must not be chosen; "" if no fork has given up any of its writes."""
         fork = self.find_giver(data)
@@ -166,6 +170,11 @@ class _Branches:
             if branch <= wanted:
                 return Cut(fork.source_revision if branch == wanted else 0, fork)
         return None
+
+    def find_replacer(self, data: DataPoint) -> Fork | None:
+        """Return the fork that follows the data's branch, or None."""
+        following = self._find_branch(data, len(self.forks)) + 1
+        return self.forks[following] if following < len(self.forks) else None
 
     def _date_source(self, position: int) -> int:
         fork = self.forks[position]

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -21,18 +20,17 @@ from runbook.members.recovery.disks import Disk, HostDisk, open_host_disks
 from runbook.members.recovery.history import LogEvent, read_events, read_events_after, read_newest_log
 from runbook.members.recovery.kept_history import find_old_data
 from runbook.members.recovery.moment import rfc3339
-from runbook.model.fork import CLOCK_TOLERANCE, Fork, Forks
-from runbook.model.generation import BUMP_UNIT, generation_tag
-from runbook.model.hidden_directories import HiddenDirectory
+from runbook.model.fork import CLOCK_TOLERANCE, Forks
+from runbook.model.generation import BUMP_UNIT
 from runbook.model.plan import RestorePlan
 from runbook.model.step import RunInputs, Target
 from runbook.operate.forks.known import find_known_forks
+from runbook.operate.forks.replaced_data import ReplacedData, list_stored_bases, match_old_data
 from runbook.operate.snapshots.private_keys import load_keys_if_encrypted
 from runbook.operate.snapshots.unavailable import SnapshotUnavailable
 from runbook.sources import selection
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
-from runbook.stores.registry import open_store
 from runbook.stores.sealing import Unsealable
 from runbook.view.history import ChangeLog, Restore
 
@@ -44,15 +42,6 @@ _LONGEST_OUTAGE = 3600
 """Seconds. A log whose first Lease renewal is later than this after the last known swap is from a further restore."""
 _MAX_UNDATED_EVENTS = 10_000
 """So many changes are searched for the first Lease renewal."""
-
-
-@dataclass(frozen=True)
-class _Swap:
-    """A replacement of the data. ``old_data`` is the ``member`` directory that it has set aside, if that is left."""
-
-    at: int
-    fork: Fork | None = None
-    old_data: str = ""
 
 
 @dataclass
@@ -99,7 +88,7 @@ class LogSearch:
         return 0 < log.begins_at <= self.since
 
     def _open_replaced_logs(
-        self, swap: _Swap, began: int, bases: Sequence[BaseSnapshot], limit: int
+        self, swap: ReplacedData, began: int, bases: Sequence[BaseSnapshot], limit: int
     ) -> list[ChangeLog]:
         """Return the logs of the data that a swap has replaced, newest first. The old data has the very last writes."""
         logs = self._open_old_data(swap.old_data) if swap.old_data else []
@@ -134,19 +123,11 @@ class LogSearch:
 
     def _list_stored_logs(self, known: Forks) -> tuple[list[BaseSnapshot], Forks]:
         """Return the bases with a shipped log, the newest first, and the forks including those of the store."""
-        location = (self.plan.snapshot.base or self.plan.snapshot).store
-        if not location:
-            return [], known
-        now = datetime.now(UTC)
         try:
-            store = open_store(location, self.plan)
-            listed = catalogue.read_overview(store, now)
-            known = selection.read_forks(store, listed, known)
-            usable = selection.find_usable(store, listed, None, now, self.plan.name) if listed.logs else []
+            bases, known = list_stored_bases(self.plan, known, catalogue.read_overview)
         except StoreTrouble as error:
             self.problems.append(f"The store could not be read: {error}.")
             return [], known
-        bases = (BaseSnapshot(store, sidecar, listed.segments(sidecar.name)) for sidecar in usable)
         return [base for base in bases if base.segments], known
 
     def _open_shipped_log(self, base: BaseSnapshot) -> ChangeLog | None:
@@ -180,25 +161,18 @@ def _begins_with_restore(disk: Disk) -> bool:
     return bool(disk.log and disk.log.restored)
 
 
-def _list_swaps(forks: Forks, old_data: dict[str, int], current: ChangeLog) -> list[_Swap]:
+def _list_swaps(forks: Forks, old_data: dict[str, int], current: ChangeLog) -> list[ReplacedData]:
     """Return the swaps that the records and the old data show, the newest first.
 
     The member's log begins with a restore. If nothing else shows that restore, it is dated by the log.
     """
-    unexplained = {posixpath.basename(path): _Swap(at, old_data=f"{path}/member") for path, at in old_data.items()}
-    swaps = []
-    for fork in forks.recorded:
-        if not fork.happened_on(forks.peer_urls):  # a store can be shared with other clusters
-            continue
-        old = unexplained.pop(HiddenDirectory.OLD.name_for(generation_tag(fork.run, fork.generation)), None)
-        swaps.append(_Swap(fork.at, fork, old.old_data if old else ""))
-    swaps = sorted([*swaps, *unexplained.values()], key=lambda swap: swap.at, reverse=True)
+    swaps = match_old_data(forks, old_data)
     if swaps and _has_begun(swaps[0], current):
         return swaps
-    return [_Swap(current.begins_at or int(datetime.now(UTC).timestamp())), *swaps]
+    return [ReplacedData(current.begins_at or int(datetime.now(UTC).timestamp())), *swaps]
 
 
-def _has_begun(swap: _Swap, log: ChangeLog) -> bool:
+def _has_begun(swap: ReplacedData, log: ChangeLog) -> bool:
     """Return True unless a further restore lies between a swap and a log. The log's revision may be an estimate."""
     if swap.fork and log.first_revision:
         return abs(log.first_revision - swap.fork.first_revision) < BUMP_UNIT
@@ -223,7 +197,7 @@ def _date_first_events(events: Iterator[LogEvent], begins_at: int) -> Iterator[L
     return (event if event.time else replace(event, time=begins_at) for event in events)
 
 
-def _begin_with(log: ChangeLog, swap: _Swap) -> ChangeLog:
+def _begin_with(log: ChangeLog, swap: ReplacedData) -> ChangeLog:
     events = _date_first_events(log.events, swap.at)
     return replace(log, events=events, begins_at=swap.at, restore=Restore(swap.at, swap.fork))
 

@@ -1,20 +1,25 @@
-"""Find a backup for the objects that etcd has forgotten: among those of the team's plan, and those on the hosts."""
+"""Find a source for the objects that etcd has forgotten.
+
+The places are the backups of the team's plan, those on the hosts, and the data that restores have replaced.
+"""
 
 from __future__ import annotations
 
 import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import NamedTuple, TextIO
 from urllib.parse import quote
 
 from runbook.base.errors import NotFound, Refused, UsageError
 from runbook.base.text import visible
 from runbook.model.host_paths import is_within
-from runbook.model.plan import Plan, Snapshot
+from runbook.model.plan import Plan, RestorePlan, Snapshot
 from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.repairs import Undelete
 from runbook.model.snapshot_url import LATEST
+from runbook.operate.forks.replaced_data import find_replaced_data
 from runbook.operate.undelete.deleted_objects import open_sources
 from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.planfile.sources import store_file_url
@@ -25,8 +30,8 @@ from runbook.stores.sidecar import is_name
 from runbook.survey.facts import HostFacts
 from runbook.undelete import note_ids
 
-MAX_PLACES_ON_HOSTS = 8
-"""So many of the newest backups on the hosts are read."""
+MAX_PLACES = 8
+"""So many of the newest backups on the hosts are read, and so many sources of replaced data."""
 
 
 @dataclass(frozen=True)
@@ -74,6 +79,14 @@ def places_on_hosts(hosts: Sequence[HostFacts]) -> list[BackupPlace]:
     return list(dict.fromkeys(place for _, place in dated))
 
 
+def places_of_replaced_data(plan: Plan, backups: Snapshot | None, stream: TextIO) -> list[BackupPlace]:
+    """Return the data that restores have replaced, the newest first. ``backups`` is the source of the team's plan."""
+    listing = find_replaced_data(RestorePlan(**plan.common_fields(), snapshot=backups or Snapshot("", Path())))
+    for problem in listing.problems:
+        _warn(f"the work that restores have lost is searched for only on the hosts. {problem}", stream)
+    return [BackupPlace(source) for data in listing.found for source in data.sources]
+
+
 def _may_have_strangers_files(folder: str, listing: Listing) -> bool:
     """Return True if an unprivileged account could have written files in this folder.
 
@@ -87,6 +100,7 @@ def find_sources(
     entries: Sequence[Undelete],
     planned: BackupPlace | None,
     on_hosts: Sequence[BackupPlace],
+    replaced: Sequence[BackupPlace],
     stream: TextIO,
 ) -> dict[str, str]:
     """Return the source with the newest state of each entry's object, by its target, as far as there is one.
@@ -97,23 +111,23 @@ def find_sources(
     with open_sources(plan, stream) as sources:
         for entry in entries:
             found = [_look_in(planned, entry, sources, stream, is_planned=True)] if planned else []
-            found.append(_look_on_hosts(on_hosts, entry, sources, stream))
+            found += [_look_in_turn(places, entry, sources, stream) for places in (replaced, on_hosts)]
             if best := max(filter(None, found), key=lambda candidate: candidate.revision, default=None):
                 source_by_target[entry.target] = best.source
     return source_by_target
 
 
-def _look_on_hosts(
+def _look_in_turn(
     places: Sequence[BackupPlace], entry: Undelete, sources: DeletionSources, stream: TextIO
 ) -> _Found | None:
-    for place in places[:MAX_PLACES_ON_HOSTS]:
+    for place in places[:MAX_PLACES]:
         try:
             if found := _look_in(place, entry, sources, stream, is_planned=False):
                 return found
         except (Refused, UsageError) as error:
             _warn(f"{place.url} could not be searched for {entry.target}: {error.message}", stream)
-    if unread := places[MAX_PLACES_ON_HOSTS:]:
-        _warn(f"{unread[0].url} and any older backups on the hosts were not searched for {entry.target}", stream)
+    if unread := places[MAX_PLACES:]:
+        _warn(f"{unread[0].url} and any older copies were not searched for {entry.target}", stream)
     return None
 
 

@@ -17,6 +17,7 @@ from runbook.cli.main import cli
 from runbook.members.recovery.rebuild import open_database
 from runbook.model.time_limit import describe_limit
 from runbook.model.timeouts import scale_limit
+from runbook.operate.forks.replaced_data import ReplacedData, ReplacedDataListing
 from runbook.operate.undelete import backup_search
 from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.planfile import load as planfile
@@ -45,6 +46,7 @@ def without_a_run(world, monkeypatch):
         return SimpleNamespace(render=render, hosts=(), with_access=lambda entry: entry)
 
     monkeypatch.setattr("runbook.discovery.repair_writer.draft_undelete", draft)
+    monkeypatch.setattr(backup_search, "find_replaced_data", lambda _: ReplacedDataListing([], []))
     monkeypatch.setattr("runbook.operate.run.run_first_checks", checked)
     monkeypatch.setattr("runbook.operate.run.exclude_silent_hosts", lambda _, inputs: inputs)
     monkeypatch.setattr("runbook.operate.run._create_and_run", lambda *_: pytest.fail("a run was started"))
@@ -144,6 +146,17 @@ def test_after_a_compaction_the_newest_backup_with_the_object_is_taken(world, te
     result, sources = with_plan(team_plan, "ns/blog", "ns/news")
     assert (result["reference"], sources) == ("no-terminal", [ON_HOST, ""])
     assert result["next"] == [f"runbook undelete ns/blog ns/news --plan {team_plan} --yes"]
+
+
+def test_the_data_that_a_restore_has_replaced_is_taken_if_it_is_newer_than_the_backups(world, team_plan, monkeypatch):
+    replaced = ReplacedData(at=1, tag="prod-1", old_data="/var/lib/etcd/.prod-1.old/member")
+    monkeypatch.setattr(backup_search, "find_replaced_data", lambda _: ReplacedDataListing([replaced], []))
+    world.put(blog := make_object("Namespace", "blog"))
+    world.backups[replaced.sources[0]] = world.database()
+    world.delete(blog)
+    world.compact()
+    _, sources = with_plan(team_plan, "ns/blog")
+    assert sources == ["member://freshest?dir=/var/lib/etcd/.prod-1.old/member"]
 
 
 def test_a_backup_of_another_cluster_is_not_taken(world, team_plan):
