@@ -25,10 +25,13 @@ FORBIDDEN_RETRY_SECONDS = 5.0
 
 
 HASHES_SCRIPT = load(__file__, "hashes_of_members", "etcd.HASHES")
-WITHOUT_ETCD_SCRIPT = load(__file__, "without_etcd", "kube.WITHOUT_ETCD")
-CUT_OFF_SCRIPT = load(__file__, "cut_off", "kube.CUT_OFF")
+_ASK_BRIEFLY = load(__file__, "ask_briefly")
+WITHOUT_ETCD_SCRIPT = Script("kube.WITHOUT_ETCD", _ASK_BRIEFLY + load(__file__, "without_etcd"))
+CUT_OFF_SCRIPT = Script("kube.CUT_OFF", _ASK_BRIEFLY + load(__file__, "cut_off"))
 FIND_PREFIX_SCRIPT = load(__file__, "find_prefix", "kube.FIND_PREFIX")
-WITHOUT_LEADER_SCRIPT = Script("kube.WITHOUT_LEADER", FIND_PREFIX_SCRIPT + load(__file__, "without_leader"))
+WITHOUT_LEADER_SCRIPT = Script(
+    "kube.WITHOUT_LEADER", _ASK_BRIEFLY + FIND_PREFIX_SCRIPT + load(__file__, "without_leader")
+)
 LEADER_CHECK_SECONDS = 2.0
 """Seconds that this script may take before it asks the question."""
 

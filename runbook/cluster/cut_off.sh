@@ -3,8 +3,9 @@
 #
 # Arguments: a `kubectl get --raw` that has run out of time before. Read-only. Of two equal options, kubectl takes the
 # last.
+: from ask_briefly.sh ask_briefly
 
 case $("$@" --raw /readyz/etcd --request-timeout=3s 2>&1 > /dev/null) in
-  *'(InternalError)'*) exec "$@" --request-timeout=1s ;;
+  *'(InternalError)'*) ask_briefly 1s "$@" ;;
+  *) exec "$@" ;;
 esac
-exec "$@"

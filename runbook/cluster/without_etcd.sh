@@ -7,12 +7,14 @@
 # An API server opens its port before it connects to etcd, but accepts connections only afterwards (CreateListener in
 # options/serving.go, and NonBlockingRunWithContext). From then on, it is always connected to itself. So if all
 # connections still wait in the kernel's queue, where they have no inode, it has never served, and has no cache.
+: from ask_briefly.sh ask_briefly
 
 of_etcd=$1 port=$2
 shift 2
 sockets=$(ss -Htn state listening state established "$of_etcd" 2> /dev/null) && [ -z "$sockets" ] || exec "$@"
+limit=1s
 case $(ss -Htne state established state close-wait "sport = :$port" 2> /dev/null) in
   *' ino:'[1-9]*) ;;
-  *' ino:0'*) exec "$@" --request-timeout=50ms ;;
+  *' ino:0'*) limit=50ms ;;
 esac
-exec "$@" --request-timeout=1s
+ask_briefly "$limit" "$@"

@@ -12,7 +12,8 @@
 # seconds, such a connection does not count. Neither does an idle one whose last three keepalive probes had no answer.
 #
 # An API server whose etcd has started again empty may hang too, or refuse the admin. It has no Node to show but those in
-# its cache, and these come at once. The exit code 69 says that a longer wait is of no use.
+# its cache, and these come at once.
+: from ask_briefly.sh ask_briefly
 : from find_prefix.sh find_prefix
 
 ports=$1 about=$2 count=$3
@@ -51,9 +52,9 @@ lacking=$(lacks "$@" 2> /dev/null)
 shift "$count"
 case $about/$lacking in
   etcd/leader) exec "$@" --command-timeout=500ms ;;
-  api/leader | nodes/leader) exec "$@" --request-timeout=1s ;;
+  api/leader | nodes/leader) ask_briefly 1s "$@" ;;
   nodes/data)
-    RUNBOOK_ALLOWED_WITHIN=0 "$@" --request-timeout=2s
+    ask_briefly 2s "$@"
     code=$?
     exit "$((code == 1 ? 69 : code))" ;;
   *) exec "$@" ;;

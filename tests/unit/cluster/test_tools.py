@@ -18,7 +18,7 @@ from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
 from runbook.model.plan import Tools
 from runbook.model.step import Command, RunInputs, Target
-from runbook.model.timeouts import has_timed_out, with_longer_timeout
+from runbook.model.timeouts import NO_SERVER_ANSWER_EXIT_CODE, has_timed_out, with_longer_timeout
 from runbook.supervisors.registry import supervisor
 from tests.support.healthy_cluster import NODES, PLAN, manifest
 from tests.support.tool_hosts import COMMON, CTR, IMAGE, Host
@@ -312,6 +312,14 @@ def test_only_an_api_server_that_may_reach_etcd_gets_more_time(host: Host, healt
     assert (
         host.ask(with_longer_timeout(clients.early_nodes_question(host.target, "/nodes", 10))).out.split()[-1] == last
     )
+
+
+@pytest.mark.slow
+def test_an_api_server_without_etcd_that_tells_kubectl_to_come_back_later_has_answered(host: Host) -> None:
+    host.program("bin/ss", "true")
+    host.program("bin/kubectl", "/bin/sleep 30")
+    result = host.ask(clients.early_nodes_question(host.target, "/nodes", 10))
+    assert result.code == NO_SERVER_ANSWER_EXIT_CODE
 
 
 def test_each_try_mounts_the_image_at_a_new_target(host: Host) -> None:
