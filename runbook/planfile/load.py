@@ -268,6 +268,8 @@ def _validate_document(
     find_errors, find_warnings = rules_by_kind.get(kind, (errors, warnings))
     faults += _locate(tree, find_errors(view))
     warning_faults = _locate(tree, find_warnings(view))
+    if snapshot:  # the plan's key is for the plan's own source
+        warning_faults = [fault for fault in warning_faults if fault.where != ("spec", "snapshot", "identityFile")]
     if kind in (RESTORE, REPAIR):
         faults += _locate(tree, layout.errors(view))
         warning_faults += _locate(tree, warn_placeholders(view))

@@ -148,6 +148,13 @@ def test_the_option_replaces_the_source_and_keeps_the_checksum(
     assert plan(given.text.decode()) == given
 
 
+def test_the_key_of_the_plans_own_source_gives_no_warning_with_the_option(tmp_path: Path) -> None:
+    file = tmp_path / "plan.yaml"
+    file.write_text(PLAN.replace('from: "etcd.db"', 'from: "s3://bucket/prod?latest", identityFile: /keys/age'))
+    _, warnings = load_with_warnings(file, snapshot="member://freshest")
+    assert warnings == ()
+
+
 @pytest.mark.parametrize("typed", ["", "${SNAPSHOT}", "m1:/opt/etcd.db", "ftp://a/b.db"])
 def test_the_option_refuses_what_is_no_source(typed: str) -> None:
     with pytest.raises(ValueError, match=r"empty|looks like|scheme"):
