@@ -13,9 +13,12 @@ from runbook.model.finding import OTHER_SOURCES, Finding
 def add_ways_past_checks(steps: Sequence[NextStep], findings: Sequence[Finding], command: str) -> tuple[NextStep, ...]:
     """Return a refusal's next steps, with the forms of ``command`` that pass its blocking findings.
 
-    Another source is a remedy, so it comes first. Ignoring a check comes last.
+    Another source is a remedy, so it comes first, and replaces the commands that repeat the refused source. Ignoring
+    a check comes last.
     """
-    return (*_advise_other_sources(findings, command), *steps, *advice_to_ignore(findings, command))
+    if other_sources := list(_advise_other_sources(findings, command)):
+        steps = [step for step in steps if NextStep(step).verb not in ("run", "preview")]
+    return (*other_sources, *steps, *advice_to_ignore(findings, command))
 
 
 def _advise_other_sources(findings: Sequence[Finding], command: str) -> Iterator[NextStep]:

@@ -300,6 +300,8 @@ class Snapshot:
     """Set if the snapshot is built from a write-ahead log. That counts as fetching it."""
     base: Snapshot | None = None
     """The snapshot to which the log is applied. The plan's checksum, store and keys belong to it."""
+    base_copy: Path | None = None
+    """Once the snapshot is built on a base that runbook has chosen: this machine's copy of that base."""
     recovery_report: RecoveryReport | None = field(default=None, hash=False)
     """Once the snapshot is built: how that was done."""
     warnings: tuple[ChoiceWarning, ...] = ()
@@ -361,6 +363,7 @@ class Snapshot:
             name="",
             trouble=None,
             fingerprints=(),
+            base_copy=None,
             recovery_report=None,
             warnings=(),
             bundle=None,

@@ -53,7 +53,7 @@ FORMS: Forms = {
     model.Snapshot: Form(
         "source path node sha256 allow_missing_trailer store identity_file",
         when_set="signed_by recovery base",
-        left_out="name trouble fingerprints recovery_report warnings bundle by_date stamp literal",
+        left_out="name trouble fingerprints base_copy recovery_report warnings bundle by_date stamp literal",
     ),
     model.StoreLocation: Form("url endpoint region server_side kms_key"),
     model.Recovery: Form(

@@ -118,6 +118,11 @@ def pin_shipped_log(store_url: str, name: str, revision: int) -> str:
     return f"{store_url}?latest&name={name}&until={revision}"
 
 
+def with_option(url: str, option: str) -> str:
+    """Add ``NAME=VALUE`` to a source's URL."""
+    return f"{url}{'&' if '?' in url else '?'}{option}"
+
+
 def is_salvage(text: str) -> bool:
     """Return True if a source, valid or not, asks for a salvage."""
     return "salvage=true" in text.partition("?")[2].split("&")

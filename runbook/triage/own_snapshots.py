@@ -16,6 +16,7 @@ from runbook.members.followed import restoring, segment
 from runbook.members.followed.as_copies import IntactLog, backup_of, follow_log, read_snapshot
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.fork import NO_FORKS, Forks
+from runbook.model.recovery_url import with_option
 from runbook.model.snapshot_url import LATEST
 from runbook.sources import selection
 from runbook.sources.copies import in_store, late_arrivals, lineage
@@ -31,7 +32,6 @@ from runbook.survey.facts.etcd import OtherSource
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage.disk_copies import CopyOffer
 from runbook.triage.snapshot_series import SnapshotSeries
-from runbook.triage.ways.restoring import with_option
 
 SMALL_SNAPSHOT_BYTES = 16 << 20
 """Bytes of a snapshot that is read in any case: its metadata file does not show a restore without a bump."""

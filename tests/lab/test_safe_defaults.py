@@ -22,7 +22,8 @@ pytestmark = pytest.mark.lab
 
 ORDERS = "/registry/configmaps/default/orders"
 DESTROY_LOG = "cd /var/lib/etcd/member/wal; for file in *.wal; do head -c 65536 /dev/urandom > $file; done"
-DESTROY_DISK = f"{DESTROY_LOG}; head -c 65536 /dev/urandom > ../snap/db"
+DESTROY_DATABASE = "head -c 65536 /dev/urandom > /var/lib/etcd/member/snap/db"
+DESTROY_DISK = f"{DESTROY_LOG}; {DESTROY_DATABASE}"
 
 
 @pytest.fixture
@@ -112,9 +113,12 @@ def test_a_cluster_in_use_takes_another_clusters_data_only_with_the_printed_opti
     assert responder.get("m1", ORDERS) == "saved"
 
 
-def test_the_first_printed_command_keeps_the_writes_of_a_newer_disk(responder: BackupResponder) -> None:
+@pytest.mark.parametrize(
+    "damage", [pytest.param(DESTROY_LOG, id="only a database"), pytest.param(DESTROY_DATABASE, id="only a log")]
+)
+def test_the_first_printed_command_keeps_the_writes_of_a_newer_disk(responder: BackupResponder, damage: str) -> None:
     write_to_the_database(responder, ORDERS, "paid")
-    kill_etcd(responder.lab, "m1", DESTROY_LOG)
+    kill_etcd(responder.lab, "m1", damage)
     from_disk, *_ = collect_advice_of_refusal(responder)
     type_command(responder, from_disk)
     assert responder.get("m1", ORDERS) == "paid"

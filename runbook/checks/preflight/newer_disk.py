@@ -75,9 +75,11 @@ class NewerDisk(ContentCheck, ExaminingCheck[DiskSearch], id="NewerDisk"):
         members = [node for node in RUNNING_CLUSTER.of(answers) if node.name not in inputs.absent]
         if set(members) <= foreign:
             return DiskSearch()
+        snapshot = plan.as_restore.snapshot
+        backup = newer_disk.ChosenBackup(content, _name_backup(snapshot), snapshot.base_copy or snapshot.path)
         try:
             with open_host_disks([Target(plan, inputs, node) for node in members]) as disks:
-                newer = newer_disk.find_newer_disk(disks, content)
+                newer = newer_disk.find_newer_disk(disks, backup)
                 unanswered = [f"{disk.name}: {disk.read_error}" for disk in disks if disk.is_host_silent]
                 return DiskSearch(newer, failure="; ".join(unanswered))
         except OSError as error:
@@ -104,7 +106,10 @@ class NewerDisk(ContentCheck, ExaminingCheck[DiskSearch], id="NewerDisk"):
         elif search.failure:
             saw = f"it is unknown whether a disk has newer data, because a disk could not be copied ({search.failure})"
             do = "fix that failure, or name the backup"
-            sources = {pinned: "restores the backup, and discards any newer data"}
+            sources = {
+                plan.as_restore.snapshot.source: "compares the disks again",
+                pinned: "restores the backup, and discards any newer data",
+            }
             yield replace(self.blocks("", saw, do), data={OTHER_SOURCES: sources})
         else:
             yield self.ok("", "no readable disk continues the backup with later changes to objects")
@@ -122,9 +127,13 @@ def _was_accepted_while_serving(inputs: RunInputs) -> bool:
 
 def _pin_backup(snapshot: Snapshot) -> str:
     """Return the source that names the same backup, with as much of its shipped log as was applied."""
-    backup = snapshot.base or snapshot
-    store_url = backup.store.url if backup.store else ""
     report = snapshot.recovery_report
     if report and any(note["id"] == "followed" for note in report.notes):
-        return pin_shipped_log(store_url, report.base, report.revision)
-    return store_file_url(store_url, report.base if report else snapshot.name)
+        return pin_shipped_log(snapshot.place_of_backups, report.base, report.revision)
+    return _name_backup(snapshot)
+
+
+def _name_backup(snapshot: Snapshot) -> str:
+    """Return the source that names the same backup, without its shipped log."""
+    report = snapshot.recovery_report
+    return store_file_url(snapshot.place_of_backups, report.base if report else snapshot.name)

@@ -23,7 +23,7 @@ from runbook.members.followed import restoring
 from runbook.members.recovery.early_copy import COMPACTION_REFUSALS
 from runbook.model.bundle import Bundle
 from runbook.model.plan import ChoiceWarning, Plan, Recovery, RestorePlan, Snapshot, SourceProblem
-from runbook.model.recovery_url import suggest_store_url
+from runbook.model.recovery_url import is_choice_left_open, suggest_store_url
 from runbook.model.snapshot_url import parse_reference
 from runbook.model.step import RunInputs
 from runbook.model.transport import READ_ONLY_CLAIM
@@ -281,7 +281,11 @@ def _build_from_log(
             waiting.showing_activity(stream, "reading the write-ahead log") if stream else contextlib.nullcontext()
         )
         with translating_recovery_errors(), progress:
-            return recovered_snapshot.build_snapshot(plan, recovery, base, stack, log)
+            built_plan = recovered_snapshot.build_snapshot(plan, recovery, base, stack, log)
+        if base and is_choice_left_open(plan.snapshot.source):  # a check may apply a member's log to the same base
+            stack.enter_context(base_stack.pop_all())
+            return replace(built_plan, snapshot=replace(built_plan.snapshot, base_copy=base.path))
+        return built_plan
 
 
 def fetch_snapshot(

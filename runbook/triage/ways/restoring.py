@@ -128,11 +128,6 @@ def losses_after(revision: int | None) -> tuple[LostWrites, ...]:
     return (LostWrites("after-revision", revision=revision or 0),)
 
 
-def with_option(url: str, option: str) -> str:
-    """Add ``NAME=VALUE`` to a source's URL."""
-    return f"{url}{'&' if '?' in url else '?'}{option}"
-
-
 def find_source(cluster: ClusterFacts, way: Way) -> SnapshotCandidate:
     """Return what is known of a way's source."""
     copy = cluster.copy_of(way.source)

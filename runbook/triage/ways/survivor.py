@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from runbook.model.recovery_url import with_option
 from runbook.sources.copies.timing import Timing
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
@@ -15,7 +16,6 @@ from runbook.triage.ways.restoring import (
     describe_unverified_data,
     find_restore_blockers,
     losses_after,
-    with_option,
 )
 from runbook.triage.young_log import LACKS_WRITES
 

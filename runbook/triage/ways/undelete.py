@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from runbook.base.text import listed
+from runbook.model.recovery_url import with_option
 from runbook.model.repairs import Undelete
 from runbook.planfile.repair import MAX_REPAIRS
 from runbook.survey.cause import Cure
@@ -11,7 +12,6 @@ from runbook.triage.deletions import describe_deletions, select_deletions_to_und
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayRule, Work
 from runbook.triage.ways.point_in_time import find_source_before
-from runbook.triage.ways.restoring import with_option
 
 
 class UndeleteObjects(WayRule):

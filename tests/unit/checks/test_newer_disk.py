@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from runbook.base.errors import NextStep
 from runbook.checks.preflight.newer_disk import NewerDisk
 from runbook.guidance.past_checks import add_ways_past_checks
 from runbook.model.earlier_look import EarlierLook
@@ -105,22 +106,22 @@ def test_a_full_disk_on_this_machine_blocks_and_offers_the_named_backup(plan, mo
         raise OSError(errno.ENOSPC, "No space left on device")
 
     find_on_disks(monkeypatch, run_out_of_space)
-    assert list(judge(plan, no_etcd()).data[OTHER_SOURCES]) == ["s3://backups/prod/a.db.zst"]
+    assert list(judge(plan, no_etcd()).data[OTHER_SOURCES]) == [plan.snapshot.source, "s3://backups/prod/a.db.zst"]
 
 
 def test_a_disk_whose_host_stops_answering_is_not_taken_for_an_older_one(plan, monkeypatch):
     silent = SimpleNamespace(name="m2", is_host_silent=True, read_error="no answer")
     find_on_disks(monkeypatch, lambda *_: None, [silent])
-    assert list(judge(plan, no_etcd()).data[OTHER_SOURCES]) == ["s3://backups/prod/a.db.zst"]
+    assert list(judge(plan, no_etcd()).data[OTHER_SOURCES]) == [plan.snapshot.source, "s3://backups/prod/a.db.zst"]
 
 
 def test_resume_is_offered_no_other_source(plan):
     assert add_ways_past_checks((), [judge(plan, no_etcd())], "runbook resume prod-1") == ()
 
 
-def test_the_printed_commands_replace_a_source_that_was_typed(plan):
+def test_the_printed_commands_replace_the_refused_one(plan):
     typed = "runbook run plan.yaml --snapshot 's3://backups/prod?latest' --yes"
-    steps = add_ways_past_checks((), [judge(plan, no_etcd())], typed)
+    steps = add_ways_past_checks([NextStep(typed)], [judge(plan, no_etcd())], typed)
     assert [step.command for step in steps] == [
         "runbook run plan.yaml --snapshot member://freshest --yes",
         "runbook run plan.yaml --snapshot s3://backups/prod/a.db.zst --yes",

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from runbook.etcd_files.format import content
-from runbook.members.recovery.newer_disk import find_newer_disk
+from runbook.members.recovery.newer_disk import ChosenBackup, find_newer_disk
 from tests.support.members import cluster, disks_of
 
 pytestmark = pytest.mark.slow
@@ -20,7 +20,8 @@ def install(member):
 
 
 def take_backup(member):
-    return content.read(member.snapshot())
+    file = member.snapshot()
+    return ChosenBackup(content.read(file), "s3://backups/a.db", file)
 
 
 def stop_and_compare(members, backup, damage=lambda _: None):
@@ -39,6 +40,11 @@ def remove_log(member):
 
 def destroy_database(member):
     (member.data / "member/snap/db").write_bytes(b"x" * 65536)
+
+
+def destroy_disk(member):
+    remove_log(member)
+    destroy_database(member)
 
 
 @pytest.fixture
@@ -76,10 +82,23 @@ def test_a_database_without_its_log_counts(member):
     assert stop_and_compare([member], backup, remove_log).source == "member://freshest"
 
 
-def test_a_destroyed_database_does_not_count(member):
+def test_the_log_of_a_destroyed_database_is_applied_to_the_backup(member):
     backup = take_backup(member)
     member.put(ORDERS, "paid")
+    newer = stop_and_compare([member], backup, destroy_database)
+    assert newer.source == f"s3://backups/a.db?until={backup.content.revision + 1}"
+
+
+def test_a_log_with_only_routine_changes_does_not_count(member):
+    backup = take_backup(member)
+    member.put("/registry/leases/kube-system/a", "later")
     assert stop_and_compare([member], backup, destroy_database) is None
+
+
+def test_a_destroyed_disk_does_not_count(member):
+    backup = take_backup(member)
+    member.put(ORDERS, "paid")
+    assert stop_and_compare([member], backup, destroy_disk) is None
 
 
 def test_a_disk_of_another_history_does_not_count(member):
@@ -93,8 +112,7 @@ def test_a_disk_of_another_history_does_not_count(member):
 def test_one_readable_disk_of_three_counts():
     def destroy_all_but_m2(member):
         if member.name != "m2":
-            remove_log(member)
-            destroy_database(member)
+            destroy_disk(member)
 
     with cluster(3) as members:
         install(members[1])
