@@ -18,6 +18,7 @@ spec:
     url: s3://example-backups/prod-eu1    # or gs://, az://, file:///DIRECTORY, host://NODE/DIRECTORY
     endpoint: ""                # https://HOST:PORT if you do not use the cloud provider's own server
     region: eu-central-1
+    addressing: path            # or host, if the provider wants the bucket in the host name
     serverSideEncryption: aws:kms         # or AES256; this is in addition to the encryption under `encrypt`
     kmsKey: ""                  # ID, alias or ARN of the key; if empty, the account's default key is used
   sign: ""                      # an Ed25519 SSH key that signs each snapshot's metadata file

@@ -32,7 +32,7 @@ spec:
     require: ""                 # with "signed", the snapshot must come from a store, and be signed by a key in signedBy
     signedBy: []                # the public key (ssh-ed25519 …) that matches spec.sign in the backup plan
     allowMissingTrailer: false  # true only for a raw copy of member/snap/db, which has no checksum at its end
-    store: {endpoint: "", region: ""}          # the settings of an object store; default: from the environment
+    store: {endpoint: "", region: "", addressing: path}  # for an object store; "" means from the environment
     identityFile: ""            # file on your machine that decrypts the snapshot: age identities, or an SSH private
                                 # key; RUNBOOK_AGE_IDENTITY overrides it; default: none
     # If other copies have writes that this source lacks, triage lists them here, and the run warns you about them:

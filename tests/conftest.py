@@ -33,6 +33,7 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 for _size in ("COLUMNS", "LINES"):  # they would wrap the output
     os.environ.pop(_size, None)
+os.environ["AWS_EC2_METADATA_DISABLED"] = "true"  # a test without keys must never use this machine's role
 sys.dont_write_bytecode = False
 gc.set_threshold(20_000)  # collected tests and syntax trees are millions of objects, and none of them is garbage
 

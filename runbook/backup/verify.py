@@ -16,7 +16,7 @@ from typing import Any
 from urllib.parse import quote
 
 from runbook.backup import other_backups
-from runbook.backup.arguments import SnapshotRequest, Tell, translate_errors
+from runbook.backup.arguments import SnapshotRequest, Tell, snapshot_command, translate_errors
 from runbook.backup.other_backups import BackupSummary
 from runbook.backup.verify_log import VerifiedLog, find_followed_base, verify_log
 from runbook.base import formats
@@ -131,6 +131,23 @@ def verify(source: SnapshotRequest, tell: Tell, token: ServerToken | None = None
                 proof = replace(proof, log=verify_log(base, opened.path, source.identities))
     _record_in_sidecar(store, snapshot, upload.rfc3339(datetime.now(UTC)), "", tell, proof.bundle)
     return proof
+
+
+def find_bundle_refusal(proof: VerifiedSnapshot, source: SnapshotRequest) -> Refused | None:
+    """Return the error for an intact snapshot whose bundle is damaged or missing; else None."""
+    if not (proof.bundle and proof.bundle.state is BundleState.DAMAGED):
+        return None
+    plan = source.argument if source.is_plan else "BACKUP-PLAN"
+    meaning = "you can restore this snapshot onto the existing hosts, but not onto new machines"
+    if proof.log:
+        meaning += ". It is the base of the shipped log, so verify fails until log shipping has taken a new base"
+    return Refused(
+        f"the bundle is damaged: {proof.bundle.saw}",
+        reference="bundle-damaged",
+        facts=f"the snapshot {proof.name} is intact",
+        meaning=meaning,
+        next=(NextStep(snapshot_command("save", plan), "stores a new snapshot with a new bundle"),),
+    )
 
 
 def open_argument(source: SnapshotRequest, use: Use) -> OpenedSnapshot:

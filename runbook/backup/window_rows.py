@@ -21,6 +21,7 @@ LastDrill = Mapping[str, Any]
 """What the newest evidence of a drill says: ``file``, and ``verdict`` in words; if readable, ``finished`` and more.
 
 If that drill ``could_not_run`` on its machine, ``earlier`` is the newest one that could, or None.
+``due_every_seconds`` is the interval of the newest scheduled drill, if there is one.
 """
 
 
@@ -165,10 +166,15 @@ def find_refusal(
         message = f"the newest log is broken: {window.log_fault}"
         meaning = "a restore with ?latest is refused until the store has either the complete log or a newer snapshot"
         return Refused(message, reference="followed-log-broken", facts=facts, meaning=meaning, next=(save,))
-    return _refuse_after_drill(drill["earlier"] if drill and drill.get("could_not_run") else drill, plan)
+    if not drill:
+        return None
+    counted = drill["earlier"] if drill.get("could_not_run") else drill
+    again = NextStep(f"runbook drill {shlex.quote(plan)}", "repeats the drill, and shows the cause if it fails")
+    interval = drill.get("due_every_seconds")
+    return _refuse_after_drill(counted, again) or _refuse_if_overdue(counted, interval, again, now)
 
 
-def _refuse_after_drill(drill: LastDrill | None, plan: str) -> Refused | None:
+def _refuse_after_drill(drill: LastDrill | None, again: NextStep) -> Refused | None:
     """Return a refusal if the last drill has failed, or if its result is unknown. Otherwise return None.
 
     Evidence that cannot be read may be that of a failed drill.
@@ -176,7 +182,6 @@ def _refuse_after_drill(drill: LastDrill | None, plan: str) -> Refused | None:
     if not drill or drill.get("result") in ("PASSED", "WARNED"):
         return None
     facts = "nothing was changed"
-    again = NextStep(f"runbook drill {shlex.quote(plan)}", "repeats the drill, and shows the cause if it fails")
     if "result" not in drill:
         message = f"the result of the last drill is unknown: {drill['verdict']}"
         meaning = "that drill may have failed, so this check fails until a later drill passes"
@@ -184,6 +189,30 @@ def _refuse_after_drill(drill: LastDrill | None, plan: str) -> Refused | None:
     message = f"the last drill failed at {format_timestamp(drill['finished'])}: {drill['error']}"
     meaning = "the backups may not be restorable; fix the cause, because this check fails until a later drill passes"
     return Refused(message, reference="last-drill-failed", facts=facts, meaning=meaning, next=(again,))
+
+
+def _refuse_if_overdue(
+    passed: LastDrill | None, interval: float | None, again: NextStep, now: datetime
+) -> Refused | None:
+    """Return a refusal if drills are scheduled, and the last one that has ``passed`` is over two intervals old."""
+    if not interval:
+        return None
+    lapse = "none has passed yet"
+    if passed:
+        finished = datetime.fromisoformat(passed["finished"])
+        if (now - finished).total_seconds() <= 2 * interval:
+            return None
+        lapse = f"the last one that passed was {_format_age(finished, now)} ago"
+    return Refused(
+        f"a drill is due every {duration(interval)}, but {lapse}",
+        reference="drill-overdue",
+        facts="nothing was changed",
+        meaning=(
+            "nothing shows that today's backups can be restored; check the timer or CronJob of the drills. To drill "
+            "less often, change spec.schedule.cron in the drill plan, and run that plan once"
+        ),
+        next=(again,),
+    )
 
 
 def _describe_excess_age(window: RecoveryWindow, max_age: float, now: datetime) -> tuple[str, str] | None:

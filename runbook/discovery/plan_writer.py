@@ -251,8 +251,10 @@ def _describe_host(host: HostFacts) -> str:
 
 
 def store_settings(store: StoreLocation | None) -> dict[str, str]:
-    """Return a store's endpoint and region, where they are set."""
+    """Return a store's endpoint, region and addressing, where they are set."""
     known = {"endpoint": store.endpoint, "region": store.region} if store else {}
+    if store and store.addressing == "host":
+        known["addressing"] = store.addressing
     return {key: value for key, value in known.items() if value}
 
 

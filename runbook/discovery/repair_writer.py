@@ -71,7 +71,7 @@ def _with_access_to_backups(repair: Undelete, backup: Snapshot | None) -> Undele
         return repair
     repair = replace(repair, identity_file=str(backup.identity_file or ""))
     if backup.store and backup.store.url.partition("://")[0] == repair.source.partition("://")[0]:
-        endpoint = repair.store_endpoint or backup.store.endpoint
+        endpoint = repair.store_endpoint or backup.store.endpoint_option
         return replace(repair, store_endpoint=endpoint, store_region=repair.store_region or backup.store.region)
     return repair
 

@@ -7,7 +7,6 @@ import os
 import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
 
 from runbook.base.errors import Refused, RunbookError, Unavailable, Unverified, UsageError
 from runbook.drill import level_api, level_cluster, level_data, metrics, programs, snapshot
@@ -36,12 +35,11 @@ def run(drill: Drill, emit: Callable[[Json], None], tell: Callable[[str], None])
         raise UsageError("a drill at the level cluster boots a lab, which needs root", reference="drill-needs-root")
     if drill.encryption_config:
         level_api.kms_sockets(drill.encryption_config)
-    identities = snapshot.load_identities(drill)
     key = signatures.load_signing_key(drill.sign, tell)
     record = DrillRecord(emit, drill.name)
     if drill.metrics:
         metrics.begin(drill.metrics, drill.name, tell)
-    error = _attempt(drill, identities, record, tell)
+    error = _attempt(drill, record, tell)
     evidence = build_statement(drill, record, error)
     url, trouble = archive.store_files(drill, archive.render_files(evidence, key), tell)
     if trouble and not error:
@@ -68,10 +66,8 @@ def catch_failure(work: Callable[[], object], record: DrillRecord) -> RunbookErr
     return None
 
 
-def _attempt(
-    drill: Drill, identities: list[Any], record: DrillRecord, tell: Callable[[str], None]
-) -> RunbookError | None:
-    if error := catch_failure(lambda: _run_levels(drill, identities, record, tell), record):
+def _attempt(drill: Drill, record: DrillRecord, tell: Callable[[str], None]) -> RunbookError | None:
+    if error := catch_failure(lambda: _run_levels(drill, record, tell), record):
         return error
     record.rto = round(sum(record.phases[name] for name in RECOVERY_PHASES[drill.level]), 3)
     targets = (("rto", record.rto, drill.rto), ("rpo", record.rpo, drill.rpo))
@@ -84,7 +80,11 @@ def _attempt(
     return None
 
 
-def _run_levels(drill: Drill, identities: list[Any], record: DrillRecord, tell: Callable[[str], None]) -> None:
+def _run_levels(drill: Drill, record: DrillRecord, tell: Callable[[str], None]) -> None:
+    try:
+        identities = snapshot.load_identities(drill)
+    except UsageError as error:  # backups that nobody can decrypt are lost, so this is a result of the drill
+        raise Refused(error.message, reference="snapshot-locked") from error
     apiserver = programs.find_apiserver(drill.apiserver) if drill.includes_level("api") else None
     with sandbox() as box:
         verified = snapshot.obtain(drill, open_store(drill.store, None, tell), identities, box.directory, record)

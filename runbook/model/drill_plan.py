@@ -61,6 +61,8 @@ class Drill:
     sign: Path | None = None
     metrics: Path | None = None
     schedule: DrillSchedule = DrillSchedule()
+    interval: float = field(default=0.0, kw_only=True, compare=False)
+    """The longest time between two scheduled drills; 0 if this drill is not known to be scheduled."""
     file: Path | None = None
     text: bytes = field(default=b"", compare=False, repr=False)
 

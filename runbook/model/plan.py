@@ -29,6 +29,9 @@ from runbook.model.webhook import Webhook
 Sudo = Literal["auto", "always", "never"]
 Transport = Literal["auto", "fabric", "openssh", "local"]
 ServerSide = Literal["", "AES256", "aws:kms"]
+Addressing = Literal["path", "host"]
+BUCKET_IN_HOST = "://{bucket}."
+"""In an endpoint, this says the same as the addressing ``host``."""
 
 
 @dataclass(frozen=True)
@@ -207,6 +210,15 @@ class StoreLocation:
     region: str = ""
     server_side: ServerSide = ""
     kms_key: str = ""
+    addressing: Addressing = "path"
+    """Whether a request to S3 names the bucket in its path or in its host name."""
+
+    @property
+    def endpoint_option(self) -> str:
+        """The endpoint together with the addressing, for ``--endpoint`` and wherever else only one text fits."""
+        if self.addressing == "path" or BUCKET_IN_HOST in self.endpoint:
+            return self.endpoint
+        return self.endpoint.replace("://", BUCKET_IN_HOST, 1)
 
 
 @dataclass(frozen=True)

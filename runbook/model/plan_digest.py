@@ -55,7 +55,7 @@ FORMS: Forms = {
         when_set="signed_by recovery base",
         left_out="name trouble fingerprints base_copy recovery_report warnings bundle by_date stamp literal",
     ),
-    model.StoreLocation: Form("url endpoint region server_side kms_key"),
+    model.StoreLocation: Form("url endpoint region server_side kms_key", when_set="addressing"),
     model.Recovery: Form(
         "member directory base until drop_uncertain force from_store",
         when_set="member_dir salvage accepts_unprotected",

@@ -65,7 +65,7 @@ class SnapshotReference:
 def store_command(verb: str, store: StoreLocation, name: str = "", plan: str = "") -> str:
     """Return a command to type about a store or one of its snapshots, with the endpoint and region that it needs."""
     words = ("runbook", "snapshot", verb, f"{store.url}/{name}" if name else store.url)
-    return command(words, {"--plan": plan, "--endpoint": store.endpoint, "--region": store.region})
+    return command(words, {"--plan": plan, "--endpoint": store.endpoint_option, "--region": store.region})
 
 
 def is_store_reference(text: str) -> bool:

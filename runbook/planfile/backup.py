@@ -40,6 +40,7 @@ _STORE_FIELD_BY_KEY = {
     "url": "url",
     "endpoint": "endpoint",
     "region": "region",
+    "addressing": "addressing",
     "serverSideEncryption": "server_side",
     "kmsKey": "kms_key",
 }
@@ -104,11 +105,13 @@ def _store_option_errors(plan: PlanView, scheme: str) -> Iterator[PathAndMessage
     for key in ("endpoint", "region"):
         if scheme in ("file", "host") and plan.get((*STORE, key), ""):
             yield (*STORE, key), f"{key} is only for object stores, and the store is {scheme}://; remove {key}"
-    yield from encryption_errors(plan, scheme)
+    yield from s3_setting_errors(plan, scheme)
 
 
-def encryption_errors(plan: PlanView, scheme: str) -> Iterator[PathAndMessage]:
-    """Yield the errors of the store's settings for server-side encryption."""
+def s3_setting_errors(plan: PlanView, scheme: str) -> Iterator[PathAndMessage]:
+    """Yield the errors of the store's settings that only S3 has."""
+    if plan.get((*STORE, "addressing"), "") == "host" and scheme != "s3":
+        yield (*STORE, "addressing"), f"addressing is only for s3://, and the store is {scheme}://; remove addressing"
     server_side = plan.get((*STORE, "serverSideEncryption"), "")
     if server_side and scheme != "s3":
         key = "serverSideEncryption"
@@ -165,12 +168,14 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
 
 def build_store_location(store: Values) -> StoreLocation:
     """Build ``spec.store`` from checked values."""
-    return StoreLocation(**{name: store.get(key, "") for key, name in _STORE_FIELD_BY_KEY.items()})
+    return StoreLocation(**{"url": ""} | {_STORE_FIELD_BY_KEY[key]: value for key, value in store.items()})
 
 
 def store_as_plan_values(store: StoreLocation) -> dict[str, str]:
     """Return ``spec.store`` for a plan that is derived from this one."""
-    return {key: getattr(store, name) for key, name in _STORE_FIELD_BY_KEY.items() if getattr(store, name)}
+    default = StoreLocation("")
+    names = _STORE_FIELD_BY_KEY.items()
+    return {key: getattr(store, name) for key, name in names if getattr(store, name) != getattr(default, name)}
 
 
 def _build_hosts(data: Values, file: Path, text: bytes, base: Path) -> Plan:

@@ -197,7 +197,7 @@ def _build_literal_snapshot(values: Values, base: Path) -> Snapshot:
         node = None
         path = NOT_FETCHED_PATH
         store_url = parse_reference(source).store_url
-        store_location = StoreLocation(store_url, store.get("endpoint", ""), store.get("region", ""))
+        store_location = StoreLocation(store_url, **store)
     return Snapshot(
         path=path,
         node=node,

@@ -7,12 +7,13 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from runbook.model.cron import longest_gap
 from runbook.model.drill_plan import Drill, DrillSchedule
 from runbook.model.durations import parse_age
 from runbook.model.object_name import rbac_path, secret_path
 from runbook.model.plan import OwnCheck
 from runbook.model.recovery_url import normalize_until
-from runbook.planfile.backup import build_store_location, encryption_errors
+from runbook.planfile.backup import build_store_location, s3_setting_errors
 from runbook.planfile.builder import Values
 from runbook.planfile.point_in_time import deletion_errors
 from runbook.planfile.rules import SPEC, PathAndMessage, PlanView
@@ -26,7 +27,7 @@ def errors(plan: PlanView) -> Iterator[PathAndMessage]:
     for where in ((*SPEC, "store", "url"), (*SPEC, "evidence", "url")):
         if str(plan.get(where)).startswith("host://"):
             yield where, f"found host://, but {NO_HOSTS}"
-    yield from encryption_errors(plan, str(plan.get((*SPEC, "store", "url"))).partition(":")[0])
+    yield from s3_setting_errors(plan, str(plan.get((*SPEC, "store", "url"))).partition(":")[0])
     name = plan.get((*SPEC, "snapshot", "name"), "")
     if name and plan.get((*SPEC, "snapshot", "choose"), ""):
         yield (*SPEC, "snapshot", "choose"), "name and choose cannot be used together; remove one of them"
@@ -61,6 +62,7 @@ def build(data: Values, file: Path, text: bytes) -> Drill:
     tools = spec.get("tools", {})
     verify = spec.get("verify", {})
     evidence = spec.get("evidence", {})
+    schedule = DrillSchedule(**_with_parsed_durations(spec.get("schedule", {}), "deadline", "overdue"))
 
     def optional_path(values: Values, key: str) -> Path | None:
         return absolute_local_path(values[key], file.parent.absolute()) if values.get(key) else None
@@ -89,7 +91,8 @@ def build(data: Values, file: Path, text: bytes) -> Drill:
         evidence=evidence.get("url", ""),
         sign=optional_path(evidence, "sign"),
         metrics=optional_path(spec, "metrics"),
-        schedule=DrillSchedule(**_with_parsed_durations(spec.get("schedule", {}), "deadline", "overdue")),
+        schedule=schedule,
+        interval=longest_gap(schedule.cron) if spec.get("schedule") else 0.0,
         file=file,
         text=text,
     )

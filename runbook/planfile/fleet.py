@@ -7,10 +7,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from runbook.model.cron import longest_gap
 from runbook.model.durations import parse_age
 from runbook.model.fleet_plan import FleetCluster, FleetSchedule, Inventory
-from runbook.model.plan import StoreLocation
 from runbook.planfile import drill
+from runbook.planfile.backup import build_store_location
 from runbook.planfile.builder import Values
 from runbook.planfile.problems import KeyPath, format_key_path, quote_value
 from runbook.planfile.rules import SPEC, PathAndMessage, PlanView, signer_errors
@@ -67,16 +68,19 @@ def _check_each_cluster(
 def build(data: Values, file: Path, text: bytes) -> Inventory:
     """Build the inventory from checked values; this cannot fail. Relative paths start from the file's directory."""
     spec = dict(data["spec"])
-    schedule = _build_schedule(spec.pop("schedule", {}))
+    schedule_values = spec.pop("schedule", {})
+    schedule = _build_schedule(schedule_values)
+    interval = longest_gap(schedule.cron) if schedule_values else 0.0
     store = spec.get("store", {})
-    evidence = StoreLocation(spec["evidence"]["url"], store.get("endpoint", ""), store.get("region", ""))
+    evidence = build_store_location(store | {"url": spec["evidence"]["url"]})
     clusters = []
     for index, cluster in enumerate(spec["clusters"]):
         cluster_values = {
             key: spec.get(key, {}) | value if isinstance(value, dict) else value for key, value in cluster.items()
         }
         plan = drill.build({"metadata": {"name": cluster["name"]}, "spec": spec | cluster_values}, file, text)
-        clusters.append(FleetCluster(index, replace(plan, evidence_store=evidence), cluster.get("labels", {})))
+        plan = replace(plan, evidence_store=evidence, interval=interval)
+        clusters.append(FleetCluster(index, plan, cluster.get("labels", {})))
     timeout = parse_age(spec.get("timeout", "30m"))
     return Inventory(data["metadata"]["name"], tuple(clusters), evidence, timeout, schedule, file, text)
 

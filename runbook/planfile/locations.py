@@ -10,6 +10,7 @@ import re
 from urllib.parse import unquote, urlsplit
 
 from runbook.model.network_address import parse_ip_address
+from runbook.model.plan import BUCKET_IN_HOST
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.snapshot_url import SCHEMES, is_store_reference, parse_reference
 from runbook.planfile.characters import check_member, check_user, describe_bad_character
@@ -233,6 +234,7 @@ def check_store_url(text: str) -> str | None:
 
 def check_endpoint_url(text: str) -> str | None:
     """Check the endpoint of an object store: scheme, host, optional port, and an optional path, which Azurite needs."""
+    text = text.replace(BUCKET_IN_HOST, "://", 1)
     if not (matched := re.fullmatch(r"https?://([^/?#]+)(/[A-Za-z0-9/._\-]*)?", text)):
         return "is not http:// or https:// followed by a host"
     if "@" in matched[1]:

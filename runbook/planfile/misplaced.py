@@ -33,7 +33,7 @@ def _suggest_command(plan: RestorePlan, path: Path, command_name: str) -> NextSt
         return NextStep(command(("runbook", "preview", str(path), "--check"), {}), "checks this plan's source")
     options = {"--identity-file": str(backup.identity_file or "")}
     if backup.store:
-        options |= {"--endpoint": backup.store.endpoint, "--region": backup.store.region}
+        options |= {"--endpoint": backup.store.endpoint_option, "--region": backup.store.region}
         source += "?latest=verified"
     note = "for the newest snapshot in this plan's store" if backup.store else "for this plan's snapshot"
     return NextStep(command(("runbook", *command_name.split(), source), options), note)

@@ -462,6 +462,9 @@ def _store_option_errors(plan: PlanView) -> Iterator[PathAndMessage]:
         for key in ("endpoint", "region"):
             if plan.get(where := (*SPEC, "snapshot", "store", key), ""):
                 yield where, f"{key} is only for object stores, and from is {quote_value(source)}; remove {key}"
+    where = (*SPEC, "snapshot", "store", "addressing")
+    if isinstance(source, str) and not source.startswith("s3://") and plan.get(where, "") == "host":
+        yield where, f"addressing is only for s3://, and from is {quote_value(source)}; remove addressing"
 
 
 def describe_choices(word: str, allowed: Collection[str]) -> str:

@@ -24,6 +24,8 @@ NO_DIRECTORY = "no-directory"
 """The reason of a StoreTrouble if the store's directory does not exist."""
 FULL = "full"
 """The reason of a StoreTrouble if the store has no room, or its quota is used up."""
+UNLISTABLE = "unlistable"
+"""The reason of a StoreTrouble if files can be read and written by name, but no whole listing can be had."""
 SEARCH_DEPTH = 8
 """How many folders deep a search goes."""
 MAX_LISTED_FILES = 100_000

@@ -11,7 +11,7 @@ from obstore.exceptions import BaseError
 from obstore.store import AzureStore, GCSStore, ObjectStore, S3Store
 
 from runbook.base.redaction.typed import mask_input
-from runbook.model.backup_plan import StoreLocation
+from runbook.model.plan import BUCKET_IN_HOST, StoreLocation
 from runbook.planfile.locations import check_endpoint_url
 from runbook.stores.base import StoreTrouble
 from runbook.stores.providers import aws, azure, google
@@ -34,6 +34,9 @@ class Bucket:
         self._scheme, self._name, self._prefix = split_url(location.url)
         self._access = PROVIDERS[self._scheme].access(location, os.environ)
         self._options = dict(self._access.options)
+        for key in ("endpoint", "aws_endpoint_url_s3"):
+            if key in self._options:
+                self._options[key] = self._options[key].replace(BUCKET_IN_HOST, f"://{self._name}.")
         self._clients: dict[tuple[float, float], ObjectStore] = {}
         self.login_failure: StoreTrouble | None = None
         """Why the last attempt to get credentials failed. The library passes on only its text."""

@@ -7,7 +7,8 @@ import re
 from dataclasses import dataclass
 from types import ModuleType
 
-from runbook.stores.base import FULL, StoreTrouble, server_message
+from runbook.base.text import printable
+from runbook.stores.base import FULL, UNLISTABLE, StoreTrouble, server_message
 from runbook.stores.bucket import PROVIDERS
 
 _CODE = re.compile(r"<Code>\s*([A-Za-z0-9.]+)\s*</Code>")
@@ -43,6 +44,8 @@ _UNREACHABLE = (
     "error reading a body",
     "connection",
 )
+_ODD_NAME = re.compile(r'Path "(.*)" contained empty path segment|Error parsing Path "(.*?)": Encountered', re.DOTALL)
+"""The library fails a whole listing for one name with an empty part, with . or .., or with a control character."""
 _CHECK_BUCKET = "check the bucket with the provider's own tools"
 
 
@@ -118,7 +121,9 @@ def translate_error(url: str, action: str, error_text: str, *, removing: bool = 
         message = message or error_text.partition("get-access-token' command failed:")[2]
     else:
         diagnosis = (
-            _diagnose_request(error_text, response, removing=removing)
+            _diagnose_object(error_text)
+            or _diagnose_clock(error_text, response)
+            or _diagnose_request(error_text, response, removing=removing)
             or _diagnose_server(response)
             or _diagnose_access(error_text, response, provider, removing=removing)
             or _diagnose_other(error_text, response)
@@ -136,6 +141,30 @@ def _library_words(error_text: str) -> str:
 def _lacks_credentials(error_text: str) -> bool:
     library_words = _library_words(error_text)
     return any(word in library_words for word in _NO_CREDENTIALS) or any(path in error_text for path in _METADATA)
+
+
+def _diagnose_object(error_text: str) -> _Diagnosis | None:
+    """Recognise an object that the store allows, but that the library cannot list or read."""
+    if odd_name := _ODD_NAME.search(error_text):
+        name = printable(odd_name[1] or odd_name[2])
+        why = f'an object has a name that begins with "{name}", and runbook cannot list such a name'
+        do = (
+            "with the provider's own tools, rename or remove each object with //, /../, /./ or a control character "
+            "in its name; until then, you can restore a snapshot by its full URL"
+        )
+        return _Diagnosis(UNLISTABLE, why, do)
+    if "Content-Length Header missing" in error_text:
+        why = "the store sends the object without its length, as Google does if the content encoding is gzip"
+        return _Diagnosis("", why, "download the object with the provider's own tools, and give runbook that file")
+    return None
+
+
+def _diagnose_clock(error_text: str, response: _Response) -> _Diagnosis | None:
+    """Recognise a request that was refused for its time. Azure says that only in the details of a failed login."""
+    if response.code == "RequestTimeTooSkewed" or "Request date header too old" in error_text:
+        why = "this machine's clock differs too much from the store's clock"
+        return _Diagnosis("wrong-clock", why, "compare `date -u` with the true time, and correct the wrong clock")
+    return None
 
 
 def _diagnose_request(error_text: str, response: _Response, *, removing: bool) -> _Diagnosis | None:

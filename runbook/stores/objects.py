@@ -7,10 +7,10 @@ unfinished upload is aborted and never visible. Measurements are in docs/dev/fig
 from __future__ import annotations
 
 import contextlib
-import itertools
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future
+from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
 import google_crc32c
@@ -32,6 +32,7 @@ from runbook.stores.base import (
 )
 from runbook.stores.bucket import Bucket
 from runbook.stores.bucket_errors import is_name_taken, is_object_missing, translate_error
+from runbook.stores.bucket_listing import list_in_folders, list_top
 from runbook.stores.stall_warning import Silence, Tell, tell_nobody
 
 if TYPE_CHECKING:  # the library has these for type checkers only
@@ -103,7 +104,7 @@ class ObjectStorage(Store):
         ``tell`` is called with a line of text if the store is silent for long.
         """
         self.url = location.url.rstrip("/")
-        self.endpoint = location.endpoint
+        self.endpoint = location.endpoint_option
         self.region = location.region
         self._silence = Silence(self.url, tell)
         self._bucket = Bucket(location)
@@ -135,7 +136,7 @@ class ObjectStorage(Store):
                 self._listing = None
 
     def _list(self) -> ListResult[Sequence[ObjectMeta]]:
-        listing = self._listing or self._call("list", "", self._quick_client, obstore.list_with_delimiter)
+        listing = self._listing or self._call("list", "", self._quick_client, partial(list_top, self.url))
         if self._keeps_listing:
             self._listing = listing
         return listing
@@ -166,7 +167,7 @@ class ObjectStorage(Store):
         objects = list(top["objects"])
         self.unlisted = ()
         if top["common_prefixes"]:
-            deeper = self._call("list", "", self._transfer_client, _list_in_folders)
+            deeper = self._call("list", "", self._transfer_client, partial(list_in_folders, self.url))
             if len(deeper) == MAX_LISTED_FILES:  # a store lists in the order of the names
                 last = deeper[-1]["path"].partition("/")[0]
                 self.unlisted = tuple(folder for folder in top["common_prefixes"] if f"{folder}/" >= f"{last}/")
@@ -467,8 +468,3 @@ def _normalize_tag(tag: str) -> str:
 def _require_plain_name(name: str) -> None:
     if "/" in name or name in ("", ".", ".."):
         raise ValueError(f"{name!r} is not a valid file name in a store")
-
-
-def _list_in_folders(store: ObjectStore) -> list[obstore.ObjectMeta]:
-    objects = itertools.chain.from_iterable(obstore.list(store, chunk_size=1000))
-    return list(itertools.islice((meta for meta in objects if "/" in meta["path"]), MAX_LISTED_FILES))

@@ -86,9 +86,9 @@ def test_a_read_only_token_can_read_but_is_denied_writes(azure: Site, monkeypatc
 
 def test_no_credentials(aws: Site, monkeypatch: pytest.MonkeyPatch, soon: None) -> None:
     """Nor a machine that has a role."""
-    monkeypatch.delenv("AWS_ACCESS_KEY_ID")
-    golden(told(aws.open).replace(aws.place().url, "<URL>"))
     monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
+    golden(told(aws.open).replace(aws.place().url, "<URL>"))
+    monkeypatch.delenv("AWS_ACCESS_KEY_ID")
     for work in everything(aws.open()).values():
         told(work, "no-credentials")
 

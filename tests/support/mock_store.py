@@ -213,6 +213,27 @@ def running_mock_store(
             server.shutdown()
 
 
+def page_without_tokens(mock: MockStore, page: int, *, obeys_start_after: bool) -> None:
+    """End every listing of S3 after a page, and send no continuation token."""
+
+    def list_one_page(request: Request) -> Answer | None:
+        if request.name:
+            return None
+        after = request.query.get("start-after", "") if obeys_start_after else ""
+        rows = {}
+        for name in sorted(name for name in mock.files if f"p/{name}" > after):
+            folder, slash, _ = name.partition("/")
+            if slash and "delimiter" in request.query:
+                rows[f"{folder}/"] = f"<CommonPrefixes><Prefix>p/{folder}/</Prefix></CommonPrefixes>"
+            else:
+                about = f"<Size>{len(mock.files[name])}</Size><LastModified>1970-01-01T00:00:00Z</LastModified>"
+                rows[name] = f"<Contents><Key>p/{name}</Key>{about}</Contents>"
+        objects_then_folders = sorted(list(rows.values())[:page], key=lambda row: "<Prefix>" in row)
+        return Answer(200, f"<ListBucketResult>{''.join(objects_then_folders)}</ListBucketResult>")
+
+    mock.rules.append(list_one_page)
+
+
 def disable_retries(monkeypatch: pytest.MonkeyPatch) -> None:
     """Give up on a failing request at once."""
     set_waits(monkeypatch, store_transfer=0)

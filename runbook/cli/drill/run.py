@@ -21,6 +21,7 @@ from runbook.drill.evidence import pages
 from runbook.drill.game_day import game, score
 from runbook.drill.plan import drill_for_argument, store_url_of
 from runbook.drill.record import Json
+from runbook.model.cron import longest_gap
 from runbook.model.drill_plan import LEVELS
 
 PATH = click.Path(path_type=Path)
@@ -40,6 +41,14 @@ PATH = click.Path(path_type=Path)
     help="The Ed25519 SSH key that signs the evidence. Default: a key that runbook creates on this machine.",
 )
 @click.option("--evidence", metavar="STORE", help="Where the evidence goes. Default: next to the snapshot.")
+@click.option(
+    "--scheduled",
+    is_flag=True,
+    help=(
+        "Record in the evidence that drills are due as often as spec.schedule.cron says, or else daily. "
+        "A drill plan that has spec.schedule does not need this option."
+    ),
+)
 @click.option(
     "--game-day",
     is_flag=True,
@@ -79,6 +88,8 @@ def run(ctx: click.Context, /, source: str, endpoint: str, region: str, output: 
     _require_compatible_options(game_day, seed, settings)
     settings["evidence"] = settings["evidence"] and store_url_of(settings["evidence"])
     drill = drill_for_argument(source, print_notice)
+    if settings.pop("scheduled"):
+        drill = replace(drill, interval=longest_gap(drill.schedule.cron))
     store = replace(drill.store, endpoint=endpoint or drill.store.endpoint, region=region or drill.store.region)
     drill = replace(drill, store=store, **{name: value for name, value in settings.items() if value})
 
@@ -120,7 +131,7 @@ def run(ctx: click.Context, /, source: str, endpoint: str, region: str, output: 
 def _require_compatible_options(game_day: bool, seed: int | None, settings: dict[str, Any]) -> None:
     if seed is not None and not game_day:
         raise click.UsageError("--seed needs --game-day")
-    for name in ("level", "apiserver", "sign", "evidence"):
+    for name in ("level", "apiserver", "sign", "evidence", "scheduled"):
         if game_day and settings[name]:
             raise click.UsageError(f"--game-day and --{name} cannot be used together")
 

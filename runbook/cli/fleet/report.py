@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -53,13 +54,13 @@ def report(
     if selector and not inventory:
         raise click.UsageError("--selector needs the labels of an inventory; give the inventory instead of the store")
     store = inventory.evidence if inventory else StoreLocation(store_url_of(where))
-    store = StoreLocation(store.url, endpoint or store.endpoint, region or store.region)
+    store = replace(store, endpoint=endpoint or store.endpoint, region=region or store.region)
     schedule = inventory.schedule if inventory else FleetSchedule()
     document = build_report(store, inventory, allowed_signers, max_age or schedule.overdue)
     page = pages.report_page(document)
     error = None
     if exit_code and not page.good:
         error = Refused(page.title, reference="fleet-not-proven")
-        store_options = {"--endpoint": store.endpoint, "--region": store.region}
+        store_options = {"--endpoint": store.endpoint_option, "--region": store.region}
         add_advice(error, command(["runbook", "evidence", "list", store.url], store_options), "lists every drill")
     show_page(document, page, output, error)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from datetime import UTC, datetime
+from functools import partial
 
 import click
 
@@ -25,7 +26,7 @@ from runbook.drill.evidence.last_drill import find_last_drill
     metavar="DURATION",
     help=(
         "Exit with code 3 if the newest data that can be restored is older than this, if there is no such data, "
-        "or if the last drill failed."
+        "if the last drill failed, or if scheduled drills have not passed for two intervals."
     ),
 )
 @click.option("--all", "wants_all", is_flag=True, help="Also read and show the older snapshots of a large store.")
@@ -43,9 +44,8 @@ def list_(plan_or_url: str, max_age: float | None, wants_all: bool, endpoint: st
     typed = shlex.join(["runbook", *words]) if words else ""
     argument = open_listed_store(plan_or_url, print_notice, endpoint, region, typed)
     is_inventory = output == "json" and not max_age  # programs rely on getting every snapshot
-    listing = list_store(
-        argument, now, find_last_drill, read_all=wants_all or is_inventory, max_age=max_age, typed=typed
-    )
+    find_drill = partial(find_last_drill, with_schedule=bool(max_age))
+    listing = list_store(argument, now, find_drill, read_all=wants_all or is_inventory, max_age=max_age, typed=typed)
     refusal = find_refusal(listing.window, listing.last_drill, max_age, argument, now) if max_age else None
     show(listing.document | (refusal.document() if refusal else {}), listing.text, output)
     if output == "text":

@@ -161,9 +161,8 @@ class ObjectRequest:
         if not (restore_plan := self._restore_plan):
             return resolve_snapshot(argument, self.plan, self.identity_file, self.endpoint, self.region)
         store = (restore_plan.snapshot.base or restore_plan.snapshot).store or StoreLocation("")
-        source = resolve_snapshot(
-            argument, None, self._find_identity_file(), self.endpoint or store.endpoint, self.region or store.region
-        )
+        endpoint = self.endpoint or store.endpoint_option
+        source = resolve_snapshot(argument, None, self._find_identity_file(), endpoint, self.region or store.region)
         return replace(source, hosts=restore_plan, cluster=restore_plan.name)
 
     def _find_identity_file(self) -> Path | None:

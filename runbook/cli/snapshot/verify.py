@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from runbook.backup.arguments import is_plan_file, resolve_latest_data
+from runbook.backup.verify import find_bundle_refusal
 from runbook.backup.verify import verify as verify_snapshot
 from runbook.base.errors import RunbookError
 from runbook.cli.error_advice import add_advice
@@ -43,7 +44,7 @@ def verify(
     URL is STORE/NAME or STORE?latest=verified. FILE can also be a compressed file, an archive, or a directory of
     backups. If you give a backup plan, runbook checks the newest data in its store, including the shipped log.
 
-    If the snapshot has a bundle, runbook checks that too. A problem with the bundle is only a warning.
+    If the snapshot has a bundle, runbook checks that too. A damaged or missing bundle also gives exit code 3.
     """
     if not is_plan_file(file_or_url):
         source = resolve_snapshot(file_or_url, plan, identity_file, endpoint, region)
@@ -59,4 +60,8 @@ def verify(
         raise
     for warning in proof.warnings:
         print_notice(f"warning: {warning}")
-    show(proof.document(), proof.text(), output)
+    refusal = find_bundle_refusal(proof, source)
+    show(proof.document() | (refusal.document() if refusal else {}), proof.text(), output)
+    if refusal:
+        refusal.is_reported = True
+        raise refusal

@@ -79,12 +79,13 @@ def _parse_facts(name: str, data: bytes) -> Json:
     try:
         statement = load(data)
         facts = {key: statement["predicate"][key] for key in (*TEXT_KEYS, *FIGURE_KEYS)}
+        facts["interval_seconds"] = statement["predicate"].get("interval_seconds")
         facts["missed"] = list(map(str, statement["predicate"]["missed_targets"]))
         facts["failed"] = list(map(str, statement["predicate"]["failedTests"]))
         is_valid = (
             (statement["_type"], statement["predicateType"]) == (TYPE, PREDICATE)
             and all(isinstance(facts[key], str) for key in TEXT_KEYS)
-            and all(facts[key] is None or 0 <= facts[key] < 1e12 for key in FIGURE_KEYS)
+            and all(facts[key] is None or 0 <= facts[key] < 1e12 for key in (*FIGURE_KEYS, "interval_seconds"))
             and facts["level"] in LEVELS
             and facts["result"] in RESULTS
             and datetime.fromisoformat(facts["finished"]).tzinfo is UTC

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import re
 from collections import defaultdict
 from collections.abc import Collection
@@ -17,6 +18,8 @@ from runbook.stores.base import Store
 from runbook.stores.catalogue import CLOCK_TOLERANCE
 
 STATEMENT_NAME = re.compile(rf"(?P<cluster>.+)-(?P<time>[0-9]{{8}}t[0-9]{{6}}z)-[0-9a-f]{{4}}{re.escape(SUFFIX)}")
+_MAX_SEARCHED_FOR_SCHEDULE = 100
+"""Each statement costs a request, and a store may have years of drills that record no interval."""
 
 
 def list_statements(store: Store) -> tuple[dict[str, list[str]], list[str]]:
@@ -36,16 +39,23 @@ def list_statements(store: Store) -> tuple[dict[str, list[str]], list[str]]:
     return names, ignored
 
 
-def find_last_drill(store: Store, clusters: Collection[str]) -> Json | None:
+def find_last_drill(store: Store, clusters: Collection[str], *, with_schedule: bool = False) -> Json | None:
     """Return what the newest statement about one of these names says; about any, if there are none.
 
     A drill that could not run on its machine says nothing about the backups, so its ``earlier`` is the newest drill
-    that could run. No signature is checked. Raises StoreTrouble.
+    that could run. ``with_schedule`` adds ``due_every_seconds``, the interval of the newest scheduled drill, or None.
+    No signature is checked. Raises StoreTrouble.
     """
-    drills = (_read_result(store, name) for name in _list_newest_first(store, clusters))
-    last = next(drills, None)
-    if last and last.get("could_not_run"):
-        last["earlier"] = next((drill for drill in drills if not drill.get("could_not_run")), None)
+    names = _list_newest_first(store, clusters)
+    if not names:
+        return None
+    read = functools.cache(lambda name: _read_result(store, name))
+    last = dict(read(names[0]))
+    if last.get("could_not_run"):
+        last["earlier"] = next((drill for drill in map(read, names) if not drill.get("could_not_run")), None)
+    if with_schedule:
+        intervals = (read(name).get("interval_seconds") for name in names[:_MAX_SEARCHED_FOR_SCHEDULE])
+        last["due_every_seconds"] = next(filter(None, intervals), None)
     return last
 
 
@@ -64,7 +74,7 @@ def _read_result(store: Store, name: str) -> Json:
     if facts.get("file") != name:
         return {"file": name, "verdict": audited.refusal.message if audited.refusal else f"{name} names another file"}
     result = {"file": name, "verdict": RESULTS[facts["result"]]}
-    result |= {key: facts[key] for key in ("result", "finished", "level")}
+    result |= {key: facts[key] for key in ("result", "finished", "level", "interval_seconds")}
     if facts["result"] != "FAILED":
         return result | {"verdict": "missed a target"} if facts["missed"] else result
     result["error"] = printable(audited.failure.get("error") or listed(facts["failed"]))

@@ -41,6 +41,7 @@ def build_statement(drill: Drill, record: DrillRecord, error: RunbookError | Non
         "level": drill.level,
         "started": rfc3339(record.began),
         "finished": rfc3339(now),
+        "interval_seconds": drill.interval or None,
         "rpo_seconds": record.rpo,
         "rto_seconds": record.rto,
         "targets": {"rpo_seconds": drill.rpo or None, "rto_seconds": drill.rto or None},

@@ -54,7 +54,7 @@ def readable_snapshot(
     """
     if fault := check_snapshot_url(url):
         raise UsageError(mask_input(f"{url} {fault}"), reference="recovery-url-invalid")
-    settings = {"from": url, "store": {"endpoint": store.endpoint, "region": store.region}}
+    settings = {"from": url, "store": {"endpoint": store.endpoint_option, "region": store.region}}
     source = build_plan_snapshot(settings | ({"identityFile": str(identity_file)} if identity_file else {}), Path.cwd())
     if source.recovery:
         recovery = replace(source.recovery, force=True, accepts_unprotected=True, decrypt=partial(decrypt, keys=keys))

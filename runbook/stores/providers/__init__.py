@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from runbook.model.plan import StoreLocation
+from runbook.model.plan import BUCKET_IN_HOST, StoreLocation
 from runbook.stores.base import StoreTrouble
 
 
@@ -25,8 +25,11 @@ class Access:
     certificate: bytes = b""
 
 
-def require_no_s3_encryption(location: StoreLocation) -> None:
+def require_no_s3_settings(location: StoreLocation) -> None:
     """Raise StoreTrouble if the place has settings that only S3 knows."""
+    if BUCKET_IN_HOST in location.endpoint_option:
+        what = f"only S3 can have the bucket in the host name, and the store is {location.url}"
+        raise StoreTrouble(what, "give the server's own URL as the endpoint")
     if location.server_side or location.kms_key:
         raise StoreTrouble(
             f"serverSideEncryption and kmsKey are for S3 only, and the store is {location.url}",

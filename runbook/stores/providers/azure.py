@@ -9,7 +9,7 @@ from typing import Any
 
 from runbook.model.plan import StoreLocation
 from runbook.stores.base import StoreTrouble
-from runbook.stores.providers import Access, require_no_s3_encryption
+from runbook.stores.providers import Access, require_no_s3_settings
 
 NAME = "Azure Blob Storage"
 CREDENTIALS = (
@@ -29,7 +29,7 @@ _AZURE_VM = "7783-7084-3265-9085-8269-3286-77"
 
 def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
     """Return the options for a store in Azure Blob Storage. Raises StoreTrouble for invalid settings."""
-    require_no_s3_encryption(location)
+    require_no_s3_settings(location)
     account = env.get("AZURE_STORAGE_ACCOUNT_NAME") or env.get("AZURE_STORAGE_ACCOUNT")
     has_secret = any(env.get(name) for name in _SECRETS)
     options: dict[str, Any] = {"account_name": account}

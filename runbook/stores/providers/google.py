@@ -14,7 +14,7 @@ from typing import Any
 
 from runbook.model.plan import StoreLocation
 from runbook.stores.base import StoreTrouble, server_message
-from runbook.stores.providers import Access, require_no_s3_encryption
+from runbook.stores.providers import Access, require_no_s3_settings
 
 NAME = "Google Cloud Storage"
 CREDENTIALS = "GOOGLE_APPLICATION_CREDENTIALS or GOOGLE_SERVICE_ACCOUNT (a file), or the machine's service account"
@@ -29,7 +29,7 @@ _TOKEN_LIFETIME = timedelta(minutes=10)
 
 def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
     """Return the options and the login for Google Cloud Storage. Raises StoreTrouble for invalid settings."""
-    require_no_s3_encryption(location)
+    require_no_s3_settings(location)
     endpoint = location.endpoint or env.get("GOOGLE_BASE_URL", "")
     options: dict[str, Any] = {"base_url": endpoint.rstrip("/")} if endpoint else {}
     if endpoint.startswith("http://"):  # a test server: a real token would be sent in the clear

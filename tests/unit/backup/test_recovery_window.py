@@ -404,8 +404,9 @@ def test_a_plan_that_leaves_the_log_out_is_told_so(history):
     assert "may be older" in history.json(history.plan(f"{history.shelf.url}?latest=verified"))["warnings"][0]
 
 
-def write_evidence(history, cluster, hours, error=None):
-    statement = build_statement(Drill(StoreLocation(history.shelf.url)), DrillRecord(print, cluster), error)
+def write_evidence(history, cluster, hours, error=None, every_hours=0):
+    drill = Drill(StoreLocation(history.shelf.url), interval=every_hours * 3600)
+    statement = build_statement(drill, DrillRecord(print, cluster), error)
     name = f"{cluster}-{history.ago(hours):%Y%m%dt%H%M%Sz}-0000.drill.json"
     statement["predicate"] |= {"file": name, "finished": rfc3339(history.ago(hours))}
     (history.shelf.path / name).write_text(json.dumps(statement))
@@ -444,6 +445,28 @@ def test_the_check_fails_until_a_drill_passes_again(history, newest_first, refer
     history.save(1)
     for hours, error in enumerate(newest_first, 1):
         write_evidence(history, "prod", hours, error)
+    assert judge(history, "2h") == reference
+
+
+@pytest.mark.parametrize(
+    ("hours_result_interval", "reference"),
+    [
+        pytest.param([(47, None, 24)], "", id="one drill was missed"),
+        pytest.param([(49, None, 24)], "drill-overdue", id="two drills were missed"),
+        pytest.param([(900, None, 0)], "", id="no drill was ever scheduled"),
+        pytest.param([(1, COULD_NOT_RUN, 24), (49, None, 24)], "drill-overdue", id="drills can no longer run"),
+        pytest.param([(1, COULD_NOT_RUN, 24), (25, None, 24)], "", id="one drill could not run"),
+        pytest.param([(1, COULD_NOT_RUN, 24)], "drill-overdue", id="no drill could ever run"),
+        pytest.param([(1, MISSED_TARGET, 24), (99, None, 24)], "", id="a missed target counts as passed"),
+        pytest.param([(1, None, 0), (99, None, 24)], "", id="a drill by hand counts"),
+        pytest.param([(49, None, 0), (99, None, 24)], "drill-overdue", id="a drill by hand does not end the schedule"),
+        pytest.param([(49, None, 168), (99, None, 24)], "", id="the newest interval counts"),
+    ],
+)
+def test_the_check_fails_if_scheduled_drills_have_stopped_passing(history, hours_result_interval, reference):
+    history.save(1)
+    for hours, error, every_hours in hours_result_interval:
+        write_evidence(history, "prod", hours, error, every_hours)
     assert judge(history, "2h") == reference
 
 

@@ -307,3 +307,23 @@ def test_a_directory_of_cron_backups_fails_if_its_newest_is_cut_short(drills: Dr
     assert drills.run(f"{cron.as_uri()}?latest")["drill"]["passedTests"] == ["intact", "hash", "counts"]
     cron_backups.write(cron, {"etcd-2026-04-09.db.gz": packed[:-50]})
     assert drills.run(cron, code=3)["drill"]["failedTests"] == ["newer"]
+
+
+def test_a_drill_without_its_key_fails_the_daily_check(drills: Drills) -> None:
+    drills.put(recipients=(PUBLIC,))
+    assert drills.run(code=3, snapshot={"identityFile": "gone"})["reference"] == "snapshot-locked"
+    check = drills.json("snapshot", "list", drills.shelf.url, "--max-age=2h", code=3)
+    assert check["reference"] == "last-drill-failed"
+
+
+@pytest.mark.parametrize(
+    ("spec", "options", "seconds"),
+    [
+        pytest.param({}, [], None, id="by hand"),
+        pytest.param({"schedule": {"cron": "0 4 * * 0"}}, [], 7 * 86400, id="the plan has a schedule"),
+        pytest.param({}, ["--scheduled"], 86400, id="a timer with the default schedule"),
+    ],
+)
+def test_a_scheduled_drill_records_its_interval(drills: Drills, spec: dict, options: list, seconds: int) -> None:
+    result = drills.run(drills.plan(**spec), *options, code=3)  # the store is empty
+    assert result["drill"]["interval_seconds"] == seconds

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import json
 import os
 import tarfile
 from dataclasses import replace
@@ -11,11 +12,13 @@ from pathlib import Path
 
 import pyrage
 import pytest
+from click.testing import CliRunner
 
 from runbook.backup import pruning
 from runbook.backup.arguments import SnapshotRequest, StoreArgument, StoreLocation
 from runbook.backup.listing import list_store
 from runbook.backup.verify import verify
+from runbook.cli.main import cli
 from runbook.etcd_files.format import content
 from runbook.model.bundle import File
 from runbook.model.retention import RetentionCounts
@@ -149,6 +152,18 @@ def test_verify_judges_the_bundle_and_the_snapshot_stays_good(store: LocalStore,
     (item,) = catalogue.read(store, NOW).items
     assert (item.is_good, item.sidecar.bundle.complete) == (True, state == "complete")
     assert signed_payload(item.sidecar) == signed_payload(sidecar)
+
+
+@pytest.mark.parametrize("spoil", [lambda file: file.write_text("x"), Path.unlink], ids=["damaged", "missing"])
+def test_verify_fails_for_a_damaged_bundle_each_time(store: LocalStore, tmp_path: Path, spoil) -> None:
+    sidecar = put(store, 1)
+    spoil(tmp_path / sidecar.bundle.name)
+    (tmp_path / "key").write_text(str(IDENTITY))
+    words = ["snapshot", "verify", f"{store.url}?latest=verified", f"--identity-file={tmp_path}/key", "--output=json"]
+    for _ in range(2):
+        done = CliRunner().invoke(cli, words)
+        assert done.exit_code == 3
+        assert json.loads(done.stdout)["reference"] == "bundle-damaged"
 
 
 def test_a_huge_bundle_is_damaged_and_no_trouble_of_the_store(store: LocalStore, tmp_path: Path) -> None:

@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from runbook.model.plan import StoreLocation
 from runbook.stores.base import StoreTrouble
 from runbook.stores.objects import ObjectStorage
-from runbook.stores.providers import aws, aws_profile, azure
+from runbook.stores.providers import aws, azure
 from tests.support.mock_store import ACCOUNT, Answer, error, running_mock_store
 
 KEYS = "aws_access_key_id = base\naws_secret_access_key = SECRET\n"
@@ -69,12 +69,6 @@ def profile(monkeypatch, tmp_path):
     return choose
 
 
-@pytest.fixture(params=["botocore", "no botocore"])
-def installed(request, monkeypatch):
-    if request.param == "no botocore":
-        monkeypatch.setattr(aws_profile, "find_spec", lambda _: None)
-
-
 @pytest.fixture
 def program(monkeypatch, tmp_path):
     """Make a script the only program on PATH."""
@@ -106,13 +100,13 @@ def failure(store):
 
 
 @pytest.mark.slow
-def test_keys_region_endpoint_and_ca_are_read_from_a_profile(secure, profile, installed, tmp_path):
+def test_keys_region_endpoint_and_ca_are_read_from_a_profile(secure, profile, tmp_path):
     profile(f"{KEYS}region = eu-central-1\nendpoint_url = {secure.endpoint}\nca_bundle = {tmp_path}/ca.pem\n")
     list_at_the_profile_s_endpoint(secure)
     assert signer(secure) == ("base", "eu-central-1")
 
 
-def test_the_endpoint_is_read_from_the_services_section_of_a_profile(mock, profile, installed):
+def test_the_endpoint_is_read_from_the_services_section_of_a_profile(mock, profile):
     profile(f"{KEYS}services = own\n[services own]\ns3 =\n  endpoint_url = {mock.endpoint}\n")
     list_at_the_profile_s_endpoint(mock)
     assert signer(mock) == ("base", "us-east-1")
@@ -127,7 +121,7 @@ def test_the_endpoint_is_read_from_the_services_section_of_a_profile(mock, profi
         ("[services other]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n", StoreTrouble),
     ],
 )
-def test_the_services_section_applies_also_with_keys_in_the_environment(mock, installed, tmp_path, text, endpoint):
+def test_the_services_section_applies_also_with_keys_in_the_environment(mock, tmp_path, text, endpoint):
     """Nothing is sent."""
     (tmp_path / "aws-config").write_text(f"[default]\nendpoint_url = http://127.0.0.1:1\nservices = own\n{text}")
     if endpoint is StoreTrouble:
@@ -137,13 +131,13 @@ def test_the_services_section_applies_also_with_keys_in_the_environment(mock, in
         assert aws.access(StoreLocation("s3://bucket/p"), os.environ).options.get("endpoint") == endpoint
 
 
-def test_keys_in_the_environment_win_and_leave_the_profile_s_region(mock, installed, tmp_path):
+def test_keys_in_the_environment_win_and_leave_the_profile_s_region(mock, tmp_path):
     (tmp_path / "aws-config").write_text(f"[default]\nregion = eu-central-1\n{SSO}")
     mock.open().entries()
     assert signer(mock) == ("dummy", "eu-central-1")
 
 
-def test_the_default_keys_of_the_credentials_file_are_used(mock, profile, installed, monkeypatch, tmp_path):
+def test_the_default_keys_of_the_credentials_file_are_used(mock, profile, monkeypatch, tmp_path):
     profile("region = eu-west-1\n")
     monkeypatch.delenv("AWS_PROFILE")
     (tmp_path / "aws-credentials").write_text(f"[default]\n{KEYS}")
@@ -197,16 +191,47 @@ def test_single_sign_on_works_and_a_missing_login_names_the_login_command(mock, 
         assert "aws sso login --profile backup" in " ".join(done.stderr.split())
 
 
-@pytest.mark.parametrize("text", [KEYS + ROLE, SSO, "credential_process = true\n"], ids=["role", "sso", "process"])
-def test_without_botocore_more_than_keys_is_refused(mock, profile, monkeypatch, text):
-    monkeypatch.setattr(aws_profile, "find_spec", lambda _: None)
-    profile(text)
-    assert aws_profile.INSTALL_ADVICE in failure(mock.open).do
-    assert mock.requests == []
+def test_a_profile_from_aws_login_names_the_command_that_exports_its_keys(mock, profile):
+    profile("login_session = arn:aws:iam::111122223333:user/backup\n")
+    assert "aws configure export-credentials --format env --profile backup" in failure(mock.open).do
+
+
+@pytest.mark.parametrize(
+    ("settings", "key"),
+    [
+        pytest.param(KEYS, "base", id="a profile's keys come first"),
+        pytest.param("region = eu-west-1\n", "container", id="the role with a token as in CloudShell"),
+    ],
+)
+def test_a_container_s_role_comes_after_the_profile(mock, profile, monkeypatch, settings, key):
+    profile(settings)
+    monkeypatch.setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", f"{mock.endpoint}/role")
+    monkeypatch.setenv("AWS_CONTAINER_AUTHORIZATION_TOKEN", "dummy")
+    keys = {"AccessKeyId": "container", "SecretAccessKey": "s", "Token": "t", "Expiration": "2099-01-01T00:00:00Z"}
+    mock.refuse(lambda request: request.headers["Authorization"] == "dummy", Answer(200, json.dumps(keys)))
+    mock.open().entries()
+    assert signer(mock)[0] == key
+
+
+def test_a_web_identity_needs_no_configuration_file(mock, monkeypatch, tmp_path):
+    monkeypatch.delenv("AWS_ACCESS_KEY_ID")
+    monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
+    (tmp_path / "token").write_text("dummy")
+    monkeypatch.setenv("AWS_WEB_IDENTITY_TOKEN_FILE", str(tmp_path / "token"))
+    monkeypatch.setenv("AWS_ROLE_ARN", "arn:aws:iam::111122223333:role/backup")
+    assumed = ASSUMED.replace("AssumeRole", "AssumeRoleWithWebIdentity")
+    mock.refuse(lambda request: b"WebIdentityToken=dummy" in request.body, Answer(200, assumed))
+    mock.open().entries()
+    assert signer(mock)[0] == "assumed"
+
+
+def test_keys_in_the_environment_need_no_botocore(mock, monkeypatch):
+    monkeypatch.setitem(sys.modules, "botocore.session", None)  # importing it now fails
+    assert mock.open().entries() == []
 
 
 @pytest.mark.parametrize("text", ["[default]\n", "aws_secret_access_key = SECRET\n"], ids=["missing", "invalid"])
-def test_an_unusable_profile_matters_only_without_keys(mock, profile, installed, monkeypatch, tmp_path, text):
+def test_an_unusable_profile_matters_only_without_keys(mock, profile, monkeypatch, tmp_path, text):
     profile("")
     (tmp_path / "aws-config").write_text(text)
     assert str(tmp_path / "aws-config") in failure(mock.open).what

@@ -233,3 +233,18 @@ def test_the_server_s_own_message_is_shown(mock, scheme, answer, reason, shown):
     assert caught.value.what.isprintable()
     assert len(caught.value.what) < 400
     assert "hidden" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("scheme", "answer"),
+    [
+        ("s3", error(403, "RequestTimeTooSkewed")),
+        ("az", error(403, "AuthenticationFailed", "Request date header too old: 'Thu, 09 Apr 2026 14:00:00 GMT'")),
+    ],
+    ids=["S3", "Azure"],
+)
+def test_a_wrong_clock_is_not_called_a_missing_permission(mock, scheme, answer):
+    mock.refuse(lambda _: True, answer)
+    with pytest.raises(StoreTrouble) as caught:
+        mock.open(scheme).entries()
+    assert caught.value.reason == "wrong-clock"

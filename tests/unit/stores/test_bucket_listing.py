@@ -1,0 +1,72 @@
+"""A bucket is listed to its end, or the error says why it cannot be."""
+
+import pytest
+
+from runbook.stores import bucket_listing
+from runbook.stores.base import UNLISTABLE, StoreTrouble
+from tests.support.mock_store import page_without_tokens, running_mock_store
+
+PAGE = 4
+
+
+@pytest.fixture
+def mock(monkeypatch, tmp_path):
+    monkeypatch.setattr(bucket_listing, "PAGE_ENTRIES", PAGE)
+    with running_mock_store(monkeypatch, tmp_path) as store:
+        yield store
+
+
+def fill(mock, names):
+    mock.files = dict.fromkeys(names, b"x")
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        pytest.param(list("abcd"), id="exactly one page"),
+        pytest.param(list("abcdefgh"), id="exactly two pages"),
+        pytest.param(list("abcdefghijk"), id="a short last page"),
+        pytest.param([f"é ~%#[{number}]" for number in range(9)], id="names with special characters"),
+        pytest.param(["a", "b", "c", "d/1", "d/2", "d0", "e/1", "f"], id="a page ends with a folder"),
+        pytest.param(["a", "b/1", "b/2", "b/3", "b/4", "b/5", "c"], id="a folder fills a page"),
+    ],
+)
+def test_a_listing_without_tokens_is_continued_from_its_last_name(mock, names):
+    fill(mock, names)
+    page_without_tokens(mock, PAGE, obeys_start_after=True)
+    store = mock.open()
+    assert [entry.name for entry in store.entries()] == [name for name in names if "/" not in name]
+    assert store.folders() == sorted({name.partition("/")[0] for name in names if "/" in name})
+    assert sorted(entry.name for entry in store.tree()) == names
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        pytest.param(list("abcde"), id="directly in the store"),
+        pytest.param([f"a/{name}" for name in "abcde"], id="in a folder"),
+    ],
+)
+def test_a_listing_that_cannot_be_continued_is_refused(mock, names):
+    fill(mock, names)
+    page_without_tokens(mock, PAGE, obeys_start_after=False)
+    with pytest.raises(StoreTrouble) as caught:
+        mock.open().tree()
+    assert caught.value.reason == UNLISTABLE
+    assert mock.open().read_small(names[-1], 1) == b"x"
+
+
+def test_a_short_listing_costs_one_request(mock):
+    fill(mock, "abc")
+    mock.open().entries()
+    assert len(mock.requests) == 1
+
+
+@pytest.mark.parametrize("scheme", ["s3", "gs", "az"])
+@pytest.mark.parametrize("name", ["/notes.txt", "old/../notes.txt"], ids=["empty part", "dots"])
+def test_a_name_that_cannot_be_listed_is_named(mock, scheme, name):
+    fill(mock, ["a.db", name])
+    with pytest.raises(StoreTrouble) as caught:
+        mock.open(scheme).entries()
+    assert caught.value.reason == UNLISTABLE
+    assert f"p/{name}" in caught.value.what
