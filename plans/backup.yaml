@@ -21,7 +21,9 @@ spec:
     addressing: path            # or host, if the provider wants the bucket in the host name
     serverSideEncryption: aws:kms         # or AES256; this is in addition to the encryption under `encrypt`
     kmsKey: ""                  # ID, alias or ARN of the key; if empty, the account's default key is used
+    allowUnencrypted: false     # true says that you intend to store snapshots without `encrypt`
   sign: ""                      # an Ed25519 SSH key that signs each snapshot's metadata file
+  signedBy: []                  # its public key; drills, and the plans that init writes from this one, require it
   compress: true                # with zstd
   bundle: false                 # true also stores the CAs and manifests, which you need to restore on new machines;
                                 # see docs/other-clusters.md

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -14,9 +14,11 @@ from typing import TypeVar
 from runbook.backup import metrics, restorable, verify
 from runbook.backup.arguments import SnapshotRequest, StoreArgument, Tell, translate_errors
 from runbook.backup.origin import SnapshotOrigin
+from runbook.backup.plain_snapshots import Destination
 from runbook.backup.pruning import Pruner
 from runbook.backup.suspicion import Baseline
 from runbook.backup.verify import PIECE_BYTES, VerifiedSnapshot, translating_errors_for
+from runbook.base.errors import Refused
 from runbook.base.sshsig import load_key
 from runbook.base.text import duration, size
 from runbook.checks.preflight.data_loss import find_snapshot_time
@@ -43,13 +45,14 @@ class PushResult:
     sidecar: Sidecar
     warnings: list[str]
     is_stale: bool
+    shortfall: Refused | None
+    """The error to end with, because the stored snapshot lacks a protection."""
 
 
 def push(
     file: Path,
     store_argument: StoreArgument,
-    cluster: str,
-    recipients: Sequence[str],
+    destination: Destination,
     origin: SnapshotOrigin,
     tell: Tell,
     *,
@@ -60,12 +63,13 @@ def push(
     Raises RunbookError, and then leaves nothing incomplete in the store.
     """
     backup = store_argument.backup
-    name = backup.name if backup else cluster
+    name = destination.cluster
     store_argument.store.extend_retries()
     with translate_errors([store_argument.command_line("list")]):
         _retry_if_full(store_argument, tell, store_argument.store.require_writable)
         warnings = store_argument.store.covering_disks()
         contents = catalogue.read(store_argument.store, datetime.now(UTC))
+    destination.require_no_new_leak(contents)
     baseline = Baseline(new_cluster=True) if new_cluster else Baseline.from_catalogue(contents, name)
     with _open_verified(file, tell) as (path, proof):
         for warning in proof.warnings:
@@ -76,7 +80,6 @@ def push(
         )
         metadata = baseline.mark_if_suspect(_metadata_of(proof, name, origin))
         signing_key = load_key(backup.sign) if backup and backup.sign else None
-        public_keys = backup.recipients if backup else tuple(recipients)
         compress = backup.compress if backup else True
         stale_warning = describe_staleness(
             proof.content, proof.facts.size, backup.schedule if backup else Schedule(), time.time()
@@ -87,7 +90,7 @@ def push(
                 store_argument.store,
                 _read_pieces(path, proof),
                 metadata,
-                public_keys,
+                destination.recipients,
                 compress=compress,
                 signing_key=signing_key,
             )
@@ -105,7 +108,8 @@ def push(
         warnings += metrics.record(backup, {"suspect": float(bool(sidecar.suspect))})
     if backup and backup.metrics and _is_newest_good(sidecar, baseline):
         warnings += metrics.record(backup, _measure_newest(store_argument.store, sidecar, name))
-    return PushResult(sidecar, list(dict.fromkeys(warnings)), bool(stale_warning))
+    shortfall = destination.find_shortfall(sidecar)
+    return PushResult(sidecar, list(dict.fromkeys(warnings)), bool(stale_warning), shortfall)
 
 
 def _metadata_of(proof: VerifiedSnapshot, cluster: str, origin: SnapshotOrigin) -> upload.SnapshotMetadata:

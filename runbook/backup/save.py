@@ -18,6 +18,7 @@ from runbook.backup.differing_members import LISTING_TIMEOUT
 from runbook.backup.etcd_tools import LocalTool, read_uploads
 from runbook.backup.inspection import Inspection
 from runbook.backup.member_choice import ChosenMember, choose, snapshot_command, targets
+from runbook.backup.plain_snapshots import Destination
 from runbook.backup.suspicion import Baseline
 from runbook.backup.unfinished_run import read_holder, require_no_outage
 from runbook.base import untrusted
@@ -138,6 +139,7 @@ class _Saving:
         """Return the sidecar, and why the bundle has failed. The store is tried before any host does work."""
         uploads = read_uploads(self.backup.hosts)
         contents, stored = self._read_store()
+        Destination.from_plan(self.backup).require_no_new_leak(contents)
         try:
             self.store.require_writable()
         except StoreTrouble as error:
@@ -253,7 +255,7 @@ def _find_shortfall(backup: Backup, sidecar: Sidecar, bundle_failure: str) -> Re
     if sidecar.leaderless:
         return _no_leader_error(backup, sidecar.member, f"its data was stored as {sidecar.name}")
     if not bundle_failure:
-        return None
+        return Destination.from_plan(backup).find_shortfall(sidecar)
     how = "with an incomplete bundle" if sidecar.bundle else "without a bundle"
     steps = [NextStep(snapshot_command("save", backup), "once the problem is fixed")]
     if sidecar.suspect:

@@ -66,6 +66,11 @@ def public_keys(texts: Sequence[str]) -> list[PublicKey]:
     return [key for key in keys if isinstance(key, Ed25519PublicKey)]
 
 
+def public_text(key: Key) -> str:
+    """Return the public half of a key, as a plan lists it."""
+    return f"{_ALGORITHM.decode()} {base64.b64encode(_public_blob(key)).decode()}"
+
+
 def is_valid_signature(key: PublicKey, raw: bytes, data: bytes, namespace: str) -> bool:
     """Return True if this key made the raw signature of the data."""
     from cryptography.exceptions import InvalidSignature

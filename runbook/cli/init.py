@@ -113,8 +113,8 @@ from runbook.view.progress import waiting
     type=click.Path(path_type=Path),
     metavar="FILE",
     help=(
-        "With --store: the file with the private age key. runbook creates it if it is missing. Default: "
-        f"{protection.DEFAULT_KEY_FILE} beside the plan."
+        "With --kind backup: the file with the private age key. runbook creates it if it is missing, and creates the "
+        f"signing key beside it. Default: {protection.DEFAULT_KEY_FILE} beside the plan."
     ),
 )
 @click.option(
@@ -122,7 +122,7 @@ from runbook.view.progress import waiting
     "recipients",
     multiple=True,
     metavar="KEY",
-    help="With --store: encrypt the snapshots with this public key. Can be repeated.",
+    help="With --kind backup: encrypt the snapshots with this public key. Can be repeated.",
 )
 @click.option(
     "--metrics",
@@ -159,7 +159,9 @@ def init(
     """
     _require_valid_name(name)
     _require_restore_options_fit(kind, fresh_hosts=fresh_hosts, start_kubelet=start_kubelet)
-    _require_store_options_fit(kind, store, has_store_settings=any((endpoint, region, key, recipients, metrics)))
+    _require_backup_options_fit(
+        kind, store, has_keys=bool(key or recipients), has_store_settings=any((endpoint, region, metrics))
+    )
     if kind == "drill":
         _init_drill_plan(snapshot, name or "", tools, out, force, output)
         return
@@ -180,8 +182,8 @@ def init(
         backup=backup,
         origin=origin,
     )
-    if store:
-        location = StoreLocation(store, endpoint, region)
+    if kind == "backup":
+        location = StoreLocation(store, endpoint, region) if store else None
         plan_directory = out.parent if out else Path()
         protected = protection.from_options(location, key, recipients, metrics, plan_directory)
         request = replace(request, protection=protected)
@@ -201,11 +203,13 @@ def _require_restore_options_fit(kind: str, *, fresh_hosts: bool, start_kubelet:
         raise click.UsageError("--start-kubelet is only for a restore on the cluster's own hosts")
 
 
-def _require_store_options_fit(kind: str, store: str, *, has_store_settings: bool) -> None:
+def _require_backup_options_fit(kind: str, store: str, *, has_keys: bool, has_store_settings: bool) -> None:
     if store and kind != "backup":
         raise click.UsageError("--store is for --kind backup; other plans take their store from --snapshot")
+    if has_keys and kind != "backup":
+        raise click.UsageError("--key and --recipient need --kind backup")
     if has_store_settings and not store:
-        raise click.UsageError("--endpoint, --region, --key, --recipient and --metrics need --kind backup and --store")
+        raise click.UsageError("--endpoint, --region and --metrics need --kind backup and --store")
 
 
 def _require_no_snapshot_for_backup(request: InitRequest) -> None:

@@ -33,6 +33,11 @@ FROM_PLAN = click.option(
     type=click.Path(path_type=Path),
     help="Take the store's settings from this backup plan. Required for a host:// URL.",
 )
+ALLOW_UNENCRYPTED = click.option(
+    "--allow-unencrypted",
+    is_flag=True,
+    help="Store the snapshot without encryption if there is no recipient, as spec.store.allowUnencrypted does.",
+)
 NEW_CLUSTER = click.option(
     "--new-cluster",
     is_flag=True,

@@ -17,7 +17,13 @@ from runbook.survey.facts import HostFacts
 
 PLACEHOLDER_STORE = "file:///var/backups/etcd"
 """Placeholder: ``snapshot save`` could use it, but a store on the responder's machine is rarely what is wanted."""
+PLACEHOLDER_COMMENTS = (
+    "REPLACE this directory on your machine with your store: s3://BUCKET/PREFIX, gs://, az://, or",
+    "host://NODE/DIRECTORY. Credentials come from the environment.",
+)
 
+SIGN_COMMENT = "the private key that signs the backups; a restore does not need it, so do not hand it out"
+SIGNED_BY_COMMENT = "its public key, whose signature restores and drills require"
 BUNDLE_COMMENT = "true also stores the CAs, so that new machines can replace lost ones"
 EXTERNAL_CA_COMMENT = "no host has the key of a CA, so a bundle counts as complete without it"
 
@@ -28,12 +34,12 @@ def render(
     version: str,
     written_at: datetime,
     name: str,
-    protection: Protection | None,
+    protection: Protection,
 ) -> str:
     """Return the plan's text. ``version`` is the program's, ``name`` that of the file, quoted for a shell."""
     images = {host.setup.member.image for host in hosts if host.setup.member}
     spec = {
-        **(_complete_settings(protection, draft, hosts) if protection else _placeholder_settings(hosts)),
+        **_render_settings(protection, draft, hosts),
         **({"externalCA": Commented(True, behind=EXTERNAL_CA_COMMENT)} if _find_external_keys(hosts) else {}),
         "schedule": {
             "pace": Commented("production", behind="busy: every hour, production: every six hours, staging: every day"),
@@ -82,7 +88,9 @@ def warn_of_external_ca(draft: Draft, hosts: Sequence[HostFacts]) -> None:
 
 def find_unsupported_parts(protection: Protection, draft: Draft, hosts: Sequence[HostFacts]) -> dict[str, str]:
     """Return why this setup cannot have a part, by the part's key in the plan."""
-    reasons = {}
+    reasons: dict[str, str] = {}
+    if not protection.store:
+        return reasons
     if not is_stacked(hosts):
         reasons["bundle"] = (
             "runbook can make a bundle only for a kubeadm control plane with stacked etcd, so back up the CAs yourself"
@@ -96,37 +104,26 @@ def find_unsupported_parts(protection: Protection, draft: Draft, hosts: Sequence
     return reasons
 
 
-def _complete_settings(protection: Protection, draft: Draft, hosts: Sequence[HostFacts]) -> dict[str, Any]:
-    store = protection.store
-    spec = {
-        "store": {"url": store.url, **plan_writer.store_settings(store)},
+def _render_settings(protection: Protection, draft: Draft, hosts: Sequence[HostFacts]) -> dict[str, Any]:
+    always = {
         "compress": True,
         "encrypt": {"recipients": Commented(list(protection.recipients), [protection.key_advice()])},
+        "sign": Commented(str(protection.signing_key.path), [SIGN_COMMENT]),
+        "signedBy": Commented([protection.signing_key.public], [SIGNED_BY_COMMENT]),
+    }
+    store = protection.store
+    if not store:
+        bundle = {"bundle": Commented(False, behind=BUNDLE_COMMENT)} if is_stacked(hosts) else {}
+        return {"store": {"url": Commented(PLACEHOLDER_STORE, PLACEHOLDER_COMMENTS)}, **always, **bundle}
+    spec = {
+        "store": {"url": store.url, **plan_writer.store_settings(store)},
+        **always,
         "bundle": Commented(True, behind=BUNDLE_COMMENT),
         "follow": {"every": Commented("5s", behind="how often new writes are copied to the store")},
         "drill": {"identityFile": str(protection.key)},
         "metrics": Commented(str(protection.metrics), ["node_exporter's --collector.textfile.directory"]),
     }
     return {key: value for key, value in spec.items() if key not in find_unsupported_parts(protection, draft, hosts)}
-
-
-def _placeholder_settings(hosts: Sequence[HostFacts]) -> dict[str, Any]:
-    return {
-        "store": {
-            "url": Commented(
-                PLACEHOLDER_STORE,
-                [
-                    "REPLACE this directory on your machine with your store: s3://BUCKET/PREFIX, gs://, az://, or",
-                    "host://NODE/DIRECTORY. Credentials come from the environment.",
-                ],
-            )
-        },
-        "compress": True,
-        "encrypt": {
-            "recipients": Commented([], ["public keys; to create a key pair: age-keygen -o backup.key"]),
-        },
-        **({"bundle": Commented(False, behind=BUNDLE_COMMENT)} if is_stacked(hosts) else {}),
-    }
 
 
 def _header_comments(

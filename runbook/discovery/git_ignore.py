@@ -9,14 +9,10 @@ import subprocess
 from pathlib import Path
 
 _GIT_TIMEOUT = 20.0
-_IF_COMMITTED = (
-    "if it was committed, anybody who has Git's history can decrypt the stored snapshots: add a new key to the file "
-    "with `age-keygen >> FILE`, and make that one the plan's recipient"
-)
 _SPECIAL_IN_PATTERNS = re.compile(rb"[\\*?\[ ]")
 
 
-def keep_out_of_git(key: Path) -> list[str]:
+def keep_out_of_git(key: Path, if_committed: str) -> list[str]:
     """Let Git ignore a key, which need not exist yet. Return what the user must be told. Raises OSError."""
     key = Path(os.path.realpath(key))  # of a link, Git stores only the path
     if not is_in_work_tree(key):
@@ -28,7 +24,7 @@ def keep_out_of_git(key: Path) -> list[str]:
     is_tracked = _ask_git(key, "--literal-pathspecs", "ls-files", "--error-unmatch")
     untrack = shlex.join(["git", "-C", str(key.parent), "--literal-pathspecs", "rm", "--cached", "--", key.name])
     if is_tracked:
-        warnings.append(f"Git already has the private key {key}: type `{untrack}`; {_IF_COMMITTED}")
+        warnings.append(f"Git already has the private key {key}: type `{untrack}`; {if_committed}")
     elif is_tracked is None and key.exists():
         warnings.append(f"Git could not be asked whether it already has the private key {key}; if so, type `{untrack}`")
     return warnings

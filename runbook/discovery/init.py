@@ -176,6 +176,7 @@ class InitRequest:
     """Set by triage: the hosts that the plan moves to their new addresses."""
     fresh_hosts: bool = False
     protection: Protection | None = None
+    """The keys and the store of a backup plan. None for every other kind of plan."""
     backup: Backup | None = None
     """The backup plan that ``snapshot`` names."""
     name: str = ""
@@ -394,9 +395,9 @@ def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: S
     if request.may_follow_restore and draft.bump != Cluster.bump_revision:  # the default grows by itself
         draft.note("bump", f"{draft.bump} is doubled, so that this plan also works after another restore")
         draft.bump *= 2
-    if not request.restores:
+    if request.protection:
         settings.name_backup(draft, request.name, hosts, request.out)
-        return _render_backup_plan(draft, hosts, request)
+        return _render_backup_plan(draft, hosts, request, request.protection)
     _name_and_keep_origin(draft, request)
     if request.origin:
         request.origin.write_into_restore(draft)
@@ -501,13 +502,15 @@ def _invalid_plan_error(error: planfile.PlanErrors, typed_command: str) -> Refus
     )
 
 
-def _render_backup_plan(draft: Draft, hosts: Sequence[HostFacts], request: InitRequest) -> GeneratedPlan:
+def _render_backup_plan(
+    draft: Draft, hosts: Sequence[HostFacts], request: InitRequest, protection: Protection
+) -> GeneratedPlan:
     """Render a backup plan and parse it like ``snapshot save``. Raises Refused if it is invalid."""
     file = request.out or Path("backup.yaml")
     typed_command = _command_with_missing_hosts(draft, request)
     name = shlex.quote(str(file))
     backup_writer.warn_of_external_ca(draft, hosts)
-    text = backup_writer.render(draft, hosts, __version__, datetime.now(UTC), name, request.protection)
+    text = backup_writer.render(draft, hosts, __version__, datetime.now(UTC), name, protection)
     try:
         _, problems = planfile.read_backup(text.encode(), file)
     except planfile.PlanErrors as error:
@@ -520,14 +523,10 @@ def _render_backup_plan(draft: Draft, hosts: Sequence[HostFacts], request: InitR
             "writes systemd unit files, and a script that installs them",
         ),
     ]
-    if protection := request.protection:
-        unsupported = backup_writer.find_unsupported_parts(protection, draft, hosts)
-        warnings += (
-            *(f"the plan has no spec.{key}: {why}" for key, why in unsupported.items()),
-            protection.key_advice(),
-        )
-    else:
-        edit = "set spec.store.url and spec.encrypt.recipients; with --store, init writes a complete plan"
+    unsupported = backup_writer.find_unsupported_parts(protection, draft, hosts)
+    warnings += (*(f"the plan has no spec.{key}: {why}" for key, why in unsupported.items()), protection.key_advice())
+    if not protection.store:
+        edit = "set spec.store.url; with --store, init writes a complete plan"
         steps.insert(0, NextStep(f"$EDITOR {name}", edit))
     return GeneratedPlan(
         text, yaml.safe_load(text), draft, _with_step_for_missing_hosts(draft, typed_command, steps), warnings

@@ -69,6 +69,7 @@ class Backup:
     """A valid backup plan. ``name`` is the cluster's, used in snapshot names; ``recipients`` are age public keys.
 
     ``metrics`` is a directory on this machine for Prometheus' textfile collector. ``sign`` is the key for sidecars.
+    ``signed_by`` are the public keys of which a reader of the store requires one.
     """
 
     name: str
@@ -78,11 +79,13 @@ class Backup:
     bundle: bool = False
     external_ca: bool = field(default=False, kw_only=True)
     recipients: tuple[str, ...] = ()
+    allow_unencrypted: bool = field(default=False, kw_only=True)
     keep: RetentionCounts = DEFAULT_KEEP
     schedule: Schedule = Schedule()
     follow: LogShipping = LogShipping()
     metrics: Path | None = None
     sign: Path | None = None
+    signed_by: tuple[str, ...] = field(default=(), kw_only=True)
     drill: WeeklyDrill | None = field(default=None, kw_only=True)
     ticket: str = ""
     file: Path = field(default=Path("backup.yaml"), compare=False)

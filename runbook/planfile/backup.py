@@ -129,7 +129,7 @@ def warnings(plan: PlanView) -> Iterator[PathAndMessage]:
             (*STORE, "url"),
             "the store is on a node of this cluster, and would be lost with that node; keep copies elsewhere too",
         )
-    if plan.get((*SPEC, "encrypt", "recipients"), []) == []:
+    if plan.get((*SPEC, "encrypt", "recipients"), []) == [] and not plan.get((*STORE, "allowUnencrypted"), False):
         yield (
             (*SPEC, "encrypt", "recipients"),
             "snapshots are not encrypted: anyone who can read the store can read every Secret of the cluster; create "
@@ -155,11 +155,13 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
         bundle=spec.get("bundle", False),
         external_ca=spec.get("externalCA", False),
         recipients=tuple(spec.get("encrypt", {}).get("recipients", ())),
+        allow_unencrypted=spec["store"].get("allowUnencrypted", False),
         keep=RetentionCounts(**tiers),
         schedule=_build_schedule(spec.get("schedule", {})),
         follow=LogShipping(**follow_ages, wanted="follow" in spec),
         drill=_build_weekly_drill(spec["drill"].get("identityFile", ""), base) if "drill" in spec else None,
         sign=absolute_local_path(spec["sign"], base) if spec.get("sign") else None,
+        signed_by=tuple(spec.get("signedBy", ())),
         metrics=absolute_local_path(metrics, base) if metrics else None,
         file=file,
         text=text,

@@ -111,6 +111,8 @@ def plan_for_pod(backup: Backup) -> dict[str, Any]:
     """Return the plan for ``push`` and ``prune`` in the pod, without the unused SSH, tools, paths and metrics."""
     keep = backup.keep
     spec: dict[str, Any] = {"store": store_as_plan_values(backup.store), "compress": backup.compress}
+    if backup.allow_unencrypted:
+        spec["store"]["allowUnencrypted"] = True
     if backup.recipients:
         spec["encrypt"] = {"recipients": list(backup.recipients)}
     spec["keep"] = {tier: getattr(keep, tier) for tier in ("last", "hourly", "daily", "weekly", "monthly")}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shlex
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -11,11 +12,12 @@ import click
 
 from runbook.backup.arguments import StoreArgument
 from runbook.backup.origin import read_origin
+from runbook.backup.plain_snapshots import Destination
 from runbook.backup.push import push as push_snapshot
 from runbook.base.errors import Refused, UsageError
 from runbook.base.text import size
 from runbook.cli.log_options import with_log_options
-from runbook.cli.options import ENDPOINT, NEW_CLUSTER, OUTPUT, REGION, STORE
+from runbook.cli.options import ALLOW_UNENCRYPTED, ENDPOINT, NEW_CLUSTER, OUTPUT, REGION, STORE
 from runbook.cli.snapshot.output import describe_encryption, describe_suspicion, print_notice, resolve_store, show
 from runbook.planfile.formats import check_plan_name
 
@@ -39,6 +41,7 @@ from runbook.planfile.formats import check_plan_name
     help="PKI directory of the cluster, to record the fingerprints of its CAs.",
 )
 @NEW_CLUSTER
+@ALLOW_UNENCRYPTED
 @click.option(
     "--fail-if-suspect",
     is_flag=True,
@@ -61,6 +64,7 @@ def push(
     etcd: str,
     pki: Path | None,
     new_cluster: bool,
+    allow_unencrypted: bool,
     fail_if_suspect: bool,
     endpoint: str,
     region: str,
@@ -74,9 +78,15 @@ def push(
     provenance = read_origin(member, etcd, pki, print_notice)
     location = resolve_store(plan_or_url, endpoint, region)
     _require_name_or_plan(location, cluster, recipients)
-    pushed = push_snapshot(file, location, cluster, recipients, provenance, print_notice, new_cluster=new_cluster)
+    if location.backup:
+        destination = Destination.from_plan(location.backup)
+    else:
+        destination = Destination(location.location, cluster, recipients)
+    if allow_unencrypted:
+        destination = replace(destination, allow_unencrypted=True)
+    pushed = push_snapshot(file, location, destination, provenance, print_notice, new_cluster=new_cluster)
     sidecar = pushed.sidecar
-    if not sidecar.stored.recipients:
+    if destination.is_plain_unasked and not pushed.shortfall:
         print_notice(
             "warning: the snapshot is not encrypted: anyone who can read the store can read every Secret of the "
             "cluster. To encrypt snapshots, use --recipient KEY, or spec.encrypt.recipients in the backup plan"
@@ -100,6 +110,8 @@ def push(
             meaning="the cluster's later writes may not be in any backup",
             next=(location.command_line("list"),),
         )
+    if pushed.shortfall:
+        raise pushed.shortfall
     text = (
         f"{location.store.url}/{sidecar.name}\nrevision {sidecar.revision}, {size(sidecar.size)}, "
         f"stored {size(sidecar.stored.size)}"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+from dataclasses import replace
 
 import click
 
@@ -11,7 +12,7 @@ from runbook.backup.arguments import load_plan_argument, snapshot_command, trans
 from runbook.backup.save import save as save_snapshot
 from runbook.base.text import size
 from runbook.cli.log_options import with_log_options
-from runbook.cli.options import BACKUP_PLAN, NEW_CLUSTER, OUTPUT
+from runbook.cli.options import ALLOW_UNENCRYPTED, BACKUP_PLAN, NEW_CLUSTER, OUTPUT
 from runbook.cli.snapshot.output import describe_encryption, describe_suspicion, print_notice, show
 from runbook.view.progress import waiting
 
@@ -19,9 +20,10 @@ from runbook.view.progress import waiting
 @click.command(epilog="Example: runbook snapshot save backup.yaml")
 @BACKUP_PLAN
 @NEW_CLUSTER
+@ALLOW_UNENCRYPTED
 @OUTPUT
 @with_log_options
-def save(plan: str, new_cluster: bool, output: str) -> None:
+def save(plan: str, new_cluster: bool, allow_unencrypted: bool, output: str) -> None:
     """Take a snapshot from a healthy member, verify, compress, encrypt and store it, then prune old ones.
 
     Nothing is changed on any host, and no copy of the snapshot stays there. If another `save` is already running, the
@@ -31,6 +33,8 @@ def save(plan: str, new_cluster: bool, output: str) -> None:
     marked as suspect. ?latest never selects a suspect snapshot.
     """
     backup = load_plan_argument(plan, "save", print_notice)
+    if allow_unencrypted:
+        backup = replace(backup, allow_unencrypted=True)
     with (
         translate_errors(
             [snapshot_command("list", plan), snapshot_command("save", plan)],

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.base import age_keys
+from runbook.base import age_keys, sshsig
 from runbook.model.plan import StoreLocation
 from runbook.planfile import load as planfile
 from runbook.survey.facts.snapshot import SnapshotCandidate
@@ -55,6 +55,36 @@ def test_a_store_alone_is_enough_to_set_up_backups_and_drills(responder):
     assert [word for word in (secret, "hunter2") if word in everything] == []
 
 
+@pytest.mark.parametrize("words", ["", "--store store", "--key keys/a"])
+def test_every_backup_plan_encrypts(responder, words):
+    init(responder, *words.split())
+    key = Path("keys/a" if "--key" in words else "backup.key")
+    assert plan().recipients == (age_keys.public_key_of(key),)
+
+
+@pytest.mark.parametrize(
+    ("words", "file"),
+    [
+        pytest.param("", "backup-signing.key", id="without a store"),
+        pytest.param("--store store --key keys/prod.key", "keys/prod-signing.key", id="beside the age key"),
+        pytest.param(f"--store store --recipient {PUBLIC}", "backup-signing.key", id="without a private age key"),
+    ],
+)
+def test_every_backup_plan_signs(responder, words, file):
+    init(responder, *words.split())
+    key = responder.home / file
+    assert plan().sign == key
+    assert plan().signed_by == (sshsig.public_text(sshsig.load_key(key)),)
+    assert key.stat().st_mode & 0o777 == 0o600
+
+
+def test_an_existing_signing_key_is_kept(responder):
+    init(responder)
+    first = plan().signed_by
+    init(responder)
+    assert plan().signed_by == first
+
+
 def test_an_existing_key_is_kept(responder):
     init(responder, "--store", "store", "--key", "keys/a")
     first = plan().recipients
@@ -75,7 +105,7 @@ def test_a_store_on_a_node_has_no_follower(responder):
 @pytest.mark.parametrize(
     "words",
     [
-        "--key k",
+        "--metrics m",
         "--store ftp://a/b",
         "--store s3://backups/a --endpoint minio",
         "--store s --key etcd.db",
@@ -134,7 +164,8 @@ def test_git_does_not_take_the_key(responder, key):
     Path(".gitignore").write_text("*.db")
     Path("etcd.db").touch()
     said = init(responder, "--store", "store", "--key", key)
-    assert {key, "etcd.db", "backup.yaml"}.intersection(staged_files()) == {"backup.yaml"}
+    signing_key = str(plan().sign.relative_to(responder.home))
+    assert {key, signing_key, "etcd.db", "backup.yaml"}.intersection(staged_files()) == {"backup.yaml"}
     assert str((responder.home / key).with_name(".gitignore")) in said.stderr
     assert ".gitignore" not in init(responder, "--store", "store", "--key", key).stderr
 
@@ -170,7 +201,7 @@ def test_the_key_is_ignored_once_if_git_cannot_be_asked(responder):
     Path(".git").write_text("gitdir: /nowhere\n")
     assert "could not be asked" not in init(responder, "--store", "store").stderr
     assert "Git could not be asked" in init(responder, "--store", "store").stderr
-    assert Path(".gitignore").read_text() == "/backup.key\n"
+    assert Path(".gitignore").read_text() == "/backup.key\n/backup-signing.key\n"
 
 
 def test_no_key_is_created_where_git_would_take_it(responder):
