@@ -16,10 +16,10 @@ from runbook.backup.arguments import SnapshotRequest, StoreArgument, Tell, trans
 from runbook.backup.origin import SnapshotOrigin
 from runbook.backup.plain_snapshots import Destination
 from runbook.backup.pruning import Pruner
+from runbook.backup.signing import Signing
 from runbook.backup.suspicion import Baseline
 from runbook.backup.verify import PIECE_BYTES, VerifiedSnapshot, translating_errors_for
 from runbook.base.errors import Refused
-from runbook.base.sshsig import load_key
 from runbook.base.text import duration, size
 from runbook.checks.preflight.data_loss import find_snapshot_time
 from runbook.etcd_files.format.content import Content
@@ -79,7 +79,7 @@ def push(
             f"storing it in {store_argument.store.url}"
         )
         metadata = baseline.mark_if_suspect(_metadata_of(proof, name, origin))
-        signing_key = load_key(backup.sign) if backup and backup.sign else None
+        signing = Signing.from_plan(backup)
         compress = backup.compress if backup else True
         stale_warning = describe_staleness(
             proof.content, proof.facts.size, backup.schedule if backup else Schedule(), time.time()
@@ -92,7 +92,7 @@ def push(
                 metadata,
                 destination.recipients,
                 compress=compress,
-                signing_key=signing_key,
+                signing_key=signing.key,
             )
 
         with translate_errors([store_argument.command_line("list")]):
@@ -108,7 +108,7 @@ def push(
         warnings += metrics.record(backup, {"suspect": float(bool(sidecar.suspect))})
     if backup and backup.metrics and _is_newest_good(sidecar, baseline):
         warnings += metrics.record(backup, _measure_newest(store_argument.store, sidecar, name))
-    shortfall = destination.find_shortfall(sidecar)
+    shortfall = signing.find_shortfall(store_argument.store.url, sidecar) or destination.find_shortfall(sidecar)
     return PushResult(sidecar, list(dict.fromkeys(warnings)), bool(stale_warning), shortfall)
 
 

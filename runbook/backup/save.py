@@ -19,12 +19,12 @@ from runbook.backup.etcd_tools import LocalTool, read_uploads
 from runbook.backup.inspection import Inspection
 from runbook.backup.member_choice import ChosenMember, choose, snapshot_command, targets
 from runbook.backup.plain_snapshots import Destination
+from runbook.backup.signing import Signing
 from runbook.backup.suspicion import Baseline
 from runbook.backup.unfinished_run import read_holder, require_no_outage
 from runbook.base import untrusted
 from runbook.base.background import run_in_thread
 from runbook.base.errors import NextStep, Refused
-from runbook.base.sshsig import load_key
 from runbook.base.text import size
 from runbook.cluster import etcd, key_listing
 from runbook.cluster.host_config import ETCD_PREFIX
@@ -128,7 +128,11 @@ class _Saving:
                 raise
             sidecar, bundle_failure = self._store_snapshot()
         self.values |= _success_metrics(sidecar, time.monotonic() - self.began)
-        shortfall = _find_shortfall(self.backup, sidecar, bundle_failure)
+        shortfall = (
+            _find_shortfall(self.backup, sidecar, bundle_failure)
+            or Signing.from_plan(self.backup).find_shortfall(self.store.url, sidecar)
+            or Destination.from_plan(self.backup).find_shortfall(sidecar)
+        )
         self.values["last_run_success"] = int(shortfall is None)
         self._prune()
         if shortfall:
@@ -255,7 +259,7 @@ def _find_shortfall(backup: Backup, sidecar: Sidecar, bundle_failure: str) -> Re
     if sidecar.leaderless:
         return _no_leader_error(backup, sidecar.member, f"its data was stored as {sidecar.name}")
     if not bundle_failure:
-        return Destination.from_plan(backup).find_shortfall(sidecar)
+        return None
     how = "with an incomplete bundle" if sidecar.bundle else "without a bundle"
     steps = [NextStep(snapshot_command("save", backup), "once the problem is fixed")]
     if sidecar.suspect:
@@ -331,7 +335,6 @@ def _capture_and_store(
     bundle_reading = bundling.read(chosen.target, chosen.prefix) if backup.bundle else bundling.BundleReading()
     bundle_reading = bundle_reading.judged_by(backup)
     bundle_failures = [bundle_reading.why]
-    key = load_key(backup.sign) if backup.sign else None
     request = CaptureRequest(
         chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, uploads, chosen.tools
     )
@@ -381,7 +384,7 @@ def _capture_and_store(
             backup.recipients,
             compress=backup.compress,
             final_metadata=final_metadata,
-            signing_key=key,
+            signing_key=Signing.from_plan(backup).key,
             bundle=bundle_reading.bundle,
             on_bundle_refused=bundle_failures.append,
         )

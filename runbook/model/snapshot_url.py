@@ -28,6 +28,8 @@ SEALED_SUFFIXES = (".db.zst", ".db.age", ".db.zst.age")
 PACKED_SUFFIXES = (".gz", ".tgz", ".zst", ".zstd", ".tzst", ".xz", ".txz", ".bz2", ".tbz", ".tbz2", ".tar", ".zip")
 """Endings of other tools' packed files. They only route a URL through its store: the content tells the format."""
 LATEST = "latest=verified"
+_UNSIGNED = "unsigned=accept"
+"""In a typed ``--snapshot``: this source needs no signature, although the plan requires one."""
 CHOICES_HINT = "?latest=verified or ?at=TIME; in a restore, ?latest includes the shipped log"
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._=+@:-]*")
 UNREADABLE_SUFFIX = re.compile(r"\.(lz4|7z|age|gpg)\Z")
@@ -79,6 +81,21 @@ def is_store_reference(text: str) -> bool:
         or rest.endswith(SEALED_SUFFIXES + PACKED_SUFFIXES)
         or (scheme == "host" and rest.endswith("/"))
     )
+
+
+def accepting_unsigned(source: str) -> str:
+    """Return the ``--snapshot`` that takes this source without a signature."""
+    return f"{source}{'&' if '?' in source else '?'}{_UNSIGNED}"
+
+
+def split_off_unsigned(typed_source: str) -> tuple[str, bool]:
+    """Return a typed source without the option of :func:`accepting_unsigned`, and whether it had that option."""
+    location, _, query = typed_source.partition("?")
+    options = query.split("&")
+    if _UNSIGNED not in options:
+        return typed_source, False
+    others = "&".join(option for option in options if option != _UNSIGNED)
+    return f"{location}?{others}" if others else location, True
 
 
 def is_path_below_store(name: str) -> bool:

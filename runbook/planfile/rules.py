@@ -666,9 +666,10 @@ def signer_errors(plan: PlanView) -> Iterator[PathAndMessage]:
         yield require_key, "found signed, but signedBy has no key; add the public key of the backup plan's spec.sign"
     if plan.get(signed_by_key, []) and plan.get(require_key, "") == "":
         yield signed_by_key, "these keys have no effect; add require: signed"
-    if plan.get(require_key, "") and isinstance(source, str) and not is_store_reference(snapshot_part(source)):
+    file = snapshot_part(source) if isinstance(source, str) else ""  # a member's own data needs no signature
+    if plan.get(require_key, "") and file and not is_store_reference(file):
         yield (
             require_key,
             "runbook cannot check the signature of a plain file, because it does not read its metadata file; "
-            "name the store in spec.snapshot.from, with ?latest or ?at=",
+            "name the store in spec.snapshot.from, with ?latest or ?at=, or give the file with --snapshot",
         )

@@ -6,12 +6,12 @@ import os
 from datetime import UTC, datetime
 from pathlib import Path
 
-from runbook.model.recovery_url import with_absolute_times
-from runbook.model.snapshot_url import OBJECT_STORE_SCHEMES
+from runbook.model.recovery_url import snapshot_part, with_absolute_times
+from runbook.model.snapshot_url import OBJECT_STORE_SCHEMES, accepting_unsigned, is_store_reference, split_off_unsigned
 from runbook.planfile import writer
 from runbook.planfile.locations import check_snapshot_url
 from runbook.planfile.placeholders import describe_misread_source
-from runbook.planfile.sources import absolute_local_path
+from runbook.planfile.sources import absolute_local_path, route_through_store
 from runbook.planfile.yaml_tree import Mapping, Scalar, parse, to_editable
 
 
@@ -20,7 +20,8 @@ def make_absolute(typed_source: str) -> str:
 
     Raises ValueError; its message continues a sentence after the source.
     """
-    source = with_absolute_times(typed_source, datetime.now(UTC))
+    source, accepts_unsigned = split_off_unsigned(typed_source)
+    source = with_absolute_times(source, datetime.now(UTC))
     path, separator, options = source.partition("?")
     is_path = bool(path) and "://" not in path and not path.startswith("file:")
     if is_path:
@@ -30,10 +31,10 @@ def make_absolute(typed_source: str) -> str:
         source = f"{absolute_path}{separator}{options}"
     if fault := check_snapshot_url(source):
         raise ValueError(fault)
-    return source
+    return accepting_unsigned(source) if accepts_unsigned else source
 
 
-def set_source(tree: Mapping, source: str) -> None:
+def set_source(tree: Mapping, typed_source: str) -> None:
     """Make it the plan's ``spec.snapshot.from``. The schema reports a plan that has no place for it."""
     spec = tree.items.get("spec")
     if not isinstance(spec, Mapping):
@@ -41,6 +42,13 @@ def set_source(tree: Mapping, source: str) -> None:
     snapshot = spec.items.setdefault("snapshot", Mapping(spec.position))
     if not isinstance(snapshot, Mapping):
         return
+    source, accepts_unsigned = split_off_unsigned(typed_source)
+    required = snapshot.items.get("require")
+    if isinstance(required, Scalar) and required.text:
+        source = route_through_store(source, Path.cwd())  # a directory may be a copy of the store
+        if accepts_unsigned or not is_store_reference(snapshot_part(source)):  # only a store has signatures
+            del snapshot.items["require"]
+            snapshot.items.pop("signedBy", None)
     snapshot.items["from"] = Scalar(snapshot.items.get("from", snapshot).position, source, plain=False)
     if source.partition("://")[0] not in OBJECT_STORE_SCHEMES:  # the plan's store may be the very thing that is down
         snapshot.items.pop("store", None)

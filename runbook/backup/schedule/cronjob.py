@@ -36,6 +36,9 @@ MAX_LOST_SECONDS = 3600
 """Seconds of writes whose loss is critical for a plan with log shipping."""
 HOST_IP = "HOST_IP"
 """The variable with the address of the pod's node; Kubernetes sets it."""
+SIGNING_DIRECTORY = "/etc/runbook-signing"
+"""Where the pod has the Secret with the signing key."""
+SIGNING_ENTRY = "key"
 FIND_IMAGE = "kubectl -n kube-system get pod -l component=etcd -o jsonpath='{.items[*].spec.containers[0].image}'"
 
 
@@ -59,6 +62,9 @@ def render_cronjob(valid_schedule: ValidSchedule) -> str:
     values = valid_schedule.template_values | {
         "file_word": shlex.quote(backup.file.name),
         "secret": schedule.secret or None,
+        "signing_secret": _name_signing_secret(backup) if backup.sign else None,
+        "signing_directory": SIGNING_DIRECTORY if backup.sign else None,
+        "create_signing_secret": signing_secret_command(backup) if backup.sign else None,
         "pull_secret": schedule.pull_secret or None,
         "service_account": schedule.service_account or None,
         "open_store": None
@@ -82,6 +88,16 @@ def render_cronjob(valid_schedule: ValidSchedule) -> str:
         "directory": valid_schedule.directory or None,
     }
     return fill(__package__, "cronjob.yaml", values, _quote)
+
+
+def signing_secret_command(backup: Backup) -> str:
+    """Return the command that puts the plan's signing key into the Secret that the CronJob reads."""
+    words = ["kubectl", "-n", backup.schedule.namespace, "create", "secret", "generic", _name_signing_secret(backup)]
+    return shlex.join([*words, f"--from-file={SIGNING_ENTRY}={backup.sign}"])
+
+
+def _name_signing_secret(backup: Backup) -> str:
+    return f"etcd-backup-{backup.name}-signing-key"
 
 
 def render_alerts(valid_schedule: ValidSchedule) -> str:
@@ -115,6 +131,8 @@ def plan_for_pod(backup: Backup) -> dict[str, Any]:
         spec["store"]["allowUnencrypted"] = True
     if backup.recipients:
         spec["encrypt"] = {"recipients": list(backup.recipients)}
+    if backup.sign:
+        spec["sign"] = f"{SIGNING_DIRECTORY}/{SIGNING_ENTRY}"
     spec["keep"] = {tier: getattr(keep, tier) for tier in ("last", "hourly", "daily", "weekly", "monthly")}
     if backup.follow.wanted:  # the pod prunes the log too
         spec["follow"] = {"keep": format_duration(backup.follow.keep)}
@@ -182,8 +200,6 @@ def _find_faults(backup: Backup) -> Iterator[str]:
             "spec.schedule.image: this key is missing; set an image that contains runbook, which verifies, encrypts "
             "and stores the snapshot (Containerfile: docs/install.md)"
         )
-    if backup.sign:
-        yield "spec.sign: the CronJob cannot sign snapshots; remove the key, or use --systemd"
     if backup.store.url.startswith("host://"):
         yield (
             f"spec.store.url: found {backup.store.url!r}, but a pod should have no SSH key for the hosts; "

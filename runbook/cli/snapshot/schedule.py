@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 
 from runbook.backup.arguments import load_backup_plan
-from runbook.backup.schedule import install_script, unit_files
+from runbook.backup.schedule import cronjob, install_script, unit_files
 from runbook.backup.schedule.render import ScheduleKind, render
 from runbook.base.errors import NextStep, UsageError, format_closing
 from runbook.base.text import as_json
@@ -85,6 +85,11 @@ def schedule(
     text = render(backup, kind, etcd_image, program)
     if backup.bundle and kind in ("cronjob", "kubernetes"):
         print_notice(NO_BUNDLE_WARNING.format(f"runbook snapshot save {shlex.quote(plan)}"))
+    if backup.sign and kind in ("cronjob", "kubernetes"):
+        print_notice(
+            "The CronJob signs its snapshots. Put the signing key into its Secret once, with this command:\n"
+            f"  {cronjob.signing_secret_command(backup)}"
+        )
     if only != "rules" and backup.store.url.partition("://")[0] in OBJECT_STORE_SCHEMES:
         print_notice(SHARED_CREDENTIALS_WARNING)
     if output == "json":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from pathlib import Path
 from typing import Any
 
@@ -32,13 +33,14 @@ FILE = {"url": "file:///mnt/backups"}
 PKI = "/etc/kubernetes/pki/etcd"
 
 
-@pytest.fixture(params=["s3", "file", "http", "longest"])
+@pytest.fixture(params=["s3", "file", "http", "longest", "signed"])
 def any_backup(request: pytest.FixtureRequest, tmp_path: Path) -> Backup:
     """One of each kind that renders differently."""
     more: dict[str, Json] = {
         "s3": {"schedule": {"secret": "etcd-store"}},
         "file": {"store": FILE, "schedule": {"pace": "staging", "etcdImage": "registry.k8s.io/etcd:3.5.16-0"}},
         "http": {"nodes": [{**n, "clientURLs": ["http://10.0.1.1:2379"]} for n in NODES[:1]]},
+        "signed": {"sign": "signing.key"},
         "longest": {"name": "a" * 40, "schedule": {"pace": "busy", "namespace": "backups"}},
     }
     return make_backup_plan(tmp_path, **more[request.param])
@@ -134,6 +136,29 @@ def test_only_saving_sees_the_certificates_and_only_pushing_the_credentials(tmp_
     assert {v["hostPath"]["type"] for v in volumes if "hostPath" in v} == {"File"}
     mounts = [m for c in containers(made) for m in c["volumeMounts"] if m["name"] != "work"]
     assert all(m["readOnly"] for m in mounts)
+
+
+def test_the_printed_command_puts_the_signing_key_where_the_pods_plan_reads_it(tmp_path: Path) -> None:
+    backup = make_backup_plan(tmp_path, sign="a signing.key")
+    printed = CliRunner().invoke(cli, ["snapshot", "schedule", str(backup.file)]).stderr
+    (command,) = (line for line in printed.splitlines() if "create secret" in line)
+    *_, secret, option = shlex.split(command)
+    _, entry, file = option.split("=")
+    assert Path(file) == backup.sign
+
+    job = cronjob(backup)[1]
+    volumes = job["spec"]["jobTemplate"]["spec"]["template"]["spec"]["volumes"]
+    (volume,) = (volume for volume in volumes if volume.get("secret", {}).get("secretName") == secret)
+    mounts = {
+        c["name"]: m["mountPath"] for c in containers(job) for m in c["volumeMounts"] if m["name"] == volume["name"]
+    }
+    assert list(mounts) == ["push"]
+    assert plan_for_pod(backup)["spec"]["sign"] == f"{mounts['push']}/{entry}"
+
+
+def test_the_pod_may_store_plain_snapshots_if_its_plan_may(tmp_path: Path) -> None:
+    backup = make_backup_plan(tmp_path, store={"url": "s3://backups/prod", "allowUnencrypted": True}, encrypt={})
+    assert plan_for_pod(backup)["spec"]["store"]["allowUnencrypted"] is True
 
 
 def test_the_push_names_its_member_so_that_frozen_data_fails_the_job(any_backup: Backup) -> None:

@@ -120,7 +120,7 @@ def test_bad_options_leave_nothing(responder, words):
     assert set(responder.home.iterdir()) == before
 
 
-def test_the_cronjob_gets_no_key_and_says_how_to_store_a_bundle(responder):
+def test_the_cronjob_gets_no_key_that_decrypts_and_says_how_to_store_a_bundle(responder):
     init(responder, "--store", "s3://backups/prod")
     file = Path("backup.yaml")
     file.write_text(file.read_text().replace("  schedule:\n", "  schedule:\n    image: example.com/runbook:1\n"))

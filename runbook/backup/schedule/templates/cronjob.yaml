@@ -5,6 +5,8 @@
 # pod-security.kubernetes.io/enforce, its value must be privileged (kube-system has no such label by default).
 # The Secret ${secret} holds the store's credentials as environment variables, AWS_ACCESS_KEY_ID=… and so on:
 #   kubectl -n ${namespace} create secret generic ${secret} --from-env-file=FILE
+# The Secret ${signing_secret} holds the key that signs the snapshots. Create it once:
+#   ${create_signing_secret}
 # No credentials for ${open_store} (spec.schedule.secret): the nodes themselves must be allowed to write to this store.
 apiVersion: v1
 kind: ConfigMap
@@ -213,6 +215,7 @@ spec:
               volumeMounts:
                 - {name: work, mountPath: /work}
                 - {name: plan, mountPath: /etc/runbook, readOnly: true}
+                - {name: signing-key, mountPath: ${signing_directory}, readOnly: true}
                 - {name: etcd-ca, mountPath: ${pushed_ca}, readOnly: true}
                 - {name: store, mountPath: ${directory}}
           volumes:
@@ -221,6 +224,9 @@ spec:
             # largest quota that etcd recommends.
             - {name: work, emptyDir: {sizeLimit: 9Gi}}
             - {name: plan, configMap: {name: ${name}}}
+            # Optional, so that a missing key costs no backup: the job then stores the snapshot unsigned, and fails.
+            # The mode is 0440 in decimal, which every YAML parser reads in the same way.
+            - {name: signing-key, secret: {secretName: ${signing_secret}, optional: true, defaultMode: 288}}
             # Three files, not their directory, which also has the key of etcd's CA.
             - {name: etcd-ca, hostPath: {path: ${etcd_ca}, type: File}}
             - {name: etcd-cert, hostPath: {path: ${etcd_cert}, type: File}}

@@ -1,0 +1,46 @@
+"""The key with which ``save`` and ``push`` sign. A key that cannot be read must not cost a backup."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import dataclass
+
+from runbook.base.errors import NextStep, Refused, UsageError
+from runbook.base.sshsig import Key, load_key
+from runbook.model.backup_plan import Backup
+from runbook.model.snapshot_url import accepting_unsigned
+from runbook.planfile.sources import store_file_url
+from runbook.stores.sidecar import Sidecar
+
+
+@dataclass(frozen=True)
+class Signing:
+    """The plan's signing key, or the ``trouble`` with it. A plan that does not sign has neither."""
+
+    key: Key | None = None
+    trouble: str = ""
+
+    @classmethod
+    def from_plan(cls, backup: Backup | None) -> Signing:
+        """Read the key that the plan names."""
+        try:
+            return cls(load_key(backup.sign) if backup and backup.sign else None)
+        except UsageError as error:
+            return cls(trouble=error.message)
+
+    def find_shortfall(self, store_url: str, stored: Sidecar) -> Refused | None:
+        """Return the error for a snapshot that was stored without the signature that its plan asks for."""
+        if stored.signature or not self.trouble:
+            return None
+        source = shlex.quote(accepting_unsigned(store_file_url(store_url, stored.name)))
+        restore = f"runbook run RESTORE_PLAN --snapshot {source}"
+        return Refused(
+            self.trouble,
+            reference="snapshot-stored-unsigned",
+            facts=f"the snapshot was stored as {stored.name}, without a signature",
+            meaning=(
+                "a plan that requires the signature refuses ?latest until the store has newer signed data, "
+                "so take the next snapshot where the signing key is"
+            ),
+            next=(NextStep(restore, "only if you need to restore this snapshot; RESTORE_PLAN is your restore plan"),),
+        )
