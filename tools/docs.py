@@ -96,8 +96,8 @@ GROUPS = {
     "repair": "Before a repair",
     "revert": "Before manifests are reverted",
     "repaired": "After a repair: repeated until they pass or time out",
-    "undelete": "Before an undelete",
-    "undeleted": "After an undelete",
+    "undelete": "Before an undelete or a revert",
+    "undeleted": "After an undelete or a revert",
 }
 SAYS = {
     Severity.BLOCKS: "may block",

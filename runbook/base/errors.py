@@ -216,6 +216,10 @@ class NotFound(Refused):
         """For an undelete: the objects that need a backup, because they neither exist nor are in etcd's history."""
 
 
+class NoSuchState(Refused):
+    """A source cannot give the data of the moment that a revert needs. Another source may have it."""
+
+
 class Halted(RunbookError):
     """Stopped part-way. The run can be resumed or rolled back."""
 

@@ -19,7 +19,7 @@ CARRIED_VARIABLES = ("RUNBOOK_STATE_DIR", "RUNBOOK_AGE_IDENTITY", "RUNBOOK_UNPAC
 """Settings that the next command needs too, and that sudo would drop."""
 FILE_PROGRAMS = ("cat", "chmod", "cp", "ls", "mkdir", "mv", "rm", "ssh", "ssh-keygen", "ssh-keyscan", "$EDITOR")
 """Programs that we suggest for plans, keys and results. After sudo, those files are root's."""
-VERBS = "run|resume|rollback|finish|status|report|adopt|preview|init|triage|snapshot|history|drill|lab|undelete"
+VERBS = "run|resume|rollback|finish|status|report|adopt|preview|init|triage|snapshot|history|drill|lab|undelete|revert"
 _IN_A_CHAIN = re.compile(rf"(?:(?<=&& )|(?<=; )|(?<=then )){NAME}(?= lab )")
 """A later command for a lab's host; see ``lab_network.keep_within_lab``."""
 _IN_PROSE = re.compile(rf"(?<=`){NAME}(?= )|(?<=: ){NAME}(?= (?:{VERBS})\b)|{_IN_A_CHAIN.pattern}")

@@ -49,7 +49,7 @@ class _RootGroup(LazyGroup):
     sections: ClassVar = {
         "The cluster is down, or data is lost": ("triage", "history"),
         "Write and check a plan": ("init", "validate", "preview"),
-        "Repair or restore": ("undelete", "run", "status", "serve", "resume", "rollback", "adopt"),
+        "Repair or restore": ("revert", "undelete", "run", "status", "serve", "resume", "rollback", "adopt"),
         "After": ("report", "finish", "runs", "diagnose"),
         "Snapshots": ("snapshot",),
         "Practice": ("demo", "drill", "evidence", "fleet", "lab"),
@@ -64,7 +64,7 @@ class _RootGroup(LazyGroup):
         "dry-run": "preview",
         "dryrun": "preview",
         "logs": "report",
-        **dict.fromkeys(("undo", "abort", "cancel", "revert", "reset", "stop"), "rollback"),
+        **dict.fromkeys(("undo", "abort", "cancel", "reset", "stop"), "rollback"),
         **dict.fromkeys(("continue", "retry", "unpause", "proceed"), "resume"),
         **dict.fromkeys(("recover", "rescue", "restart"), "triage"),
         **dict.fromkeys(("close", "cleanup"), "finish"),

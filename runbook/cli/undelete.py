@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime
 from functools import partial as bind  # `partial` is an option
 from pathlib import Path
 
@@ -15,12 +13,13 @@ import click
 
 from runbook.base import process
 from runbook.base.background import run_in_thread
-from runbook.base.errors import NextStep, NotFound, Refused, UsageError, format_closing
+from runbook.base.errors import NextStep, NotFound, Refused, UsageError
 from runbook.base.text import listed, visible
+from runbook.cli import object_plans
 from runbook.cli.log_options import with_log_options
-from runbook.cli.login_options import missing_host_error, with_host_options
+from runbook.cli.login_options import missing_host_error
+from runbook.cli.object_plans import choose_plan_path, format_retry_command
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option
-from runbook.cli.result import show
 from runbook.cli.run import run_plan
 from runbook.cli.team_plan import with_team_plan
 from runbook.discovery import output_file, repair_writer
@@ -33,9 +32,6 @@ from runbook.operate.undelete import backup_search
 from runbook.operate.undelete.backup_search import BackupPlace
 from runbook.planfile import load as planfile
 from runbook.planfile.builder import naming_timeout_option
-from runbook.runs.directory import state_dir
-
-_FILE = click.Path(path_type=Path)
 
 
 @click.command(epilog="Example: runbook undelete namespace/shop --plan restore.yaml")
@@ -43,17 +39,8 @@ _FILE = click.Path(path_type=Path)
 @namespace_option(
     "The namespace of the objects that you name. If you name none, this selects the namespace and all objects in it."
 )
-@click.option(
-    "--plan", type=_FILE, metavar="FILE", help="Take the hosts, logins, backups and keys from this restore plan."
-)
-@with_host_options(
-    (
-        "A control plane whose API server works. With external etcd, also name the host of an etcd member. "
-        "Default: the hosts of --plan."
-    ),
-    required=False,
-    command_timeout=True,
-)
+@object_plans.PLAN
+@object_plans.HOSTS
 @click.option(
     "--snapshot",
     default="",
@@ -64,16 +51,12 @@ _FILE = click.Path(path_type=Path)
         "that restores have replaced."
     ),
 )
-@click.option(
-    "--encryption-config",
-    type=_FILE,
-    help="An EncryptionConfiguration with old keys, if the host no longer has the key that encrypted the objects.",
-)
+@object_plans.ENCRYPTION_CONFIG
 @ENDPOINT
 @REGION
 @click.option("--partial", is_flag=True, help="Go on without the objects that cannot be read or created.")
-@click.option("-o", "out", type=_FILE, help="Write the plan to this file, and do not run it.")
-@click.option("--force", is_flag=True, help="With -o: overwrite an existing file.")
+@object_plans.OUT
+@object_plans.FORCE
 @YES
 @OUTPUT
 @with_log_options
@@ -114,17 +97,11 @@ def undelete(
         partial=partial,
     )
     entries = _build_entries(names, namespace, template)
-    value_options = {"--encryption-config": encryption_path, "--endpoint": endpoint, "--region": region}
-    arguments = [
-        *(entry.target for entry in entries),
-        *(f"{option}={value}" for option, value in value_options.items() if value),
-    ]
-    if partial:
-        arguments.append("--partial")
-    request = InitRequest(hosts, parse_login(login_options), snapshot, out, verb="undelete", arguments=tuple(arguments))
+    arguments = (*(entry.target for entry in entries), *object_plans.format_options(template))
+    request = InitRequest(hosts, parse_login(login_options), snapshot, out, verb="undelete", arguments=arguments)
     if plan:
         request = with_team_plan(request, plan, login_options)
-    output_file.require_writable(out, force, bind(_retry_command, request))
+    output_file.require_writable(out, force, bind(format_retry_command, request))
     process.outlive_terminal()
     opening_backups = request.origin.opening_backups() if request.origin else contextlib.nullcontext()
     with process.interrupt_on_signals(), opening_backups:
@@ -133,19 +110,13 @@ def undelete(
         if not out:
             _Undeletion(request, draft, yes, output).carry_out(entries)
             return
-        output_file.write(out, draft.render(entries), force, bind(_retry_command, request))
+        output_file.write(out, draft.render(entries), force, bind(format_retry_command, request))
     note = (
         "asks before it changes anything"
         if snapshot
         else "do this at once, because etcd's next compaction removes the deleted objects"
     )
-    run_step = NextStep(f"runbook run {shlex.quote(str(out))}", note)
-    document = {"plan": str(out), "next": [run_step.command], "next_notes": [note]}
-    show(document, "\n".join([f"Wrote {out}. Nothing was changed.", *format_closing("", "", (run_step,))]), output)
-
-
-def _retry_command(request: InitRequest, file: Path | None) -> str:
-    return replace(request, out=file).command_line().removesuffix(" --force")
+    object_plans.show_written_plan(out, note, output)
 
 
 @dataclass(frozen=True)
@@ -170,10 +141,12 @@ class _Undeletion:
             self._run([replace(entry, source=sources.get(entry.target, entry.source)) for entry in entries])
 
     def _run(self, entries: Sequence[Undelete]) -> None:
-        file = _default_plan_path()
-        output_file.write(file, self.draft.render(entries), False, bind(_retry_command, self.request))
+        file = choose_plan_path(Undelete.verb)
+        output_file.write(file, self.draft.render(entries), False, bind(format_retry_command, self.request))
         try:
-            run_plan(file, self.yes, None, (), self.output, _retry_command(self.request, None), has_timeout_option=True)
+            run_plan(
+                file, self.yes, None, (), self.output, format_retry_command(self.request, None), has_timeout_option=True
+            )
         except NotFound:
             file.unlink(missing_ok=True)
             raise
@@ -207,7 +180,7 @@ class _Undeletion:
         """Return the source for each forgotten object that a backup has. Raises Refused and UsageError."""
         for warning in describe_missed_backups(self.draft.hosts):
             click.echo(visible(f"warning: {warning}"), err=True)
-        plan, _ = planfile.read(self.draft.render(entries).encode(), _default_plan_path(), repairs=True)
+        plan, _ = planfile.read(self.draft.render(entries).encode(), choose_plan_path(Undelete.verb), repairs=True)
         plan = naming_timeout_option(plan)
         team_source = self.request.origin.plan.snapshot if self.request.origin else None
         replaced = run_in_thread(bind(backup_search.places_of_replaced_data, plan, team_source, sys.stderr)).result()
@@ -233,7 +206,7 @@ class _Undeletion:
                 facts="nothing was changed",
                 meaning="the backups that could not be read may have the newest state, so no other backup was taken",
                 next=(
-                    NextStep(_retry_command(self.request, None), "after fixing the problem"),
+                    NextStep(format_retry_command(self.request, None), "after fixing the problem"),
                     *(self._step_with(place) for place in (*replaced[:1], *on_hosts[:1])),
                 ),
             ) from trouble
@@ -278,10 +251,3 @@ def _build_entries(names: tuple[str, ...], namespace: str, template: Undelete) -
     if fault := next(filter(None, (entry.find_fault() for entry in entries)), ""):
         raise click.UsageError(fault)
     return entries
-
-
-def _default_plan_path() -> Path:
-    directory = state_dir() / "plans"
-    directory.mkdir(mode=0o700, exist_ok=True)
-    file = directory / f"undelete-{datetime.now(UTC):%Y%m%dt%H%M%S}z.yaml"
-    return output_file.find_free_name(file) if file.exists() else file

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from runbook.base.untrusted import Untrusted
 from runbook.cluster.kubernetes import parse_items
@@ -31,6 +31,11 @@ CONTROLLERS = {
 CONTROLLER_WORDS = [word.encode() for word in itertools.chain(GITOPS, *CONTROLLERS.values())]
 """A stored workload without any of these is none of them."""
 
+_MANAGED_BY = {
+    "Argo CD": ("argocd",),
+    "Flux": ("fluxcd.io/", "kustomize-controller"),
+    "Rancher Fleet": ("fleetagent", "fleet.cattle.io/"),
+}
 _CNI_DIRECTORY = re.compile(r"/cni(/net\.d|/bin)?/?$")
 """A network plugin installs its configuration or its program there on each host."""
 _CNI_WITHOUT_THAT_MOUNT = ("weave-net",)
@@ -68,6 +73,12 @@ def find_gitops_tools(text: str) -> list[str]:
         for namespace, _, item in _valid_items(text, "DeploymentList")
     )
     return sorted({f"{namespace}/{tool}" for namespace, tool in installations if tool in GITOPS})
+
+
+def find_managing_tools(marks: Iterable[str]) -> list[str]:
+    """Return the GitOps tools that these names of labels, annotations and field managers show."""
+    distinct = set(marks)
+    return [tool for tool, words in _MANAGED_BY.items() if any(word in mark for mark in distinct for word in words)]
 
 
 def identify_controller(name: str, labels: Mapping[str, str], images: Sequence[str]) -> str:

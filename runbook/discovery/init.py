@@ -200,8 +200,8 @@ class InitRequest:
 
     @property
     def is_for_undelete(self) -> bool:
-        """True if undelete has made this request. An undelete stops nothing, and must not wait for a login."""
-        return self.verb == "undelete"
+        """True if undelete or revert has made this request. They stop nothing, and must not wait for a login."""
+        return self.verb in ("undelete", "revert")
 
     @property
     def is_restore_by_init(self) -> bool:

@@ -16,7 +16,7 @@ from runbook.model.plan import Node, Snapshot
 from runbook.model.plan_keys import values_by_key
 from runbook.model.recovery_url import snapshot_part, with_absolute_times
 from runbook.model.repair import Repair
-from runbook.model.repairs import Undelete
+from runbook.model.repairs import Revert, Undelete
 from runbook.model.snapshot_url import is_store_reference
 from runbook.planfile.schema import REPAIR, path_of
 from runbook.planfile.writer import MODELINE, Commented, format_document
@@ -93,10 +93,14 @@ class UndeleteDraft:
 
     def render(self, entries: Sequence[Undelete]) -> str:
         """Return the text of the plan that creates these objects again."""
-        written = f"Written by `runbook undelete` {__version__}, {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
+        verb = entries[0].verb
+        purpose = (
+            "Puts objects back into an earlier state." if verb == Revert.verb else "Creates deleted objects again."
+        )
+        written = f"Written by `runbook {verb}` {__version__}, {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
         repairs = [replace(entry, source=self.typed_source or entry.source) for entry in entries]
         stacked = not (self.draft.api_hosts or self.draft.runs_as.etcd_unit)
-        return render(repairs, self.draft, f"Creates deleted objects again. {written}", stacked=stacked)
+        return render(repairs, self.draft, f"{purpose} {written}", stacked=stacked)
 
     def with_access(self, entry: Undelete) -> Undelete:
         """Return the entry with the key and the endpoint that the team's plan has for its source."""

@@ -160,7 +160,9 @@ def bare_script(nonce: str, command: Command) -> bytes:
 
 
 def _with_timeout(command: Command, kill_after: int) -> bytes:
-    return quote(["timeout", "-k", str(kill_after), str(whole_seconds(command.timeout)), *_program_words(command)])
+    line = quote(["timeout", "-k", str(kill_after), str(whole_seconds(command.timeout)), *_program_words(command)])
+    # printf is built into the shell, so the input is in no process's arguments, and has no limit on its length.
+    return b"printf %s " + quote([command.input]) + b" | " + line if command.input else line
 
 
 def _program_words(command: Command) -> tuple[str, ...]:

@@ -24,6 +24,8 @@ REISSUABLE = "Reissuable"
 QUOTA_ROOM = "QuotaRoom"
 REPAIRED = "Repaired"
 RESTORE_NEEDED = "RestoreNeeded"
+REVERTED = "Reverted"
+REVERTIBLE = "Revertible"
 RUNTIME = "Runtime"
 SERVICES_START = "ServicesStart"
 SNAPSHOT_CONTENT = "SnapshotContent"
@@ -42,6 +44,8 @@ ALWAYS_SHOWN = frozenset(
         NEW_ADDRESSES,
         QUORUM,
         REISSUABLE,
+        REVERTED,
+        REVERTIBLE,
         SNAPSHOT_CONTENT,
         SNAPSHOT_WHOLE,
         UNDELETABLE,

@@ -244,6 +244,8 @@ class Recovery:
     """Take what can be read of one damaged disk."""
     accepts_unprotected: bool = False
     """Salvage although volumes cannot be decrypted."""
+    rounds_up: bool = False
+    """A time in ``until`` means the first revision that is certainly after it. Only `revert` asks for that."""
     decrypt: Callable[[bytes, bytes], bytes] | None = field(default=None, compare=False, repr=False)
     """Returns the plain value for a key and its stored value, if the command has the API server's keys."""
 

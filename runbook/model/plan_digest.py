@@ -59,7 +59,7 @@ FORMS: Forms = {
     model.Recovery: Form(
         "member directory base until drop_uncertain force from_store",
         when_set="member_dir salvage accepts_unprotected",
-        left_out="decrypt",
+        left_out="decrypt rounds_up",
     ),
     model.NewerCopy: Form("source revision last_write", when_set="other_cluster"),
     model.Cluster: Form("token bump_revision mark_compacted", left_out="bump_may_grow"),

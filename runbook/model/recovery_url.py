@@ -6,7 +6,7 @@ import contextlib
 import re
 from dataclasses import replace
 from datetime import datetime
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 
 from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.plan import Recovery
@@ -19,10 +19,12 @@ from runbook.model.snapshot_url import (
     looks_like_store,
     parse_reference,
 )
-from runbook.model.times import TIME_EXAMPLES, NotATime, absolute_time
+from runbook.model.times import TIME_EXAMPLES, NotATime, absolute_time, parse_time
 
 FRESHEST = "freshest"
+MEMBERS_URL = f"member://{FRESHEST}"
 BEFORE_DELETE = "before-delete:"
+_REVISION = re.compile(r"[1-9][0-9]{0,18}")
 _ALLOWED_VALUES = {
     "uncertain": ("keep", "drop"),
     "force": ("true", "false"),
@@ -123,6 +125,33 @@ def with_option(url: str, option: str) -> str:
     return f"{url}{'&' if '?' in url else '?'}{option}"
 
 
+def with_until(source: str, until: str) -> str:
+    """Return the source for another point in time. In a store, that point then decides which snapshot is used."""
+    location, _, query = source.partition("?")
+    if "://" not in location:
+        location = f"file://{quote(source)}"
+        query = ""
+    options = [option for option in query.split("&") if option and not option.startswith("until=")]
+    options = ["latest" if option.startswith(("latest=", "at=")) else option for option in options]
+    return f"{location}?{'&'.join([*options, 'until=' + quote(until, safe=':/')])}"
+
+
+def normalize_moment(text: str, now: datetime | None = None) -> str:
+    """Return a revision, or a time in RFC 3339. A relative time needs ``now``. Raises ValueError."""
+    try:
+        return text if _REVISION.fullmatch(text) else absolute_time(text, now)
+    except NotATime:
+        raise ValueError(f"is neither a revision nor a time such as {TIME_EXAMPLES}") from None
+
+
+def is_before(moment: str, other: str) -> bool:
+    """Return True if both are revisions or both are times, and the first one is the earlier."""
+    if moment.isdecimal() and other.isdecimal():
+        return int(moment) < int(other)
+    are_times = not any(text.isdecimal() or text.startswith(BEFORE_DELETE) for text in (moment, other))
+    return are_times and parse_time(moment) < parse_time(other)
+
+
 def is_salvage(text: str) -> bool:
     """Return True if a source, valid or not, asks for a salvage."""
     return "salvage=true" in text.partition("?")[2].split("&")
@@ -170,8 +199,7 @@ def _split_options(query: str) -> tuple[dict[str, str], list[str]]:
 def normalize_until(text: str, now: datetime | None = None) -> str:
     """Return a valid ``until=``, with a time in RFC 3339. A relative time needs ``now``. Raises ValueError."""
     try:
-        is_revision = re.fullmatch(r"[1-9][0-9]{0,18}", text)
-        if is_revision or parse_deleted_object(text):
+        if _REVISION.fullmatch(text) or parse_deleted_object(text):
             return text
         return absolute_time(text, now)
     except NotATime:

@@ -6,18 +6,21 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from os.path import expanduser
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 from urllib.parse import unquote
 
 from runbook.base.plain_data import Form, Forms, to_plain
 from runbook.base.text import listed
 from runbook.model.object_name import parse_object
 from runbook.model.plan_keys import derived_from, key
+from runbook.model.recovery_url import is_before, parse_recovery
 from runbook.model.repair import EnclosingPlan, Repair
 from runbook.model.repair_order import fenced_nodes, nodes_discarding_writes
 from runbook.model.services import API_AND_CONTROLLERS, COMPONENTS, CONTROLLERS, ETCD
 
 NOSPACE, CORRUPT = "NOSPACE", "CORRUPT"
+ALL_OBJECTS = "/registry/"
+"""The target of a revert that only its two moments limit."""
 _HOST_OPTIONS = ("manifestFrom", "configFile", "keepHistory")
 _ONE_AT_A_TIME_NOTICE = "one API server is stopped at a time, and the requests to that host fail meanwhile"
 
@@ -258,7 +261,15 @@ class Undelete(Repair):
     via: str = field(default="", metadata=derived_from("spec.nodes"))
     """The plan's first host with an API server."""
 
-    verb, options = "undelete", ("from", "encryptionConfig", "storeEndpoint", "storeRegion", "identityFile", "partial")
+    verb = "undelete"
+    options: ClassVar[tuple[str, ...]] = (
+        "from",
+        "encryptionConfig",
+        "storeEndpoint",
+        "storeRegion",
+        "identityFile",
+        "partial",
+    )
     names_node = needs_host = False
     needs_own_plan = True
     changes_hosts = may_interrupt_api = False
@@ -297,6 +308,70 @@ class Undelete(Repair):
         if any(repair.fences_host for repair in earlier):
             return f"found {self.verb} after a fence; write a plan for each"
         return None
+
+
+@dataclass(frozen=True)
+class Revert(Undelete):
+    """Put objects back into the state that the source has: update the changed ones, and create the deleted ones."""
+
+    through: str = ""
+    """The end of the mistake, as a revision or a time; "" to revert every difference."""
+    restored: str = ""
+    """The data that a restore has put in place, if the source is the data that the restore has replaced."""
+
+    verb, options = "revert", (*Undelete.options, "through", "restored")
+    remains_after_undo = (
+        "an object that somebody has changed since the revert keeps that change, "
+        "and any volume that was set to Retain stays so"
+    )
+
+    def __str__(self) -> str:
+        return "revert all that the mistake has changed" if self.selects_everything else f"revert {self.target}"
+
+    @property
+    def selects_everything(self) -> bool:
+        """True if the target does not narrow the selection."""
+        return self.target == ALL_OBJECTS
+
+    def describe_impact(self, plan: EnclosingPlan) -> Iterator[str]:
+        yield "the API stays up and nothing is deleted, but a workload whose template is reverted replaces its pods"
+        yield f"after a rollback, {self.remains_after_undo}"
+
+    def with_local_files(self, change: Callable[[str], str]) -> Repair:
+        return replace(
+            self,
+            source=change(self.source),
+            restored=change(self.restored),
+            encryption_config=change(self.encryption_config),
+        )
+
+    def find_fault(self) -> str | None:
+        name = parse_object(self.target)
+        if name.lacks_namespace:
+            return f"{name} {name.fault}"
+        if not self.source:
+            return "revert needs `from`, the earlier state, such as member://freshest?until=TIME"
+        if self.selects_everything and (self.restored or not self.through):
+            return f"{ALL_OBJECTS} selects the whole cluster, so it needs `through`, and cannot have `restored`"
+        recovery = parse_recovery(self.source)
+        if (
+            self.through
+            and recovery
+            and recovery.until
+            and not self.restored
+            and is_before(self.through, recovery.until)
+        ):
+            return f"`through` is {self.through}, which is before the state in `from`, {recovery.until}"
+        return None
+
+    def why_misplaced(self, earlier: Sequence[Repair]) -> str | None:
+        others = (other for other in earlier if isinstance(other, Revert))
+        if any(
+            (other.source, other.through, other.restored) != (self.source, self.through, self.restored)
+            for other in others
+        ):
+            return "found another `from`, `through` or `restored` than in the entry before; write a plan for each"
+        return super().why_misplaced(earlier)
 
 
 @dataclass(frozen=True)
@@ -395,6 +470,7 @@ KINDS: Mapping[str, type[Repair]] = {
         PrepareRestore,
         Fence,
         Undelete,
+        Revert,
         RevertManifests,
     )
 }
@@ -412,6 +488,10 @@ FORMS: Forms = {
     Fence: Form(_COMMON_FIELDS),
     Undelete: Form(
         f"{_COMMON_FIELDS} source encryption_config store_endpoint store_region partial via", left_out="identity_file"
+    ),
+    Revert: Form(
+        f"{_COMMON_FIELDS} source encryption_config store_endpoint store_region partial via through restored",
+        left_out="identity_file",
     ),
     RevertManifests: Form(f"{_COMMON_FIELDS} source components data_dir sha256"),
 }

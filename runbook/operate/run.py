@@ -97,17 +97,17 @@ def _start_repair(
     consent = Consent(confirm)
     early_findings = None
     if confirm or plan.deleted_objects:
-        verdict = run_first_checks(plan, prepared.inputs, before_run=bool(confirm))
+        verdict = run_first_checks(plan, prepared.inputs, before_run=True)
         if refusal := verdict.build_refusal(prepared.retry_command):
             raise refusal
         if any(finding.has_mark(NOTHING_TO_UNDELETE) for finding in verdict.findings):
-            explanation = repair_view.describe_nothing_to_undelete(verdict.findings)
+            explanation = repair_view.describe_nothing_to_undelete(plan, verdict.findings)
             notes = deleted_copies.release_copies_without_run(verdict.findings)
             return NoRunNeeded("\n".join([explanation, *notes]))
         if confirm:
             question = repair_view.format_prompt(plan, prepared.inputs, prepared.procedure, verdict.findings)
             consent.put_question(question, verdict.findings)
-            early_findings = verdict.findings
+        early_findings = verdict.findings
     return _create_and_run(prepared, plan, make_progress(), consent, early_findings, previewed_digest)
 
 

@@ -18,6 +18,7 @@ from runbook.model.cron import check_cron
 from runbook.model.durations import parse_age, parse_duration
 from runbook.model.network_address import parse_ip_address
 from runbook.model.object_name import OBJECT_NAME_FORMS, parse_object, rbac_path, secret_path
+from runbook.model.recovery_url import normalize_moment
 from runbook.model.times import parse_time
 from runbook.planfile.characters import (
     TextCheck,
@@ -50,6 +51,14 @@ class Format:
 def _check_deleted_object(text: str) -> str | None:
     try:
         parse_object(text)
+    except ValueError as error:
+        return str(error)
+    return None
+
+
+def _check_moment(text: str) -> str | None:
+    try:
+        normalize_moment(text)
     except ValueError as error:
         return str(error)
     return None
@@ -295,6 +304,7 @@ FORMATS: dict[str, Format] = {
         check_store_url,
     ),
     "deleted-object": Format(OBJECT_NAME_FORMS, _check_deleted_object),
+    "moment-or-empty": Format('a revision in quotes, or a time; "" for none', or_empty(_check_moment)),
     "source-or-empty": Format('a file, or a URL as in spec.snapshot.from; "" for none', or_empty(check_snapshot_url)),
     "endpoint-or-empty": Format('https://HOST:PORT or http://HOST:PORT; "" for none', or_empty(check_endpoint_url)),
     "region-or-empty": Format('letters, digits and -; "" for none', or_empty(build_word_check(r"A-Za-z0-9\-", 63))),

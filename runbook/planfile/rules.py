@@ -568,7 +568,8 @@ def warn_placeholders(plan: PlanView) -> Iterator[PathAndMessage]:
     for entry in plan.entries(NODES):
         if name := plan.get((*entry, "name")):
             nodes |= {name: name, plan.get((*entry, "host")): name}
-    undeletes = [entry for entry in plan.entries(REPAIRS) if plan.is_set((*entry, "undelete"))]
+    verbs = ("undelete", "revert")
+    undeletes = [entry for entry in plan.entries(REPAIRS) if any(plan.is_set((*entry, verb)) for verb in verbs)]
     for entry in ((*SPEC, "snapshot"), *undeletes):
         source = plan.get((*entry, "from"))
         if source and (misreading := describe_misread_source(source, nodes) or check_options_of_path(source)):

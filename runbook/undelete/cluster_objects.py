@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 
-from runbook.base.shell import load
+from runbook.base.shell import Script, load
 from runbook.base.untrusted import ParseError
 from runbook.cluster import clients
 from runbook.cluster.commands import script
@@ -16,13 +16,17 @@ from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.model.object_name import ObjectName
 from runbook.model.plan import Plan
-from runbook.model.repairs import Undelete
+from runbook.model.repairs import Revert, Undelete
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.undelete import parcel, scopes
 from runbook.undelete.item import NAMESPACE, ObjectId, ParcelItem, id_of
 
 LOOK, CREATE, CHANGE = (load(__file__, name, f"undelete.{name}") for name in ("LOOK", "CREATE", "CHANGE"))
+UPDATE, LOOK_UPDATES = (
+    Script(f"undelete.{name}", load(__file__, "UPDATE_RECORDS") + load(__file__, name))
+    for name in ("UPDATE", "LOOK_UPDATES")
+)
 Ask = Callable[[Command], Result]
 _WITH_GROUP = ("apiextensions.k8s.io", "apiregistration.k8s.io")
 _PAGE_BYTES = 4 << 20
@@ -108,8 +112,13 @@ class ClusterObjects:
 
 
 def undelete_entries(plan: Plan) -> list[Undelete]:
-    """Return the plan's entries that undelete."""
+    """Return the plan's entries that undelete or revert."""
     return [entry for entry in plan.repair if isinstance(entry, Undelete)]
+
+
+def revert_entries(plan: Plan) -> list[Revert]:
+    """Return the plan's entries that revert."""
+    return [entry for entry in plan.repair if isinstance(entry, Revert)]
 
 
 def is_partial(plan: Plan) -> bool:
@@ -142,9 +151,16 @@ def look_first(target: Target, items: Iterable[ParcelItem]) -> Command:
     return _look(target, "", "", "\n".join(scopes.lines(scopes.Purpose.CHECK, items)))
 
 
-def look_at_run(target: Target) -> Command:
-    """Return the question for all items and the new UIDs, which lists no object."""
-    return _look(target, target.run_dir, scopes.Purpose.DELETION, "none")
+def look_at_run(target: Target, purpose: scopes.Purpose = scopes.Purpose.DELETION) -> Command:
+    """Return the question for the items and the new UIDs, which lists no object. By default: all items to create."""
+    return _look(target, target.run_dir, purpose, "none")
+
+
+def look_at_updates(target: Target, tag: str) -> Command:
+    """Return the question for the updates of a revert, or for their undos, that have no record yet."""
+    timeout = target.plan.timeouts.restore
+    question = script(LOOK_UPDATES, target.run_dir, tag, *kubectl(target), timeout=timeout, changes=False)
+    return replace(question, large_output=True, secret_output=True)
 
 
 def _look(target: Target, *arguments: str) -> Command:

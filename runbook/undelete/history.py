@@ -11,7 +11,7 @@ from typing import NamedTuple
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.bolt import Database
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, parts_of
-from runbook.etcd_files.format.protobuf import is_terminating
+from runbook.etcd_files.format.protobuf import has_job_ended, is_terminating
 from runbook.etcd_files.objects.decoding import Json, decode
 from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt
 from runbook.etcd_files.objects.index import Index, WantedKeys, read_entries
@@ -60,6 +60,21 @@ class DeletionHistory:
         with contextlib.suppress(Refused):
             return moment.find_revision(_KeyspaceUntil(self.database, window.last), window, recovery, self.report)[0]
         return 0
+
+    def revision_at(self, until: str, *, rounds_up: bool = False) -> int:
+        """Return the revision of a moment, as ``until=`` takes it. Raises Refused if the database lacks that."""
+        recovery = Recovery(until=until, decrypt=partial(decrypt, keys=self._keys), rounds_up=rounds_up)
+        keyspace = _KeyspaceUntil(self.database, self._window.last)
+        return moment.find_revision(keyspace, self._window, recovery, self.report)[0]
+
+    def last_renewal(self) -> int:
+        """Return the latest time at which a Lease was renewed, in seconds since 1970; 0 if none was."""
+        return max((renewed_at for _, renewed_at in self._window.clock), default=0)
+
+    def has_job_ended(self, key: bytes) -> bool:
+        """Return True if the last value of this Job since the compaction says that it has ended."""
+        place = self.location_at(key, self.database.revision())
+        return place is not None and has_job_ended(self._value(key, place))
 
     def revision_before_key(self, key: bytes, last: int) -> int:
         """Return :meth:`revision_before` for this key, or quickly return 0 if the key was not deleted or marked."""
@@ -149,6 +164,11 @@ class DeletionHistory:
         with contextlib.suppress(Refused):
             return decrypt(key, value, self._keys)
         return value
+
+    @cached_property
+    def _window(self) -> moment.RevisionWindow:
+        keyspace = _KeyspaceUntil(self.database, self.database.revision())
+        return moment.find_window(keyspace, max(1, self.database.compacted()), moment.ShippedTimes())
 
     @cached_property
     def _writes(self) -> dict[bytes, list[_Write]]:

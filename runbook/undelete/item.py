@@ -1,4 +1,4 @@
-"""What is known about an object that is to be created again, without its content."""
+"""What is known about an object that is to be created again or updated, without its content."""
 
 from __future__ import annotations
 
@@ -38,10 +38,12 @@ _ALL_AND_UPDATED = {
     STATEFUL_SET: ("replicas", "updatedReplicas"),
     "DaemonSet.apps": ("currentNumberScheduled", "updatedNumberScheduled"),
 }
-_CONTROLLER_ANNOTATIONS = (
+CONTROLLER_ANNOTATIONS = (
     *(f"{name}.kubernetes.io/" for name in ("deployment", "pv", "volume", "volume.beta", "endpoints", "batch")),
     *("deprecated.daemonset.", LAST_APPLIED[-1]),
 )
+UPDATE, CONFLICT = "update", "conflict"
+"""What a revert does with an object that it does not create: it updates the object, or must leave it alone."""
 
 
 class ObjectId(NamedTuple):
@@ -106,6 +108,13 @@ class ParcelItem:
     """For a claim: it must be bound before a LimitRange comes back."""
     ready_for: int = 0
     """For a DaemonSet's pod: the seconds for which it must be ready before the DaemonSet may see it."""
+    change: str = ""
+    """``UPDATE`` or ``CONFLICT`` for an object that a revert does not create."""
+    content: str = ""
+    replaced_content: str = ""
+    """For such an object: the digests of the content that it shall have, and of the content that it had."""
+    replaced_managers: str = ""
+    """The name of the field managers that a rollback gives back to it."""
 
     @property
     def script_name(self) -> str:
@@ -169,7 +178,7 @@ def digests(body: Json) -> dict[str, str]:
 def annotations_digest(body: Json) -> str:
     """Return a digest of the annotations that Kubernetes does not write; "" if there are none."""
     annotations = body["metadata"].get("annotations") or {}
-    from_users = {name: value for name, value in annotations.items() if not name.startswith(_CONTROLLER_ANNOTATIONS)}
+    from_users = {name: value for name, value in annotations.items() if not name.startswith(CONTROLLER_ANNOTATIONS)}
     return digest(from_users) if from_users else ""
 
 

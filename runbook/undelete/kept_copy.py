@@ -36,6 +36,8 @@ from runbook.undelete.item import AVAILABLE_FIELDS, ParcelItem
 SUFFIX = ".sealed"
 RECENT_SUFFIX = "-recent"
 """How the name of a copy ends if it has a namespace's recent deletions."""
+REVERT_SUFFIX = "-revert"
+"""How it ends if the copy is the parcel of a revert."""
 
 
 @dataclass
@@ -74,8 +76,14 @@ class KeptCopy:
 
     @classmethod
     def list_all(cls) -> list[KeptCopy]:
-        """Return the copies of all clusters."""
-        return [cls(path) for path in sorted((state_path() / DELETIONS).glob(f"*{SUFFIX}"))]
+        """Return the copies of the deletions in all clusters."""
+        copies = map(cls, sorted((state_path() / DELETIONS).glob(f"*{SUFFIX}")))
+        return [copy for copy in copies if not copy.is_of_revert]
+
+    @classmethod
+    def list_reverts(cls, prefix: str) -> list[KeptCopy]:
+        """Return the copies of reverts whose names begin like this."""
+        return [cls(path) for path in sorted((state_path() / DELETIONS).glob(f"{prefix}-*{REVERT_SUFFIX}{SUFFIX}"))]
 
     @classmethod
     def with_name(cls, name: str) -> KeptCopy:
@@ -96,6 +104,11 @@ class KeptCopy:
             (node.name, node.peer_urls, sorted((entry.target, entry.source) for entry in undelete_entries(plan)))
         )
         return cls.with_name(f"{plan.name}-{hashlib.sha256(what.encode()).hexdigest()[:12]}")
+
+    @property
+    def is_of_revert(self) -> bool:
+        """True if it has the parcel of a revert, and not a deletion."""
+        return self.path.stem.endswith(REVERT_SUFFIX)
 
     @property
     def aside(self) -> KeptCopy:

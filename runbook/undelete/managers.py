@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 from collections import defaultdict
 from collections.abc import Iterator
+from dataclasses import replace
 
 from runbook.etcd_files.objects.decoding import Json
 from runbook.undelete import work
@@ -36,11 +37,11 @@ def is_pending(body: Json) -> bool:
 
 
 def restore_changes(view: ClusterObjects) -> Iterator[work.ScriptChange]:
-    """Yield the changes for this run's objects, and for the default ServiceAccounts that it has completed."""
+    """Yield the changes for the objects that this run has created, updated or completed."""
     alike: dict[str, list[LiveObject]] = defaultdict(list)
     quiet = {item.id for item in view.items if not item.available and "last-applied" not in item.digests}
     for item in view.items:
-        live = view.find_lasting(item.id) if item.additions else view.find_created(item)
+        live = view.find_lasting(item.id) if item.additions or item.change else view.find_created(item)
         if live and item.managers and is_pending(live.body):
             alike[compact_json(_merge(item, view.managers[item.managers], live))].append(live)
     rare = [(live, entries) for entries, objects in alike.items() if len(objects) < _RARE_BELOW for live in objects]
@@ -54,6 +55,12 @@ def restore_changes(view: ClusterObjects) -> Iterator[work.ScriptChange]:
     for entries, objects in alike.items():
         rest = [live for live in objects if live.id not in done]
         yield from work.patches(rest, {"metadata": {"managedFields": json.loads(entries)}}, "insist")
+
+
+def undo_changes(view: ClusterObjects) -> Iterator[work.ScriptChange]:
+    """Yield the changes that give the objects which a rollback has put back the managers from before the revert."""
+    put_back = [replace(item, managers=item.replaced_managers) for item in view.items if item.change]
+    return restore_changes(replace(view, items=put_back))
 
 
 def _merge(item: ParcelItem, old: str, live: LiveObject) -> list[Json]:

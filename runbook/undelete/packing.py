@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of, parts_of
@@ -37,10 +37,10 @@ from runbook.undelete.item import (
     list_briefly,
 )
 from runbook.undelete.parcel import ObjectForm, Packer, ParcelNote
+from runbook.undelete.roles import UNREADABLE
 
 _LABELS = ("metadata", "labels")
 _IPS = (("spec", "clusterIP"), ("spec", "clusterIPs"))
-UNREADABLE = "unreadable"
 _MADE_ANEW = (controlled.CONTROLLED, roles.OPERATED, roles.EPHEMERAL)
 _BRIEF = (controlled.TRANSIENT, "copied-annotation")
 _NOTES = {
@@ -76,9 +76,20 @@ _NOTES = {
 
 
 class ParcelBuilder:
-    """Collects the objects of all entries. ``partial``: one that cannot be read is left out, and not refused."""
+    """Collects the objects of all entries. ``partial``: one that cannot be read is left out, and not refused.
 
-    def __init__(self, read: selection.ReadObject, keys: Sequence[EncryptionKey] = (), *, partial: bool) -> None:
+    ``change_volume`` may edit each PersistentVolume before it is packed.
+    """
+
+    def __init__(
+        self,
+        read: selection.ReadObject,
+        keys: Sequence[EncryptionKey] = (),
+        *,
+        partial: bool,
+        change_volume: Callable[[Json], None] = lambda _: None,
+    ) -> None:
+        self._change_volume = change_volume
         self.packer = Packer()
         self._read = read
         self._encryption_keys = keys
@@ -131,6 +142,14 @@ class ParcelBuilder:
         for key in sorted(pods.built.keys() - self._packed.keys()):
             self._pack(deletion.metadata, key, pods.built[key], pods, part=True)
         return items
+
+    def note_left_out(self, reason: str, keys: Iterable[bytes]) -> None:
+        """Name further objects in the note for this reason."""
+        self._noted[reason].update(map(label, keys))
+
+    def list_created_keys(self) -> list[bytes]:
+        """Return the keys of the objects that the run creates if they are missing, without the parts of workloads."""
+        return [key for key, item in self._packed.items() if not (item.left_out or item.part)]
 
     def build(self) -> bytes:
         """Return the parcel."""
@@ -220,10 +239,12 @@ class ParcelBuilder:
             item.managers = self.packer.add_managers(entries)
         inherits_labels = kind == "jobs" and field_at(body, _LABELS) == field_at(body, ("spec", "template", *_LABELS))
         clean(kind, body)
+        _note_fields_of_kind(item, body, metadata)
+        if item.id.kind == VOLUME:
+            self._change_volume(body)
         item.digests = digests(body)
         item.annotations = annotations_digest(body)
         applied = last_applied(body)
-        _note_fields_of_kind(item, body, metadata)
         if cleaning.strip(body, [cleaning.LAST_APPLIED]) and not applied:  # kubectl can only set an object's own
             self._noted["copied-annotation"].add(label(key))
         if inherits_labels:  # only a Job without labels gets those of its pods, with its new UID

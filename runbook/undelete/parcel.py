@@ -12,6 +12,12 @@ It is compressed text. Each line has a tag and further fields, separated by tabs
     body    WORD      FORM   JSON         the object to create
     status  WORD      JSON                the request for its status, from the end of its UID on
     applied WORD      JSON                what kubectl has last applied
+
+A revert adds the following. Each object that it updates has a line for the update, and then one for its undo:
+
+    revert    WORD  WAVE  JSON  JSON      the request, and what kubectl had last applied to that version
+    put-back  WORD  WAVE  JSON  JSON
+    summary   JSON                        the counts and the hazards; see ``runbook.comparison.summary``
 """
 
 from __future__ import annotations
@@ -31,6 +37,7 @@ from runbook.undelete import scopes
 from runbook.undelete.item import ObjectId, ParcelItem, digest
 
 FILE = "objects.gz"
+REVERT, PUT_BACK = "revert", "put-back"
 _AS_GZIP = 16 + zlib.MAX_WBITS
 
 
@@ -93,6 +100,19 @@ class Packer:
             self._write_line("status", item.script_name, compact_json(request).removeprefix('{"metadata":{"uid":"'))
             self._needs.append(f"needs\tstatus\t{item.script_name}")
 
+    def add_update(self, item: ParcelItem, wanted: tuple[Json, Json], replaced: tuple[Json, Json]) -> None:
+        """Add an object that exists. Each version is a request, and what kubectl had last applied."""
+        self.items[item.id] = item
+        word = "/".join((item.id.kind.partition(".")[0], item.id.namespace, item.id.name, item.uid))
+        for tag, (request, applied) in ((REVERT, wanted), (PUT_BACK, replaced)):
+            self._write_line(
+                tag, word, str(int(item.wave)), compact_json(request), compact_json(applied) if applied else ""
+            )
+
+    def add_summary(self, summary: Json) -> None:
+        """Add the summary of a revert."""
+        self._write_line("summary", compact_json(summary))
+
     def add_note(self, note: ParcelNote) -> None:
         """Add a note."""
         self._write_line("note", compact_json(vars(note)))
@@ -139,7 +159,27 @@ def parse_item(text: str) -> ParcelItem:
 
 def read_items(packed: bytes) -> list[ParcelItem]:
     """Return the items of a file that a run creates."""
-    return [item for item in map(parse_item, _read_tagged(packed, b"item\t", b"end\n")) if not item.left_out]
+    return [item for item in _read_all_items(packed) if not (item.left_out or item.change)]
+
+
+def read_changed_items(packed: bytes) -> list[ParcelItem]:
+    """Return the items that a revert updates, and its conflicts."""
+    return [item for item in _read_all_items(packed) if item.change]
+
+
+def _read_all_items(packed: bytes) -> Iterator[ParcelItem]:
+    return map(parse_item, _read_tagged(packed, b"item\t", b"end\n"))
+
+
+def read_update_lines(packed: bytes) -> Iterator[str]:
+    """Yield the lines for the updates of a revert, and for their undo."""
+    with gzip.open(io.BytesIO(packed), "rt", encoding="utf-8") as file:
+        yield from (line for line in file if line.startswith((f"{REVERT}\t", f"{PUT_BACK}\t")))
+
+
+def read_summary(packed: bytes) -> Json:
+    """Return the summary of a revert."""
+    return dict(json.loads(next(_read_tagged(packed, b"summary\t"))))
 
 
 def read_requests(packed: bytes, tag: str) -> Iterator[tuple[str, str]]:

@@ -11,6 +11,7 @@ from runbook.undelete.item import JOB, POD, STATEFUL_SET, controller_of, kind_wi
 CREATED = ""
 PART = "part"
 OPERATED = "operated"
+UNREADABLE = "unreadable"
 EPHEMERAL = "ephemeral"
 """Beside these, a role is a reason of ``controlled``. A part is created only together with its controller."""
 _HISTORY = {"replicasets": ("Deployment.apps",), "controllerrevisions": (STATEFUL_SET, "DaemonSet.apps")}

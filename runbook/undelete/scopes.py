@@ -43,6 +43,7 @@ class Purpose(StrEnum):
     LIMITS = "limits"
     WORK = "work"
     UNDO = "undo"
+    UPDATED = "updated"
 
 
 class Scope(NamedTuple):
@@ -71,6 +72,8 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
     kind, namespace, _ = item.id
     if item.left_out:
         return [Scope(kind, namespace)] if purpose is Purpose.WORK else []
+    if item.change:
+        return _scopes_for_update(purpose, item)
     object_scope = Scope(kind, namespace, in_full=kind in (NAMESPACE, CLAIM, VOLUME))
     in_full = object_scope._replace(in_full=True)
     volumes = [Scope(VOLUME, in_full=True)] if item.volume else []
@@ -123,8 +126,18 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
             if kind == NAMESPACE:
                 below = [Scope(ALL, item.id.name), Scope(LEASE, item.id.name, in_full=True), Scope(ALL, optional=True)]
             return [object_scope, *below, Scope(VOLUME, in_full=True)]
+        case Purpose.UPDATED:
+            return []
         case _:
             assert_never(purpose)
+
+
+def _scopes_for_update(purpose: Purpose, item: ParcelItem) -> list[Scope]:
+    """Return the same for an object that a revert does not create. No step that creates or deletes may see it."""
+    has_managers = item.managers or item.replaced_managers
+    if purpose is Purpose.MANAGERS and has_managers:
+        return [Scope(item.id.kind, item.id.namespace, managers=True)]
+    return [Scope(item.id.kind, item.id.namespace)] if purpose is Purpose.UPDATED else []
 
 
 def lines(purpose: Purpose, items: Iterable[ParcelItem]) -> Iterator[str]:

@@ -49,7 +49,7 @@ def compare(
     comparison = SourceComparison()
     replaced_uids = {item.uid for item in view.items if item.script_name in view.created}
     owner_uids: dict[str, set[str]] = {}
-    for resource, path in _lists_for(view, unseen.values()):
+    for resource, path in find_lists(view, unseen.values()):
         for body in cluster_objects.list_objects(ask, target, path):
             metadata = body["metadata"]
             if id_of(body) not in unseen or metadata.get("deletionTimestamp"):
@@ -68,7 +68,7 @@ def compare(
     return comparison
 
 
-def _lists_for(view: ClusterObjects, items: Iterable[ParcelItem]) -> list[tuple[cluster_objects.Resource, str]]:
+def find_lists(view: ClusterObjects, items: Iterable[ParcelItem]) -> list[tuple[cluster_objects.Resource, str]]:
     """Return the resource and the path of each list that is needed to see these items."""
     namespaces_by_kind: dict[tuple[str, str], set[str]] = defaultdict(set)
     for item in items:

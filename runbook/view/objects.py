@@ -12,7 +12,7 @@ import yaml
 
 from runbook.base.text import as_json, columns, listed, printable, visible
 from runbook.etcd_files.objects import controlled
-from runbook.etcd_files.objects.comparison import VERBS, DatabaseComparison
+from runbook.etcd_files.objects.comparison import VERBS, DatabaseComparison, ObjectChange
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.extraction import Extraction
 from runbook.undelete.item import list_briefly
@@ -116,10 +116,7 @@ def _format_difference_lines(comparison: DatabaseComparison) -> Iterator[str]:
     yield from (f"- {name}" for name in comparison.removed())
     yield from (f"+ {name}" for name in comparison.added())
     for change in comparison.changed():
-        yield f"~ {change.object}"
-        yield from (f"    {line}" for field in change.fields for line in _format_field(field))
-        if change.unreadable:
-            yield f"    the stored bytes differ: {_REASONS[change.unreadable]} ({change.unreadable})"
+        yield from format_change(change)
     kinds = _count_by_kind(comparison)
     if kinds:
         rows = [[printable(kind), *map(str, counts.values())] for kind, counts in kinds.items()]
@@ -127,6 +124,14 @@ def _format_difference_lines(comparison: DatabaseComparison) -> Iterator[str]:
     totals = listed(f"{sum(counts[verb] for counts in kinds.values())} {verb}" for verb in VERBS)
     ignored = f", {comparison.ignored} with routine changes (--all shows them)" if comparison.ignored else ""
     yield f"{totals}, {comparison.unchanged} unchanged{ignored}"
+
+
+def format_change(change: ObjectChange) -> Iterator[str]:
+    """Yield a line for the object, and the lines for its changed fields."""
+    yield f"~ {change.object}"
+    yield from (f"    {line}" for field in change.fields for line in _format_field(field))
+    if change.unreadable:
+        yield f"    the stored bytes differ: {_REASONS[change.unreadable]} ({change.unreadable})"
 
 
 def _count_by_kind(comparison: DatabaseComparison) -> dict[str, dict[str, int]]:

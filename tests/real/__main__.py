@@ -19,6 +19,7 @@ FILES = (
     *("wrong_data.py", "recoveries.py", "repairs.py", "undelete.py", "schedules.py", "stock_hosts.py", "scenarios.py"),
     "team.py",
     "undelete_seeds.py",
+    "revert.py",
     "helm.py",
     "gitops.py",
     "before_the_outage.py",

@@ -22,7 +22,6 @@ from runbook.model.transport import Hosts
 from runbook.undelete import cluster_objects, roles, source_comparison, volumes
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
 from runbook.undelete.item import JOB, POD, ObjectId, ParcelItem, count_available, count_outdated, list_briefly
-from runbook.undelete.packing import UNREADABLE
 from runbook.undelete.scopes import Purpose
 
 CHECK_AND_RESUME = "check the API server, then type `runbook resume`"
@@ -31,7 +30,7 @@ _NOT_MADE = {
         "these objects have not yet been created again by their operators",
         "let the operators run, and check them",
     ),
-    UNREADABLE: (
+    roles.UNREADABLE: (
         "these objects could not be read, and are missing",
         "undelete them with their key, or create them by hand",
     ),
@@ -41,7 +40,8 @@ _GRACE_SECONDS = 10.0
 _BY_KUBERNETES = ("these objects have not been created again by their controllers", "see the events in the namespace")
 
 
-def _with_names(finding: Finding, names: Iterable[object]) -> Finding:
+def with_names(finding: Finding, names: Iterable[object]) -> Finding:
+    """Return the finding with the objects that are not as they were, which the result of the run repeats."""
     return replace(finding, data={NOT_BACK: [str(name) for name in islice(names, MAX_JOURNALLED_NAMES)]})
 
 
@@ -103,14 +103,14 @@ class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDEL
         if comparison.missing:
             report = self.warns if cluster_objects.is_partial(plan) else self.blocks
             saw = f"these objects do not exist: {list_briefly(comparison.missing)}"
-            yield _with_names(report("", saw, "find out what refuses or deletes them"), comparison.missing)
+            yield with_names(report("", saw, "find out what refuses or deletes them"), comparison.missing)
         if comparison.differing:
             saw = f"these objects differ from the source: {comparison.differences()}"
-            yield _with_names(self.warns("", saw, GET_THE_OLD_OBJECT), comparison.differing)
+            yield with_names(self.warns("", saw, GET_THE_OLD_OBJECT), comparison.differing)
         if comparison.unmanaged:
             saw = f"these objects lack their old field managers: {list_briefly(comparison.unmanaged)}"
             do = "the next server-side apply needs --force-conflicts, and removes no field"
-            yield _with_names(self.warns("", saw, do), comparison.unmanaged)
+            yield with_names(self.warns("", saw, do), comparison.unmanaged)
 
 
 class UndeletedWork(Check, id="UndeletedWork"):
@@ -151,7 +151,7 @@ class UndeletedWork(Check, id="UndeletedWork"):
             if claims := [item for item, fate in volumes.fates(cluster) if fate is wanted]:
                 hopeless.update(item.id for item in claims)
                 names = list_briefly(f"pv/{item.volume}" for item in claims)
-                yield _with_names(self.warns("", f"{saw}: {names}", do), (item.id for item in claims))
+                yield with_names(self.warns("", f"{saw}: {names}", do), (item.id for item in claims))
         yield from self._judge_controllers(plan, cluster)
         idle = []
         for item in cluster.items:
@@ -177,8 +177,8 @@ class UndeletedWork(Check, id="UndeletedWork"):
             if plan.verify.pods or item.left_out in _NOT_MADE:
                 missing[_NOT_MADE.get(item.left_out, _BY_KUBERNETES)].append(item.id)
         for (saw, do), names in missing.items():
-            retry_seconds = 0 if (saw, do) == _NOT_MADE[UNREADABLE] else _GRACE_SECONDS
-            yield _with_names(
+            retry_seconds = 0 if (saw, do) == _NOT_MADE[roles.UNREADABLE] else _GRACE_SECONDS
+            yield with_names(
                 replace(self.warns("", f"{saw}: {list_briefly(names)}", do), retry_seconds=retry_seconds), names
             )
         moved = {}
@@ -191,7 +191,7 @@ class UndeletedWork(Check, id="UndeletedWork"):
                 moved[item.id] = f"{item.id} ({outdated_now} instead of {item.outdated})"
         if moved:
             saw = f"these rollouts have continued, so fewer pods run an earlier version: {list_briefly(moved.values())}"
-            yield _with_names(self.warns("", saw, "if that is wrong, use `kubectl rollout undo`"), moved)
+            yield with_names(self.warns("", saw, "if that is wrong, use `kubectl rollout undo`"), moved)
 
 
 def _is_working(item: ParcelItem, live: LiveObject) -> bool:

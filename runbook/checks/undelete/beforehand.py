@@ -75,7 +75,9 @@ MAX_JOURNALLED_NAMES = 20_000
 """So many names leave the journal room for further verifications. The undo goes by the host's list, which has all."""
 _MAX_NAMES_PER_NOTE = 2000
 """Of each note, in the journal."""
-_PARTIAL = "or continue without them: add --partial, or set `partial: true` in the plan"
+_MAX_COMMAND_LENGTH = 400
+"""A longer command would crowd the question."""
+PARTIAL_ADVICE = "or continue without them: add --partial, or set `partial: true` in the plan"
 
 
 @dataclass(frozen=True)
@@ -175,7 +177,7 @@ class Undeletable(
                 yield (
                     self.warns("", saw, do)
                     if cluster_objects.is_partial(plan)
-                    else self.predicts("", saw, f"{do}; {_PARTIAL}")
+                    else self.predicts("", saw, f"{do}; {PARTIAL_ADVICE}")
                 )
             rolling = list_briefly(item.id for item in to_create if item.outdated or item.current_revision)
             if rolling and cluster_objects.is_partial(plan):
@@ -201,7 +203,7 @@ class Undeletable(
             yield self.ok(
                 "", f"{plural(len(to_create), 'object')} to create: {kinds}", {"about": "create", "kinds": dict(counts)}
             )
-        else:
+        elif not cluster_objects.revert_entries(plan):
             patches = [
                 *work.retain_changes(cluster),
                 *work.free_changes(cluster),
@@ -217,7 +219,8 @@ class Undeletable(
             do = note.do
             if note.command:
                 data[TASK] = [f"{note.saw}; {note.do}", note.command]
-                do += f": {note.command}"
+                is_short = len(note.command) <= _MAX_COMMAND_LENGTH
+                do += f": {note.command}" if is_short else "; the result of the run shows the command"
             yield self.warns("", note.saw, do, data) if note.do else self.ok("", note.saw, data)
 
     def _judge_existing(

@@ -95,14 +95,21 @@ def _compare_object(key: bytes, before: Index, after: Index, everything: bool, s
     routine = cleaning.BOOKKEEPING if has_ended else (*cleaning.BOOKKEEPING, ("status",))
     for body in () if everything else (old.body, new.body):
         cleaning.strip(body, routine)
-    differences = list(_find_differences("", old.body, new.body))
-    if not show_secrets and (cleaning.is_secret(key, old.body) or cleaning.is_secret(key, new.body)):
+    is_secret = cleaning.is_secret(key, old.body) or cleaning.is_secret(key, new.body)
+    differences = find_differences(old.body, new.body, masks=is_secret and not show_secrets)
+    return ObjectChange(label(key), differences, "" if old.unknown == new.unknown else "object-undecodable")
+
+
+def find_differences(old: Json, new: Json, *, masks: bool) -> list[Json]:
+    """Return the fields in which two versions of an object differ. ``masks``: the values of a Secret are masked."""
+    differences = list(_find_differences("", old, new))
+    if masks:
         for difference in differences:
             if difference["path"].startswith(_SENSITIVE):
                 difference.update(
                     {side: cleaning.mask_of(difference[side]) for side in ("before", "after") if side in difference}
                 )
-    return ObjectChange(label(key), differences, "" if old.unknown == new.unknown else "object-undecodable")
+    return differences
 
 
 def _find_differences(path: str, old: Any, new: Any) -> Iterator[Json]:

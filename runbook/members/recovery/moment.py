@@ -100,6 +100,8 @@ def find_revision(
         revision, precision = _find_revision_before_delete(keyspace, window, name, recovery, report)
     elif until.isdecimal():
         revision, precision = int(until), "exactly the requested revision"
+    elif until and recovery.rounds_up:
+        revision, precision = _find_revision_after_time(window, until), f"the first Lease renewal after {until}"
     elif until:
         revision, precision = _find_revision_before_time(window, until, report)
     else:
@@ -154,6 +156,16 @@ def _find_revision_before_time(window: RevisionWindow, until: str, report: Recov
         report.add_note("skew", saw, _USE_AN_OLDER_SNAPSHOT, seconds=seconds)
         return window.first, "the snapshot with which the log begins"
     return revision, precision
+
+
+def _find_revision_after_time(window: RevisionWindow, until: str) -> int:
+    """Return the revision of the first Lease renewal after the time ``until``; one outside the window if unknown."""
+    time = int(parse_time(until).timestamp())
+    later = next((written for written, renewed_at in window.clock if renewed_at > time), None)
+    if later is None:
+        return window.last if window.shipped.covers(time) else window.last + 1
+    is_in_window = window.clock[0][1] <= time or window.shipped.covers(time)
+    return later if is_in_window else 0
 
 
 def _find_revision_at_time(window: RevisionWindow, until: str) -> int:

@@ -106,6 +106,8 @@ def _hash_deleted_objects(packed: bytes) -> str:
     A hash of the file itself would not be stable, because the file's notes say when it was made.
     """
     objects = {item.script_name: (item.uid, item.digests, item.annotations) for item in parcel.read_items(packed)}
+    for item in parcel.read_changed_items(packed):
+        objects[item.script_name] = (item.uid, {item.change: item.content}, item.replaced_content)
     return hashlib.sha256(json.dumps(objects, sort_keys=True).encode()).hexdigest()
 
 

@@ -128,6 +128,7 @@ class PreflightResult:
                 self.findings, names, self.unasked_hosts, include_passed=include_passed, shown_elsewhere=shown_elsewhere
             ),
             "",
+            *(repair.format_differences(self.plan) if include_passed and self.plan.deleted_objects else ()),
         ]
 
     def closing_lines(self, max_kinds: int = MAX_KINDS) -> list[str]:

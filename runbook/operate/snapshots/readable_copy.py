@@ -47,6 +47,8 @@ def readable_snapshot(
     identity_file: Path | None,
     stream: TextIO,
     keys: Sequence[EncryptionKey] = (),
+    *,
+    rounds_up: bool = False,
 ) -> Iterator[ReadableSnapshot]:
     """Yield the copy until the block ends. ``store`` has the endpoint and the region. Raises UsageError and Refused.
 
@@ -58,7 +60,7 @@ def readable_snapshot(
     source = build_plan_snapshot(settings | ({"identityFile": str(identity_file)} if identity_file else {}), Path.cwd())
     if source.recovery:
         recovery = replace(source.recovery, force=True, accepts_unprotected=True, decrypt=partial(decrypt, keys=keys))
-        source = replace(source, recovery=recovery)
+        source = replace(source, recovery=replace(recovery, rounds_up=rounds_up))
     plan = RestorePlan(**(hosts_plan or Plan("", ())).common_fields(), snapshot=source)
     _require_known_node(source, plan)
     with contextlib.ExitStack() as stack:

@@ -150,7 +150,7 @@ def _remove_unneeded_copies(copies: Collection[KeptCopy], findings: Sequence[Fin
         try:
             if copy in copies and record.owed == [] and not record.runs:
                 copy.remove()
-                removed_count += 1
+                removed_count += not copy.is_of_revert
                 continue
             reason = "runbook cannot confirm that its objects are back"
             if any(copy == saved_copy.aside for saved_copy in copies):

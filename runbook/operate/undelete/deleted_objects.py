@@ -28,6 +28,7 @@ from runbook.model.transport import READ_ONLY_CLAIM, Hosts
 from runbook.operate.undelete import deleted_copies
 from runbook.operate.undelete.deletion_choice import DeletionChooser
 from runbook.operate.undelete.deletion_sources import DeletionSources
+from runbook.operate.undelete.earlier_states import RevertReader
 from runbook.planfile import load as planfile
 from runbook.runs.run_history import RunHistory
 from runbook.stores.copying import shared_copy
@@ -62,6 +63,11 @@ def capture_deleted_objects(
         with contextlib.closing(connect([target], READ_ONLY_CLAIM)) as hosts:
             ask = partial(_ask_in_thread, hosts, target)
             keys, secret = _read_keys_and_secret(ask, target)
+            if cluster_objects.revert_entries(plan):
+                with shared_copy.keeping_briefly(plan), contextlib.ExitStack() as stack:
+                    sources = DeletionSources(plan, keys, stack, stream, ObjectReader(ask, target))
+                    reader = RevertReader(sources, secret, save_copies=save_copies)
+                    return replace(plan, deleted_objects=reader.build_parcel(approved_copies))
             is_legacy_run = approved_copies == {}  # the journal of 0.4.0 names no copy; a new run passes None
             if is_legacy_run and (legacy_deletion := KeptCopy.for_plan(plan).open_deletion(secret)):
                 return replace(plan, deleted_objects=legacy_deletion.parcel)
@@ -78,7 +84,9 @@ def capture_deleted_objects(
             entry.source for entry in cluster_objects.undelete_entries(plan)
         )
         error.facts = "nothing was changed"
-        error.next = (NextStep(retry_command, "after fixing the problem"),)
+        error.next = (
+            error.next if error.reference == "revert-empty" else (NextStep(retry_command, "after fixing the problem"),)
+        )
         error.meaning = _NEEDS_BACKUP_TEXT if is_compacted else " ".join(references()[error.reference])
         if isinstance(error, NotFound) and error.instead:
             error.meaning = "these objects can come back without a backup"

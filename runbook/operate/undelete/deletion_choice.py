@@ -29,7 +29,7 @@ from runbook.undelete.choice import DeletionCandidate
 from runbook.undelete.deletion import Deletion
 from runbook.undelete.item import POD, ParcelItem, controller_of, digest, id_of, list_briefly
 from runbook.undelete.kept_copy import KeptCopy
-from runbook.undelete.packing import UNREADABLE, ParcelBuilder
+from runbook.undelete.packing import ParcelBuilder
 from runbook.undelete.parcel import ParcelNote
 
 
@@ -388,7 +388,7 @@ def _irreplaceable_objects(deletion: Deletion, items: Sequence[ParcelItem]) -> I
     """Yield the name and a digest of each object that Kubernetes cannot make again."""
     mid_rollout_uids = {item.uid for item in items if item.outdated}
     for item in items:
-        if item.left_out == UNREADABLE:
+        if item.left_out == roles.UNREADABLE:
             yield str(item.id), deletion.id
         elif item.left_out in ("", roles.OPERATED) and not item.part:
             yield str(item.id), digest([item.digests, item.annotations])

@@ -27,7 +27,7 @@ from runbook.members.recovery.disks import open_host_disks
 from runbook.members.recovery.rebuild import open_database, refusing_damage
 from runbook.model.object_name import parse_object
 from runbook.model.plan import Plan, StoreLocation
-from runbook.model.recovery_url import BEFORE_DELETE, FRESHEST
+from runbook.model.recovery_url import BEFORE_DELETE, MEMBERS_URL
 from runbook.model.repairs import Undelete
 from runbook.model.snapshot_url import LATEST
 from runbook.model.step import RunInputs, Target
@@ -45,7 +45,6 @@ from runbook.undelete.reading import ObjectReader
 from runbook.view.progress import waiting
 
 OWN_HISTORY = "etcd's own history"
-_MEMBERS_URL = f"member://{FRESHEST}"
 _VERIFY_ADVICE = "make sure that this is the data that you want"
 _LOG_END_WARNING_IDS = ("minority", "shortened", "skew", "uncertain")
 """Doubts about the newest writes and their times. The moment before a deletion that was found is not among them."""
@@ -84,7 +83,7 @@ class DeletionSources:
         with refusing_damage():
             deletion = recent.capture(namespace, chosen, self._longest_history, self.reader.object)
         if deletion:
-            deletion.metadata.notes = self._notes_for(self._longest_history)
+            deletion.metadata.notes = self.notes_for(self._longest_history)
         return deletion
 
     def find_deletions(self, entry: Undelete) -> list[Deletion]:
@@ -109,7 +108,7 @@ class DeletionSources:
         wanted = WantedKeys((parse_object(entry.target),))
         try:
             with refusing_damage():
-                history = self._open_history(_MEMBERS_URL, entry)
+                history = self.open_history(MEMBERS_URL, entry)
                 resolve_names([Index(OWN_HISTORY, history.database, wanted, self.keys)])
         except Refused as error:
             return isinstance(error, NotFound)
@@ -133,7 +132,7 @@ class DeletionSources:
         try:
             with refusing_damage():
                 if entry.source:
-                    history = self._open_history(entry.source, entry)
+                    history = self.open_history(entry.source, entry)
                     revision = 0
                 else:
                     history, revision = self._find_state_before_deletion(entry)
@@ -164,7 +163,7 @@ class DeletionSources:
         deletion = capture(index, keys, self.reader.object)
         deletion.metadata.source = entry.source
         deletion.metadata.target = entry.target
-        deletion.metadata.notes = self._notes_for(history)
+        deletion.metadata.notes = self.notes_for(history)
         source_metadata = selection.read_or_empty(self.reader.object, index, f"{ETCD_PREFIX}{KUBE_SYSTEM}".encode())[
             "metadata"
         ]
@@ -196,7 +195,7 @@ class DeletionSources:
                 break
             if len(deletions) == _MAX_DELETIONS_PER_OBJECT:
                 problem = f"etcd has still earlier deletions of {label(key)}, which are not saved"
-                remedy = f"for the next one, add --snapshot '{_MEMBERS_URL}?until={revision}'"
+                remedy = f"for the next one, add --snapshot '{MEMBERS_URL}?until={revision}'"
                 deletions[0].metadata.notes.append(vars(ParcelNote("more-deletions", problem, remedy)))
                 break
             index = index.at_revision(revision)
@@ -205,10 +204,11 @@ class DeletionSources:
     def _capture_with_dependents(self, index: Index, root: bytes, history: DeletionHistory) -> Deletion:
         if (index.revision, root) not in self._captured:
             self._captured[index.revision, root] = capture(index, [root], self.reader.object, history)
-            self._captured[index.revision, root].metadata.notes = self._notes_for(history)
+            self._captured[index.revision, root].metadata.notes = self.notes_for(history)
         return self._captured[index.revision, root]
 
-    def _notes_for(self, history: DeletionHistory) -> list[Json]:
+    def notes_for(self, history: DeletionHistory) -> list[Json]:
+        """Return the doubts about a source that was opened."""
         recovery_notes = (
             ParcelNote(fields["id"], fields["saw"], _VERIFY_ADVICE) for fields in history.report.notes if fields["do"]
         )
@@ -221,7 +221,7 @@ class DeletionSources:
         which also tries the data that runs have kept. The returned revision is then 0.
         """
         early_database = self._early_database
-        history = self._open_history(_MEMBERS_URL, entry)
+        history = self.open_history(MEMBERS_URL, entry)
         self._longest_history = self._longest_history or history
         if revision := history.revision_before(entry.target):
             return history, revision
@@ -235,7 +235,7 @@ class DeletionSources:
                 self._warnings[history] = [ParcelNote("early-copy", problem, _VERIFY_ADVICE)]
                 self._longest_history = history
                 return history, revision
-        return self._open_history(f"{_MEMBERS_URL}?until={quote(BEFORE_DELETE + entry.target, safe=':/')}", entry), 0
+        return self.open_history(f"{MEMBERS_URL}?until={quote(BEFORE_DELETE + entry.target, safe=':/')}", entry), 0
 
     @cached_property
     def _early_database(self) -> Database | None:
@@ -257,18 +257,21 @@ class DeletionSources:
             return open_database(file) if run_in_thread(partial(copy_database, file)).result() else None
         return None
 
-    def _open_history(self, source: str, entry: Undelete) -> DeletionHistory:
-        if source not in self._open_histories:
+    def open_history(self, source: str, entry: Undelete, *, rounds_up: bool = False) -> DeletionHistory:
+        """Return the data of a source. ``rounds_up`` is for a time in its ``until=``. Raises Refused and UsageError."""
+        if rounds_up or source not in self._open_histories:
             url = source
             hosts_plan = self.plan
             (path, separator, query) = source.partition("?")
             if path.endswith((".yaml", ".yml")):
-                url = f"{_MEMBERS_URL}{separator}{query}"
+                url = f"{MEMBERS_URL}{separator}{query}"
                 hosts_plan = planfile.load_hosts(Path(unquote(path.removeprefix("file://"))))
             store = StoreLocation("", entry.store_endpoint, entry.store_region)
             age_key = Path(entry.identity_file) if entry.identity_file else None
             snapshot = self.stack.enter_context(
-                readable_copy.readable_snapshot(url, hosts_plan, store, age_key, self.stream, self.keys)
+                readable_copy.readable_snapshot(
+                    url, hosts_plan, store, age_key, self.stream, self.keys, rounds_up=rounds_up
+                )
             )
             warnings = {
                 problem: warning_id

@@ -7,14 +7,21 @@ from collections.abc import Sequence
 from runbook.base.layout import Screen
 from runbook.base.text import listed, printable, visible
 from runbook.checks.undelete.beforehand import Undeletable
+from runbook.comparison.count import CountedObjects
+from runbook.etcd_files.objects.comparison import ObjectChange, find_differences
 from runbook.guidance import findings as finding_text
 from runbook.guidance.before_the_run import warns_of_other_data
-from runbook.model import repair_order
+from runbook.model import check_ids, repair_order
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
+from runbook.model.repairs import Revert
 from runbook.model.step import Phase, RunInputs
+from runbook.undelete import note_ids, parcel, updates
+from runbook.undelete.content import content_of
+from runbook.view.objects import format_change
 from runbook.view.preview import addresses
+from runbook.view.preview.changed_objects import format_counts, list_hazard_rows
 from runbook.view.preview.stakes import StakesSummary, SummaryRow, cluster_row, format_rows, newer_data_row
 
 PHASES = {
@@ -60,17 +67,19 @@ def list_steps_without_undo(procedure: Procedure) -> list[str]:
 
 def _describe_objects(findings: Sequence[Finding]) -> list[str]:
     return [
-        finding.saw for finding in findings if finding.severity is Severity.OK and finding.check == Undeletable.id()
+        finding.saw
+        for finding in findings
+        if finding.severity is Severity.OK and finding.check in (Undeletable.id(), check_ids.REVERTIBLE)
     ]
 
 
-def describe_nothing_to_undelete(findings: Sequence[Finding]) -> str:
-    """Return the result of an undelete that has nothing to do."""
+def describe_nothing_to_undelete(plan: Plan, findings: Sequence[Finding]) -> str:
+    """Return the result of an undelete or a revert that has nothing to do."""
     lines = [
         *map(printable, _describe_objects(findings)),
         *finding_text.format_groups(finding_text.group_problems(findings)),
     ]
-    return "\n".join([*lines, "Nothing to undelete, so no run was started."])
+    return "\n".join([*lines, f"Nothing to {plan.repair[0].verb}, so no run was started."])
 
 
 def summarize_stakes(
@@ -113,7 +122,24 @@ def summarize_stakes(
         else SummaryRow("Newer data", ""),
         SummaryRow("Rollback", f"possible until {until}"),
     ]
-    return StakesSummary(rest, summary, [*finding_text.verbatim_lines(findings), *format_rows(screen, facts)])
+    objects = [*finding_text.verbatim_lines(findings), *format_rows(screen, facts)]
+    changes = next((finding.data for finding in findings if finding.data.get("about") == note_ids.CHANGES), None)
+    if not changes:
+        return StakesSummary(rest, summary, objects)
+    hazards = {hazard: CountedObjects.from_stored(named) for hazard, named in changes["named"].items()}
+    return StakesSummary(
+        rest, summary, [*objects, *format_counts(screen, changes)], list_hazard_rows(hazards, is_counted=True)
+    )
+
+
+def format_differences(plan: Plan) -> list[str]:
+    """Return each field that a revert changes, with the values of Secrets masked."""
+    lines: list[str] = []
+    for update in updates.parse_updates(parcel.read_update_lines(plan.deleted_objects)):
+        is_secret = update.id.kind == "Secret"
+        fields = find_differences(content_of(update.replaced), content_of(update.request), masks=is_secret)
+        lines += format_change(ObjectChange(str(update.id), fields))
+    return ["WHAT THE REVERT CHANGES, from now to afterwards", *map(visible, lines), ""] if lines else []
 
 
 def _describe_loss(plan: Plan, newer: Sequence[Finding]) -> str:
@@ -124,6 +150,8 @@ def _describe_loss(plan: Plan, newer: Sequence[Finding]) -> str:
         lost.append(f"the copy of the data on {leaving}; the other members keep their data")
     elif joining := listed(repair.target for repair in plan.repair if repair.adds_member):
         lost.append(f"none of the cluster's data; any old data on {joining} is set aside")
+    if any(isinstance(repair, Revert) for repair in plan.repair):
+        lost.append("the present content of the reverted objects, which a rollback puts back")
     if any(repair.defragments for repair in plan.repair):
         lost.append("etcd's old revisions, which are compacted")
     return "; ".join(lost) or "no data, because this repair replaces no member's data"

@@ -205,7 +205,7 @@ def test_no_other_backup_is_taken_if_those_of_the_plan_cannot_be_read(world, tea
             raise Refused("no such file", reference="snapshot-unavailable")
         return world.history(source, entry)
 
-    monkeypatch.setattr(DeletionSources, "_open_history", open_history)
+    monkeypatch.setattr(DeletionSources, "open_history", open_history)
     result, sources = with_plan(team_plan, "ns/blog", "--yes")
     assert (result["reference"], sources) == ("snapshot-unavailable", [])
     assert result["next"][-1].endswith(f"--snapshot {ON_HOST}")

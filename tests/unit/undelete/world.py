@@ -46,7 +46,7 @@ class World:
         monkeypatch.setattr(deleted_objects, "_ask_in_thread", lambda *words: self.answer(words[-1]))
         monkeypatch.setattr(deleted_copies, "has_changed_cluster", lambda _: True)
         monkeypatch.setattr(DeletionSources, "_early_database", None)
-        monkeypatch.setattr(DeletionSources, "_open_history", lambda _, source, entry: self.history(source, entry))
+        monkeypatch.setattr(DeletionSources, "open_history", lambda _, source, entry, **__: self.history(source, entry))
 
     def put(self, *objects):
         for one in objects:

@@ -36,6 +36,7 @@ from runbook.checks.static_pods.manifests import OtherManifests, PodNames
 from runbook.checks.systemd.units import RepairUnit
 from runbook.checks.undelete.afterwards import Undeleted, UndeletedWork
 from runbook.checks.undelete.beforehand import Undeletable
+from runbook.checks.undelete.reverts import Reverted, Revertible
 from runbook.checks.verify.workloads import HeldBack, OwnChecks, Rbac, Secrets
 from runbook.model.check import CheckList
 
@@ -134,10 +135,30 @@ REVERT = CheckList(
 
 UNDELETE = CheckList(
     "undelete",
-    (Reachable(), Locks(), Undeletable(), AlarmsBefore(), WorkspaceOwner(), Webhooks(), LocalScripts(), SudoRecords()),
+    (
+        Reachable(),
+        Locks(),
+        Undeletable(),
+        Revertible(),
+        AlarmsBefore(),
+        WorkspaceOwner(),
+        Webhooks(),
+        LocalScripts(),
+        SudoRecords(),
+    ),
 )
 UNDELETED = CheckList(
     "undeleted",
-    (StillReachable(), Undeleted(), UndeletedWork(), NoNewAlarm(), Secrets(), Rbac(), OwnChecks(), HeldBack()),
+    (
+        StillReachable(),
+        Undeleted(),
+        Reverted(),
+        UndeletedWork(),
+        NoNewAlarm(),
+        Secrets(),
+        Rbac(),
+        OwnChecks(),
+        HeldBack(),
+    ),
 )
 """The same two for a repair that changes no host."""

@@ -24,6 +24,7 @@ from runbook.model.repairs import (
     Renew,
     Replace,
     Restart,
+    Revert,
     RevertManifests,
     Undelete,
 )
@@ -65,6 +66,7 @@ STEP_BUILDERS: Mapping[type[Repair], Callable[[RepairGroup], Iterator[Step]]] = 
     PrepareRestore: services.build_prepare_restore_steps,
     Fence: fencing.build_steps,
     Undelete: undeleting.build_steps,
+    Revert: undeleting.build_steps,
     RevertManifests: reverting.build_steps,
 }
 _STACKED_ONLY_STEPS = (node_files.IssueFiles, members.StopClients, members.StartClients)
@@ -167,6 +169,7 @@ class CheckRevert(CheckEverything, id="CheckRevert"):
 
 STANDALONE_CHECK_STEPS: Mapping[type[Repair], tuple[type[Step], type[Step]]] = {
     Undelete: (CheckUndelete, VerifyUndelete),
+    Revert: (CheckUndelete, VerifyUndelete),
     RevertManifests: (CheckRevert, VerifyRepair),
 }
 """The first and the last step of the repairs that stand alone, and do not share the others' checks."""

@@ -1,4 +1,4 @@
-"""The steps that create deleted objects again. Each looks at the cluster, gets a list of its work, and does it."""
+"""The steps that create deleted objects and revert changed ones. Each looks, gets a list of work, and does it."""
 
 from __future__ import annotations
 
@@ -11,12 +11,14 @@ from typing import ClassVar
 
 from runbook.base.untrusted import ParseError
 from runbook.cluster.commands import path_in_run_dir, script
+from runbook.model.repairs import Revert
 from runbook.model.step import Action, Command, Effect, Phase, Probe, Result, Step, Target, Upload, probe
 from runbook.procedures.etcd.repair.base import RepairGroup, RepairStep
-from runbook.undelete import cluster_objects, managers, parcel, undoing, work
+from runbook.undelete import cluster_objects, managers, parcel, undoing, updates, work
 from runbook.undelete.cluster_objects import ClusterObjects
 from runbook.undelete.item import list_briefly
 from runbook.undelete.scopes import Purpose
+from runbook.undelete.updates import Update, UpdateState
 
 ChangeFinder = Callable[[ClusterObjects], Iterator[work.ScriptChange]]
 
@@ -24,13 +26,14 @@ ChangeFinder = Callable[[ClusterObjects], Iterator[work.ScriptChange]]
 def build_steps(group: RepairGroup) -> Iterator[Step]:
     """Return the steps of all entries together, because their objects may own each other."""
     entry_index, first_repair = group.entries[0]
-    step_classes = (
+    step_classes: Sequence[type[RepairStep]] = (
         StageObjects,
         RetainVolumes,
         AwaitDeletion,
         FreeVolumes,
         CreateBase,
         CompleteAccounts,
+        *([UpdateObjects] if isinstance(first_repair, Revert) else []),
         CreateWorkloads,
         LinkOwners,
         RemindControllers,
@@ -104,8 +107,12 @@ class StageObjects(RepairStep, id="StageObjects"):
         return [replace(upload, sha256=sha256(packed).hexdigest(), content=packed) if packed else upload]
 
     def done(self, target: Target) -> Probe:
-        query = Command(("test", "-s", path_in_run_dir(target, parcel.FILE)), target.plan.timeouts.command)
-        return probe("the host has the objects", query, lambda answer: "" if answer.ok else "they are missing")
+        return _probe_parcel(target)
+
+
+def _probe_parcel(target: Target) -> Probe:
+    query = Command(("test", "-s", path_in_run_dir(target, parcel.FILE)), target.plan.timeouts.command)
+    return probe("the host has the objects", query, lambda answer: "" if answer.ok else "they are missing")
 
 
 class _PatchStep(RepairStep, base=True):
@@ -233,6 +240,80 @@ class CompleteAccounts(_PatchStep, id="CompleteAccounts"):
     state_when_done = "the default ServiceAccounts have their old settings"
     purpose = Purpose.ACCOUNTS
     patches = work.service_account_changes
+
+
+class UpdateObjects(RepairStep, id="UpdateObjects"):
+    """Give the changed objects their earlier content, unless somebody has changed one since the question.
+
+    Any write makes a request stale, also one to the status. So what is left is read again, and gets a new request.
+    """
+
+    label = "Update the changed objects"
+    changes_short = "their content"
+    undo_short = "put replaced ones back"
+    state_when_done = "the changed objects were updated"
+    state_when_undone = "the replaced versions were put back, except where an object has changed since"
+    doing_text = "runbook was updating objects"
+    undoing_text = "runbook was putting the replaced versions back"
+
+    def do(self, target: Target) -> Sequence[Action]:
+        retry = _update_again(target, parcel.REVERT, updates.format_work)
+        return [_update(target, parcel.REVERT, ""), *retry, *retry, self.create_marker(target)]
+
+    def done(self, target: Target) -> Probe:
+        if cluster_objects.is_partial(target.plan):
+            return self.probe_marker(target)
+        return self.probe_marker(target) & _probe_updates(target, parcel.REVERT, Update.find_state)
+
+    def may_undo(self, target: Target) -> Probe:
+        return _probe_parcel(target)
+
+    def undo(self, target: Target) -> Sequence[Action]:
+        attempt = _update_again(target, parcel.PUT_BACK, partial(updates.format_undo_work, names_conflicts=False))
+        work_list, update = _update_again(
+            target, parcel.PUT_BACK, partial(updates.format_undo_work, names_conflicts=True)
+        )
+        return [
+            *attempt,
+            *attempt,
+            work_list,
+            replace(update, optional=True),  # it fails in order to name the conflicts, and `undone` judges the rest
+            *_apply_changes(target, Purpose.MANAGERS, managers.undo_changes, optional=True),
+            Command(("rm", "-f", "--", self.marker_path(target))),
+        ]
+
+    def undone(self, target: Target) -> Probe:
+        return self.probe_marker(target, exists=False) & _probe_updates(target, parcel.PUT_BACK, Update.find_undo_state)
+
+
+def _update(target: Target, tag: str, work_list: str) -> Command:
+    words = (target.run_dir, tag, work_list, *cluster_objects.kubectl(target))
+    return script(cluster_objects.UPDATE, *words, timeout=target.plan.timeouts.restore)
+
+
+def _update_again(target: Target, tag: str, format_work: Callable[[str], str]) -> tuple[Upload, Command]:
+    work_list = Upload(
+        path_in_run_dir(target, f"{tag}.work"),
+        "",
+        "the list of work",
+        source_command=cluster_objects.look_at_updates(target, tag),
+        transform=format_work,
+        secret=True,
+    )
+    return work_list, _update(target, tag, work_list.dest)
+
+
+def _probe_updates(target: Target, tag: str, find_state: Callable[[Update], UpdateState]) -> Probe:
+    def judge(result: Result) -> str:
+        try:
+            open_updates = updates.parse_updates(cluster_objects.require_output(result).split("\n"))
+        except ParseError as error:
+            return f"cannot read the objects: {error}"
+        names = list_briefly(update.id for update in open_updates if find_state(update) is UpdateState.PENDING)
+        reasons = path_in_run_dir(target, "update.refusals")
+        return f"the API server refuses to update {names}; its reasons are in {reasons} on this host" if names else ""
+
+    return probe("no object is left to update", cluster_objects.look_at_updates(target, tag), judge, slow=True)
 
 
 class CreateWorkloads(CreateBase, id="CreateWorkloads"):

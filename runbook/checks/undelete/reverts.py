@@ -1,0 +1,223 @@
+"""Before a revert, test its requests in a dry run. Afterwards, compare the updated objects with their source."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from enum import Enum, auto
+
+from runbook.base.text import plural
+from runbook.base.untrusted import ParseError
+from runbook.checks.surveyed import ExaminingCheck, Surveyed
+from runbook.checks.undelete.afterwards import CHECK_AND_RESUME, with_names
+from runbook.checks.undelete.beforehand import LIVE_OBJECTS, NOTHING_TO_UNDELETE, PARTIAL_ADVICE
+from runbook.etcd_files.objects.decoding import Json
+from runbook.model import check_ids
+from runbook.model.check import UNVERIFIED_RESULT, Answers
+from runbook.model.finding import Finding, Rank
+from runbook.model.plan import Plan
+from runbook.model.step import Command, RunInputs, Target
+from runbook.model.transport import Hosts
+from runbook.undelete import cluster_objects, managers, note_ids, parcel, rehearsal, source_comparison, updates, work
+from runbook.undelete.cluster_objects import ClusterObjects
+from runbook.undelete.content import content_digest
+from runbook.undelete.item import CONFLICT, ObjectId, ParcelItem, id_of, list_briefly
+from runbook.undelete.rehearsal import Rehearsal
+from runbook.undelete.scopes import Purpose
+
+_MAX_NAMES = 2000
+"""Of each finding, in the journal."""
+_RESOLVE_CONFLICT = "correct these objects by hand, or revert one by its name and without --through to overwrite it"
+
+
+def _is_asked(target: Target) -> bool:
+    return target.name == cluster_objects.host_of(target.plan, target.inputs).name
+
+
+def _list_names(about: str, names: Sequence[ObjectId]) -> dict[str, object]:
+    return {"about": about, "names": [str(name) for name in names[:_MAX_NAMES]]}
+
+
+class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=check_ids.REVERTIBLE):
+    """The API server accepts the requests of a revert in a dry run."""
+
+    rank = Rank.DATA
+    needs_download = True
+    advice = "Fix what the API server objects to, or leave the refused objects as they are with `--partial`."
+    if_ignored = "the API server refuses those objects, and the run stops before all are reverted"
+    why_unchanging = "Each update names the version that it replaces, so the API server refuses it after a change."
+    collectors = (LIVE_OBJECTS,)
+
+    def applies(self, plan: Plan) -> bool:
+        """Return True for a revert."""
+        return bool(cluster_objects.revert_entries(plan))
+
+    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
+        """Return the dry runs, and the question for the objects whose dry run has failed."""
+        if not _is_asked(target):
+            return ()
+        return [
+            *(rehearsal.build_dry_run(target, verb) for verb in ("replace", "create")),
+            rehearsal.build_reading(target),
+        ]
+
+    def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> Rehearsal | ParseError | None:
+        """Send the dry runs. Return None if the objects cannot be listed, which another check reports."""
+        target = cluster_objects.host_of(plan, inputs)
+        if not (cluster := self._parse_cluster(plan, answers)):
+            return None
+        try:
+            return rehearsal.rehearse(plan.deleted_objects, cluster, cluster_objects.asker_for(hosts, target), target)
+        except ParseError as error:
+            return error
+
+    def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Report the objects by namespace, the conflicts, and what the API server refuses."""
+        result = self.examine_result(answers)
+        if isinstance(result, ParseError):
+            yield self.blocks(
+                "", f"the API server's dry run has failed: {result}", "check the API server, and try again"
+            )
+            return
+        if not (result and (cluster := self._parse_cluster(plan, answers))):
+            return
+        conflicts = [item.id for item in parcel.read_changed_items(plan.deleted_objects) if item.change == CONFLICT]
+        conflicts += result.conflicts
+        if not (result.update_count or conflicts or work.to_create(cluster)):
+            yield self.ok("", "all selected objects have their earlier content", NOTHING_TO_UNDELETE)
+            return
+        summary = parcel.read_summary(plan.deleted_objects)
+        yield self.ok("", f"{plural(result.update_count, 'object')} to update", {"about": note_ids.CHANGES, **summary})
+        if conflicts:
+            saw = f"these conflicts are left alone, because they have changed again: {list_briefly(conflicts)}"
+            yield self.warns("", saw, _RESOLVE_CONFLICT, _list_names("conflicts", conflicts))
+        if result.refused:
+            yield self._report_refusals(plan, result.refused)
+
+    def _report_refusals(self, plan: Plan, refused: Mapping[ObjectId, str]) -> Finding:
+        reasons = "".join(f"; {name}: {reason}" for name, reason in refused.items() if reason)
+        saw = f"the API server refuses the earlier version of {list_briefly(refused)}{reasons}"
+        if any(name.kind == "Secret" for name in refused):
+            saw += "; the reason for a Secret is not shown, but often the Secret is immutable, or has another type"
+        do = "if a field is immutable, delete the object yourself, and revert it by its name and without --through"
+        data = _list_names("refused", list(refused))
+        if cluster_objects.is_partial(plan):
+            return self.warns("", f"{saw}; these objects are left as they are", do, data)
+        return replace(self.blocks("", saw, f"{do}; {PARTIAL_ADVICE}"), data=data)
+
+    def _parse_cluster(self, plan: Plan, answers: Answers) -> ClusterObjects | None:
+        for live in LIVE_OBJECTS.of(answers).values():
+            try:
+                cluster = cluster_objects.parse_objects(cluster_objects.require_output(live.listing))
+            except ParseError:
+                return None
+            return replace(cluster, items=parcel.read_items(plan.deleted_objects))
+        return None
+
+
+class _Outcome(Enum):
+    REVERTED = auto()
+    UNMANAGED = auto()
+    """It is reverted, but lacks its old field managers."""
+    REFUSED = auto()
+    CONFLICT = auto()
+    REPEATED = auto()
+    """It was reverted, and has the replaced content again."""
+    DIFFERS = auto()
+
+
+_Outcomes = Mapping[_Outcome, Sequence[ObjectId]]
+
+
+class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
+    """Each object that a revert has selected for an update has its earlier content.
+
+    A conflict fails the check until the object has that content. A change after the update only warns.
+    """
+
+    advice = "Correct the objects by hand, and type `runbook resume`. Or keep them as they are, and close the run."
+    guards = UNVERIFIED_RESULT
+
+    def applies(self, plan: Plan) -> bool:
+        """Return True for a revert."""
+        return bool(cluster_objects.revert_entries(plan))
+
+    def host_commands(self, target: Target) -> Sequence[Command]:
+        """Ask for the items, and for the updates that the run has not made."""
+        if not _is_asked(target):
+            return ()
+        return [
+            cluster_objects.look_at_run(target, Purpose.UPDATED),
+            cluster_objects.look_at_updates(target, parcel.REVERT),
+        ]
+
+    def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> _Outcomes | ParseError:
+        """Read the objects page by page."""
+        target = cluster_objects.host_of(plan, inputs)
+        listing, open_updates = answers[target.name]
+        outcomes = defaultdict(list)
+        try:
+            cluster = cluster_objects.parse_objects(cluster_objects.require_output(listing))
+            lines = cluster_objects.require_output(open_updates).split("\n")
+            unwritten = {update.id for update in updates.parse_updates(lines)}
+            unseen = {item.id: item for item in cluster.items}
+            for _, path in source_comparison.find_lists(cluster, cluster.items):
+                for body in cluster_objects.list_objects(cluster_objects.asker_for(hosts, target), target, path):
+                    if item := unseen.pop(id_of(body), None):
+                        outcomes[_find_outcome(item, body, is_written=item.id not in unwritten)].append(item.id)
+        except ParseError as error:
+            return error
+        for item in unseen.values():
+            outcomes[_find_outcome(item, {}, is_written=item.id not in unwritten)].append(item.id)
+        return outcomes
+
+    def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Count the reverted objects, and name all others."""
+        outcomes = self.examine_result(answers)
+        if isinstance(outcomes, ParseError):
+            yield self.blocks("", f"cannot list the objects: {outcomes}", CHECK_AND_RESUME)
+            return
+        count = len(outcomes.get(_Outcome.REVERTED, ())) + len(outcomes.get(_Outcome.UNMANAGED, ()))
+        yield self.ok("", f"this run has reverted {plural(count, 'object')}", {"reverted": count})
+        reports = {
+            _Outcome.CONFLICT: (
+                self.blocks,
+                "these objects have changed again since, and were left alone",
+                _RESOLVE_CONFLICT,
+            ),
+            _Outcome.REFUSED: (
+                self.warns if cluster_objects.is_partial(plan) else self.blocks,
+                "the API server has refused the earlier version of these objects",
+                "if a field is immutable, delete the object yourself, and revert it by its name",
+            ),
+            _Outcome.REPEATED: (
+                self.blocks,
+                "these objects were reverted, but somebody has repeated the change",
+                "correct Git, or stop the controller that writes them; then close this run, and revert them again",
+            ),
+            _Outcome.DIFFERS: (
+                self.warns,
+                "these objects were reverted, but differ from the source now",
+                "a webhook, a controller or a person has changed them, so check them",
+            ),
+            _Outcome.UNMANAGED: (
+                self.warns,
+                "these objects lack their old field managers",
+                "the next server-side apply needs --force-conflicts, and removes no field",
+            ),
+        }
+        for outcome, (report, saw, do) in reports.items():
+            if names := outcomes.get(outcome):
+                yield with_names(report("", f"{saw}: {list_briefly(names)}", do), names)
+
+
+def _find_outcome(item: ParcelItem, live: Json, *, is_written: bool) -> _Outcome:
+    content = content_digest(live) if live else ""
+    if content == item.content:
+        return _Outcome.UNMANAGED if item.managers and managers.is_pending(live) else _Outcome.REVERTED
+    if item.change == CONFLICT:
+        return _Outcome.CONFLICT
+    if content == item.replaced_content:
+        return _Outcome.REPEATED if is_written else _Outcome.REFUSED
+    return _Outcome.DIFFERS if is_written else _Outcome.CONFLICT

@@ -1,0 +1,69 @@
+"""What `undelete` and `revert` share: their options, and the file of the plan that they write and run."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+import click
+
+from runbook.base.errors import NextStep, format_closing
+from runbook.cli.login_options import with_host_options
+from runbook.cli.result import show
+from runbook.discovery import output_file
+from runbook.discovery.init import InitRequest
+from runbook.model.repairs import Undelete
+from runbook.runs.directory import state_dir
+
+_FILE = click.Path(path_type=Path)
+PLAN = click.option(
+    "--plan", type=_FILE, metavar="FILE", help="Take the hosts, logins, backups and keys from this restore plan."
+)
+HOSTS = with_host_options(
+    (
+        "A control plane whose API server works. With external etcd, also name the host of an etcd member. "
+        "Default: the hosts of --plan."
+    ),
+    required=False,
+    command_timeout=True,
+)
+ENCRYPTION_CONFIG = click.option(
+    "--encryption-config",
+    type=_FILE,
+    help="An EncryptionConfiguration with old keys, if the host no longer has the key that encrypted the objects.",
+)
+OUT = click.option("-o", "out", type=_FILE, help="Write the plan to this file, and do not run it.")
+FORCE = click.option("--force", is_flag=True, help="With -o: overwrite an existing file.")
+
+
+def format_options(entry: Undelete) -> list[str]:
+    """Return the options that give an entry its keys, its store's address, and ``partial``."""
+    values = {
+        "--encryption-config": entry.encryption_config,
+        "--endpoint": entry.store_endpoint,
+        "--region": entry.store_region,
+    }
+    options = [f"{option}={value}" for option, value in values.items() if value]
+    return [*options, "--partial"] if entry.partial else options
+
+
+def format_retry_command(request: InitRequest, file: Path | None) -> str:
+    """Return the same command, with ``-o`` for this file, or without ``-o``."""
+    return replace(request, out=file).command_line().removesuffix(" --force")
+
+
+def choose_plan_path(verb: str) -> Path:
+    """Return a free name in the state directory, for a plan that is run at once."""
+    directory = state_dir() / "plans"
+    directory.mkdir(mode=0o700, exist_ok=True)
+    file = directory / f"{verb}-{datetime.now(UTC):%Y%m%dt%H%M%S}z.yaml"
+    return output_file.find_free_name(file) if file.exists() else file
+
+
+def show_written_plan(file: Path, note: str, output: str) -> None:
+    """Print the result of ``-o``. ``note`` is for the command that runs the plan."""
+    run_step = NextStep(f"runbook run {shlex.quote(str(file))}", note)
+    document = {"plan": str(file), "next": [run_step.command], "next_notes": [note]}
+    show(document, "\n".join([f"Wrote {file}. Nothing was changed.", *format_closing("", "", (run_step,))]), output)

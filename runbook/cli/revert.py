@@ -1,0 +1,284 @@
+"""Undo a bad change, with no outage."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from functools import partial as bind  # `partial` is an option
+from pathlib import Path
+
+import click
+
+from runbook.base import process
+from runbook.base.background import run_in_thread
+from runbook.base.errors import NextStep, NoSuchState, NotFound, UsageError
+from runbook.base.text import visible
+from runbook.cli import object_plans
+from runbook.cli.log_options import with_log_options
+from runbook.cli.login_options import missing_host_error
+from runbook.cli.object_plans import choose_plan_path, format_retry_command
+from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option
+from runbook.cli.run import run_plan
+from runbook.cli.team_plan import with_team_plan
+from runbook.discovery import output_file, repair_writer
+from runbook.discovery.init import InitRequest, parse_login
+from runbook.model.login_options import LoginOptions
+from runbook.model.object_name import parse_objects
+from runbook.model.plan import Plan
+from runbook.model.recovery_url import BEFORE_DELETE, is_before, normalize_moment, normalize_until
+from runbook.model.repairs import ALL_OBJECTS, Revert
+from runbook.operate.undelete import revert_sources
+from runbook.operate.undelete.deleted_objects import capture_deleted_objects
+from runbook.operate.undelete.earlier_states import find_saved_copies
+from runbook.operate.undelete.revert_sources import RevertSource
+from runbook.planfile import load as planfile
+from runbook.planfile.builder import naming_timeout_option
+
+
+def _parse_moment(_context: click.Context, option: click.Parameter, text: str | None) -> str:
+    """Return a revision, or a time that no longer moves; "" if the option was not given."""
+    if text is None:
+        return ""
+    try:
+        if option.name == "to" and text.startswith(BEFORE_DELETE):
+            return normalize_until(text)
+        return normalize_moment(text, datetime.now(UTC))
+    except ValueError as error:
+        raise click.BadParameter(f"{text!r} {error}") from None
+
+
+@click.command(
+    epilog="Example: runbook revert --plan restore.yaml --to 2026-04-09T14:05:00Z --through 2026-04-09T14:07:00Z"
+)
+@click.argument("names", nargs=-1, metavar="[OBJECT]...")
+@namespace_option(
+    "The namespace of the objects that you name. If you name none, this selects the namespace and all objects in it."
+)
+@click.option(
+    "--to",
+    metavar="MOMENT",
+    callback=_parse_moment,
+    help="The state to go back to: a revision, or a time before the mistake. A time is rounded down.",
+)
+@click.option(
+    "--through",
+    metavar="MOMENT",
+    callback=_parse_moment,
+    help=(
+        "The end of the mistake. Only objects that changed between --to and this moment are reverted. With --run, "
+        "only objects that changed after this moment come back. A time is rounded up."
+    ),
+)
+@click.option("--run", "run_id", metavar="RUN", help="Bring back the work that this restore has lost.")
+@object_plans.PLAN
+@object_plans.HOSTS
+@click.option(
+    "--snapshot",
+    default="",
+    metavar="URL",
+    help=(
+        "Take the earlier state from this source, in any form that `snapshot extract` accepts. Default: the old "
+        "revisions that etcd still has, and then the backups and the log that --plan names."
+    ),
+)
+@object_plans.ENCRYPTION_CONFIG
+@ENDPOINT
+@REGION
+@click.option("--partial", is_flag=True, help="Go on without the objects that cannot be read, created or updated.")
+@object_plans.OUT
+@object_plans.FORCE
+@YES
+@OUTPUT
+@with_log_options
+def revert(
+    names: tuple[str, ...],
+    namespace: str,
+    to: str,
+    through: str,
+    run_id: str | None,
+    plan: Path | None,
+    hosts: tuple[str, ...],
+    login_options: LoginOptions,
+    snapshot: str,
+    encryption_config: Path | None,
+    endpoint: str,
+    region: str,
+    partial: bool,
+    out: Path | None,
+    force: bool,
+    yes: bool,
+    output: str,
+) -> None:
+    """Put objects back into an earlier state, through the API. There is no outage, and later work is kept.
+
+    runbook updates the objects that were changed, and creates the objects that were deleted. It never deletes an
+    object. It lists the objects that are new, with the command that deletes them.
+
+    With --through, an object that has changed again after the mistake is a conflict: it is left alone, and the command
+    ends with 7. Without --through, every difference is reverted, so you must give OBJECT or -n.
+
+    OBJECT is namespace/NAME, crd/NAME, KIND/NAMESPACE/NAME, KIND/NAME with -n, or a whole KIND.
+    """
+    _require_fitting_options(to, through, run_id, snapshot, has_objects=bool(names or namespace))
+    if not (plan or hosts):
+        raise missing_host_error("If you have a restore plan, give it as --plan FILE.")
+    template = Revert(
+        "",
+        through=through,
+        encryption_config=str(encryption_config.absolute()) if encryption_config else "",
+        store_endpoint=endpoint,
+        store_region=region,
+        partial=partial,
+    )
+    entries = [replace(template, target=target) for target in _parse_targets(names, namespace)]
+    moments = {"--to": to, "--through": through, "--run": run_id}
+    arguments = (
+        *(entry.target for entry in entries if not entry.selects_everything),
+        *(word for option, value in moments.items() if value for word in (option, value)),
+        *object_plans.format_options(template),
+    )
+    request = InitRequest(hosts, parse_login(login_options), snapshot, out, verb="revert", arguments=arguments)
+    if plan:
+        request = with_team_plan(request, plan, login_options)
+    output_file.require_writable(out, force, bind(format_retry_command, request))
+    process.outlive_terminal()
+    opening_backups = request.origin.opening_backups() if request.origin else contextlib.nullcontext()
+    with process.interrupt_on_signals(), opening_backups:
+        # in another thread, because no store is reached from a lab's network
+        draft = run_in_thread(lambda: repair_writer.draft_undelete(request)).result()
+        reversion = _Reversion(request, replace(draft, typed_source=""), entries)
+        backups = request.origin.plan.snapshot if request.origin else None
+        if run_id:
+            search = bind(revert_sources.list_for_run, run_id, reversion.read_hosts(), backups)
+            sources = run_in_thread(search).result()
+        else:
+            sources = revert_sources.list_for_moment(to, draft.typed_source, backups)
+        if out:
+            reversion.try_each(sources, bind(reversion.write, out, force, output))
+        else:
+            reversion.try_each(sources, bind(reversion.run, yes, output))
+
+
+def _require_fitting_options(to: str, through: str, run_id: str | None, snapshot: str, *, has_objects: bool) -> None:
+    if run_id is not None and (to or snapshot):
+        raise click.UsageError(
+            "--run takes the state from the data that the restore has replaced, so remove --to and --snapshot"
+        )
+    if not (to or run_id or snapshot):
+        raise click.UsageError("give the state to go back to: --to MOMENT, --snapshot URL, or --run RUN")
+    if run_id and not has_objects:
+        raise click.UsageError("--run needs the objects to bring back: give OBJECT or -n NAMESPACE")
+    if not (through or has_objects):
+        raise click.UsageError(
+            "without --through, every later change would be reverted, also those of other teams; "
+            "give the end of the mistake as --through MOMENT, or give OBJECT or -n NAMESPACE"
+        )
+    if to and through and is_before(through, to):
+        raise UsageError(
+            f"--through {through} is before --to {to}",
+            reference="revert-moments",
+            facts="nothing was changed",
+            meaning="--to is a moment before the mistake, and --through is a moment after it",
+        )
+
+
+def _parse_targets(names: tuple[str, ...], namespace: str) -> list[str]:
+    if not (names or namespace):
+        return [ALL_OBJECTS]
+    try:
+        parsed = parse_objects(names or (f"namespace/{namespace}",), namespace)
+    except ValueError as error:
+        raise click.UsageError(str(error)) from None
+    for name in parsed:
+        if name.lacks_namespace:
+            raise click.UsageError(f"{name} {name.fault}")
+    return [str(name) for name in dict.fromkeys(parsed)]
+
+
+@dataclass(frozen=True)
+class _Reversion:
+    """Writes a plan for one source after the other, until a source has the moments."""
+
+    request: InitRequest
+    draft: repair_writer.UndeleteDraft
+    entries: Sequence[Revert]
+
+    def try_each(self, sources: Sequence[RevertSource], use_plan: Callable[[str], None]) -> None:
+        """Call ``use_plan`` with the text of each plan. Raises NoSuchState if no source has the moments."""
+        failures: list[NoSuchState] = []
+        for source in self._with_saved_copies(sources):
+            if failures:
+                click.echo(visible(f"{failures[-1].message}\nTrying {source.earlier}"), err=True)
+            try:
+                use_plan(self.draft.render(self._entries_for(source)))
+            except NoSuchState as error:
+                failures.append(error)
+            except NotFound as error:
+                error.next = tuple(self._suggest_name(error))
+                raise
+            else:
+                return
+        raise NoSuchState(
+            "\n  ".join(["no source has the state that the revert needs:", *(error.message for error in failures)]),
+            reference=failures[-1].reference,
+            facts="nothing was changed",
+            meaning=(
+                "etcd keeps its old revisions for five to ten minutes. For an earlier moment, runbook needs a backup "
+                "from before it: give --plan with your restore plan, or name a backup with --snapshot and without --to"
+            ),
+            next=(NextStep(self._retry_command, "after correcting the moments or the source"),),
+        )
+
+    def run(self, yes: bool, output: str, text: str) -> None:
+        """Run the plan."""
+        file = choose_plan_path(Revert.verb)
+        output_file.write(file, text, False, bind(format_retry_command, self.request))
+        try:
+            run_plan(file, yes, None, (), output, self._retry_command, has_timeout_option=True)
+        except (NoSuchState, NotFound):
+            file.unlink(missing_ok=True)
+            raise
+
+    def write(self, file: Path, force: bool, output: str, text: str) -> None:
+        """Write the plan to a file, once its source has proved to have the objects."""
+        plan = self._read_plan(text)
+        capture_deleted_objects(plan, self._retry_command, sys.stderr, save_copies=False)
+        output_file.write(file, text, force, bind(format_retry_command, self.request))
+        note = "asks before it changes anything"
+        if revert_sources.needs_own_history(plan):
+            note = "do this at once, because etcd's next compaction removes the earlier state"
+        object_plans.show_written_plan(file, note, output)
+
+    def read_hosts(self) -> Plan:
+        """Return a plan with the hosts, for the search that finds the source."""
+        return self._read_plan(self.draft.render(self._entries_for(revert_sources.PRESENT)))
+
+    def _read_plan(self, text: str) -> Plan:
+        plan, _ = planfile.read(text.encode(), choose_plan_path(Revert.verb), repairs=True)
+        return naming_timeout_option(plan)
+
+    def _entries_for(self, source: RevertSource) -> list[Revert]:
+        return [replace(entry, source=source.earlier, restored=source.restored) for entry in self.entries]
+
+    def _with_saved_copies(self, sources: Sequence[RevertSource]) -> Iterator[RevertSource]:
+        """Yield the sources, and then what the same command has saved while a source still had the moments."""
+        yield from sources
+        for source in sources:
+            for copy in find_saved_copies(self.draft.draft.name, self._entries_for(source)):
+                yield source._replace(earlier=copy.path.as_uri())
+
+    def _suggest_name(self, error: NotFound) -> Iterator[NextStep]:
+        """Yield the command with the nearest name. A guess never gets ``--yes``."""
+        request = self.request
+        if error.nearest and error.wanted in request.arguments:
+            arguments = tuple(error.nearest[0] if word == error.wanted else word for word in request.arguments)
+            yield NextStep(replace(request, arguments=arguments).command_line(), "if you meant this name")
+        else:
+            yield NextStep(self._retry_command, "after correcting the name")
+
+    @property
+    def _retry_command(self) -> str:
+        return format_retry_command(self.request, None)

@@ -1,0 +1,146 @@
+"""Turn what a revert has selected into a parcel, with the notes that the responder must read."""
+
+from __future__ import annotations
+
+import shlex
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+from runbook.base.text import listed
+from runbook.cluster import add_ons
+from runbook.comparison.changes import Changes
+from runbook.comparison.hazards import CRON_JOBS
+from runbook.comparison.summary import summarize
+from runbook.etcd_files.format.object_names import kind_of
+from runbook.etcd_files.objects.decoding import Json
+from runbook.etcd_files.objects.encryption import EncryptionKey
+from runbook.etcd_files.objects.index import label
+from runbook.etcd_files.objects.order import wave_of
+from runbook.undelete import content, managers, note_ids, selection
+from runbook.undelete.deletion import capture
+from runbook.undelete.item import (
+    CONFLICT,
+    UPDATE,
+    ParcelItem,
+    count_available,
+    digests,
+    id_of,
+    last_applied,
+    list_briefly,
+)
+from runbook.undelete.packing import ParcelBuilder
+from runbook.undelete.parcel import Packer, ParcelNote
+from runbook.undelete.reversal import Reversal, States, Versions, is_kept_by_cluster
+
+_MAX_OBJECTS_TO_DELETE = 2000
+"""So many new objects fit into the command that deletes them."""
+
+
+def build_parcel(
+    reversal: Reversal, states: States, read: selection.ReadObject, keys: Sequence[EncryptionKey], *, partial: bool
+) -> bytes:
+    """Return the parcel. The deleted objects are packed as for an undelete. Raises Refused."""
+    builder = ParcelBuilder(read, keys, partial=partial, change_volume=content.retain_volume)
+    created = _pack_deleted(builder, reversal, states, read)
+    for reason, left_out in reversal.left_out.items():
+        builder.note_left_out(reason, left_out)
+    for key in sorted(reversal.updates, key=lambda key: wave_of(kind_of(key)).place):
+        _pack_update(builder.packer, key, reversal.updates[key])
+    for key, wanted in reversal.conflicts.items():
+        item = ParcelItem(id_of(wanted), wanted["apiVersion"], wave_of(kind_of(key)))
+        item.change = CONFLICT
+        item.content = content.content_digest(wanted)
+        builder.packer.add(item, {}, None, {})
+    builder.packer.add_summary(_summarize(list(reversal.updates), created))
+    for note in _find_notes(reversal):
+        builder.packer.add_note(note)
+    return builder.build()
+
+
+def describe_new_objects(new: Sequence[Json]) -> ParcelNote:
+    """Return the note about the objects that the earlier state lacks, with the command that deletes them."""
+    ids = [id_of(body) for body in new]
+    by_namespace = defaultdict(list)
+    for object_id in ids[:_MAX_OBJECTS_TO_DELETE]:
+        by_namespace[object_id.namespace].append(f"{object_id.kind.lower()}/{object_id.name}")
+    commands = [
+        shlex.join(("kubectl", "delete", *(("-n", namespace) if namespace else ()), *names))
+        for namespace, names in sorted(by_namespace.items(), reverse=True)  # a namespace itself comes last
+    ]
+    do = "delete them yourself if they are part of the mistake"
+    if len(ids) > _MAX_OBJECTS_TO_DELETE:
+        do += f" (the command has the first {_MAX_OBJECTS_TO_DELETE})"
+    saw = f"the earlier state lacks these objects, and a revert deletes nothing: {list_briefly(ids)}"
+    return ParcelNote(note_ids.NEW, saw, do, [str(object_id) for object_id in ids], command=" && ".join(commands))
+
+
+def _pack_deleted(
+    builder: ParcelBuilder, reversal: Reversal, states: States, read: selection.ReadObject
+) -> list[bytes]:
+    """Add the deleted objects with all that belongs to them, and return the keys of those that the run creates."""
+    if not reversal.deleted:
+        return []
+    deletion = capture(states.wanted, reversal.deleted, read)
+    deletion.metadata.beside.pop("earlier", None)
+    decided = {*reversal.updates, *reversal.conflicts, *reversal.unwanted}
+    for key in [key for key in deletion.objects if key in decided or is_kept_by_cluster(key)]:
+        del deletion.objects[key]
+    if named := reversal.named.intersection(reversal.deleted):
+        builder.add(deletion, named, named=True)
+    builder.add(deletion, reversal.deleted, named=False)
+    return [key for key in builder.list_created_keys() if key in reversal.deleted or key not in states.now.live]
+
+
+def _pack_update(packer: Packer, key: bytes, versions: Versions) -> None:
+    wanted, now = versions
+    request = content.build_request(wanted, now)
+    item = ParcelItem(id_of(wanted), wanted["apiVersion"], wave_of(kind_of(key)), now["metadata"].get("uid", ""))
+    item.change = UPDATE
+    item.content = content.content_digest(request)
+    item.replaced_content = content.content_digest(now)
+    item.available = count_available(item.id.kind, now)
+    item.digests = digests({"metadata": wanted["metadata"], "apiVersion": wanted["apiVersion"], "kind": wanted["kind"]})
+    item.owners = wanted["metadata"].get("ownerReferences") or []
+    if entries := managers.managers_of(wanted):
+        item.managers = packer.add_managers(entries)
+    if entries := managers.managers_of(now):
+        item.replaced_managers = packer.add_managers(entries)
+    packer.add_update(item, (request, last_applied(wanted)), (content.build_request(now, now), last_applied(now)))
+
+
+def _summarize(updated: Sequence[bytes], created: Sequence[bytes]) -> Json:
+    """Count the objects, and find the hazards. An update keeps the status, so it starts no Job again."""
+    deleted = sorted(created)
+    jobs = [key for key in deleted if kind_of(key) == "jobs"]
+    summary = summarize(Changes(changed=updated, deleted=deleted))
+    without_schedules = [key for key in updated if not key.startswith(CRON_JOBS)]
+    summary["named"] = summarize(Changes(changed=without_schedules, deleted=deleted, unfinished_jobs=jobs))["named"]
+    return summary
+
+
+def _find_notes(reversal: Reversal) -> Iterator[ParcelNote]:
+    if names := [label(key) for key in reversal.already_back]:
+        yield ParcelNote("already-back", f"these have their earlier content already: {list_briefly(names)}", "", names)
+    if names := [label(key) for key in reversal.retained]:
+        saw = (
+            f"these volumes do not get the reclaim policy Delete back, so that no data is erased: {list_briefly(names)}"
+        )
+        yield ParcelNote("policy-kept", saw, "", names)
+    if names := [label(key) for key in reversal.emptied]:
+        saw = f"these deleted volumes had the reclaim policy Delete, and do not come back: {list_briefly(names)}"
+        yield ParcelNote("volumes-left-out", saw, "if their disks still exist, name the volumes too", names)
+    if reversal.new:
+        yield describe_new_objects(reversal.new)
+    bodies = [*(body for versions in reversal.updates.values() for body in versions), *reversal.deleted.values()]
+    if tools := add_ons.find_managing_tools(name for body in bodies for name in _list_marks(body)):
+        saw = (
+            f"some of the objects are managed by {listed(tools)}, which will repeat the mistake unless Git is corrected"
+        )
+        yield ParcelNote(note_ids.GITOPS, saw, "correct Git first, or suspend the synchronisation of these objects")
+
+
+def _list_marks(body: Json) -> list[str]:
+    """Return the names of an object's labels, annotations and field managers."""
+    metadata = body["metadata"]
+    manager_names = [str(entry.get("manager")) for entry in metadata.get("managedFields") or ()]
+    return [*(metadata.get("labels") or ()), *(metadata.get("annotations") or ()), *manager_names]

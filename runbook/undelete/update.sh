@@ -1,0 +1,56 @@
+# Replaces Kubernetes objects wave by wave, each only if nobody has written it since its request was made.
+#
+# Arguments: the run's directory, the tag `revert` or `put-back`, the list of work or "" for the requests in objects.gz,
+# and kubectl with its flags. A line has the tag, an object's word, its wave and its request. A refusal is no failure
+# here, because the next look at the objects shows what is left.
+: from update_records.sh records
+: from must.sh must
+
+run_dir=$1
+tag=$2
+list=$3
+shift 3
+cd "$run_dir" || exit
+umask 077
+printed='jsonpath={.kind}/{.metadata.namespace}/{.metadata.name}/{.metadata.uid}{"\t"}'
+# The lists have the content of Secrets.
+trap 'rm -f -- update.open update.wave "$list"' EXIT
+count_lanes() {
+  lanes=$(($(must wc -l <update.wave) / 100 + 1))
+  [ "$lanes" -le 8 ] || lanes=8
+}
+in_lane() { awk -v lane="$lane" -v lanes="$lanes" 'NR % lanes == lane' update.wave; }
+# kubectl sends one request at a time, so up to eight of them run.
+send() {
+  record=$1
+  shift
+  [ -s update.wave ] || return 0
+  count_lanes
+  lane=0
+  while [ "$lane" -lt "$lanes" ]; do
+    file=$(mktemp "$record.written.XXXXXX") || exit
+    { in_lane | "$@" -f - 2>>update.refusals | gzip -1 >"$file" && sync -d -- "$file"; } &
+    lane=$((lane + 1))
+  done
+  wait
+  sync -d -- . || exit
+}
+: >update.refusals
+records "$tag" | must cut -f 1 >update.done
+if [ -n "$list" ]; then must cat -- "$list"; else must gzip -dc objects.gz; fi | awk -F '\t' -v tag="$tag" '
+  BEGIN { while ((getline <"update.done") > 0) done[$1] }
+  $1 == tag && !($2 in done) { print $3 FS $4 }' >update.open || exit
+for wave in $(must cut -f 1 update.open | must uniq); do
+  awk -F '\t' -v wave="$wave" '$1 == wave { print $2 }' update.open >update.wave || exit
+  send "$tag" "$@" replace --validate=false --field-manager=runbook -o "$printed"'{@}{"\tend\n"}'
+done
+# `replace` cannot set kubectl's last applied configuration, without which the next `apply` would remove no field.
+if [ -z "$list" ] || [ -s "$list" ] || [ "$tag" = put-back ]; then
+  records "$tag" | must cut -f 1 >update.done
+  records "$tag-applied" | must cut -f 1 >update.applied
+  must gzip -dc objects.gz | awk -F '\t' -v tag="$tag" '
+    BEGIN { while ((getline <"update.done") > 0) open[$1]; while ((getline <"update.applied") > 0) delete open[$1] }
+    $1 == tag && ($2 in open) && $5 != "" { print $5 }' >update.wave || exit
+  send "$tag-applied" "$@" apply set-last-applied --create-annotation -o "$printed"'{"\tend\n"}'
+fi
+[ -z "$list" ] || awk -F '\t' '$1 == "say" { print $2; said = 1 } END { exit said }' "$list" >&2
