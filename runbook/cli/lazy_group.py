@@ -24,6 +24,7 @@ HELPER_MODULES = {
     "main",
     "name_completion",
     "object_options",
+    "object_plans",
     "options",
     "output",
     "result",

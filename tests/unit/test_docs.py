@@ -37,6 +37,7 @@ MANUAL = (
     "incident",
     "restore",
     "resume",
+    "revert",
     "repairs",
     "backups",
     "team",
