@@ -28,6 +28,7 @@ def test_the_contracts_verbs_are_there() -> None:
         "init",
         "history",
         "undelete",
+        "revert",
         "triage",
         "diagnose",
         "snapshot",

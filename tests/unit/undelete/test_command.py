@@ -171,7 +171,7 @@ def test_a_backup_of_another_cluster_is_not_taken(world, team_plan):
 
 def test_a_backup_with_a_strange_owner_is_only_taken_if_the_plan_names_it(world, team_plan, monkeypatch):
     note = {"id": STRANGE_OWNER, "saw": "it is owned by the user 1001", "do": "name another file"}
-    monkeypatch.setattr(DeletionSources, "_notes_for", lambda *_: [note])
+    monkeypatch.setattr(DeletionSources, "notes_for", lambda *_: [note])
     assert with_plan(team_plan, "ns/blog")[1] == [PLANNED]
 
 
