@@ -304,7 +304,7 @@ FORMATS: dict[str, Format] = {
         check_store_url,
     ),
     "deleted-object": Format(OBJECT_NAME_FORMS, _check_deleted_object),
-    "moment-or-empty": Format('a revision in quotes, or a time; "" for none', or_empty(_check_moment)),
+    "moment-or-empty": Format('a revision or a time; "" for none', or_empty(_check_moment)),
     "source-or-empty": Format('a file, or a URL as in spec.snapshot.from; "" for none', or_empty(check_snapshot_url)),
     "endpoint-or-empty": Format('https://HOST:PORT or http://HOST:PORT; "" for none', or_empty(check_endpoint_url)),
     "region-or-empty": Format('letters, digits and -; "" for none', or_empty(build_word_check(r"A-Za-z0-9\-", 63))),

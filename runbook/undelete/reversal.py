@@ -24,8 +24,10 @@ from runbook.undelete.item import CRON_JOB, controller_of, kind_with_group
 _KINDS_OF_THE_CLUSTER = (
     *("other", "ipaddresses", "volumeattachments", "csinodes", "csistoragecapacities", "resourceslices"),
     *("certificatesigningrequests", "peerserverleases"),
+    *(f"{kind}.crd.projectcalico.org" for kind in ("ipamblocks", "ipamhandles", "blockaffinities")),
+    *(f"cilium{kind}.cilium.io" for kind in ("endpoints", "endpointslices", "identities", "nodes")),
 )
-"""These record what the cluster is doing now, so an earlier version of one would be wrong."""
+"""These record what the cluster is doing now, such as which pod has an address. An earlier version would be wrong."""
 
 
 @dataclass(frozen=True)

@@ -123,6 +123,15 @@ def the_undelete(responder):
     responder.forget_runs()
 
 
+def the_revert(responder):
+    before = responder.revision("m1")
+    responder.kubectl("patch", "configmap", "prices", "--type=merge", "-p", '{"data":{"mistake":"yes"}}')
+    responder.runbook("revert", "configmap/default/prices", "--to", str(before), *responder.login, "--yes")
+    assert "mistake" not in responder.kubectl("get", "configmap", "prices", "-o", "json")
+    responder.runbook("finish", "--yes")
+    responder.forget_runs()
+
+
 def the_restore(responder):
     responder.kubectl("delete", "configmap", "prices")
     responder.put("era", "lost")
@@ -168,6 +177,7 @@ def test_every_command_is_typed_once_on_one_lab(tmp_path, monkeypatch):
         the_backups(responder)
         the_drills(responder)
         the_undelete(responder)
+        the_revert(responder)
         the_restore(responder)
     finally:
         responder.at_lab("down")

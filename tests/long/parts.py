@@ -126,6 +126,7 @@ DRAWS: dict[str, tuple[Draw | Some, ...]] = {
             (
                 Draw("real/undelete", ("a_namespace_is_undeleted",)),
                 Draw("real/undelete_seeds", most=1),
+                Draw("real/revert"),
                 Draw("real/outages/scenarios", OUTAGES, most=1),
             ),
         ),

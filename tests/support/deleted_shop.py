@@ -1,9 +1,12 @@
 """The objects of a deleted application, their parcel, and the cluster that they return to."""
 
+import gzip
 import json
 import tempfile
 import uuid
 
+from runbook.comparison.changes import Changes
+from runbook.comparison.summary import summarize
 from runbook.etcd_files.objects.index import Index, WantedKeys
 from runbook.members.recovery.rebuild import open_database
 from runbook.undelete import cluster_objects, parcel
@@ -41,6 +44,12 @@ def key(body):
     if body["kind"] in ("Book", *WIDE):
         place = f"{body['apiVersion'].partition('/')[0]}/{place}"
     return "/".join(filter(None, ("/registry", place, *id_of(body)[1:]))).encode()
+
+
+def pack_revert(*deleted):
+    """Return the parcel of a revert that only creates these objects."""
+    summary = parcel.compact_json(summarize(Changes(deleted=[key(body) for body in deleted])))
+    return pack_parcel(*deleted) + gzip.compress(f"summary\t{summary}\n".encode())
 
 
 def pack_parcel(root, *others, read=Index.object, partial=False):

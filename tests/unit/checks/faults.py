@@ -313,6 +313,14 @@ def undeleting(*replies: Result) -> Fault:
     return Fault(plan, replies=replies, answer=lambda *_: replies[-1])
 
 
+def reverting(*replies: Result) -> Fault:
+    """The cluster has the namespace of a deleted object, and the API server refuses the object's dry run."""
+    plan = replace(repair("revert: namespace/shop, from: /etcd.db"), deleted_objects=deleted.pack_revert(deleted.BOOK))
+    listing = Result(0, f"served\tBook.example.com\tbooks\texample.com/v1\ttrue\nwhole\t{json.dumps(deleted.SHOP)}\n")
+    refusal = Result(1, err="admission webhook denied the request")
+    return Fault(plan, replies=replies, answer=lambda _, command: refusal if command.input else listing)
+
+
 def workload_without_pods(_: FaultSetup) -> Fault:
     (item,) = parcel.read_items(deleted.pack_parcel({**deleted.WEB, "status": {"availableReplicas": 2}}))
     now = {**deleted.WEB, "spec": {"replicas": 2}, "status": {"observedGeneration": 1, "availableReplicas": 0}}
@@ -332,6 +340,7 @@ M3_IS_DOWN = (
 ALARM = {"0/Status/errors": ["memberID:1 alarm:NOSPACE "]}
 
 IGNORABLE = {
+    "revertible": Row("admission webhook denied", lambda _: reverting()),
     "units": Row("does not print its version", lambda _: edited_unit(lambda etcd: replace(etcd, version=""))),
     "etcd-unit": Row("ETCD_PRE_VOTE", lambda _: changed_unit(repair_unit.REFUSED)),
     "snapshot-content": Row("does not start on that data", snapshot_of_newer_etcd),
@@ -429,6 +438,7 @@ GUARDED = {
     "bundle-fits": Row("does not fit", lambda bench: Fault(fresh_hosts(bench, files=bundles.OTHERS))),
     "undeletable": Row("cannot list the objects", lambda _: undeleting(YES, NO)),
     "undeleted": Row("cannot list the objects", lambda _: undeleting(NO)),
+    "reverted": Row("cannot list the objects", lambda _: reverting(NO, NO)),
     "undeleted-work": Row("fewer available pods", workload_without_pods),
     "former-manifests": Row("--force-new-cluster", partial(former_manifest, former.flag("--force-new-cluster"))),
 }
