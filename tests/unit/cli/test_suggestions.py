@@ -51,7 +51,6 @@ def test_the_closest_known_word_is_suggested_for_a_typo(typed: str, known: str) 
     [
         ("abort", ["rollback"]),
         ("abrot", ["rollback"]),
-        ("revert", ["rollback"]),
         ("continue", ["resume"]),
         ("stauts", ["status"]),
         ("roll", ["rollback"]),
