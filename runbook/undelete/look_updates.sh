@@ -17,4 +17,5 @@ open=$({ records "$tag" | must cut -f 1 | must sed "s/^/done$tab/" && must gzip 
 printf '%s\n' "$open"
 [ "$tag" = revert ] || records revert | must sed "s/^/written$tab/"
 printf 'live\t'
-printf '%s\n' "$open" | awk -F '\t' '$1 == "revert" { print $4 }' | "$@" get --ignore-not-found -f - -o 'jsonpath={@}'
+printf '%s\n' "$open" | must awk -F '\t' '$1 == "revert" { print $4 }' |
+  "$@" get --ignore-not-found -f - -o 'jsonpath={@}'

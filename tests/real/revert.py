@@ -7,8 +7,11 @@ from datetime import UTC, datetime
 
 import pytest
 
+from tests.faults.kit import begins
 from tests.real import workloads
 from tests.real.api import unique
+from tests.real.judge import eventually
+from tests.real.large import compact
 from tests.real.recoveries import wait_until_shipped, write_followed_backup
 from tests.real.responder import RealResponder
 from tests.real.writer import Writer
@@ -35,8 +38,11 @@ def list_not_back(responder: RealResponder) -> set[str]:
 
 
 def wait_for_rollouts(team: Team) -> None:
-    for name in ("deployment/object-0", "deployment/object-1"):
-        team("rollout", "status", name, "--timeout=80s")
+    def find_unfinished() -> str:
+        states = [team("rollout", "status", f"deployment/object-{number}", "--watch=false") for number in (0, 1)]
+        return "".join(state for state in states if "successfully rolled out" not in state)
+
+    eventually("the Deployments have rolled out", find_unfinished, 300)
 
 
 def test_revert(responder: RealResponder) -> None:
@@ -57,12 +63,12 @@ def test_revert(responder: RealResponder) -> None:
         wait_for_rollouts(team)
         bad = team.read_state()
         wait_until_shipped(responder)
-    compact(responder)
+    compact(lab)
 
     with Writer(lab) as writer:
         writer.wait_for(10)
         command = ("revert", "--plan", responder.plan, "--to", before, "--through", through, "--yes")
-        responder.kill_at(command, lambda line: line.get("step") == "UpdateObjects-1" and "key" in line)
+        responder.kill_at(command, begins("UpdateObjects-1"))
         responder.runbook("resume", code=7)
         assert str(responder.store) in responder.lines()[0]["repair"][0]["source"]
         assert team.read_state() == {**good, EDITED: bad[EDITED]}
@@ -82,10 +88,6 @@ def test_revert(responder: RealResponder) -> None:
     refuse_immutable_object(responder, team)
     team.remove()
     api.kubectl("delete", f"pv/{ledger.name}", f"crd/{ledger.books}")
-
-
-def compact(responder: RealResponder) -> None:
-    responder.etcdctl(responder.lab.nodes[0].name, "compact", "--physical", str(responder.revision_shown()))
 
 
 def refuse_immutable_object(responder: RealResponder, team: Team) -> None:

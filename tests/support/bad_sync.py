@@ -5,12 +5,15 @@ from __future__ import annotations
 import base64
 import json
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from tests.real.api import deployment, namespace
 
 GOOD_PASSWORD = "the-good-password"
 ASSIGNED = ("uid", "resourceVersion", "creationTimestamp", "generation")
+BATCH_SIZE = 40
+"""Few enough objects for the time limit of one kubectl, also on a busy machine."""
 SERVER_SIDE = ("--server-side", "--field-manager=argocd-controller")
 
 
@@ -53,8 +56,12 @@ class Team:
     def sync(self, version: str, *, with_extras: bool = False) -> None:
         """Apply all objects. ``with_extras`` adds fields that the good version lacks."""
         objects = [self._build_object(number, version, with_extras) for number in range(self.count)]
-        self.apply(objects[::2])
-        self.apply(objects[1::2], *SERVER_SIDE)
+        batches = [objects[start : start + BATCH_SIZE] for start in range(0, self.count, BATCH_SIZE)]
+        with ThreadPoolExecutor(4) as pool:
+            applied = [pool.submit(self.apply, batch[::2]) for batch in batches]
+            applied += [pool.submit(self.apply, batch[1::2], *SERVER_SIDE) for batch in batches]
+        for future in applied:
+            future.result()
 
     def _build_object(self, number: int, version: str, with_extras: bool) -> dict:
         data = {"version": version, **({"extra": ""} if with_extras else {})}
