@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import click
@@ -17,8 +17,8 @@ from runbook.cli.options import OUTPUT, namespace_option, parse_since
 from runbook.discovery.init import InitRequest, make_plan, parse_login
 from runbook.hosts.connecting import enter_lab
 from runbook.members.recovery.disks import open_host_disks
-from runbook.members.recovery.history import LogEvent, read_newest_log
-from runbook.model.login_options import LoginOptions
+from runbook.members.recovery.history import read_newest_log
+from runbook.model.login_options import LoginOptions, as_options, host_options
 from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.plan import RestorePlan
 from runbook.model.step import RunInputs, Target
@@ -53,7 +53,10 @@ To go back, add ?until=before-delete:OBJECT or ?until=REVISION to spec.snapshot.
 )
 @click.option("--deleted", is_flag=True, help="Show only deletions.")
 @click.option(
-    "--all", "everything", is_flag=True, help="Also show Leases, events, and each object of a deleted namespace."
+    "--all",
+    "everything",
+    is_flag=True,
+    help="Also show Leases, events, and each change of a burst or of a deleted namespace.",
 )
 @OUTPUT
 def history(
@@ -72,6 +75,8 @@ def history(
     Use it to find the moment just before somebody deleted or damaged an object. The contents of objects are never
     shown, and nothing is changed on any host. A restore begins a new log, so earlier changes come from the run's old
     data, or from the shipped log in the plan's store.
+
+    A burst of changes, such as a GitOps sync, gets one line, and the `runbook revert` command that undoes it.
     """
     if bool(plan) == bool(hosts):
         raise click.UsageError("give either a restore plan or --host")
@@ -83,8 +88,9 @@ def history(
     else:
         generated = make_plan(InitRequest(hosts, parse_login(login_options)))
         loaded_plan, _ = planfile.read(generated.text.encode(), Path("plan.yaml"))
+    revert_options = _list_revert_options(plan, hosts, login_options, selection.namespace)
     try:
-        _print_changes(loaded_plan.as_restore, selection, output)
+        _print_changes(loaded_plan.as_restore, selection, revert_options, output)
     except Refused as error:
         add_advice(error, "runbook history --help")
         raise
@@ -97,7 +103,17 @@ def _parse_object_option(name: str, namespace: str) -> ObjectName | None:
         raise click.UsageError(f"--object {name!r} {error}") from None
 
 
-def _print_changes(plan: RestorePlan, selection: view.ChangeFilter, output: str) -> None:
+def _list_revert_options(plan: Path | None, hosts: Sequence[str], login: LoginOptions, namespace: str) -> list[str]:
+    """Return the options that give `runbook revert` the cluster and the namespace of this command."""
+    words = ["--plan", str(plan)] if plan else host_options(hosts)
+    login_values = {} if plan else as_options(login.as_plan_values())
+    for option, value in {**login_values, "-n": namespace}.items():
+        if value:
+            words += [option, value]
+    return words
+
+
+def _print_changes(plan: RestorePlan, selection: view.ChangeFilter, revert_options: Sequence[str], output: str) -> None:
     enter_lab(plan)
     with contextlib.ExitStack() as stack:
         try:
@@ -113,11 +129,12 @@ def _print_changes(plan: RestorePlan, selection: view.ChangeFilter, output: str)
             problems.append(f"The log of {disk.name} ends early: {disk.log.why}.")
 
         search = view.ChangeSearch(selection)
-        rows = _require_possible_name(search.select(logs), search, selection)
+        folded = output != "json" and not (selection.everything or selection.name)
+        rows = _require_possible_name(search.select(logs, folded=folded), search, selection)
         if output == "json":
             lines = view.format_json(disk.name, rows, search, logs, problems)
         else:
-            lines = view.format_table(rows, search, folded=not (selection.everything or selection.name))
+            lines = view.format_table(rows, search, revert_options, folded=folded)
         for line in lines:
             click.echo(line)
         remarks = " ".join([*view.describe_reach(logs, selection.since), *problems, HINT])
@@ -125,13 +142,13 @@ def _print_changes(plan: RestorePlan, selection: view.ChangeFilter, output: str)
 
 
 def _require_possible_name(
-    rows: Iterator[LogEvent | view.Restore], search: view.ChangeSearch, selection: view.ChangeFilter
-) -> Iterator[LogEvent | view.Restore]:
+    rows: Iterator[view.Row], search: view.ChangeSearch, selection: view.ChangeFilter
+) -> Iterator[view.Row]:
     """Return the rows. Raises UsageError if no change matches, and no object can have the wanted name."""
     first_rows = []
     for row in rows:
         first_rows.append(row)
-        if isinstance(row, LogEvent):
+        if not isinstance(row, view.Restore):
             return itertools.chain(first_rows, rows)
     if selection.name and selection.name.fault and not search.left_out:
         raise click.UsageError(" ".join([f"--object {selection.name} {selection.name.fault}.", *search.hints()]))

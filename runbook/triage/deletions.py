@@ -15,6 +15,7 @@ from runbook.cluster.identity import KUBEADM_CONFIG
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery import log_search
+from runbook.members.recovery.bursts import BURST_SECONDS
 from runbook.members.recovery.disks import Disk, HostDisk
 from runbook.members.recovery.history import DELETION_VERBS, LogEvent, read_events
 from runbook.members.recovery.moment import NAMESPACES, rfc3339
@@ -23,10 +24,8 @@ from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, NamespaceDe
 from runbook.survey.facts.gaps import NotChecked
 from runbook.triage.situation import Situation
 
-BURST_SECONDS = 15
-"""Seconds between two deletions of one accident. The log's clock is the Leases, of which a node renews one in ten."""
 QUIET_BURST_SECONDS = 60
-"""The same if nothing else was written between them: going back before both then loses nothing more."""
+"""Seconds between two deletions of one accident if nothing else was written: going back then loses nothing more."""
 _NAMESPACE = re.compile(NAMESPACES + rb"([a-z0-9-]{1,63})")
 _KUBEADM_CONFIG_KEY = b"/registry" + KUBEADM_CONFIG.encode()
 _KUBE_SYSTEM_CONFIGMAP = re.compile(re.escape(_KUBEADM_CONFIG_KEY.rpartition(b"/")[0]) + rb"/[a-z0-9.-]{1,253}")

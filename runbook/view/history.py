@@ -20,11 +20,13 @@ from runbook.etcd_files.format.object_names import (
 from runbook.etcd_files.format.similar_names import SimilarNames
 from runbook.etcd_files.wal.requests import in_range
 from runbook.etcd_files.wal.writes import printable_key
+from runbook.members.recovery.bursts import group_bursts
 from runbook.members.recovery.history import DELETION_VERBS, LogEvent
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.fork import Fork
 from runbook.model.object_name import ObjectName
 from runbook.stores.fork_records import fork_document
+from runbook.view.history_bursts import FoldedBurst, fold_bursts, format_revision
 
 _ROW = "{:20}  {:>12}  {:12}  {:>9}  {}"
 
@@ -38,6 +40,9 @@ class Restore:
 
     def __str__(self) -> str:
         return self.fork.describe_effect() if self.fork else f"etcd was restored at about {rfc3339(self.at)}"
+
+
+Row = LogEvent | FoldedBurst | Restore
 
 
 @dataclass(frozen=True)
@@ -113,12 +118,16 @@ class ChangeSearch:
             self._similar.add(event.key)
         return concerns and passes
 
-    def select(self, logs: Sequence[ChangeLog]) -> Iterator[LogEvent | Restore]:
-        """Yield the wanted changes of these logs, and each restore in the wanted time."""
+    def select(self, logs: Sequence[ChangeLog], *, folded: bool = False) -> Iterator[Row]:
+        """Yield the wanted changes of these logs, and each restore in the wanted time. ``folded``: with bursts."""
         for log in logs:
             if log.restore and log.restore.at >= self._wanted.since:
                 yield log.restore
-            yield from filter(self, log.events)
+            if folded:
+                grouped = group_bursts(log.events, self._wanted.matches_object)
+                yield from fold_bursts(grouped, self, is_current=log is logs[-1])
+            else:
+                yield from filter(self, log.events)
 
     def nearest_names(self) -> list[str]:
         """Return the nearest names that do have such changes, if the wanted one has none."""
@@ -137,8 +146,13 @@ class ChangeSearch:
             yield visible(f"The nearest names with such changes: {listed(nearest)}.")
 
 
-def format_table(events: Iterable[LogEvent | Restore], search: ChangeSearch, *, folded: bool = False) -> Iterator[str]:
-    """Yield a table. ``folded``: the objects that were deleted with their namespace share a line."""
+def format_table(
+    events: Iterable[Row], search: ChangeSearch, revert_options: Sequence[str] = (), *, folded: bool = False
+) -> Iterator[str]:
+    """Yield a table. ``folded``: the objects that were deleted with their namespace share a line.
+
+    ``revert_options`` are for the command of each burst.
+    """
     yield _ROW.format("TIME", "REVISION", "VERB", "SIZE", "OBJECT")
     has_change = False
     terminating: dict[bytes, Counter[str]] = {}
@@ -149,6 +163,11 @@ def format_table(events: Iterable[LogEvent | Restore], search: ChangeSearch, *, 
             yield from Screen.current().wrap(f"--- {event}", rest="    ")
             continue
         has_change = True
+        if isinstance(event, FoldedBurst):
+            first = event.burst.changes[0]
+            yield _ROW.format(rfc3339(first.time) or "?", format_revision(first), "burst", "", event.describe())
+            yield from event.format_advice(revert_options)
+            continue
         namespace = namespace_of(event.key)
         if folded and namespace in terminating and event.verb in DELETION_VERBS and not event.end:
             terminating[namespace][kind_of(event.key)] += event.verb != "terminate"
@@ -197,8 +216,7 @@ def describe_earlier_sources(logs: Sequence[ChangeLog]) -> Iterator[str]:
 
 
 def _format_row(event: LogEvent) -> str:
-    estimate_mark = "" if event.exact else "~"
-    revision = f"{estimate_mark}{event.revision}" if event.revision else "?"
+    revision = format_revision(event)
     name = (
         f"{printable_key(event.key)} up to {printable_key(event.end)}"
         if event.end
@@ -218,7 +236,7 @@ def _format_namespace_contents(namespace: bytes, kinds: Counter[str]) -> list[st
 
 def format_json(
     member: str,
-    events: Iterable[LogEvent | Restore],
+    events: Iterable[Row],
     search: ChangeSearch,
     logs: Sequence[ChangeLog],
     problems: Sequence[str],

@@ -29,8 +29,9 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_i
 
     rank = Rank.DATA
     advice = (
-        "Restore a healthy cluster only to undo a mistake, such as deleted objects. To get one object back, use "
-        "`runbook undelete`. If only one member is broken, ask `runbook triage`."
+        "To undo a mistake in a healthy cluster, try `runbook revert` first, or `runbook undelete` for deleted "
+        "objects. Neither needs an outage, and both keep everybody's later work. If only one member is broken, ask "
+        "`runbook triage`."
     )
     skip_on_catch_up = True
     slow = True
@@ -116,7 +117,7 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_i
         saw = (
             f"the cluster is healthy: {saw}" if is_identified else f"{saw}, but etcd did not say which cluster it holds"
         )
-        do = "restore only to undo a mistake; `runbook undelete` brings deleted objects back without an outage"
+        do = "to undo a mistake without an outage, use `runbook revert`, or `runbook undelete` for deleted objects"
         return self.warns("", saw, do, {"state": "healthy" if is_identified else "unknown"})
 
 

@@ -13,9 +13,11 @@ import itertools
 import sqlite3
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 from runbook.base.errors import Refused
-from runbook.etcd_files.format.protobuf import is_terminating
+from runbook.etcd_files.format.object_names import ROUTINE_KEYS
+from runbook.etcd_files.format.protobuf import is_terminating, parse_field_managers
 from runbook.etcd_files.wal import requests as pb
 from runbook.etcd_files.wal.entries import Entries
 from runbook.members.recovery.disks import Disk
@@ -26,7 +28,7 @@ _TABLES = """
 PRAGMA cache_size = -1000;
 CREATE TABLE keys (key PRIMARY KEY, alive, seen, write, guesses, lease) WITHOUT ROWID;
 CREATE INDEX leased ON keys (lease) WHERE lease IS NOT NULL;
-CREATE TABLE events (write, guesses, guessed, time, verb, key, range_end, size);
+CREATE TABLE events (write, guesses, guessed, time, verb, key, range_end, size, manager, is_status);
 CREATE TABLE hints (write INTEGER PRIMARY KEY, guesses, shift);
 CREATE TABLE anchors (write INTEGER PRIMARY KEY, guesses, shift);
 """
@@ -34,6 +36,8 @@ CREATE TABLE anchors (write INTEGER PRIMARY KEY, guesses, shift);
 _HIGHEST = 2**62
 _GUESSED = -1
 """In place of a key's last write, if that may have failed."""
+_MAX_MANAGER_AGE = 60
+"""Seconds. A field manager with an older time has not made the write. Removing a field does not renew any time."""
 
 
 @dataclass(frozen=True)
@@ -50,6 +54,10 @@ class LogEvent:
     key: bytes
     end: bytes
     size: int
+    manager: bytes = b""
+    """The field manager that made the change; empty if the object does not show it, or if it was not asked for."""
+    is_status: bool = False
+    """That manager has written only the object's status."""
 
 
 def read_newest_log(disks: Sequence[Disk]) -> Disk:
@@ -61,27 +69,31 @@ def read_newest_log(disks: Sequence[Disk]) -> Disk:
     raise Refused("; ".join(f"{disk.name}: {disk.read_error}" for disk in disks), reference="member-data-unreadable")
 
 
-def read_events(disk: Disk, *, uncertain: bool = False) -> Iterator[LogEvent]:
+def read_events(disk: Disk, *, uncertain: bool = False, with_managers: bool = False) -> Iterator[LogEvent]:
     """Yield the committed changes in a log that was read, oldest first.
 
     ``uncertain``: also those at its end, which may have been acknowledged although their commit is not on record.
+    ``with_managers``: also find each change's field manager, for which each object must be parsed.
     """
     last = max(disk.applied, disk.log.known_commit if disk.log else 0, disk.entries.last if uncertain else 0)
     known_revisions = {disk.applied: disk.revision} if disk.is_position_consistent else {}
-    return _read_events(disk.entries.between(0, last), known_revisions)
+    return _read_events(disk.entries.between(0, last), known_revisions, with_managers=with_managers)
 
 
 def read_events_after(revision: int, entries: Entries) -> Iterator[LogEvent]:
-    """Yield the changes in a shipped log, which continues a snapshot with this revision."""
+    """Yield the changes and their field managers in a shipped log, which continues a snapshot with this revision."""
     start = entries.first - 1
-    return _read_events(itertools.chain([(start, b"")], entries.between(0, entries.last)), {start: revision})
+    from_start = itertools.chain([(start, b"")], entries.between(0, entries.last))
+    return _read_events(from_start, {start: revision}, with_managers=True)
 
 
-def _read_events(entries: Iterable[tuple[int, bytes]], known_revisions: Mapping[int, int]) -> Iterator[LogEvent]:
+def _read_events(
+    entries: Iterable[tuple[int, bytes]], known_revisions: Mapping[int, int], *, with_managers: bool
+) -> Iterator[LogEvent]:
     """Yield the changes in these entries. ``known_revisions`` has the revision after some of them, by their index."""
     with contextlib.closing(sqlite3.connect("")) as db:  # an unnamed temporary file
         db.executescript(_TABLES)
-        tracker = _Tracker(db)
+        tracker = _Tracker(db, with_managers=with_managers)
         for index, data in entries:
             with contextlib.suppress(IndexError, ValueError, TypeError, AttributeError, RecursionError):
                 tracker.take(*pb.parse_request(data))
@@ -172,6 +184,27 @@ def _name_put(value: bytes, existed: int | None) -> str:
     return "update" if existed else "create"
 
 
+class _Writer(NamedTuple):
+    manager: bytes = b""
+    is_status: bool = False
+
+
+_UNKNOWN_WRITER = _Writer()
+
+
+def _find_writer(value: bytes, written_at: int) -> _Writer:
+    """Return the field manager that has written this value, if exactly one has the newest time."""
+    managers = parse_field_managers(value)
+    newest_time = max((manager.time for manager in managers), default=0)
+    if not newest_time or newest_time < written_at - _MAX_MANAGER_AGE:
+        return _UNKNOWN_WRITER
+    newest = [manager for manager in managers if manager.time == newest_time]
+    names = {manager.name for manager in newest if not manager.is_for_status}
+    if not names:
+        return _Writer(newest[0].name, is_status=True)
+    return _Writer(names.pop()) if len(names) == 1 else _UNKNOWN_WRITER
+
+
 def _upper_bound(start: bytes, end: bytes) -> bytes:
     """Return the exclusive upper bound of a range of keys.
 
@@ -185,8 +218,9 @@ def _upper_bound(start: bytes, end: bytes) -> bytes:
 class _Tracker:
     """What the requests so far show about each key."""
 
-    def __init__(self, db: sqlite3.Connection) -> None:
+    def __init__(self, db: sqlite3.Connection, *, with_managers: bool = False) -> None:
         self.db = db
+        self.with_managers = with_managers
         self.writes = self.guesses = self.time = 0
         self.guessed = False
         self.granted: set[int] = set()
@@ -246,7 +280,10 @@ class _Tracker:
         key, value = request.get(pb.KEY, b""), request.get(pb.VALUE, b"")
         self.time = lease_time(key, value) or self.time
         existed = self.compared[key][1] if key in self.compared else self._look_up_key(key)[0]
-        self._add_event(_name_put(value, existed), key, size=len(value))
+        verb = _name_put(value, existed)
+        shows_writer = self.with_managers and verb != "terminate" and not key.startswith(ROUTINE_KEYS)
+        writer = _find_writer(value, self.time) if shows_writer else _UNKNOWN_WRITER
+        self._add_event(verb, key, size=len(value), writer=writer)
         self._remember(key, True, request.get(pb.LEASE, 0))
         return True
 
@@ -273,9 +310,11 @@ class _Tracker:
         self.guesses += guessed
         return bool(keys) or guessed
 
-    def _add_event(self, verb: str, key: bytes, end: bytes = b"", size: int = 0) -> None:
-        row = (self.writes + 1, self.guesses, self.guessed, self.time, verb, key, end, size)
-        self.db.execute("INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row)
+    def _add_event(
+        self, verb: str, key: bytes, end: bytes = b"", size: int = 0, writer: _Writer = _UNKNOWN_WRITER
+    ) -> None:
+        row = (self.writes + 1, self.guesses, self.guessed, self.time, verb, key, end, size, *writer)
+        self.db.execute("INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row)
 
     def _remember(self, key: bytes, alive: bool, lease: int = 0) -> None:
         number_if_compared = self.writes + 1 if key in self.compared else 0

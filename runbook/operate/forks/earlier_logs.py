@@ -55,7 +55,7 @@ class LogSearch:
 
     def open_logs(self, disk: Disk, disks: Sequence[HostDisk]) -> list[ChangeLog]:
         """Return the log of a member's ``disk``, after the earlier logs that are needed to reach back to ``since``."""
-        current = _date(ChangeLog(f"the log of {disk.name}", read_events(disk)))
+        current = _date(ChangeLog(f"the log of {disk.name}", read_events(disk, with_managers=True)))
         if not _begins_with_restore(disk) or self._reaches_back(current):
             return [current]
         forks = find_known_forks(self.plan)
@@ -119,7 +119,7 @@ class LogSearch:
             self.problems.append(f"The old data in {directory} could not be read: {why}.")
             return []
         source = f"member://{disk.name}?dir={quote(directory)}"
-        return [_date(ChangeLog(f"the old data on {disk.name}", read_events(disk), source=source))]
+        return [_date(ChangeLog(f"the old data on {disk.name}", read_events(disk, with_managers=True), source=source))]
 
     def _list_stored_logs(self, known: Forks) -> tuple[list[BaseSnapshot], Forks]:
         """Return the bases with a shipped log, the newest first, and the forks including those of the store."""

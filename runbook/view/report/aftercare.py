@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import os
 from collections.abc import Iterator, Mapping
 from shlex import quote
 from typing import Any
@@ -17,7 +18,9 @@ from runbook.base.text import listed, plural, printable
 from runbook.cluster import cluster_api, tools
 from runbook.cluster.cluster_api import clusters_in_findings
 from runbook.comparison.amount import Counted
+from runbook.comparison.count import LossCount
 from runbook.comparison.hazards import names_hazard
+from runbook.comparison.summary import NO_NAMESPACE, OTHER_NAMESPACES
 from runbook.guidance import explanation, own_steps, stakes
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.findings import ROLLBACK_CHECK_IDS
@@ -388,7 +391,29 @@ def format_loss(history: RunHistory, plan: Plan | None) -> list[str]:
         else:
             path = printable(counted.listing_path)
             lines += _format_labelled("", f"the list of objects is on the machine that counted them, in {path}")
-    return lines
+    return [*lines, *Screen.current().commands(_suggest_revert(history, lost.count))]
+
+
+def _suggest_revert(history: RunHistory, count: LossCount) -> list[NextStep]:
+    """Return the command that brings back the lost work of one namespace, if the restore has lost any."""
+    with_lost_work = [
+        namespace
+        for namespace, loss in (count.namespaces or {}).items()
+        if namespace not in (NO_NAMESPACE, OTHER_NAMESPACES) and (loss.created or loss.changed)
+    ]
+    if history.generation.is_rollback or not with_lost_work:
+        return []
+    command = f"runbook revert --plan {_name_plan_file(history)} --run {history.run_id} -n {quote(with_lost_work[0])}"
+    note = "brings the lost work back. To leave out a mistake, add --through MOMENT"
+    return [NextStep(printable(command), note)]
+
+
+def _name_plan_file(history: RunHistory) -> str:
+    """Return the shortest path of the run's plan; a placeholder if it is gone, or is on a colleague's machine."""
+    file = str(history.header.get("plan_file", ""))
+    if not os.path.isfile(file):
+        return "PLAN"
+    return quote(file.removeprefix(f"{os.getcwd()}/"))
 
 
 def _format_labelled(label: str, content: str) -> list[str]:

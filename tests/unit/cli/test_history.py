@@ -32,7 +32,7 @@ def _log(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("runbook.cli.history.enter_lab", lambda _: None)
     monkeypatch.setattr("runbook.cli.history.open_host_disks", lambda *_: contextlib.nullcontext())
     monkeypatch.setattr("runbook.cli.history.read_newest_log", lambda _: SimpleNamespace(name="m1", log=None))
-    monkeypatch.setattr("runbook.operate.forks.earlier_logs.read_events", lambda _: iter(log))
+    monkeypatch.setattr("runbook.operate.forks.earlier_logs.read_events", lambda _, **options: iter(log))
 
 
 def history(*words: str, code: int = 0) -> Result:
@@ -85,3 +85,21 @@ def test_a_time_without_a_zone_is_refused_with_utc_and_local_suggestions() -> No
     with time_zone(BERLIN):
         said = history("--since", "2026-04-09 16:05", code=2).output
     assert ("2026-04-09T16:05:00Z" in said, "2026-04-09T16:05:00+02:00" in said) == (True, True)
+
+
+@pytest.fixture
+def _burst(monkeypatch: pytest.MonkeyPatch, _log: None) -> None:
+    log = [LogEvent(n, True, THEN, "update", f"/registry/secrets/shop/s{n}".encode(), b"", 0) for n in range(20, 32)]
+    monkeypatch.setattr("runbook.operate.forks.earlier_logs.read_events", lambda _, **options: iter(log))
+
+
+@pytest.mark.usefixtures("_burst")
+def test_the_command_for_a_burst_has_the_plan_and_the_namespace() -> None:
+    assert f"runbook revert --plan {PLAN} -n shop --to 19 --through 31\n" in history("-n", "shop").stdout
+
+
+@pytest.mark.usefixtures("_burst")
+@pytest.mark.parametrize("option", ["--all", "--output=json"])
+def test_each_change_of_a_burst_can_still_be_listed(option: str) -> None:
+    listing = history(option).stdout
+    assert all(f"secrets/shop/s{n}" in listing for n in range(20, 32))

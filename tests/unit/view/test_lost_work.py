@@ -1,0 +1,46 @@
+"""The command in a restore's result that brings lost work back."""
+
+import pytest
+
+from runbook.procedures.replay import replay
+from runbook.view.report import aftercare
+from tests.support.journal_lines import HEADER, line, step
+
+CREATED = {"created": 1, "changed": 0, "deleted": 0}
+CHANGED = {"created": 0, "changed": 1, "deleted": 0}
+DELETED = {"created": 0, "changed": 0, "deleted": 1}
+
+
+def list_revert_commands(namespaces, plan_file="/gone/restore.yaml"):
+    totals = {verb: sum(counts[verb] for counts in namespaces.values()) for verb in CREATED}
+    journal = [
+        line("run", 0, **{**HEADER, "plan_file": str(plan_file)}),
+        *(step(1, name, to) for name in ("SwapData", "StartApiServers") for to in ("ACTING", "DONE")),
+        line("loss", 2, **totals, namespaces=namespaces, why=""),
+        line("state", 3, to="complete", **{"from": "outage"}),
+    ]
+    return [row.strip() for row in aftercare.format_loss(replay(journal), None) if "runbook revert" in row]
+
+
+@pytest.mark.parametrize(
+    ("namespaces", "named"),
+    [
+        pytest.param({"ml": CREATED}, ["ml"], id="a new object is lost"),
+        pytest.param({"shop": DELETED, "": CREATED, "ml": CHANGED}, ["ml"], id="the first namespace with lost work"),
+        pytest.param({"shop": DELETED}, [], id="objects have only come back"),
+        pytest.param({}, [], id="nothing has changed"),
+    ],
+)
+def test_the_command_names_a_namespace_that_has_lost_work(namespaces, named):
+    assert [command.split()[-1] for command in list_revert_commands(namespaces)] == named
+
+
+def test_the_command_names_the_plan_and_the_run(tmp_path):
+    (plan := tmp_path / "my plan.yaml").touch()
+    (command,) = list_revert_commands({"ml": CREATED}, plan)
+    assert command == f"runbook revert --plan '{plan}' --run {HEADER['run']} -n ml"
+
+
+def test_a_plan_that_this_machine_lacks_is_a_placeholder():
+    (command,) = list_revert_commands({"ml": CREATED})
+    assert "--plan PLAN " in command
