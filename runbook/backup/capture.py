@@ -79,7 +79,7 @@ class Capture:
         self._link = link
         self._request = request
         self._session: Session | None = None
-        self._is_compressed = False
+        self._is_link_slow = False
         self.size = 0
         """Bytes of the snapshot, once it is saved."""
         self.status = ""
@@ -103,7 +103,7 @@ class Capture:
         target = self._request.target
         text = remote_script.streaming_script(nonce, self._script_arguments(), TAKE)
         if self._request.db_size >= LARGE_FILE_BYTES and not self._link.address.is_local:
-            self._is_compressed = (throughput.measure(self._link) or 0) < FAST_LINK_SPEED
+            self._is_link_slow = (throughput.measure(self._link) or 0) < FAST_LINK_SPEED
         try:
             self._session = Session(
                 self._link,
@@ -212,9 +212,11 @@ class Capture:
             raise self._failure(f"{label}: the connection was lost after {received} of {self.size} bytes", lost=True)
 
     def _blocks(self, session: Session) -> Iterator[bytes]:
-        session.send_script(b"packed\n" if self._is_compressed else b"go\n")
+        # sudo cannot compress encrypted data, and its recordings are often on etcd's disk
+        is_compressed = self._is_link_slow or session.is_encrypted
+        session.send_script(b"packed\n" if is_compressed else b"go\n")
         blocks = session.read_unframed(WAITS.stalled_upload)
-        if self._is_compressed:
+        if is_compressed:
             waiting = bytearray()
             left = self.size
             for piece in wire.unpack(blocks, lambda _: b""):

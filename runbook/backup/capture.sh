@@ -2,7 +2,8 @@
 #
 # Arguments: see Taking._words.
 # shellcheck disable=SC2086 # each of these is a process ID or empty, or the words of a command
-: from prelude.sh frame
+: from cipher.sh cipher
+: from prelude.sh "${cipher_key-}" frame
 
 dir=$1 name=$2 need=$3 limit=$4 beat=$5 stall=$6 utl=$7 bring=$8
 shift 8
@@ -138,6 +139,16 @@ frame saved "$size"
 watch_for true
 read -r go || exit 0
 moved
+# The encryption gets its data through a named pipe, so that the sender below stays a process that can be watched.
+if [ -n "$cipher_key" ]; then
+  mkfifo "$own/sent" || exit 1
+  (
+    exec 9>&-
+    cipher -e <"$own/sent"
+  ) &
+  encrypting=$! begun=$!
+  exec >"$own/sent"
+fi
 packer='cat'
 if [ "$go" = packed ]; then
   for one in 'gzip -1 -c' 'zstd -3 -q -c'; do
@@ -151,5 +162,11 @@ watch_for cat "/proc/$sending/fdinfo/0"
 wait "$sending" || exit 1
 [ "$packer" = cat ] || printf .
 moved
+if [ -n "$cipher_key" ]; then
+  exec >/dev/null
+  watch_for true
+  wait "$encrypting" || exit 1
+  moved
+fi
 # The uploaded tools are still needed to count the objects. After that, runbook closes the connection.
 [ -z "$bring" ] || { watch_for true; read -r _; }

@@ -31,7 +31,7 @@ from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity
 from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import kind_of_place
-from runbook.hosts import remote_command
+from runbook.hosts import remote_command, sudo_records
 from runbook.hosts.address import Address
 from runbook.hosts.commands import read_only_script
 from runbook.hosts.connecting import enter_lab
@@ -132,6 +132,7 @@ class _Saving:
             _find_shortfall(self.backup, sidecar, bundle_failure)
             or Signing.from_plan(self.backup).find_shortfall(self.store.url, sidecar)
             or Destination.from_plan(self.backup).find_shortfall(sidecar)
+            or _find_exposure(self.backup, sidecar)
         )
         self.values["last_run_success"] = int(shortfall is None)
         self._prune()
@@ -270,6 +271,19 @@ def _find_shortfall(backup: Backup, sidecar: Sidecar, bundle_failure: str) -> Re
         facts=f"the snapshot was stored as {sidecar.name}, {how}",
         meaning="a restore on new machines gets the missing files only if another snapshot's bundle has them",
         next=tuple(steps),
+    )
+
+
+def _find_exposure(backup: Backup, sidecar: Sidecar) -> Refused | None:
+    """Return the error for a backup from hosts on which sudo records Secrets unencrypted."""
+    if not (exposed := sudo_records.find_exposed(backup.hosts.nodes)):
+        return None
+    return Refused(
+        f"{sudo_records.describe_exposure(exposed)}; {sudo_records.REMEDY}",
+        reference="sudo-records-secrets",
+        facts=f"the snapshot was stored as {sidecar.name}",
+        meaning="the backup is usable; protect or delete the recordings, which are usually in /var/log/sudo-io",
+        next=(NextStep(snapshot_command("save", backup), "once the problem is fixed"),),
     )
 
 

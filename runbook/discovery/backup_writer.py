@@ -6,10 +6,13 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 from typing import Any
 
+from runbook.base.errors import NextStep, Refused
 from runbook.base.text import listed
 from runbook.discovery import plan_writer
 from runbook.discovery.draft import Draft
+from runbook.discovery.output_file import NO_PLAN
 from runbook.discovery.protection import Protection
+from runbook.hosts import sudo_records
 from runbook.planfile.schema import BACKUP
 from runbook.planfile.writer import Commented, format_document
 from runbook.supervisors.kubeadm.needs import WITH_EXTERNAL_CA
@@ -74,6 +77,18 @@ def _find_external_keys(hosts: Sequence[HostFacts]) -> list[str]:
     authorities = [file for host in hosts if host.certificates for file in host.certificates.files if file.exists]
     roles_with_key = {file.role for file in authorities if file.key not in file.lost}
     return sorted({file.key for file in authorities if file.role not in roles_with_key})
+
+
+def require_no_exposure(draft: Draft, typed_command: str) -> None:
+    """Raise Refused if each backup would leave Secrets in sudo's recordings."""
+    if exposed := sudo_records.find_exposed(draft.to_plan().nodes):
+        raise Refused(
+            f"{sudo_records.describe_exposure(exposed)}; {sudo_records.REMEDY}",
+            reference="sudo-records-secrets",
+            facts=NO_PLAN,
+            meaning="each backup would leave the cluster's Secrets and the keys of its CAs in those recordings",
+            next=(NextStep(typed_command, "once the problem is fixed"),),
+        )
 
 
 def warn_of_external_ca(draft: Draft, hosts: Sequence[HostFacts]) -> None:

@@ -509,6 +509,7 @@ def _render_backup_plan(
     file = request.out or Path("backup.yaml")
     typed_command = _command_with_missing_hosts(draft, request)
     name = shlex.quote(str(file))
+    backup_writer.require_no_exposure(draft, request.command_line())
     backup_writer.warn_of_external_ca(draft, hosts)
     text = backup_writer.render(draft, hosts, __version__, datetime.now(UTC), name, protection)
     try:

@@ -11,7 +11,7 @@
 ``host_key_prompt``   the question about a host that known_hosts does not list
 ``this_machine``      the third transport, which needs no login
 ``sudo``              sudo's question for a password, which ``sudo_passwords`` answers
-``sudo_records``      the sessions that sudo records
+``stream_cipher``     encrypts the data if sudo records it; ``sudo_records`` knows the hosts that cannot
 ``connection``        one connection per host, kept open; a heartbeat monitors it behind a jump host
 ``channel``           the streams of one program, over Fabric or (``ssh_channel``) over ``ssh``
 ``session``           one exec: a script in, framed answers out (``framing``)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import dataclass
 
-MAX_MARK_BYTES = 200
-"""Maximum length of a mark after its nonce, in bytes. Ours have about twenty."""
+MAX_MARK_BYTES = 400
+"""Maximum length of a mark after its nonce, in bytes. Ours have about twenty, or a public key and a socket's path."""
 MAX_UNPAIRED_PIECES = 10_000
 """Maximum number of pieces that wait for the other stream. A host is asked about a hundred questions at once."""
 MAX_STREAM_BYTES = 24 * 1024 * 1024

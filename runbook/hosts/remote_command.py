@@ -136,6 +136,8 @@ def _ask_once(link: Link, commands: Sequence[Command], results: list[Result]) ->
         for command in commands:
             started_at = batch_started_at if command.parallel else time.monotonic()
             frame = session.next_frame(command.timeout + WAITS.command_margin)
+            if remote_script.has_encrypted_answer(command):
+                frame = replace(frame, out=b"".join(session.decrypt([frame.out])))
             result = _result_from_frame(frame, time.monotonic() - started_at, command.timeout)
             # the text of an answer without an exit code must not look like a message from this machine
             results.append(replace(result, out="", err="the host reported no exit code") if result.unknown else result)

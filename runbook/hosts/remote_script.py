@@ -18,6 +18,7 @@ from runbook.base import formats
 from runbook.base.waits import WAITS
 from runbook.hosts.address import Address
 from runbook.hosts.scripts import (
+    CIPHER,
     GUARD,
     KEEP,
     PARALLEL,
@@ -32,12 +33,15 @@ from runbook.hosts.scripts import (
     STEP_HEARTBEAT,
     STEP_RUNNER,
 )
+from runbook.hosts.stream_cipher import public_key
 from runbook.model.step import Command
 from runbook.model.step_output import GAP, KEPT_BYTES, RECENT_BYTES
 from runbook.model.transport import HOST_LOCK_PATH, Claim, FileChunk
 
 TAIL_BYTES = 64 * 1024
 """Bytes of a changing command's output and errors that are sent back. The full output stays on the host."""
+QUERY_KILL_GRACE = 2
+"""Seconds after its time limit at which a read-only command is killed."""
 FLOCK_WAIT = 3
 """Seconds that a start waits for the flock, which another waiting script may hold for a moment."""
 
@@ -107,22 +111,25 @@ def _subshell_script(nonce: str, arguments: Sequence[str], *texts: str, lines: b
     ``texts`` are runbook's own scripts, and lose their comments. ``lines`` contain quoted arguments, and stay
     unchanged.
     """
-    return b"{ (\n" + _body(nonce, arguments, texts, lines) + b") </dev/null || exit\n}\n"
+    return b"{\n" + _prelude(nonce, arguments) + b"(\n" + _body(texts, lines) + b") </dev/null || exit\n}\n"
 
 
 def _data_reading_script(nonce: str, arguments: Sequence[str], *texts: str) -> bytes:
     """Return a script that asks for data, and fails unless it has read all of it: the rest would run as commands."""
-    return b"{ (\n" + _body(nonce, arguments, texts) + b") || exit\n}\n"
+    return b"{\n" + _prelude(nonce, arguments) + b"(\n" + _body(texts) + b") || exit\n}\n"
 
 
 def streaming_script(nonce: str, arguments: Sequence[str], *texts: str) -> bytes:
     """Return a script that reads the data after it. It has its own shell, which ends with it."""
-    return b"{\n" + _body(nonce, arguments, texts) + b"}\n"
+    return b"{\n" + _prelude(nonce, arguments) + _body(texts) + b"}\n"
 
 
-def _body(nonce: str, arguments: Sequence[str], texts: Sequence[str], lines: bytes = b"") -> bytes:
-    script_text = _COMMENTS.sub("", PRELUDE + "".join(texts)).encode()
-    return b"set -- " + quote([nonce, *arguments]) + script_text + lines + b"exit 0\n"
+def _prelude(nonce: str, arguments: Sequence[str]) -> bytes:
+    return b"set -- " + quote([nonce, public_key(), *arguments]) + _COMMENTS.sub("", CIPHER + PRELUDE).encode()
+
+
+def _body(texts: Sequence[str], lines: bytes = b"") -> bytes:
+    return _COMMENTS.sub("", "".join(texts)).encode() + lines + b"exit 0\n"
 
 
 def with_node_check(address: Address, nonce: str, script: bytes) -> bytes:
@@ -140,16 +147,35 @@ def query_script(nonce: str, commands: Sequence[Command]) -> bytes:
 
     The parallel commands at the end of the list run at the same time as the others, which run in turn.
     """
-    lines = [(index, _with_timeout(command, kill_after=2)) for index, command in enumerate(commands)]
+    lines = list(enumerate(commands))
     serial_count = max((index + 1 for index, command in enumerate(commands) if not command.parallel), default=0)
     if serial_count == len(commands) or len(commands) == 1:
-        return _subshell_script(
-            nonce, (), lines=b"".join(b"%s; frame %d $?\n" % (line, index) for index, line in lines)
-        )
-    serial = b"".join(b"%s 5>&- 6>&-; frame %d $?\n" % (line, index) for index, line in lines[:serial_count])
-    parallel = b"".join(b"parallel %d %s |\n" % stage for stage in lines[serial_count:])
+        serial = b"".join(b"%s; frame %d $?\n" % (_serial_query(command), index) for index, command in lines)
+        return _subshell_script(nonce, (), lines=serial)
+    serial = b"".join(
+        b"%s 5>&- 6>&-; frame %d $?\n" % (_serial_query(command), index) for index, command in lines[:serial_count]
+    )
+    parallel = b"".join(
+        b"parallel %d %s |\n" % (index, _with_timeout(command, QUERY_KILL_GRACE))
+        for index, command in lines[serial_count:]
+    )
     pipeline = b"{ %secho >&6; } 6>&1 >&5 |\n%sread -r _ || exit\n" % (serial, parallel)
     return _subshell_script(nonce, (), PARALLEL, lines=pipeline)
+
+
+def has_encrypted_answer(command: Command) -> bool:
+    """Return True if a host whose sudo records encrypts this question's output.
+
+    Encryption waits for the end of the output, which a process that a plan's script has left behind may keep open.
+    """
+    return command.parallel or not command.may_leave_processes
+
+
+def _serial_query(command: Command) -> bytes:
+    line = _with_timeout(command, QUERY_KILL_GRACE)
+    if not has_encrypted_answer(command):
+        return line
+    return b"encrypted %d %s" % (whole_seconds(command.timeout) + 2 * QUERY_KILL_GRACE, line)
 
 
 def bare_script(nonce: str, command: Command) -> bytes:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from io import FileIO
 from types import TracebackType
 from typing import Self
 
 from runbook.base.text import printable
+from runbook.base.untrusted import ParseError
 from runbook.hosts import container_runtime, default_user, remote_script, sudo_records
 from runbook.hosts.address import Address
 from runbook.hosts.channel import Channel
@@ -18,6 +19,7 @@ from runbook.hosts.connection import Link
 from runbook.hosts.framing import StreamSplitter
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.ssh_channel import SshChannel
+from runbook.hosts.stream_cipher import StreamCipher
 from runbook.model.time_limit import describe_limit
 from runbook.model.trouble import HostFailure, HostFailureCause
 
@@ -82,6 +84,7 @@ class Session:
         idle_shell = link.reuse_idle_shell(command if can_resend else "")
         self._command = command
         self._keep_shell = False
+        self._cipher: StreamCipher | None = None
         self._is_reused_shell = bool(idle_shell)
         self._channel = idle_shell or self._open_channel()
 
@@ -108,6 +111,20 @@ class Session:
     def packet_size(self) -> int:
         """The ideal number of bytes for one push."""
         return self._channel.packet_size
+
+    @property
+    def is_encrypted(self) -> bool:
+        """Whether data must be encrypted, because sudo records it. The first frame says so."""
+        return self._cipher is not None
+
+    def start_encrypting(self) -> tuple[bytes, Callable[[bytes], bytes]]:
+        """Return what to send before the data of an upload, and the function that prepares each piece of that data."""
+        return self._cipher.start_encrypting() if self._cipher else (b"", lambda piece: piece)
+
+    def decrypt(self, pieces: Iterable[bytes]) -> Iterator[bytes]:
+        """Yield the output of a command that the script has run with ``encrypted``. Raises HostLost."""
+        with _translate_cipher_errors():
+            yield from self._cipher.decrypt(pieces) if self._cipher else pieces
 
     def send_script(self, script: bytes) -> None:
         """Send the script. The input stays open, because the shell then waits for another script."""
@@ -169,14 +186,29 @@ class Session:
                 raise HostLost("the host stopped answering")
         if frame.name == "other-node":
             raise _wrong_node_error(self._link.address, printable(frame.code))
-        recording, _, endpoint = frame.code.partition(" ")
-        container_runtime.record_endpoint(self._link.address, endpoint)
-        if recording == sudo_records.RECORDED:
-            sudo_records.warn_of_recording(self._link.address)
+        if frame.name == "start":
+            self._note_start(frame.code)
         return frame
 
+    def _note_start(self, code: str) -> None:
+        """Take in what ``scripts/prelude.sh`` says about the shell."""
+        streams, _, endpoint = code.partition(" ")
+        container_runtime.record_endpoint(self._link.address, endpoint)
+        recording, _, host_public_key = streams.partition(":")
+        if recording == "encrypted":
+            with _translate_cipher_errors():
+                self._cipher = StreamCipher(host_public_key)
+        elif recording == "recorded":
+            sudo_records.warn_of_exposure(self._link.address)
+
     def read_unframed(self, timeout: float) -> Iterator[bytes]:
-        """Yield standard output from here to its end, unframed, in blocks. Raises :class:`HostSilent`."""
+        """Yield standard output from here to its end, unframed and decrypted, in blocks. Raises :class:`HostLost`.
+
+        Output on standard error counts as a sign of life, because openssl holds small amounts of data back.
+        """
+        return self.decrypt(self._read_to_end(timeout))
+
+    def _read_to_end(self, timeout: float) -> Iterator[bytes]:
         deadline = time.monotonic() + timeout
         self._link.deadline = deadline + 5
         while (received := self._channel.receive(POLL_INTERVAL)) is not None:
@@ -184,6 +216,7 @@ class Session:
             self._err.feed(err)
             if out:
                 yield out
+            if out or err:
                 deadline = time.monotonic() + timeout
                 self._link.deadline = deadline + 5
             elif time.monotonic() > deadline or self._link.is_heartbeat_lost():
@@ -212,6 +245,14 @@ def _wrong_node_error(address: Address, recorded_node: str) -> Unreachable:
     check = f"that the plan has {address.name}'s own address, and not a virtual IP"
     check += "; to continue with a corrected copy of the plan, type `runbook resume --plan FILE`"
     return Unreachable(address, HostFailure(text, HostFailureCause.OTHER_NODE, check), Retry.NEVER)
+
+
+@contextlib.contextmanager
+def _translate_cipher_errors() -> Iterator[None]:
+    try:
+        yield
+    except ParseError as error:
+        raise HostLost(f"the host's output cannot be decrypted: {error}") from error
 
 
 @contextlib.contextmanager

@@ -1,43 +1,41 @@
-"""The logins whose sessions sudo records. All data passes through sudo's streams, so those records get the Secrets."""
+"""The hosts on which sudo records runbook's sessions, and which cannot encrypt them. Those recordings get Secrets."""
 
 from __future__ import annotations
 
 import threading
+from collections.abc import Iterable
 
 from runbook.base import terminal
+from runbook.base.text import listed
 from runbook.hosts.address import Address
-from runbook.hosts.settings import local_user
+from runbook.model.plan import Node
 
-RECORDED = "recorded"
-"""The code of the frame ``start`` in such a session; see ``scripts/prelude.sh``."""
-DANGER = (
-    "these records contain an unencrypted copy of every snapshot and key that runbook transfers, "
-    "including the cluster's Secrets"
+REMEDY = (
+    "install OpenSSL 1.1.1 or later there; or log in as root, or exempt the login from `log_input` and `log_output` "
+    "in sudoers"
 )
-_RECORDED_USERS: dict[tuple[str, int], str] = {}
-"""By host and port."""
+_EXPOSED_HOSTS: set[tuple[str, int]] = set()
+"""Each with its port."""
 _LOCK = threading.Lock()
 
 
-def warn_of_recording(address: Address) -> None:
-    """Remember a recorded session. Warn once for each user, because a site's hosts have the same rules."""
-    user = local_user() if address.is_local else address.user or "USER"
+def warn_of_exposure(address: Address) -> None:
+    """Remember a session that is recorded unencrypted. Warn only once, because a site's hosts are usually alike."""
     with _LOCK:
-        is_new_user = user not in _RECORDED_USERS.values()
-        _RECORDED_USERS[address.host, address.port or 22] = user
-    if is_new_user:
-        terminal.warn(f"sudo records the sessions of {user} on {address.host}: {DANGER}; {describe_remedy(user)}")
+        is_first = not _EXPOSED_HOSTS
+        _EXPOSED_HOSTS.add((address.host, address.port or 22))
+    if is_first:
+        terminal.warn(f"{describe_exposure([address.host])}; {REMEDY}")
 
 
-def recorded_user(host: str, port: int) -> str:
-    """Return the user whose session was recorded there; "" if none was."""
-    return _RECORDED_USERS.get((host, port), "")
+def find_exposed(nodes: Iterable[Node]) -> list[str]:
+    """Return the names of the nodes on which a session of this process was recorded unencrypted."""
+    return [node.name for node in nodes if (node.host, node.ssh.port or 22) in _EXPOSED_HOSTS]
 
 
-def describe_remedy(user: str) -> str:
-    """Return the exemption. It must come last, because sudo takes the last setting that matches."""
+def describe_exposure(names: Iterable[str]) -> str:
+    """Say what is wrong with these hosts."""
     return (
-        f"on each control plane, add `Defaults:{user} !log_input, !log_output` as the last line in `visudo`, "
-        "remove any LOG_INPUT and LOG_OUTPUT from that user's rules, "
-        "and protect the existing records (usually in /var/log/sudo-io) like a snapshot"
+        f"sudo records runbook's sessions on {listed(list(names))}, and `openssl` is missing or unusable there, "
+        "so the recordings get every Secret and key that runbook transfers"
     )

@@ -329,7 +329,7 @@ class _Sender:
         try:
             if not isinstance(self.source, LocalFile):
                 is_accepting = self._send_chunks(session, self.source.chunks(session.packet_size), "")
-            elif self.uses_ssh and not decompressor:
+            elif self.uses_ssh and not (decompressor or session.is_encrypted):
                 is_accepting = _send_file_directly(session, self.source, resumed_from)
             else:
                 is_accepting = self._send_chunks(session, self.source.chunks(CHUNK_BYTES, resumed_from), decompressor)
@@ -342,7 +342,11 @@ class _Sender:
 
     def _send_chunks(self, session: Session, chunks: Iterator[bytes], decompressor: str) -> bool:
         """Send the chunks to the host. Return False if the script has ended early; its answer has the reason."""
-        for size, data in compression.compress_chunks(chunks, decompressor):
+        header, encrypt = session.start_encrypting()
+        if header and not session.send_data(header, WAITS.stalled_upload):
+            return False
+        for size, chunk in compression.compress_chunks(chunks, decompressor):
+            data = encrypt(chunk)
             for offset in range(0, len(data), session.packet_size):
                 self.link.deadline = time.monotonic() + 3 * WAITS.stalled_upload
                 if not session.send_data(data[offset : offset + session.packet_size], WAITS.stalled_upload):

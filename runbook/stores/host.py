@@ -222,10 +222,12 @@ class HostStore(Store):
             session.next_frame(WAITS.shell_start)
             frame = session.next_frame(WAITS.shell_start)
             if frame.name == "go":
+                header, encrypt = session.start_encrypting()
+                self._send_piece(session, header)
                 for piece in pieces:
                     digest.update(piece)
                     size += len(piece)
-                    if not self._send_piece(session, piece):
+                    if not self._send_piece(session, encrypt(piece)):
                         break
                 session.close_input()
                 frame = session.next_frame(COMMAND_TIMEOUT + size / MIN_DISK_SPEED)

@@ -1,6 +1,7 @@
 # Writes the data that follows the script into a temporary file in a store's directory.
 #
 # Arguments: directory, file name. name_file.sh completes the file.
+: from cipher.sh decrypted
 : from prelude.sh "${nonce-}" frame
 
 dir=$1 name=$2
@@ -16,7 +17,7 @@ trap 'exit 1' HUP INT TERM PIPE
 exec 8<"$part"
 flock 8
 frame go 0
-cat >"$part" || { frame failed 0; exit 0; }
+decrypted cat >"$part" || { frame failed 0; exit 0; }
 sync -d "$part" 2>/dev/null || sync
 # The end of the data may also mean that the sender died. Only a sender that reads this answer has sent everything.
 frame got "$(stat -c %s "$part")"

@@ -1,7 +1,6 @@
 """What surrounds a cluster: an audited sudo, and Cluster API."""
 
 import json
-import re
 
 import pytest
 import yaml
@@ -14,7 +13,6 @@ from tests.lab.kit import LabResponder
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 PAUSE, RESUME = (ClusterApiCluster("eu", "prod").pause_command(paused=paused) for paused in (True, False))
-EXEMPTION = re.compile(r"`(Defaults:.*?)`")
 
 
 def test_a_restore_and_a_repair_work_on_an_audited_host_of_cluster_api(fresh_lab, tmp_path):
@@ -31,10 +29,8 @@ def test_a_restore_and_a_repair_work_on_an_audited_host_of_cluster_api(fresh_lab
     sh(lab, "m1", "echo Defaults log_input, log_output >> /etc/sudoers")
     done = responder.runbook("preview", "--check", responder.plan, "--output=json")
     advice = {one["check"]: one["do"] for one in json.loads(done.stdout)["findings"]}
-    (exemption,) = EXEMPTION.findall(done.stderr)
-    assert exemption in advice["SudoRecords"]
+    assert "sudo records" not in done.stderr
     assert PAUSE in advice["ClusterApiRestore"]
-    sh(lab, "m1", "cat >> /etc/sudoers; rm -r /var/log/sudo-io", f"{exemption}\n".encode())
 
     def last_tasks():
         return [one["command"] for one in responder.status()["follow_up"] if one.get("id") == "resume-cluster-api"]
@@ -44,8 +40,6 @@ def test_a_restore_and_a_repair_work_on_an_audited_host_of_cluster_api(fresh_lab
     assert RESUME in responder.runbook("resume").stdout
     done = responder.runbook("rollback", "--discard-writes")
     assert (PAUSE in done.stderr, RESUME in done.stdout, last_tasks()) == (True, True, [RESUME])
-    assert not EXEMPTION.search(done.stderr)
-    sh(lab, "m1", "test ! -e /var/log/sudo-io")
 
     plan = yaml.safe_load(responder.plan.read_text()) | {"kind": "EtcdRepair"}
     del plan["spec"]["snapshot"]

@@ -42,7 +42,8 @@ class ShellHost:
         return Result(done.returncode, done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace"))
 
     def _output(self, words):
-        text = f"{{ frame() {{ :; }}; set -- {shlex.join(words)}\n{SEND_SCRIPT.replace('read -r _', ':')}\nexit; }}\n"
+        functions = 'frame() { :; }; encrypted() { shift; "$@"; }'
+        text = f"{{ {functions}; set -- {shlex.join(words)}\n{SEND_SCRIPT.replace('read -r _', ':')}\nexit; }}\n"
         out = self._run(["sh"], text.encode()).stdout
         if self.cuts and len(out) > self.cuts[0]:
             out = out[: self.cuts.pop(0)]

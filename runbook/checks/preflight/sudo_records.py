@@ -14,19 +14,16 @@ from runbook.model.step import RunInputs
 class SudoRecords(Check, id="SudoRecords"):
     """The cluster's Secrets do not end up in sudo's session logs."""
 
-    advice = "Exempt the login from `log_input` and `log_output`, or log in as root."
+    advice = "Install OpenSSL 1.1.1 or later on the host, so that it can encrypt what sudo records."
     severity = Severity.WARNS
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Warn of the nodes on which sudo records sessions.
+        """Warn of the nodes on which sudo records sessions, and which cannot encrypt them.
 
         The sessions of the other checks have shown that. Workers get no data, so they do not count.
         """
-        users = {
-            node.name: user for node in plan.nodes if (user := sudo_records.recorded_user(node.host, node.ssh.port))
-        }
-        for name, user in users.items():
-            saw = f"sudo records the sessions of {user}: {sudo_records.DANGER}"
-            yield self.warns(name, saw, sudo_records.describe_remedy(user))
-        if not users:
-            yield self.ok("", "runbook saw no sign that sudo records its sessions")
+        exposed = sudo_records.find_exposed(plan.nodes)
+        for name in exposed:
+            yield self.warns(name, sudo_records.describe_exposure([name]), sudo_records.REMEDY)
+        if not exposed:
+            yield self.ok("", "runbook saw no sign that sudo records unencrypted data")

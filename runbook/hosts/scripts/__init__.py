@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from runbook.base.shell import load
 
+CIPHER = load(__file__, "CIPHER")
 PARALLEL = load(__file__, "PARALLEL")
 PRELUDE = load(__file__, "PRELUDE")
 GUARD = load(__file__, "GUARD")

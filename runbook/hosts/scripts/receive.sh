@@ -4,8 +4,9 @@
 # shellcheck disable=SC2015 # without a complete record, there must be none
 # shellcheck disable=SC2016 # `feed` is a script for another shell
 # shellcheck disable=SC2094 # `feed` only looks at the size of the part
+: from cipher.sh decrypted
 : from guard.sh "${dir-}" answer await_flock busy claim enter fsync intend owned record report
-: from prelude.sh "${nonce-}" frame
+: from prelude.sh "${cipher_key-}" "${nonce-}" frame
 : from remote_script.py "${continues-}" "${counted-}" "${unpackers-}" "${wait-}"
 
 key=$1 intent=$2 dest=$3 size=$4 sha=$5 mode=$6 from=$7 limit=$8 stall=$9
@@ -82,7 +83,10 @@ elif [ -n "$counted" ]; then
   trap '[ "$got" = "$size" ] || exit 1' EXIT
   got=
   frame go 0
-  /bin/sh -c "$feed" sh "$part" "$stall" "$size" head -c "$size" >"$part"
+  # Encrypted data has a header of 16 bytes.
+  coming=$size
+  [ -z "$cipher_key" ] || coming=$((size + 16))
+  decrypted /bin/sh -c "$feed" sh "$part" "$stall" "$size" head -c "$coming" >"$part"
 else
   [ ! -f "$part" ] || had=$(stat -c %s "$part")
   [ "$had" -lt "$size" ] || { rm -f "$part"; had=0; }
@@ -92,9 +96,9 @@ else
   frame go "$had${unpack:+ $unpack}"
   if [ -n "$unpack" ]; then
     # The last cat tells a full disk from data that ends too early: the unpacker has one exit code for both.
-    /bin/sh -c "$feed" sh "$part" "$stall" "$size" cat | "$unpack" -dc 2>/dev/null | cat >>"$part"
+    decrypted /bin/sh -c "$feed" sh "$part" "$stall" "$size" cat | "$unpack" -dc 2>/dev/null | cat >>"$part"
   else
-    /bin/sh -c "$feed" sh "$part" "$stall" "$size" cat >>"$part"
+    decrypted /bin/sh -c "$feed" sh "$part" "$stall" "$size" cat >>"$part"
   fi
 fi
 fed=$?

@@ -306,8 +306,9 @@ def _write(block: bytes, out: IO[bytes]) -> None:
 
 
 def script_output(link: Link, script: str, arguments: Sequence[str]) -> Generator[bytes, None, None]:
-    """Yield blocks of output. The script first sends one frame, and waits for a line. Raises SourceError.
+    """Yield blocks of output. Raises SourceError.
 
+    The script first sends one frame, and waits for a line. It then runs one command with ``encrypted``.
     A lost connection may look like the end, so the data itself must show that it is complete.
     """
     nonce = new_nonce()

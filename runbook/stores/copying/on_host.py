@@ -60,18 +60,19 @@ class Output:
     def __init__(self, packer: str, known: str) -> None:
         self.packer = packer.split()
         self.known = set(known.split())
-        self.last_write_at = time.monotonic()
+        self.last_tick_at = time.monotonic()
 
     def write(self, data: bytes) -> None:
         """Send bytes as they are."""
         sys.stdout.buffer.write(data)
         sys.stdout.buffer.flush()
-        self.last_write_at = time.monotonic()
+        self.tick()
 
     def tick(self) -> None:
-        """Show that the work goes on."""
-        if time.monotonic() > self.last_write_at + 2:
-            self.write(b"\n")
+        """Show that the work goes on. Standard output would not do, because its encryption holds data back."""
+        if time.monotonic() > self.last_tick_at + 2:
+            print(file=sys.stderr, flush=True)
+            self.last_tick_at = time.monotonic()
 
     def write_compressed(self, data: bytes) -> None:
         """Send data compressed."""

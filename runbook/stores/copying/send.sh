@@ -6,6 +6,7 @@
 #   range PATH FIRST END    any bytes of a file, in one piece
 #   snapshot HOST:PORT CA CERTIFICATE KEY
 #   a task of on_host.py
+: from cipher.sh encrypted
 : from prelude.sh frame
 
 program=$1 order=$2 known=$3 task=$4
@@ -46,7 +47,7 @@ unknown_blocks() {
     end=$((at + 1048576 < end_byte ? at + 1048576 : end_byte))
     sum=$(range "$block_file" "$at" "$end" | sha256sum | cut -c 1-32)
     case $known in
-      *"${sum:-none}"*) printf '=%s' "$sum" ;;
+      *"${sum:-none}"*) printf '=%s' "$sum"; echo >&2 ;; # a sign of life
       *)
         [ "$(range "$block_file" "$at" "$end" | wc -c)" -eq "$((end - at))" ] || break
         range "$block_file" "$at" "$end" | $packer ;;
@@ -80,16 +81,20 @@ blobs() {
   awk -F '"' '{ for (i = 2; i < NF; i++) if ($i == "blob") print $(i + 2) }'
 }
 
-case $task in
-  range) range "$@" | pack ;;
-  file)
-    if [ -n "$program" ]; then
-      in_python "$@"
-    elif [ -n "$known" ] && [ -n "$packer" ]; then
-      unknown_blocks "$@"
-    else
-      range "$@" | pack
-    fi ;;
-  snapshot) snapshot "$@" | blobs | decode | if [ -n "$program" ]; then in_python; else pack; fi ;;
-  *) if [ -n "$program" ]; then in_python "$@"; else printf '?'; fi ;;
-esac
+send() {
+  case $task in
+    range) range "$@" | pack ;;
+    file)
+      if [ -n "$program" ]; then
+        in_python "$@"
+      elif [ -n "$known" ] && [ -n "$packer" ]; then
+        unknown_blocks "$@"
+      else
+        range "$@" | pack
+      fi ;;
+    snapshot) snapshot "$@" | blobs | decode | if [ -n "$program" ]; then in_python; else pack; fi ;;
+    *) if [ -n "$program" ]; then in_python "$@"; else printf '?'; fi ;;
+  esac
+}
+
+encrypted "" send "$@"

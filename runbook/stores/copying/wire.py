@@ -1,8 +1,8 @@
 """Read what ``send.sh`` sends: a sequence of items, each known by its first byte.
 
-An item is a frame of zstd or gzip; ``=`` and the checksum of a block that we have; or a newline, as a sign of life. The
-last item is ``.`` for the end, ``!`` and a line for an error, ``?`` for a host without Python, or ``r`` and plain data
-from a host that cannot compress.
+An item is a frame of zstd or gzip, or ``=`` and the checksum of a block that we have. The last item is ``.`` for the
+end, ``!`` and a line for an error, ``?`` for a host without Python, or ``r`` and plain data from a host that cannot
+compress.
 """
 
 from __future__ import annotations
@@ -59,8 +59,6 @@ def unpack(pieces: Iterable[bytes], get_block: Callable[[str], bytes]) -> Iterat
             yield from _unpack_frame(source, zlib.decompressobj(wbits=31))
         elif kind == b"=":
             yield get_block(source.take(33)[1:].decode("ascii", "replace"))
-        elif kind == b"\n":
-            source.take(1)
         elif kind == b"r":
             yield bytes(source.buffer[1:])
             yield from source.pieces
