@@ -117,6 +117,8 @@ def test_backups_a_restore_and_a_rollback_leave_no_secret_in_the_recordings(make
         assert site.get_secret(node.name, "followed") == site.values["followed"]
     site.type("rollback", "--discard-writes")
     assert site.get_secret("m1", "lost") == site.values["lost"]
+    (journal,) = site.responder.home.glob("state/runs/*/journal.jsonl")
+    assert "cannot read" not in journal.read_text()  # two disks out of three would do for the rollback
     assert site.find_leaks() == set()
     assert any(b"snapshot save" in recording for recording in site.read_recordings())
 

@@ -24,10 +24,11 @@ agree_on_key() {
 cipher() {
   cipher_direction=$1
   cipher_seconds=${2-}
-  {
+  # With braces instead of this subshell, bash 5.2 crashes if it has read the script from its standard input.
+  (
     printf '%s\n' "$cipher_key" | ${cipher_seconds:+timeout "$cipher_seconds"} \
       openssl enc "$cipher_direction" -aes-256-ctr -pbkdf2 -iter 1 -md sha256 -pass fd:3 3<&0 <&4 4<&-
-  } 4<&0
+  ) 4<&0
 }
 
 # Runs a command, and encrypts its output if there is a key. The exit code is the command's, unless openssl has failed.

@@ -20,6 +20,7 @@ from runbook.model.step import Command
 from runbook.model.transport import Claim
 from runbook.stores.copying.host_files import HostFiles
 
+pytestmark = pytest.mark.slow
 SECRET = b"the-value-of-a-secret"
 RECORDING_SUDO = """
 mkfifo "$HOME/in.$$" "$HOME/out.$$"
@@ -63,13 +64,14 @@ class RecordedHost:
         return upload.deliver(self.link, delivery, source, threading.Event())
 
 
-@pytest.fixture
-def host(tmp_path, monkeypatch):
+@pytest.fixture(params=["/bin/sh", "bash --posix"], ids=["sh", "bash"])
+def host(request, tmp_path, monkeypatch):
     (tmp_path / "sudo").symlink_to(shutil.which("sh"))
     environment = {"HOME": str(tmp_path), "PATH": f"{tmp_path}:{os.environ['PATH']}"}
     link = Link(Address("m1", "m1"))
 
     def start(command):
+        command = command.replace('/bin/sh "$@"', f'{request.param} "$@"')
         return SshChannel(
             [str(tmp_path / "sudo"), "-c", RECORDING_SUDO, "sudo", command], environment, link.kill_on_drop
         )
