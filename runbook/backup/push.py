@@ -13,6 +13,7 @@ from typing import TypeVar
 
 from runbook.backup import metrics, restorable, verify
 from runbook.backup.arguments import SnapshotRequest, StoreArgument, Tell, translate_errors
+from runbook.backup.earlier_snapshots import EarlierSnapshots
 from runbook.backup.origin import SnapshotOrigin
 from runbook.backup.plain_snapshots import Destination
 from runbook.backup.pruning import Pruner
@@ -46,7 +47,7 @@ class PushResult:
     warnings: list[str]
     is_stale: bool
     shortfall: Refused | None
-    """The error to end with, because the stored snapshot lacks a protection."""
+    """The error to end with, because the stored snapshot lacks a protection, or the store cannot be listed."""
 
 
 def push(
@@ -68,9 +69,8 @@ def push(
     with translate_errors([store_argument.command_line("list")]):
         _retry_if_full(store_argument, tell, store_argument.store.require_writable)
         warnings = store_argument.store.covering_disks()
-        contents = catalogue.read(store_argument.store, datetime.now(UTC))
-    destination.require_no_new_leak(contents)
-    baseline = Baseline(new_cluster=True) if new_cluster else Baseline.from_catalogue(contents, name)
+        earlier = EarlierSnapshots.read(destination, lambda: catalogue.read(store_argument.store, datetime.now(UTC)))
+    baseline = earlier.build_baseline(new_cluster=new_cluster)
     with _open_verified(file, tell) as (path, proof):
         for warning in proof.warnings:
             tell(f"warning: {warning}")
@@ -104,11 +104,15 @@ def push(
     if backup and backup.bundle:
         warnings.append("a pushed snapshot has no bundle: `snapshot save` stores one")
     # An old snapshot that is good says nothing about the cluster as it is now, so it does not end the alert.
-    if backup and (sidecar.suspect or new_cluster or not contents.suspects(name, sidecar.taken_at)):
+    if backup and (sidecar.suspect or new_cluster or not earlier.contents.suspects(name, sidecar.taken_at)):
         warnings += metrics.record(backup, {"suspect": float(bool(sidecar.suspect))})
     if backup and backup.metrics and _is_newest_good(sidecar, baseline):
         warnings += metrics.record(backup, _measure_newest(store_argument.store, sidecar, name))
-    shortfall = signing.find_shortfall(store_argument.store.url, sidecar) or destination.find_shortfall(sidecar)
+    shortfall = (
+        earlier.find_shortfall(sidecar)
+        or signing.find_shortfall(store_argument.store.url, sidecar)
+        or destination.find_shortfall(sidecar)
+    )
     return PushResult(sidecar, list(dict.fromkeys(warnings)), bool(stale_warning), shortfall)
 
 

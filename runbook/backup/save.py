@@ -15,6 +15,7 @@ from typing import NamedTuple
 from runbook.backup import bundling, metrics, pruning, restorable
 from runbook.backup.capture import Capture, CaptureRequest, DamagedSnapshot
 from runbook.backup.differing_members import LISTING_TIMEOUT
+from runbook.backup.earlier_snapshots import EarlierSnapshots
 from runbook.backup.etcd_tools import LocalTool, read_uploads
 from runbook.backup.inspection import Inspection
 from runbook.backup.member_choice import ChosenMember, choose, snapshot_command, targets
@@ -105,6 +106,7 @@ class _Saving:
         self.pruned: list[str] = []
         self._hosts_time: datetime | None = None
         self._may_prune = True
+        self._earlier = EarlierSnapshots(Destination.from_plan(backup), catalogue.Catalogue(()))
 
     @cached_property
     def store(self) -> Store:
@@ -129,7 +131,8 @@ class _Saving:
             sidecar, bundle_failure = self._store_snapshot()
         self.values |= _success_metrics(sidecar, time.monotonic() - self.began)
         shortfall = (
-            _find_shortfall(self.backup, sidecar, bundle_failure)
+            self._earlier.find_shortfall(sidecar)
+            or _find_shortfall(self.backup, sidecar, bundle_failure)
             or Signing.from_plan(self.backup).find_shortfall(self.store.url, sidecar)
             or Destination.from_plan(self.backup).find_shortfall(sidecar)
             or _find_exposure(self.backup, sidecar)
@@ -143,8 +146,13 @@ class _Saving:
     def _store_snapshot(self) -> tuple[Sidecar, str]:
         """Return the sidecar, and why the bundle has failed. The store is tried before any host does work."""
         uploads = read_uploads(self.backup.hosts)
-        contents, stored = self._read_store()
-        Destination.from_plan(self.backup).require_no_new_leak(contents)
+        self._earlier = EarlierSnapshots.read(Destination.from_plan(self.backup), self.pruner.read_catalogue)
+        contents = self._earlier.contents
+        if self._earlier.trouble:
+            self._may_prune = False
+            stored = restorable.RestorePoint()
+        else:
+            stored = self._measure_restore_point(contents)
         try:
             self.store.require_writable()
         except StoreTrouble as error:
@@ -152,9 +160,7 @@ class _Saving:
                 self._release_if_agreed(self._choose(datetime.now(UTC)))
             raise
         self.warnings += self.store.covering_disks()
-        baseline = (
-            Baseline(new_cluster=True) if self.new_cluster else Baseline.from_catalogue(contents, self.backup.name)
-        )
+        baseline = self._earlier.build_baseline(new_cluster=self.new_cluster)
         at = datetime.now(UTC)
         chosen = self._choose(at)
         damaged: list[DamagedSnapshot] = []
@@ -183,11 +189,10 @@ class _Saving:
             self._release_if_agreed(chosen)
         return sidecar, bundle_failure
 
-    def _read_store(self) -> tuple[catalogue.Catalogue, restorable.RestorePoint]:
-        contents = self.pruner.read_catalogue()
+    def _measure_restore_point(self, contents: catalogue.Catalogue) -> restorable.RestorePoint:
         stored = restorable.find_restore_point(self.store, contents, self.backup.name, self.read_back)
         self.values["restorable_timestamp_seconds"] = stored.at
-        return contents, stored
+        return stored
 
     def _choose(self, at: datetime) -> ChosenMember:
         enter_lab(self.backup.hosts)
@@ -245,7 +250,9 @@ class _Saving:
     def _prune(self) -> None:
         contents = None
         with contextlib.suppress(StoreTrouble):  # the pruner tries again, and warns
-            contents, _ = self._read_store()
+            listed = self.pruner.read_catalogue()
+            self._measure_restore_point(listed)
+            contents = listed
         if not self._may_prune:
             return
         metrics.record(self.backup, self.values)  # a long prune may outlast the service's deadline

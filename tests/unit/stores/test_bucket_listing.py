@@ -5,6 +5,8 @@ import pytest
 from runbook.stores import bucket_listing
 from runbook.stores.base import UNLISTABLE, StoreTrouble
 from tests.support.mock_store import page_without_tokens, running_mock_store
+from tests.support.objects import run_command
+from tests.support.store import PUBLIC, SAMPLE
 
 PAGE = 4
 
@@ -70,3 +72,16 @@ def test_a_name_that_cannot_be_listed_is_named(mock, scheme, name):
         mock.open(scheme).entries()
     assert caught.value.reason == UNLISTABLE
     assert f"p/{name}" in caught.value.what
+
+
+@pytest.mark.parametrize(
+    ("options", "snapshots"),
+    [
+        pytest.param([f"--recipient={PUBLIC}"], 1, id="an encrypted snapshot is stored"),
+        pytest.param([], 0, id="a plain snapshot might follow encrypted ones"),
+    ],
+)
+def test_backups_go_on_in_a_bucket_that_cannot_be_listed(mock, options, snapshots):
+    fill(mock, ["/notes.txt"])
+    run_command("push", SAMPLE, "s3://bucket/p", "--name=prod", f"--endpoint={mock.endpoint}", *options, code=3)
+    assert sum(name.endswith(".json") for name in mock.files) == snapshots
