@@ -170,7 +170,8 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
 
 def build_store_location(store: Values) -> StoreLocation:
     """Build ``spec.store`` from checked values."""
-    return StoreLocation(**{"url": ""} | {_STORE_FIELD_BY_KEY[key]: value for key, value in store.items()})
+    given = {name: store[key] for key, name in _STORE_FIELD_BY_KEY.items() if key in store}
+    return StoreLocation(**{"url": ""} | given)
 
 
 def store_as_plan_values(store: StoreLocation) -> dict[str, str]:

@@ -70,7 +70,7 @@ def test_the_wheel_has_the_expected_metadata_and_entry_point(wheel: zipfile.ZipF
     assert (said["Name"], said["Version"], said["License-Expression"]) == ("etcd-runbook", __version__, "MIT")
     always = [line for line in said.get_all("Requires-Dist", []) if "extra ==" not in line]
     assert len(always) == len(PROJECT["dependencies"])
-    assert said.get_all("Provides-Extra") == ["aws"]
+    assert said.get_all("Provides-Extra") is None
     pythons = {str(c).rpartition(" ")[2] for c in said.get_all("Classifier", []) if ":: Python :: 3." in str(c)}
     assert pythons == {"3.11", "3.12", "3.13", "3.14"}
     assert (said["Requires-Python"], said["Keywords"].split(",")[0]) == (">=3.11", "etcd")
