@@ -129,6 +129,11 @@ def _ask_once(link: Link, commands: Sequence[Command], results: list[Result]) ->
     script_nonce = new_nonce()
     max_bytes = MAX_LARGE_OUTPUT_BYTES if any(command.large_output for command in commands) else MAX_OUTPUT_BYTES
     with Session(link, remote_script.shell_command(link.address.uses_sudo), script_nonce, max_bytes) as session:
+        if any(command.input for command in commands):
+            # Only the answer to a first script says whether sudo records the input, and with which key to encrypt it.
+            session.send_script(remote_script.query_script(script_nonce, []))
+            session.next_frame(_shell_start_limit(link))
+            commands = [_with_encrypted_input(session, command) for command in commands]
         script = remote_script.query_script(script_nonce, [_with_locations(link, query) for query in commands])
         session.send_script(remote_script.with_node_check(link.address, script_nonce, script))
         session.next_frame(_shell_start_limit(link))
@@ -146,6 +151,13 @@ def _ask_once(link: Link, commands: Sequence[Command], results: list[Result]) ->
         has_timed_out = any(result.code in TIMEOUT_CODES for result in results)
         if not (may_leave_processes or has_timed_out):
             session.keep_shell_open()
+
+
+def _with_encrypted_input(session: Session, command: Command) -> Command:
+    if not command.input:
+        return command
+    header, encrypt = session.start_encrypting()
+    return replace(command, input=header + encrypt(command.input))
 
 
 def _shell_start_limit(link: Link) -> float:

@@ -9,6 +9,7 @@ exits too, because the failure would otherwise go unnoticed.
 
 from __future__ import annotations
 
+import base64
 import math
 import re
 import shlex
@@ -173,9 +174,12 @@ def has_encrypted_answer(command: Command) -> bool:
 
 def _serial_query(command: Command) -> bytes:
     line = _with_timeout(command, QUERY_KILL_GRACE)
-    if not has_encrypted_answer(command):
+    if has_encrypted_answer(command):
+        line = b"encrypted %d %s" % (whole_seconds(command.timeout) + 2 * QUERY_KILL_GRACE, line)
+    if not command.input:
         return line
-    return b"encrypted %d %s" % (whole_seconds(command.timeout) + 2 * QUERY_KILL_GRACE, line)
+    # printf is built into the shell, so the input is in no process's arguments, and has no limit on its length.
+    return b"printf %%s %s | decrypted base64 -d | %s" % (base64.b64encode(command.input), line)
 
 
 def bare_script(nonce: str, command: Command) -> bytes:
@@ -186,9 +190,7 @@ def bare_script(nonce: str, command: Command) -> bytes:
 
 
 def _with_timeout(command: Command, kill_after: int) -> bytes:
-    line = quote(["timeout", "-k", str(kill_after), str(whole_seconds(command.timeout)), *_program_words(command)])
-    # printf is built into the shell, so the input is in no process's arguments, and has no limit on its length.
-    return b"printf %s " + quote([command.input]) + b" | " + line if command.input else line
+    return quote(["timeout", "-k", str(kill_after), str(whole_seconds(command.timeout)), *_program_words(command)])
 
 
 def _program_words(command: Command) -> tuple[str, ...]:

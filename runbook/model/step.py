@@ -146,8 +146,8 @@ class Command:
     """Of questions with the same text here, one host's answer counts for all; see ``runbook.model.sequels``."""
     environment: tuple[str, ...] = ()
     """Variables for a command on a host, each as ``NAME=VALUE``. No journal shows them, so they hold only settings."""
-    input: str = field(default="", repr=False)
-    """The standard input of a question that is not ``parallel``. No log and no list of processes shows it."""
+    input: bytes = field(default=b"", repr=False)
+    """The standard input of a question that is not ``parallel``. No log, recording or list of processes has it."""
     directory: str = "."
     """Where a command on the responder's machine starts. No digest covers it."""
     on_output: Callable[[str], object] | None = field(default=None, compare=False, repr=False)

@@ -1,11 +1,11 @@
 # Gives kubectl the Kubernetes objects that arrive on the standard input, and writes no file.
 #
-# The input has one object on each line, and is compressed and then encoded in base64. Arguments: how many kubectl run at
+# The input has one object on each line, and is compressed. Arguments: how many kubectl run at
 # once, and kubectl with its verb and flags. Only a single kubectl passes its exit code on.
 
 lanes=$1
 shift
-objects=$(cat) || exit
+objects=$(base64) || exit
 unpack() { printf '%s' "$objects" | base64 -d | gzip -dc; }
 if [ "$lanes" = 1 ]; then
   unpack | "$@" -f -

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import gzip
 import json
 from collections.abc import Iterator, Mapping, Sequence
@@ -87,7 +86,7 @@ def _feed(target: Target, objects: Sequence[str], lanes: int, *words: str) -> Co
     timeout = target.plan.timeouts.restore
     command = script(FEED, str(lanes), *cluster_objects.kubectl(target), *words, timeout=timeout, changes=False)
     packed = gzip.compress("".join(f"{text}\n" for text in objects).encode(), 1, mtime=0)
-    return replace(command, large_output=True, secret_output=True, input=base64.b64encode(packed).decode())
+    return replace(command, large_output=True, secret_output=True, input=packed)
 
 
 def _find_refused(

@@ -1,5 +1,6 @@
 """Data that passes through a recording sudo arrives whole, and is not in the recording. The host is a local shell."""
 
+import base64
 import hashlib
 import os
 import shutil
@@ -159,3 +160,10 @@ def test_an_invalid_public_key_of_a_host_loses_that_host(host):
     result = host.ask("true")
     assert result.unknown
     assert "public key is invalid" in result.err
+
+
+def test_the_input_of_a_question_is_encrypted_and_may_be_longer_than_any_argument(host):
+    content = SECRET * 10_000
+    assert host.ask("sha256sum", input=content).out.split()[0] == hashlib.sha256(content).hexdigest()
+    assert base64.b64encode(SECRET) not in host.recording
+    assert SECRET not in host.recording

@@ -3,19 +3,16 @@
 import copy
 import io
 import json
-import subprocess
 
 import pytest
 from click.testing import CliRunner
 
 from runbook.base.errors import NoSuchState, NotFound, Refused, UsageError
 from runbook.cli.main import cli
-from runbook.hosts import remote_script
 from runbook.members.recovery import moment
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import with_until
-from runbook.model.step import Command
 from runbook.operate.undelete import deleted_objects
 from runbook.planfile.load import PlanErrors
 from runbook.undelete import note_ids, parcel, updates
@@ -330,12 +327,6 @@ def test_the_end_of_a_mistake_is_rounded_up(until, revision):
 )
 def test_a_source_gets_another_moment(source, expected):
     assert with_until(source, "7") == expected
-
-
-def test_the_input_of_a_question_may_be_longer_than_any_argument():
-    question = Command(("wc", "-c"), changes=False, input="it's" * 100_000)
-    script = remote_script.query_script("nonce", [question])
-    assert b"400000" in subprocess.run(["sh"], input=script, capture_output=True, check=True).stdout
 
 
 @pytest.mark.parametrize(
