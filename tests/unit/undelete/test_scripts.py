@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from runbook.undelete import cluster_objects, parcel, undoing
+from runbook.undelete import cluster_objects, parcel, rehearsal, undoing
 from runbook.undelete.work import creation_list
 from tests.support.deleted_shop import SHOP, WEB, item_names, make_object, pack_parcel, seen
 from tests.support.held_back_objects import held_back
@@ -168,3 +168,12 @@ def test_the_undo_names_an_object_whose_record_may_be_lost(tmp_path, fate):
     assert (str(item.id) in undoing.describe_objection(beside(new))) == (fate != "overtaken")
     assert not undoing.remaining(beside(new))
     assert undoing.describe_objection(beside()) == undoing.describe_objection(beside(WEB)) == ""
+
+
+@pytest.mark.parametrize("lanes", [pytest.param("1", id="one kubectl"), pytest.param("3", id="several")])
+def test_the_feed_script_gives_each_object_to_kubectl_once(lanes):
+    objects = [f"object-{number}" for number in range(10)]
+    packed = gzip.compress("".join(f"{name}\n" for name in objects).encode())
+    words = ["sh", "-c", rehearsal.FEED, "x", lanes, "sh", "-c", "cat"]
+    printed = subprocess.run(words, input=packed, capture_output=True, check=True).stdout
+    assert sorted(printed.decode().split()) == objects
