@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
 from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.base.yaml_edit import edit_yaml
+from runbook.model.hosts_in_text import replace_hosts
 from runbook.model.network_address import host_and_port, is_self_url
 
 _TOKEN_FLAGS = ("service-account-issuer", "api-audiences")
@@ -40,10 +40,7 @@ class AddressChange:
 
     def edit_text(self, text: str) -> str:
         """Replace all old addresses at once, because hosts may have exchanged theirs."""
-        if not self.addresses:
-            return text
-        patterns = (rf"(?<!:){re.escape(old)}(?!:)" if ":" in old else re.escape(old) for old in self.addresses)
-        return re.sub(rf"(?<![\w.])(?:{'|'.join(patterns)})(?!\.?\w)", lambda old: self.addresses[old[0]], text)
+        return replace_hosts(text, self.addresses)
 
     def edit_hosts_file(self, text: str) -> str:
         """Edit /etc/hosts, which may have been brought up to date before the run."""
