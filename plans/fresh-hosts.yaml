@@ -31,6 +31,7 @@ spec:
           emptyDirs: []
           hostAliases: []
           probes: []
+          fields: [container.resources]
       quotaBackendBytes: 0              # etcd's quota on the new machines; 0 keeps the quota of the manifest
       files:                            # all of the bundle's files, except kubeadm's four manifests
         - /etc/kubernetes/pki/ca.crt

@@ -185,8 +185,10 @@ class Executor:
         self.known_not_done.remember(step, [host for host in not_done if host in self.idle_hosts])
         not_ready_yet = {host: ready_probes[host] for host in not_done if host not in readiness}
         readiness |= ask_until(self.hosts, not_ready_yet, self.clock)
+        unready = [target for target in targets if target.name in readiness and readiness[target.name].is_no]
+        clues = self._ask_for_clues({target.name: step.probe_unready_clue(target) for target in unready})
         for host, answer in readiness.items():
-            answers[host] = READY if answer.is_yes else answer
+            answers[host] = READY if answer.is_yes else replace(answer, reasons=(*answer.reasons, *clues.get(host, ())))
 
         if all(answer.verdict in (ProbeVerdict.YES, ProbeVerdict.READY) for answer in answers.values()):
             objections = self._find_objections(step, [target for target in targets if answers[target.name] is READY])

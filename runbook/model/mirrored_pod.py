@@ -27,6 +27,8 @@ class MirroredPod:
     empty_dirs: tuple[str, ...] = ()
     host_aliases: tuple[str, ...] = ()
     probes: tuple[str, ...] = ()
+    fields: tuple[str, ...] = ()
+    """Other fields of one of kubeadm's four pods, such as ``spec.dnsPolicy`` and ``container.resources``."""
 
     @property
     def name(self) -> str:
@@ -65,4 +67,5 @@ _LABELS = {
     "empty_dirs": "empty directories",
     "host_aliases": "host aliases",
     "probes": "probes",
+    "fields": "fields",
 }

@@ -67,7 +67,9 @@ FORMS: Forms = {
         "endpoint old_endpoint files remove_nodes old_servers taint",
         when_set="new_manifests from_mirror_pods quota_backend_bytes",
     ),
-    MirroredPod: Form("manifest checksum images flags removed_flags env host_paths empty_dirs host_aliases probes"),
+    MirroredPod: Form(
+        "manifest checksum images flags removed_flags env host_paths empty_dirs host_aliases probes", when_set="fields"
+    ),
     model.Move: Form("node old_address"),
 }
 # The releases have digested these keys although they were empty.

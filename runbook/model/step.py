@@ -567,6 +567,10 @@ class Step(ABC):
         """
         return EMPTY_PROBE
 
+    def probe_unready_clue(self, target: Target) -> Probe:
+        """Return a probe that may explain why ``ready`` did not become true in time, like ``probe_failure_clue``."""
+        return EMPTY_PROBE
+
     def may_undo(self, target: Target) -> Probe:
         """Return what must hold before a rollback undoes anything. ``--give-up`` leaves such a step as it is."""
         return EMPTY_PROBE

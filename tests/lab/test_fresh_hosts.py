@@ -142,6 +142,33 @@ def test_new_machines_do_not_take_the_addresses_of_a_cluster_whose_last_member_r
     responder.blocker("EndpointServed", "8443")
 
 
+KUBE_VIP = """
+[ -e "/sys/class/net/$vip_interface" ] || { echo "Error: $vip_interface is not valid interface"; exit 1; }
+ip address add "$address/32" dev "$vip_interface"
+exec sleep 1000
+"""
+
+
+def test_a_missing_interface_of_kube_vip_blocks_and_the_halt_shows_its_log(responder: BackupResponder) -> None:
+    manifest = f"{MANIFESTS}/kube-vip.yaml"
+    variables = [{"name": "vip_interface", "value": "ens192"}, {"name": "address", "value": "10.0.1.100"}]
+    kube_vip = pod("kube-vip", command=["sh", "-c", KUBE_VIP], env=variables)
+    on(responder, f"printf %s {shlex.quote(kube_vip)} > {manifest}; rm -f {FIFTH}")
+    responder.save()
+    on(responder, "kubeadm reset --force")
+    plan = init(responder, count=1)["plan"]
+    plan["spec"]["restore"]["freshHosts"]["endpoint"] = "10.0.1.100:6443"
+    plan["spec"]["timeouts"] = {"apiServer": "30s"}
+    responder.plan.write_text(yaml.safe_dump(plan))
+    responder.runbook("run", responder.plan, "--yes", code=3)
+    assert manifest in responder.blocker("EndpointServed", "ens192")["do"]
+
+    said = responder.runbook("run", responder.plan, "--yes", "--ignore-check", "endpoint-served", code=4).stderr
+    assert "ens192 is not valid interface" in " ".join(said.split())
+    responder.lab.exec("m1", ["sed", "-i", "s/ens192/eth0/", manifest], check=True)
+    responder.runbook("resume")
+
+
 def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(responder: BackupResponder) -> None:
     """The lab's API server calls no webhook, so kubectl gives the real one's answer."""
     for key, body in webhook("nodes").items():

@@ -5,19 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.base.text import listed
+from runbook.base.text import listed, printable
 from runbook.checks.facts.host import bundled_control_plane
+from runbook.checks.fresh_hosts.machines import ABSENT_PATHS_SCRIPT
 from runbook.checks.scripts import shell
 from runbook.cluster.outside_members import addresses_of
 from runbook.cluster.ports import CONNECT_TIMEOUT, REACH_SCRIPT
 from runbook.hosts.commands import is_node, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered, plan_hosts
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, Severity
 from runbook.model.network_address import Address, host_and_port, is_self_address, normalize_host
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.unknown_answer import UnknownAnswer
 from runbook.supervisors.kubeadm import new_machine
+from runbook.supervisors.kubeadm.control_plane import ControlPlane
 from runbook.survey.collectors.certificates import is_issued
 from runbook.survey.virtual_ips import RESOLVE_SCRIPT
 
@@ -28,37 +30,70 @@ def _endpoint_address(plan: Plan) -> Address:
     return host_and_port(plan.required_fresh_hosts.endpoint, 0) or ("", 0)
 
 
+def _interface_path(name: str) -> str:
+    return f"/sys/class/net/{name}"
+
+
 class EndpointServed(Check, id="EndpointServed"):
     """Something will serve the port of the endpoint.
 
-    That is an API server, a static pod of the bundle, or a load balancer that listens already.
+    That is an API server, a static pod of the bundle, or a load balancer that listens already. If the static pod is
+    kube-vip, the new machines must have the network interface that its manifest names.
     """
 
-    advice = "Correct the port in `spec.restore.freshHosts.endpoint`, or start the load balancer."
+    advice = "Correct the port in `spec.restore.freshHosts.endpoint`, start the load balancer, or rename the interface."
     if_ignored = "kubelets and other clients do not reach the restored cluster"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Resolve the endpoint's name, and try to connect to it."""
+        """Resolve the endpoint's name, try to connect to it, and look for kube-vip's network interfaces."""
         host, port = _endpoint_address(target.plan)
         connect = replace(read_only_script(REACH_SCRIPT, str(CONNECT_TIMEOUT), host, str(port)), parallel=True)
-        return [read_only_script(RESOLVE_SCRIPT, host), connect] if is_node(target) else ()
+        plane = bundled_control_plane(target.plan)
+        absent = read_only_script(ABSENT_PATHS_SCRIPT, *map(_interface_path, plane.interfaces if plane else ()))
+        return [read_only_script(RESOLVE_SCRIPT, host), connect, absent] if is_node(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Report whether anything will serve the endpoint.
+
+        One host on which kube-vip works is enough. So a missing interface blocks only if all hosts lack it.
+        """
+        host, _ = _endpoint_address(plan)
+        addresses = {host}
+        attempts = []
+        absent_paths = {}
+        for node, (resolved, attempt, absent) in hosts_that_answered(answers, plan.nodes):
+            addresses.update(map(normalize_host, resolved.out.split()))
+            attempts.append(attempt.out)
+            absent_paths[node.name] = absent.out.splitlines()
+        plane = bundled_control_plane(plan)
+        if not (plane and attempts):
+            return
+        is_listening = any(output.startswith("0 ") for output in attempts)
+        is_unserved = False
+        for interface, manifest in plane.interfaces.items():
+            lacking = [name for name, paths in absent_paths.items() if _interface_path(interface) in paths]
+            holds_endpoint = not is_listening and plane.has_address_in(manifest, sorted(addresses))
+            is_blocking = holds_endpoint and len(lacking) == len(attempts)
+            report = self.blocks if is_blocking else self.warns
+            yield from (report(name, *_describe_missing_interface(plane, interface)) for name in lacking)
+            is_unserved |= is_blocking
+        if is_listening:
+            yield self.ok("", f"something listens at {plan.required_fresh_hosts.endpoint} already")
+            return
+        verdict = self._judge_silent_endpoint(plan, plane, addresses, attempts)
+        if not (is_unserved and verdict.severity is Severity.OK):
+            yield verdict
+
+    def _judge_silent_endpoint(
+        self, plan: Plan, plane: ControlPlane, addresses: set[str], attempts: Sequence[str]
+    ) -> Finding:
+        """Judge an endpoint at which nothing listens yet.
 
         A load balancer without a healthy backend may be silent, so a silent address outside the new machines only
         warns.
         """
         endpoint = plan.required_fresh_hosts.endpoint
-        host, port = _endpoint_address(plan)
-        addresses = {host}
-        attempts = []
-        for _, (resolved, attempt) in hosts_that_answered(answers, plan.nodes):
-            addresses.update(map(normalize_host, resolved.out.split()))
-            attempts.append(attempt.out)
-        plane = bundled_control_plane(plan)
-        if not (plane and attempts):
-            return
+        _, port = _endpoint_address(plan)
         api_port = plane.api_address.secure_port
 
         def is_named_by_a_pod(*words: str) -> bool:
@@ -68,20 +103,28 @@ class EndpointServed(Check, id="EndpointServed"):
         leads_to_new_machines = is_machine or is_named_by_a_pod(*addresses)
         is_served = port == api_port or is_named_by_a_pod(str(port))
         is_refused = all("refused" in output for output in attempts)
-        if any(output.startswith("0 ") for output in attempts):
-            yield self.ok("", f"something listens at {endpoint} already")
-        elif leads_to_new_machines and is_served:
-            yield self.ok("", f"the new machines will serve {endpoint}")
-        elif not is_served and (leads_to_new_machines or (is_refused and plan.required_fresh_hosts.changes_endpoint)):
+        if leads_to_new_machines and is_served:
+            return self.ok("", f"the new machines will serve {endpoint}")
+        if not is_served and (leads_to_new_machines or (is_refused and plan.required_fresh_hosts.changes_endpoint)):
             saw = f"nothing will serve port {port} of the endpoint {endpoint}: the API servers listen on {api_port}"
             do = f"use port {api_port} in spec.restore.freshHosts.endpoint, or start a load balancer at {endpoint}"
-            yield self.blocks("", saw, do)
-        else:
-            saw = (
-                f"nothing answers at the endpoint {endpoint} yet; the run halts if there is still no answer once the "
-                "API servers run"
-            )
-            yield self.warns("", saw, f"make {endpoint} forward to port {api_port} of the new machines")
+            return self.blocks("", saw, do)
+        saw = (
+            f"nothing answers at the endpoint {endpoint} yet; the run halts if there is still no answer once the "
+            "API servers run"
+        )
+        return self.warns("", saw, f"make {endpoint} forward to port {api_port} of the new machines")
+
+
+def _describe_missing_interface(plane: ControlPlane, interface: str) -> tuple[str, str]:
+    """Return what it means that a host lacks this network interface, and what to do about it."""
+    manifest = f"{plane.bundle.manifests}/{plane.bundle.pod_name(plane.interfaces[interface])}.yaml"
+    saw = f"kube-vip needs the network interface {interface}, which the host does not have, so kube-vip would exit"
+    do = (
+        f"rename the host's interface to {interface}; or run the plan anyway, and when the run has halted or ended, "
+        f"write the right name into {manifest} on the host"
+    )
+    return printable(saw), printable(do)
 
 
 def _old_api_addresses(plan: Plan) -> list[str]:

@@ -21,7 +21,8 @@ from runbook.model.mirrored_pod import MirroredPod
 from runbook.model.services import COMPONENTS
 from runbook.planfile.writer import format_document
 from runbook.supervisors.kubeadm import control_plane, hand_edits, needs
-from runbook.supervisors.kubeadm.hand_edits import HandEdits, Manifest
+from runbook.supervisors.kubeadm.hand_edits import HandEdits
+from runbook.supervisors.kubeadm.manifest_parts import Manifest
 from runbook.supervisors.kubeadm.mirror_pods import Json
 
 PLAN_KEY = "spec.restore.freshHosts.fromMirrorPods"
@@ -91,8 +92,8 @@ def describe_left_out(bundle: Bundle) -> Iterator[str]:
     for name in bundle.new_manifests:
         if name not in old_manifests:
             yield f"any edits to {name}.yaml, because the snapshot has no usable mirror pod of {name}"
-        elif unportable := listed(_compare(bundle, name, old_manifests[name]).find_unportable()):
-            yield f"in {name}.yaml, {unportable}"
+        elif remainder := listed(_compare(bundle, name, old_manifests[name]).describe_remainder()):
+            yield f"these edits to {name}.yaml: {remainder}"
     for name, description in bundle.lost_host.passed_over:
         if not _is_in_backup(bundle, name):
             yield description

@@ -10,10 +10,11 @@ from runbook.base.untrusted import ParseError, Untrusted, from_yaml
 from runbook.base.yaml_edit import edit_yaml
 from runbook.cluster.host_config import ApiServerConfig, MemberConfig
 from runbook.model.bundle import Bundle
+from runbook.model.hosts_in_text import mentions
 from runbook.model.network_address import host_and_port, is_loopback, parse_ip_address
 from runbook.model.plan import ApiServer, FreshHosts, Node, Paths
 from runbook.model.services import API_SERVER, COMPONENTS, ETCD
-from runbook.supervisors.static_pods import blank_host, edits, host_config, pod_manifest
+from runbook.supervisors.static_pods import address_holders, blank_host, edits, host_config, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 
@@ -76,6 +77,15 @@ class ControlPlane:
             {container.image for pod in self.pods.values() for container in (*pod.init_containers, *pod.containers)}
         )
 
+    @property
+    def interfaces(self) -> dict[str, str]:
+        """The network interfaces that kube-vip needs, each with the path of the manifest that names it."""
+        return {
+            interface: self.bundle.pods[name].path
+            for name, pod in self.pods.items()
+            for interface in address_holders.find_interfaces(pod)
+        }
+
     def files_naming(self, addresses: Sequence[str]) -> list[str]:
         """Return the files with one of these addresses, without those that a new machine gets with its own."""
         others = (file.path for file in self.bundle.files if self.bundle.pod_name(file.path) not in COMPONENTS)
@@ -84,7 +94,7 @@ class ControlPlane:
     def has_address_in(self, path: str, addresses: Sequence[str]) -> bool:
         """Return True if the bundle's file at this path has one of these addresses."""
         text = self.bundle.content(path).decode(errors="replace")
-        return any(edits.whole_word(address).search(text) for address in addresses)
+        return any(mentions(text, address) for address in addresses)
 
     def node_at(self, node: Node, address: str) -> Node:
         """Return the node as the manifests describe it at another address."""

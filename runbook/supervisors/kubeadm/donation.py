@@ -9,13 +9,13 @@ from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.cluster import repair_files
 from runbook.model.bundle import Bundle
+from runbook.model.hosts_in_text import mentions
 from runbook.model.plan import ApiServer, Node, Plan
 from runbook.model.services import API_SERVER, COMPONENTS
 from runbook.model.step import Result
 from runbook.supervisors.kubeadm import capture, needs
 from runbook.supervisors.kubeadm.capture import CapturedBundle
 from runbook.supervisors.kubeadm.newcomer import Newcomer
-from runbook.supervisors.static_pods import edits
 
 
 def withheld_pods(donor: Node, bundle: Bundle) -> dict[str, str]:
@@ -26,7 +26,7 @@ def withheld_pods(donor: Node, bundle: Bundle) -> dict[str, str]:
     reasons = {}
     parsed = needs.parse_pods(bundle)
     missing = needs.missing_files(bundle)
-    donor_patterns = [edits.whole_word(word) for word in (donor.address, donor.name)]
+    identity = (donor.address, donor.name)
     for name in sorted(bundle.pods.keys() - set(COMPONENTS)):
         paths = needs.files_of_pod(bundle, name)
         texts = (file for file in bundle.files if file.path in paths and not file.text.startswith("-----BEGIN"))
@@ -34,7 +34,7 @@ def withheld_pods(donor: Node, bundle: Bundle) -> dict[str, str]:
             reasons[name] = "runbook cannot read it"
         elif lacking := [need for need in missing if need.pod == name]:
             reasons[name] = f"it needs {listed(lacking)}"
-        elif naming := [file.path for file in texts if any(word.search(file.text) for word in donor_patterns)]:
+        elif naming := [file.path for file in texts if any(mentions(file.text, word) for word in identity)]:
             reasons[name] = f"the name or the address of {donor.name} is in {listed(naming)}"
     return reasons
 

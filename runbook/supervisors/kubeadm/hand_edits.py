@@ -9,89 +9,47 @@ import copy
 import json
 import re
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
-from functools import cached_property
+from dataclasses import dataclass, replace
 from typing import Any
 
 from runbook.base.text import clipped, printable
 from runbook.base.yaml_edit import edit_yaml
+from runbook.model.hosts_in_text import mentions, replace_hosts
 from runbook.model.mirrored_pod import MirroredPod
 from runbook.model.network_address import host_of, is_self_address, normalize_host
 from runbook.model.services import API_SERVER, ETCD
+from runbook.supervisors.kubeadm import probe_requests
+from runbook.supervisors.kubeadm.manifest_parts import (
+    FLAG,
+    PROBES,
+    Manifest,
+    Part,
+    PartKind,
+    group_flags,
+    with_probe_defaults,
+)
 from runbook.supervisors.kubeadm.mirror_pods import Json, list_containers
-from runbook.supervisors.static_pods import edits, pod_manifest
-from runbook.supervisors.static_pods.pod_manifest import Container, StaticPod
+from runbook.supervisors.static_pods import edits
 
-_FLAG = re.compile(r"(--[A-Za-z][\w.-]*|-[A-Za-z][\w.-]*(?==[^=])|-[A-Za-z])(=.*)?", re.DOTALL)
-"""A word such as ``-pSECRET`` or ``-BASE64==`` is not taken for a flag, because its name would show the value."""
-_ETCD_FLAG = re.compile(r"(--?[A-Za-z][\w.-]*)(=.*)?", re.DOTALL)
-"""etcd uses Go's package flag, for which one dash is as good as two."""
 _MEMBER_SETTING = re.compile(r"name|force-new-cluster|initial-cluster.*")
 """The run decides these for each new member."""
 _BOOTSTRAP = re.compile(r"force.new.cluster|initial.cluster", re.IGNORECASE)
 _QUOTA = "quota-backend-bytes"
-_PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
+_PORTS = "container.ports"
+_PORTABLE_FIELD = re.compile(
+    r"spec\.(dnsPolicy|dnsConfig|terminationGracePeriodSeconds|enableServiceLinks)"
+    r"|container\.(resources|ports|workingDir|terminationMessagePath|terminationMessagePolicy)"
+    r"|metadata\.labels\..+"
+    r"|metadata\.annotations\.(?!.*kubernetes\.io/).+"
+)
+"""The fields that are known to work on another machine, and that neither run a command nor change privileges.
+
+Kubernetes' own annotations are not among them, because they can name a security profile of the old machine.
+"""
+_SYSTEM_DIRECTORY = re.compile(r"/etc/pki(/ca-trust|/tls/certs)?|/(etc|usr/share|usr/local/share)/ca-certificates")
+"""kubeadm mounts those of these directories that the machine has."""
 _MAX_NAME_LENGTH = 500
 """As in the plan's schema."""
-
-
-class Manifest:
-    """A manifest as plain data, with views of the container that runs the pod's program."""
-
-    def __init__(self, data: Json) -> None:
-        self.data = data
-        self.pod: StaticPod = pod_manifest.parse_manifest(json.dumps(data, default=str))
-        self.main: Json = data["spec"]["containers"][self.pod.containers.index(self.pod.main)]
-
-    @cached_property
-    def flags(self) -> dict[str, list[str]]:
-        """The words of each flag, which may be repeated."""
-        pattern = _ETCD_FLAG if self.pod.name == ETCD else _FLAG
-        return _group_flags(self.main, self.pod.main, pattern)
-
-    @cached_property
-    def unlistable_volumes(self) -> list[str]:
-        """The volumes whose content comes from a place that a plan does not show, such as an image or a server."""
-        return [name for name, volume in self.volumes.items() if volume.keys() - {"name", "hostPath", "emptyDir"}]
-
-    @cached_property
-    def variables(self) -> dict[str, Json]:
-        """The environment variables by name."""
-        return {variable["name"]: variable for variable in self.main.get("env") or ()}
-
-    @cached_property
-    def volumes(self) -> dict[str, Json]:
-        """The volumes by name."""
-        return {volume["name"]: volume for volume in self.data["spec"].get("volumes") or ()}
-
-    @cached_property
-    def mounts(self) -> dict[str, Json]:
-        """The volume mounts by their paths in the container."""
-        return {mount["mountPath"].rstrip("/"): mount for mount in self.main.get("volumeMounts") or ()}
-
-    @property
-    def aliases(self) -> list[Json]:
-        """The entries of hostAliases."""
-        return list(self.data["spec"].get("hostAliases") or ())
-
-    def host_path(self, mount: Json) -> str:
-        """Return the host path of a mount's volume; "" for another kind of volume."""
-        return str(self.volumes.get(mount["name"], {}).get("hostPath", {}).get("path", ""))
-
-    def describe_mount(self, path: str) -> tuple[object, ...]:
-        """Return what decides whether two manifests mount the same at this path."""
-        mount = self.mounts.get(path)
-        if not mount:
-            return ()
-        return self.host_path(mount), bool(mount.get("readOnly")), mount.get("subPath"), mount.get("subPathExpr")
-
-    def probe(self, kind: str) -> Json:
-        """Return a probe with the number of its port, because the port's name may differ between manifests."""
-        probe = copy.deepcopy(self.main.get(kind) or {})
-        numbers = {port.get("name"): port.get("containerPort") for port in self.main.get("ports") or ()}
-        for request in (probe[key] for key in ("httpGet", "tcpSocket") if key in probe):
-            request["port"] = numbers.get(request.get("port"), request.get("port"))
-        return dict(probe)
 
 
 @dataclass(frozen=True)
@@ -106,7 +64,7 @@ class HandEdits:
         """Return the differences that a new machine can have too. ``path`` is that of the manifest."""
         old = self.old
         mounts = [old.mounts[mount_path] for mount_path in self._changed_mounts()]
-        return MirroredPod(
+        entry = MirroredPod(
             path,
             images=_names([old.pod.image] if old.pod.image != self.kubeadms.pod.image else []),
             flags=_names(flag for flag in self._changed_flags() if self._is_portable(flag)),
@@ -115,22 +73,26 @@ class HandEdits:
             host_paths=_names(filter(None, map(old.host_path, mounts))),
             empty_dirs=_names(mount["mountPath"] for mount in mounts if not old.host_path(mount)),
             host_aliases=_alias_names(alias for alias in old.aliases if alias not in self.kubeadms.aliases),
-            probes=_names(self._changed_probes()),
+            fields=_names(self._changed_fields()),
         )
+        return replace(entry, probes=_names(self._changed_probes(Manifest(self.apply(entry)))))
 
-    def find_unportable(self) -> Iterator[str]:
-        """Yield the differences that are never carried over, apart from those that the run sets itself."""
+    def describe_remainder(self) -> Iterator[str]:
+        """Yield each difference that remains after all edits are carried over, unless a new machine needs it."""
         if not self._has_plain_flags:
-            yield "its flags, which were in a shell command or a configuration file"
-        for flag in self._changed_flags():
-            if not self._is_portable(flag) and not _MEMBER_SETTING.fullmatch(_setting_of(flag)):
-                yield f"{flag}, which names an address that a new machine does not have"
-        for name in self.old.unlistable_volumes:
-            yield printable(f"the volume {name}, which is neither a host path nor an empty directory")
-        kubeadms_containers = {container["name"] for container in list_containers(self.kubeadms.data)}
-        for container in list_containers(self.old.data):
-            if container is not self.old.main and container["name"] not in kubeadms_containers:
-                yield printable(f"the container {container['name']}")
+            yield "the flags, which were in a shell command or a configuration file"
+        old = self.old.parts
+        finished = Manifest(self.apply(self.find(""))).parts
+        for part in old | finished:
+            is_described = not self._has_plain_flags and part.kind in (PartKind.PROGRAM, PartKind.FLAG)
+            if old.get(part) == finished.get(part) or is_described or _MEMBER_SETTING.fullmatch(_setting_in(part)):
+                continue
+            if part in old:
+                is_address = part.kind is PartKind.FLAG and _is_address(_setting_in(part))
+                reason = " (it names an address that a new machine does not have)" if is_address else ""
+                yield printable(f"the {part}{reason}")
+            elif not (part.kind is PartKind.MOUNT and _SYSTEM_DIRECTORY.fullmatch(part.name)):
+                yield printable(f"the removal of the {part}")
 
     def apply(self, listed: MirroredPod) -> Json:
         """Return kubeadm's manifest with those of the differences that are listed."""
@@ -146,11 +108,19 @@ class HandEdits:
             hostnames = [hostname for hostname in alias.get("hostnames") or () if hostname in listed.host_aliases]
             if hostnames and alias not in new.aliases:
                 new.data["spec"]["hostAliases"] = [*new.aliases, alias | {"hostnames": hostnames}]
-        for kind in self._changed_probes():
+        self._apply_fields(new, listed)
+        for kind, probe in self._changed_probes(Manifest(new.data)).items():
             if kind in listed.probes:
                 new.main.pop(kind, None)
-                new.main |= {kind: self.old.probe(kind)} if self.old.probe(kind) else {}
+                new.main |= {kind: probe} if probe else {}
         return new.data
+
+    def _apply_fields(self, new: Manifest, listed: MirroredPod) -> None:
+        names = [name for name in self._changed_fields() if _name(name) in listed.fields]
+        if _PORTS in names:  # kubeadm's probes may use the name of a port that is replaced
+            new.main |= {kind: new.probe(kind) for kind in PROBES if new.probe(kind)}
+        for name in names:
+            new.set_field(name, self.old.fields.get(name))
 
     def _apply_flags(self, new: Manifest, listed: MirroredPod) -> None:
         flags = dict(new.flags)
@@ -214,9 +184,9 @@ class HandEdits:
         """
 
         def is_portable(name: str) -> bool:
-            if not (self.old.pod.name == ETCD and name.startswith("ETCD_")):
+            setting = _setting_in(Part(PartKind.VARIABLE, name))
+            if self.old.pod.name != ETCD or not setting:
                 return True
-            setting = _setting_of(name.removeprefix("ETCD_").lower())
             return self._has_plain_flags and not _belongs_to_host(setting)
 
         variables = self.old.variables
@@ -229,16 +199,26 @@ class HandEdits:
         listable = (path for path, mount in old.mounts.items() if mount["name"] not in old.unlistable_volumes)
         return [path for path in listable if old.describe_mount(path) != self.kubeadms.describe_mount(path)]
 
-    def _changed_probes(self) -> list[str]:
-        """Return the kinds of probe whose request differs from kubeadm's and also works on the new machine.
+    def _changed_fields(self) -> list[str]:
+        old = self.old.fields
+        kubeadms = self.kubeadms.fields
+        changed = (name for name in old | kubeadms if old.get(name) != kubeadms.get(name))
+        return [name for name in changed if _PORTABLE_FIELD.fullmatch(name)]
 
-        With a flag such as --anonymous-auth=false, kubeadm's own probe would make the kubelet restart the pod.
+    def _changed_probes(self, new: Manifest) -> dict[str, Json]:
+        """Return the probes that the new manifest should get instead of kubeadm's. An empty probe is to be removed.
+
+        With a flag such as --anonymous-auth=false, kubeadm's own request would make the kubelet restart the pod. So
+        would a request to a port on which the new pod does not listen. Of such a probe, only the timing is taken.
         """
-        changed = []
-        for kind in _PROBES:
-            old = _describe_request(self.old.probe(kind))
-            if old != _describe_request(self.kubeadms.probe(kind)) and self._exists_on_new_machine(old.get("host", "")):
-                changed.append(kind)
+        changed = {}
+        for kind in PROBES:
+            probe = self.old.probe(kind)
+            kubeadms = self.kubeadms.probe(kind)
+            if not probe_requests.is_answered(probe, new.pod, self.address):
+                probe = probe_requests.with_request_of(probe, kubeadms)
+            if with_probe_defaults(probe) != with_probe_defaults(kubeadms):
+                changed[kind] = probe
         return changed
 
     def _is_portable(self, flag: str) -> bool:
@@ -270,7 +250,7 @@ def list_whole_pod(path: str, manifest: Json) -> MirroredPod:
     return MirroredPod(
         path,
         images=_names(container["image"] for container in containers),
-        flags=_names(flag for container, parsed in with_parsed for flag in _group_flags(container, parsed, _FLAG)),
+        flags=_names(flag for container, parsed in with_parsed for flag in group_flags(container, parsed)),
         env=_names(variable["name"] for container in containers for variable in container.get("env") or ()),
         host_paths=_names(volume["hostPath"]["path"] for volume in volumes if volume.get("hostPath")),
         host_aliases=_alias_names(manifest["spec"].get("hostAliases") or ()),
@@ -286,10 +266,20 @@ def runs_etcd_or_api_server(manifest: Json) -> bool:
     return runs_program or any(map(_BOOTSTRAP.search, words))
 
 
-def list_portable_flags(manifest: Json) -> dict[str, list[str]]:
-    """Return the flags that usually are the same on all control planes."""
-    flags = Manifest(manifest).flags
-    return {flag: words for flag, words in flags.items() if not _belongs_to_host(_setting_of(flag))}
+def find_own_parts(manifest: Json, address: str, usual: Json, usual_address: str) -> list[Part]:
+    """Return the parts that one control plane's manifest has, and in which the ``usual`` manifest of another differs.
+
+    The settings that belong to a host do not count, and neither does a difference in the hosts' own addresses.
+    """
+    usual_parts = Manifest(usual).parts
+    moved_text = replace_hosts(json.dumps(manifest), {address: usual_address}) if address else json.dumps(manifest)
+    moved_parts = Manifest(json.loads(moved_text)).parts
+    return [
+        part
+        for part, value in Manifest(manifest).parts.items()
+        if usual_parts.get(part) not in (value, moved_parts.get(part, value))
+        and not _belongs_to_host(_setting_in(part))
+    ]
 
 
 def move_to_host(text: str, old: tuple[str, str], new: tuple[str, str], *, with_flags: bool) -> str:
@@ -297,26 +287,40 @@ def move_to_host(text: str, old: tuple[str, str], new: tuple[str, str], *, with_
     (old_name, old_address), (new_name, new_address) = old, new
 
     def move_address(value: str) -> str:
-        return edits.whole_word(old_address).sub(new_address, value)
+        lists_both_hosts = mentions(value, new_address)
+        return value if lists_both_hosts else replace_hosts(value, {old_address: new_address})
 
     def move(value: str) -> str:
         return new_name if value == old_name else move_address(value)
 
+    def move_variable(name: str, value: str) -> str:
+        if name.upper() == "NO_PROXY" and move_address(value) != value:
+            return f"{value},{new_address}"  # another new machine may have the old address
+        return move(value)
+
     def move_word(word: str) -> str:
         flag, equals, value = word.partition("=")
-        return flag + equals + move(value) if _FLAG.fullmatch(word) else move_address(word)
+        return flag + equals + move(value) if FLAG.fullmatch(word) else move_address(word)
+
+    def move_probe(probe: Json) -> None:
+        for request in (probe.get(key, {}) for key in ("httpGet", "tcpSocket", "exec")):
+            if request.get("host"):
+                request["host"] = move(request["host"])
+            if request.get("command"):
+                request["command"] = [move_word(word) for word in request["command"]]
 
     def change(data: Any) -> None:
         for alias in data["spec"].get("hostAliases") or ():
             alias["ip"] = move(alias["ip"])
+        dns = data["spec"].get("dnsConfig") or {}
+        if dns.get("nameservers"):
+            dns["nameservers"] = [move_address(server) for server in dns["nameservers"]]
         for container in list_containers(data):
             for variable in container.get("env") or ():
                 if variable.get("value"):
-                    variable["value"] = move(variable["value"])
-            requests = (container.get(kind, {}).get(key, {}) for kind in _PROBES for key in ("httpGet", "tcpSocket"))
-            for request in requests:
-                if request.get("host"):
-                    request["host"] = move(request["host"])
+                    variable["value"] = move_variable(variable["name"], variable["value"])
+            for kind in PROBES:
+                move_probe(container.get(kind, {}))
             for key in ("command", "args") if with_flags else ():
                 if container.get(key):
                     container[key] = [move_word(word) for word in container[key]]
@@ -324,20 +328,11 @@ def move_to_host(text: str, old: tuple[str, str], new: tuple[str, str], *, with_
     return edit_yaml(text, change)
 
 
-def _group_flags(container: Json, parsed: Container, pattern: re.Pattern[str]) -> dict[str, list[str]]:
-    """Return the words of a container's command line, grouped by the flag to which they belong.
-
-    A word that is not a flag is the value of the flag before it. A ``$(VARIABLE)`` is judged by its value, but returned
-    as it is written.
-    """
-    words = map(str, (*(container.get("command") or ()), *(container.get("args") or ())))
-    groups: dict[str, list[str]] = {}
-    current: list[str] = []
-    for word, expanded in zip(words, parsed.command, strict=True):
-        if flag := pattern.fullmatch(expanded):
-            current = groups.setdefault(flag[1], [])
-        current.append(word)
-    return groups
+def _setting_in(part: Part) -> str:
+    """Return the name of the setting that a flag or one of etcd's variables has; "" for any other part."""
+    if part.kind is PartKind.VARIABLE and part.name.startswith("ETCD_"):
+        return _setting_of(part.name.removeprefix("ETCD_").lower())
+    return _setting_of(part.name) if part.kind is PartKind.FLAG else ""
 
 
 def _setting_of(flag: str) -> str:
@@ -350,13 +345,6 @@ def _belongs_to_host(setting: str) -> bool:
 
 def _is_address(setting: str) -> bool:
     return bool(edits.OWN_ADDRESS.search(setting)) or setting == "etcd-servers"
-
-
-def _describe_request(probe: Json) -> Json:
-    """Return what a probe asks, with the API server's defaults and without its timing."""
-    if "httpGet" in probe:
-        return {"path": "/", "scheme": "HTTP", **probe["httpGet"]}
-    return dict(probe.get("tcpSocket") or probe.get("exec") or probe.get("grpc") or {})
 
 
 def _alias_names(aliases: Iterable[Json]) -> tuple[str, ...]:

@@ -10,8 +10,8 @@ from collections.abc import Collection, Iterable, Iterator
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_yaml
 from runbook.model.bundle import Bundle, File
+from runbook.model.hosts_in_text import mentions
 from runbook.supervisors.kubeadm import needs
-from runbook.supervisors.static_pods.edits import whole_word
 
 NODE_IP = "node-ip"
 _ENDPOINT = "container-runtime-endpoint"
@@ -74,7 +74,7 @@ def patches(bundle: Bundle) -> list[File]:
 def takes_patches(bundle: Bundle, address: str) -> bool:
     """Return True if the bundle has patches for the kubelet, and none is only for its own host at this address."""
     texts = [file.text for file in patches(bundle)]
-    return bool(texts) and not any("providerID" in text or whole_word(address).search(text) for text in texts)
+    return bool(texts) and not any("providerID" in text or mentions(text, address) for text in texts)
 
 
 def resolv_conf(bundle: Bundle, address: str) -> str:

@@ -6,6 +6,7 @@ import contextlib
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from runbook.base.errors import Refused
 from runbook.base.text import listed, printable
@@ -20,6 +21,7 @@ from runbook.planfile.formats import check_object_name
 from runbook.planfile.locations import check_host_path
 from runbook.stores.bundles import NoBundle
 from runbook.supervisors.kubeadm import hand_edits, mirror_pods, needs
+from runbook.supervisors.kubeadm.manifest_parts import Manifest
 from runbook.supervisors.kubeadm.mirror_pods import Json
 from runbook.supervisors.static_pods import host_config, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
@@ -67,6 +69,11 @@ class _StaticPods:
     manifests: dict[str, Json] = field(default_factory=dict)
     unusable: list[tuple[str, str]] = field(default_factory=list)
 
+    @cached_property
+    def address(self) -> str:
+        """The address that the host's pods advertise; "" if they show none."""
+        return _find_address(_parse_mirrors(self.mirrors))
+
 
 def _read_static_pods(pods: Index, host: str, node: Json) -> _StaticPods:
     found = _StaticPods(host)
@@ -94,13 +101,13 @@ def _restore_manifest(namespace: str, name: str, mirror: Json, node: Json) -> Js
     manifest = mirror_pods.restore_manifest(name, mirror)
     if name not in COMPONENTS and hand_edits.runs_etcd_or_api_server(manifest):
         raise ParseError("it runs another etcd or API server, which could use the restored data or its ports")
-    if name not in COMPONENTS and (volumes := hand_edits.Manifest(manifest).unlistable_volumes):
+    if name not in COMPONENTS and (volumes := Manifest(manifest).unlistable_volumes):
         raise ParseError(f"its volume {volumes[0]} is neither a host path nor an empty directory")
     return manifest
 
 
 def _find_differences(first: _StaticPods, other: _StaticPods) -> Iterator[tuple[str, str]]:
-    """Yield the name and a description of each static pod, or set of flags, that only the other host had.
+    """Yield the name and a description of each static pod, or set of settings, that only the other host had.
 
     These are lost, because all new machines are copies of the first host.
     """
@@ -109,10 +116,9 @@ def _find_differences(first: _StaticPods, other: _StaticPods) -> Iterator[tuple[
             if name not in COMPONENTS:
                 yield name, f"the static pod {name}, which {other.host} had and {first.host} did not"
         elif name in COMPONENTS:
-            usual = hand_edits.list_portable_flags(first.manifests[name])
-            own = hand_edits.list_portable_flags(manifest)
-            if flags := listed(flag for flag in own if own[flag] != usual.get(flag)):
-                yield name, f"{name}'s {flags} as on {other.host}, which differed from {first.host}"
+            parts = hand_edits.find_own_parts(manifest, other.address, first.manifests[name], first.address)
+            if parts:
+                yield name, f"{name}'s {listed(parts)} as on {other.host}, which differed from {first.host}"
 
 
 def _parse_mirrors(mirrors: Mapping[str, str]) -> dict[str, StaticPod]:

@@ -57,7 +57,7 @@ def is_owned_by(mirror: Json, node: Json) -> bool:
 def restore_manifest(name: str, mirror: Json) -> Json:
     """Return the manifest of the static pod with this name. Raises ParseError."""
     try:
-        manifest = _without_additions(name, _as_sent_by_the_kubelet(mirror))
+        manifest = without_additions(name, _as_sent_by_the_kubelet(mirror))
     except (TypeError, AttributeError, KeyError, ValueError):
         raise ParseError("it is not a valid pod") from None
     pod = pod_manifest.parse_manifest(json.dumps(manifest))
@@ -103,7 +103,11 @@ def _keep_fields(value: Any, fields: Json) -> Any:
     return value
 
 
-def _without_additions(name: str, mirror: Json) -> Json:
+def without_additions(name: str, mirror: Json) -> Json:
+    """Return the pod without default values, and without what the kubelet or admission adds.
+
+    A plan has a checksum of the result. So a change to the result would make earlier plans unusable.
+    """
     spec = _without_defaults(mirror["spec"], _POD_DEFAULTS)
     for key in _ADDED_FIELDS:
         spec.pop(key, None)

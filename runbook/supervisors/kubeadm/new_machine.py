@@ -17,7 +17,7 @@ from runbook.supervisors.kubeadm import control_plane, kubelet, mounted_paths, s
 from runbook.supervisors.kubeadm.capture import API_REQUEST_SECONDS
 from runbook.supervisors.kubeadm.newcomer import Newcomer
 from runbook.supervisors.kubeadm.registration import work_directory
-from runbook.supervisors.static_pods import blank_host, repair_scripts
+from runbook.supervisors.static_pods import blank_host, container_logs, repair_scripts
 from runbook.supervisors.static_pods import scripts as pods
 
 
@@ -211,6 +211,20 @@ def other_pods_enabled(target: Target) -> Probe:
     description = f"{', '.join(files)} in the kubelet's directory"
     return script_probe(
         description, pods.IN_PLACE, *_manifest_directories(target), *files, timeout=target.plan.timeouts.command
+    )
+
+
+def other_pods_exits(target: Target) -> Probe:
+    """Return a probe that reports why containers besides kubeadm's four have exited, with the ends of their logs.
+
+    Until its Node is registered, a new machine runs only static pods.
+    """
+    if not other_pods(target.plan):
+        return Probe()
+    return probe(
+        "no container of the other static pods has exited",
+        with_crictl(target, script(pods.EXITED_CONTAINERS, timeout=target.plan.timeouts.command, changes=False)),
+        lambda result: container_logs.describe_exits(result.out, skipped_names=COMPONENTS),
     )
 
 

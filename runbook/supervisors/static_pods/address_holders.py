@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from itertools import pairwise
 
-from runbook.model.services import ADDRESS_HOLDERS
+from runbook.model.services import ADDRESS_HOLDERS, KUBE_VIP
 from runbook.model.step import Target, Upload
 from runbook.supervisors.static_pods import manifest_files
-from runbook.supervisors.static_pods.pod_manifest import Container
+from runbook.supervisors.static_pods.pod_manifest import Container, StaticPod
 
 VARIABLES = ("address", "vip_address")
 FLAGS = ("--address", "--vip")
 """Where kube-vip is told its address. That may be a DNS name, or two addresses with a comma."""
+_INTERFACE_FLAGS = {"vip_interface": "--interface", "vip_servicesinterface": "--serviceInterface"}
+"""The variables that name kube-vip's network interfaces, each with the flag that it overrides."""
 
 
 def _find_holders(files: Mapping[str, manifest_files.ManifestFile]) -> list[tuple[str, Container]]:
@@ -45,10 +47,25 @@ def addresses_in(files: Mapping[str, manifest_files.ManifestFile]) -> list[str]:
     """Return the virtual IPs that these parsed manifests name."""
     values = []
     for _, container in _find_holders(files):
-        words = [part for word in container.command for part in word.split("=", 1)]
-        values += [value for flag, value in pairwise(words) if flag in FLAGS]
+        values += [value for flag, value in _pair_words(container) if flag in FLAGS]
         values += [value.text for name, value in container.variables.items() if name in VARIABLES]
     return [address.strip() for value in values for address in value.split(",")]
+
+
+def find_interfaces(pod: StaticPod) -> list[str]:
+    """Return the network interfaces without which the pod's kube-vip exits; none if the pod does not run kube-vip."""
+    names = []
+    for container in pod.containers:
+        if KUBE_VIP in pod.name or container.runs(KUBE_VIP):
+            flags = dict(_pair_words(container))
+            variables = {name: word.text for name, word in container.variables.items() if not word.unresolved}
+            names += [variables.get(variable) or flags.get(flag) for variable, flag in _INTERFACE_FLAGS.items()]
+    return [name for name in names if name and "$(" not in name]
+
+
+def _pair_words(container: Container) -> Iterator[tuple[str, str]]:
+    """Pair each word of the command line with the next one, so that each flag is paired with its value."""
+    return pairwise(part for word in container.command for part in word.split("=", 1))
 
 
 def write_list(target: Target, path: str, find: Callable[[str], list[str]]) -> Upload:

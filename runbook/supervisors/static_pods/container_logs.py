@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
+from collections.abc import Collection
 
 from runbook.base.redaction import redact
-from runbook.base.text import plural
+from runbook.base.text import plural, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.supervisors.log_lines import LOGRUS, SEPARATOR, find_reasons, is_fatal, shorten
 
@@ -13,6 +15,7 @@ CONTROL_PLANE_FILTER = "--label io.kubernetes.pod.namespace=kube-system"
 """Selects the control plane's containers. A workload may have a container named etcd too."""
 KEPT_LOG_SEPARATOR = "\n---- kept\n"
 """Precedes the log that was kept when the component was stopped."""
+_CONTAINER_SEPARATOR = "\n---- container\n"
 _PLAIN_REASONS = ("", "Error", "Completed")
 """Reasons from the runtime that add nothing to the exit code; ``OOMKilled`` does."""
 _CRI_CLIENT = re.compile(r"^E\d{4} .* (?:remote_runtime|log)\.go:\d+\] ")
@@ -45,6 +48,17 @@ def describe_last_exit(name: str, output: str) -> str:
         if earlier_failure:
             ending += f"; {earlier_failure}"
     return f"the last container {name} ended with {_describe_exit(inspect_output)}{ending}"
+
+
+def describe_exits(output: str, skipped_names: Collection[str]) -> str:
+    """Describe the last exit of each container in the output of ``exited_containers.sh``; "" if there is none."""
+    exits: dict[str, str] = {}
+    for section in f"\n{output}".split(_CONTAINER_SEPARATOR)[1:]:
+        with contextlib.suppress(ParseError):  # the kubelet may have removed the container meanwhile
+            name = parse_status(section.partition(SEPARATOR)[0]).child("metadata").text("name")
+            if name not in skipped_names:
+                exits.setdefault(name, describe_last_exit(printable(name), section))
+    return "; ".join(exits.values())
 
 
 def _describe_earlier_failure(name: str, kept: str) -> str:

@@ -11,6 +11,7 @@ from runbook.base.yaml_edit import edit_yaml
 from runbook.cluster import etcd_config
 from runbook.cluster.etcd_config import FORCE_NEW_CLUSTER, join_settings
 from runbook.cluster.host_config import FALSE_VALUES
+from runbook.model.hosts_in_text import replace_hosts
 from runbook.model.network_address import parse_ip_address
 from runbook.supervisors.flag_table import ETCD_BOOLEANS
 from runbook.supervisors.static_pods import pod_manifest
@@ -53,7 +54,7 @@ def with_quota(text: str, quota_bytes: int) -> str:
 
 def with_new_address(text: str, old: str, new: str) -> str:
     """Return a component's manifest for a host with another address."""
-    return with_host_addresses(text, lambda value: whole_word(old).sub(new, value))
+    return with_host_addresses(text, lambda value: replace_hosts(value, {old: new}))
 
 
 def with_host_addresses(text: str, move: Callable[[str], str]) -> str:
@@ -87,11 +88,6 @@ def with_peers(text: str, change: Callable[[str], str]) -> str:
         return change(value) if lists_members else value
 
     return _with_settings(text, change_member_lists, {})
-
-
-def whole_word(word: str) -> re.Pattern[str]:
-    """Return the pattern of an address or a name that is not part of a longer one."""
-    return re.compile(rf"(?<![\w.]){re.escape(word)}(?!\w)")
 
 
 def _mappings(value: Any) -> Iterator[dict[str, Any]]:

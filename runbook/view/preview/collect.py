@@ -108,7 +108,7 @@ def _outline_host(step: Step, target: Target) -> HostOutline:
         tuple(step.do(target)),
         step.done(target),
         tuple(step.mend(target)),
-        step.probe_failure_clue(target),
+        step.probe_failure_clue(target) & step.probe_unready_clue(target),
         tuple(step.undo(target)),
         step.undone(target),
     )

@@ -382,7 +382,7 @@ IGNORABLE = {
     ),
     "endpoint-served": Row(
         "nothing will serve port 8443",
-        lambda bench: Fault(fresh_hosts(bench, "10.0.1.10:8443"), replies=[YES, Result(0, "124 10.0.1.10 8443")]),
+        lambda bench: Fault(fresh_hosts(bench, "10.0.1.10:8443"), replies=[YES, Result(0, "124 10.0.1.10 8443"), YES]),
     ),
     "cluster-in-use": Row("is in use", another_cluster_in_use),
     "undeletable": Row("shop", lambda _: undeleting(YES)),

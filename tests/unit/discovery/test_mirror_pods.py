@@ -50,20 +50,22 @@ def mirror(manifest: dict, host: str = "m1", **metadata: object) -> tuple[str, d
     """Return the pod with all that a kubelet and an API server add."""
     pod = copy.deepcopy(manifest)
     name = f"{pod['metadata']['name']}-{host}"
+    annotations = {f"kubernetes.io/config.{key}": "1" for key in ("mirror", "hash", "seen", "source")}
     pod["metadata"] |= {
         "name": name,
-        "annotations": {f"kubernetes.io/config.{key}": "1" for key in ("mirror", "hash", "seen", "source")},
+        "annotations": pod["metadata"].get("annotations", {}) | annotations,
         "ownerReferences": [{"apiVersion": "v1", "kind": "Node", "name": host, "uid": f"uid-{host}"}],
         **metadata,
     }
     pod["spec"] |= {
         "nodeName": host,
         "tolerations": [{"effect": "NoExecute", "operator": "Exists"}],
-        "dnsPolicy": "ClusterFirst",
         "priority": 0,
-        "securityContext": {},
     }
-    main(pod)["terminationMessagePolicy"] = "File"
+    pod["spec"] = {"dnsPolicy": "ClusterFirst", "securityContext": {}} | pod["spec"]
+    main(pod).setdefault("terminationMessagePolicy", "File")
+    for probe in (value for key, value in main(pod).items() if key.endswith("Probe")):
+        probe.setdefault("successThreshold", 1)
     return f"pods/{pod['metadata']['namespace']}/{name}", pod
 
 
@@ -124,6 +126,7 @@ def test_edits_are_listed_without_their_values_and_carried_over(tmp_path: Path) 
     }
     bundle = as_run(stored, (entry,))
     got = installed(bundle)["kube-apiserver"]["spec"]
+    del got["containers"][0]["livenessProbe"]["successThreshold"]
     wanted = json.loads(json.dumps(edited_api_server()).replace(HOST.ip, "10.9.9.9"))["spec"]
     assert sorted(got["containers"][0].pop("command")) == sorted(wanted["containers"][0].pop("command"))
     assert (got, left_out(bundle)) == (wanted, "")

@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from runbook.supervisors.log_lines import MAX_LINE_LENGTH, MAX_LINES, find_reasons
-from runbook.supervisors.static_pods.container_logs import describe_last_exit
+from runbook.supervisors.static_pods.container_logs import describe_exits, describe_last_exit
 from runbook.supervisors.static_pods.scripts import LAST_WORDS
 from tests.support.golden import golden
 
@@ -187,3 +187,14 @@ def test_the_newest_kept_log_is_read(tmp_path: Path) -> None:
     done = subprocess.run(argv, env={"PATH": "/usr/bin:/bin"}, capture_output=True, text=True, check=False)
     assert "panic: etcd.1-2.log" in describe_last_exit("etcd", done.stdout)
     assert "etcd.1-1.log" not in describe_last_exit("etcd", done.stdout)
+
+
+def print_exited_container(name: str, log: str) -> str:
+    return f"---- container\n{json.dumps({'status': {'exitCode': 1, 'metadata': {'name': name}}})}\n----\n{log}\n"
+
+
+def test_the_last_exit_of_each_additional_container_is_described() -> None:
+    exits = [("kube-vip", "no ens192"), ("etcd", "skipped"), ("haproxy", "no backend"), ("kube-vip", "older")]
+    output = "\n".join(print_exited_container(name, log) for name, log in exits)
+    described = describe_exits(output, skipped_names=["etcd"])
+    assert [log for _, log in exits if log in described] == ["no ens192", "no backend"]

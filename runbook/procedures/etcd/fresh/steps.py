@@ -254,13 +254,19 @@ class RegisterNodes(_MarkerStep, id="RegisterNodes"):
     def ready(self, target: Target) -> Probe:
         endpoint = target.plan.required_fresh_hosts.endpoint
         query = clients.kubectl_at_endpoint(target, "get", "--raw", "/readyz")
-        failure_text = f"no API server answers at {endpoint}; point that address to the new machines"
+        advice = "point that address to the new machines"
+        if new_machine.other_pods(target.plan):
+            advice = f"correct the static pod that should serve that address, or {advice}"
+        failure_text = f"no API server answers at {endpoint}; {advice}"
         endpoint_probe = probe(
             f"an {API_SERVER} answers at {endpoint}",
             query,
             lambda result: "" if result.ok else f"{failure_text}: {result.tail(1)}",
         )
         return (probe_within_quota(target) & endpoint_probe).within(target.plan.timeouts.api_server)
+
+    def probe_unready_clue(self, target: Target) -> Probe:
+        return new_machine.other_pods_exits(target)
 
     def commands(self, target: Target) -> Sequence[Action]:
         return [
