@@ -79,8 +79,13 @@ ignore all checks at once. If a check is always wrong about your cluster, list i
 - In JSON, such a warning has the key `ignored`. A blocking finding has the key `ignorable`.
 - The check stays ignored for the rest of the run, even after `adopt`. The digest covers the IDs, but not the reasons.
 - The dry run warns you if the plan ignores a check that no longer needs to be ignored.
-- A *guard* is a check that protects data, or keeps two runs apart. You cannot ignore a guard. If you name a guard or an
-  unknown ID, the command ends with exit code 2. Follow the guard's advice on this page instead.
+- A *guard* is a check that protects data, or keeps two runs apart. You cannot ignore what a guard has found. Follow
+  the guard's advice on this page instead.
+- A guard also blocks if one of its commands ends with an error that runbook does not recognise. You can ignore the
+  guard in that one case, for example if the error only means that the server is down. You cannot ignore a command that
+  has crashed or timed out.
+- If you name an unknown ID, or a guard without that exception, such as `locks` or `snapshot-whole`, the command ends
+  with exit code 2.
 - Some checks make predictions and also act as a guard. If you ignore such a check, only its predictions are ignored.
 - If all findings that block a run can be ignored, the error message prints the command with `--ignore-check` for you.
 - You can ignore a check that has crashed, unless it is a guard. You can never ignore a host that does not answer, or

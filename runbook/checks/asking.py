@@ -19,7 +19,7 @@ from runbook.model.timeouts import (
     with_longer_timeout,
 )
 from runbook.model.transport import Hosts
-from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer, has_failed_on_host
+from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer, describe_failure, has_failed_on_host
 from runbook.survey.collecting import CollectorJob, Visit
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.overload import find_overloaded_hosts
@@ -277,17 +277,7 @@ class Survey:
     def unknown_answers(self, check: Check) -> list[UnknownAnswer]:
         """Return the questions of this check that timed out or broke on a host that still answers."""
         topics = self._topics_of(check)
-        must_succeed = {
-            question
-            for collection in self._all_collections(check)
-            for question, name in collection.names.items()
-            if name in collection.collector.must_succeed
-        }
-        unknown = [
-            question
-            for question in topics
-            if has_failed_on_host(self._results[question], must_succeed=question in must_succeed)
-        ]
+        unknown = [question for question in topics if has_failed_on_host(self._results[question])]
         answered = [
             question for question in topics if question not in unknown and _says_something(self._results[question])
         ]
@@ -336,7 +326,7 @@ class Survey:
         """Say why these checks lack an answer. Of several reasons, the one that took the longest is given."""
         results = [result for check in checks for result in self._results_of(check).values()]
         if failed := [result for result in results if has_failed_on_host(result)]:
-            return max(failed, key=lambda result: result.seconds).tail(1)
+            return describe_failure(max(failed, key=lambda result: result.seconds))
         seconds = max((result.seconds for result in results if has_timed_out(result)), default=0.0)
         return f"etcd or the API server did not answer within {duration(seconds)}; this timeout is not configurable"
 

@@ -12,6 +12,7 @@ from runbook.checks.shell_text import first_program
 from runbook.hosts.commands import QUERY_TIMEOUT
 from runbook.model.check import Answers, Check, plan_hosts
 from runbook.model.finding import Finding
+from runbook.model.known_answers import ANY_EXIT_CODE
 from runbook.model.own_step import LOCAL, OwnStep
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -46,7 +47,7 @@ class _StepText:
 
     def parse_command(self) -> Command:
         argv = ("sh", "-c", PARSE_SCRIPT, "runbook", Secret(self.text), self.program or "")
-        return Command(argv, QUERY_TIMEOUT, changes=False)
+        return Command(argv, QUERY_TIMEOUT, changes=False, answers=ANY_EXIT_CODE)
 
     def halts_if_it_fails(self, inputs: RunInputs) -> bool:
         return not self.is_undo and self.step.on_failure == "halt" and self.step.name not in inputs.skipped_steps

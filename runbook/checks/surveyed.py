@@ -42,8 +42,6 @@ class Fact(Collector, Generic[Collected]):
     collect: Callable[[Visit], Collecting[Collected]]
     keeps_failures: bool = False
     """The fact also holds an answer that has failed, for the check to judge. So such an answer leaves no gap."""
-    must_succeed: tuple[str, ...] = ()
-    """The names of its questions whose exit code 1 is a failure, and not an answer such as "the server is down"."""
 
     def with_workers(self, answers: Answers) -> Mapping[Node | Worker, Collected]:
         """Return the fact by host. Raises KeyError for a check that has not named this collector."""

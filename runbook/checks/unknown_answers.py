@@ -1,7 +1,7 @@
 """What a guard reports if one of its own commands on a host has given no answer.
 
-A guard that does not know blocks. Nobody can ignore a guard, so the advice is always a way out: a longer timeout, or
-the failure to fix.
+A guard that does not know blocks. The advice is always a way out: a longer timeout, or the failure to fix. Only a
+result that runbook does not recognise can also be ignored, because it may be one more way to say that a server is down.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from runbook.model.time_limit import (
     DEFAULT_COMMAND_TIMEOUT,
     setting_of,
 )
-from runbook.model.unknown_answer import UnknownAnswer
+from runbook.model.unknown_answer import UnknownAnswer, describe_failure
 
 SUGGESTED_FACTOR = 5
 """The advice suggests a command timeout that is so many times the present one."""
@@ -38,9 +38,12 @@ def report_unknown(check: Check, plan: Plan, inputs: RunInputs, unknown: Unknown
     """Return the finding that it is unknown whether ``claim`` is true. The default claim is the check's title."""
     title = check.title()
     claim = claim or title[0].lower() + title[1:]
-    saw = f"it is unknown whether {claim}: {unknown.result.tail(1)}"
+    saw = f"it is unknown whether {claim}: {describe_failure(unknown.result)}"
     report = check.blocks if blocks_if_unknown(check, inputs) else check.warns
-    return replace(report(unknown.host, saw, advise_on_unknown(plan, unknown)), data=UNKNOWN_ANSWER)
+    finding = replace(report(unknown.host, saw, advise_on_unknown(plan, unknown)), data=UNKNOWN_ANSWER)
+    if unknown.result.is_unrecognised and check.may_ignore_unrecognised_results():
+        return replace(finding, if_ignored=check.guards)
+    return finding
 
 
 def with_unknown_answers(
@@ -50,7 +53,8 @@ def with_unknown_answers(
     findings = list(findings)
     if not blocks_if_unknown(check, inputs):
         return findings
-    for unknown in {unknown.host: unknown for unknown in needed}.values():
+    gravest_last = sorted(needed, key=lambda unknown: not unknown.result.is_unrecognised)
+    for unknown in {unknown.host: unknown for unknown in gravest_last}.values():
         refusals = [finding for finding in findings if _refuses_host(finding, unknown.host)]
         if not refusals:
             findings = [finding for finding in findings if not finding.is_bare_pass([unknown.host])]
@@ -68,6 +72,8 @@ def _refuses_host(finding: Finding, host: str) -> bool:
 
 def advise_on_unknown(plan: Plan, unknown: UnknownAnswer) -> str:
     """Return the advice to fix the command's failure, or to give it more time."""
+    if unknown.result.is_unrecognised:
+        return f"runbook does not recognise that error; fix its cause on {unknown.host}, then try again"
     if not unknown.has_timed_out:
         return f"fix that failure on {unknown.host} (look for a lack of memory, or a broken program), then try again"
     return TriageAdvice(_advise_more_time(plan), _advise_option(plan))

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 
 from runbook.base.shell import Script, load
 from runbook.cluster import clients
+from runbook.cluster.client_answers import ETCDCTL_ANSWERS
 from runbook.cluster.commands import script
 from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig
 from runbook.cluster.identity import BY_WORKLOADS, IN_USE, Setup, is_automatic, setup_of
@@ -36,7 +37,8 @@ def prefix_of(api: ApiServerConfig | None) -> str:
 def keys_question(target: Target, prefix: str, ends: str, options: str) -> Command:
     """Return the question for the keys with these ends, which are separated by spaces."""
     words = (*clients.etcdctl_words(target, 6), f"--endpoints={''.join(target.node.client_urls[:1])}")
-    return script(GET_SCRIPT, prefix, ends, options, *words, timeout=30, changes=False)
+    question = script(GET_SCRIPT, prefix, ends, options, *words, timeout=30, changes=False)
+    return replace(question, answers=ETCDCTL_ANSWERS)
 
 
 def or_else(first: Command, then: Command) -> Command:

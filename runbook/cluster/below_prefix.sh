@@ -8,7 +8,7 @@
 set -uf
 prefix=$1 ends=$2 options=$3
 shift 3
-[ "$prefix" != '?' ] || prefix=$(find_prefix "$@") || exit 1
+[ "$prefix" != '?' ] || prefix=$(find_prefix "$@") || exit
 for end in $ends; do
-  "$@" get "$prefix$end" --consistency=s $options || exit 1
+  "$@" get "$prefix$end" --consistency=s $options || exit
 done

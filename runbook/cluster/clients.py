@@ -11,6 +11,8 @@ from dataclasses import replace
 
 from runbook.base.shell import Script, load
 from runbook.cluster import tools
+from runbook.cluster.client_answers import ETCDCTL_ANSWERS, KUBECTL_ANSWERS
+from runbook.model.known_answers import KnownAnswers
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node
 from runbook.model.step import RETRY_TIMEOUT_FACTOR, Command, Target
@@ -58,7 +60,7 @@ def kubectl(target: Target, *args: str, timeout: float = 10.0, early: bool = Fal
             *args,
         )
 
-    return _timed_question(argv_for, timeout)
+    return _timed_question(argv_for, timeout, KUBECTL_ANSWERS)
 
 
 def etcd_socket_filter(target: Target) -> str:
@@ -88,14 +90,15 @@ def kubectl_at_endpoint(target: Target, *args: str) -> Command:
 
     This is an exception: the other commands ask the host's own API server.
     """
-    return Command((*with_kubeconfig(target.node.paths.kubeconfig, 10.0), *args), 10.0, changes=False)
+    argv = (*with_kubeconfig(target.node.paths.kubeconfig, 10.0), *args)
+    return Command(argv, 10.0, changes=False, answers=KUBECTL_ANSWERS)
 
 
-def _timed_question(argv_for: Callable[[float], tuple[str, ...]], timeout: float) -> Command:
+def _timed_question(argv_for: Callable[[float], tuple[str, ...]], timeout: float, answers: KnownAnswers) -> Command:
     """Return a command that has its own time limit. ``argv_for`` returns its arguments for a limit in seconds."""
     retry_timeout = timeout * RETRY_TIMEOUT_FACTOR
-    retry = Command(argv_for(retry_timeout), retry_timeout, changes=False, parallel=True)
-    return Command(argv_for(timeout), timeout, changes=False, retry_variant=retry, parallel=True)
+    retry = Command(argv_for(retry_timeout), retry_timeout, changes=False, parallel=True, answers=answers)
+    return Command(argv_for(timeout), timeout, changes=False, retry_variant=retry, parallel=True, answers=answers)
 
 
 def client_port(node: Node) -> int:
@@ -189,7 +192,7 @@ def etcdctl(target: Target, *args: str, timeout: float = 10.0, early: bool = Fal
         dial_timeout = min(2.0 * seconds / timeout, command_timeout)
         return (*tool, f"--endpoints={endpoints}", *_etcdctl_flags(target, dial_timeout, command_timeout), *args)
 
-    return _timed_question(argv_for, timeout)
+    return _timed_question(argv_for, timeout, ETCDCTL_ANSWERS)
 
 
 def hashing_timeout(target: Target) -> float:

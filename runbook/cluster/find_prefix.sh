@@ -7,13 +7,13 @@ find_prefix() (
   prefix='?'
   from=/ left=20
   while [ "$prefix" = '?' ]; do
-    key=$("$@" get "$from" 0 --keys-only --limit=1 --consistency=s) || exit 1
+    key=$("$@" get "$from" 0 --keys-only --limit=1 --consistency=s) || exit
     if [ -z "$key" ] || [ $((left -= 1)) = 0 ]; then prefix=/registry; break; fi
     top=${key#/}
     from=/${top%%/*}0
     while [ -n "$key" ]; do
       key=${key%/*}
-      found=$("$@" get "$key/namespaces/kube-system" --keys-only --consistency=s) || exit 1
+      found=$("$@" get "$key/namespaces/kube-system" --keys-only --consistency=s) || exit
       [ -z "$found" ] || { prefix=$key; break; }
     done
   done

@@ -19,19 +19,32 @@ labels='--label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.co
 may_be() { [ "${KUBELET_RUNTIME:-$1}" = "$1" ]; }
 case ${KUBELET_RUNTIME-} in crio) space= ;; cri-docker) space=moby ;; *) space=k8s.io ;; esac
 containerd() { [ -n "$space" ] && ctr --connect-timeout 3s -n "$space" "$@" 2> /dev/null; }
-# The host of an external etcd may have no kubectl. There, the image is that of the newest container.
-images() {
+# With a stopped runtime, each call of crictl tries to connect for seconds. So the first call decides whether there are
+# any others. It sets ``running``, the IDs of etcd's running containers, and must not be made in a subshell.
+runtime_code='' running=''
+ask_runtime() {
+  [ -z "$runtime_code" ] || return 0
+  running=$(crictl ps -q --state Running $labels 2> /dev/null)
+  runtime_code=$?
+}
+runtime() { [ "${runtime_code:-0}" = 0 ] && crictl "$@" 2> /dev/null; }
+images_of_manifest() {
   find_manifest "$manifests" etcd.yaml ""
   for manifest in "$manifests/$manifest_name" "$manifests/.$manifest_name.fenced"; do
     in_yaml "$manifest" '{{range .spec.containers}}{{println .image}}{{end}}' && return
   done
-  for id in $(crictl ps -a -q $labels 2> /dev/null); do
+}
+# The host of an external etcd may have no kubectl. There, the image is that of the newest container.
+image_of_container() {
+  for id in $(runtime ps -a -q $labels); do
     is_static "$id" && crictl inspect -o go-template --template '{{.status.image.image}}' "$id" 2> /dev/null && return
   done
 }
+images() { images_of_manifest || image_of_container; }
 read_image() {
   [ -n "$manifests" ] || { image='' series='' directories='' searched=yes; return 0; }
-  image=$(images | grep -m 1 etcd)
+  image=$(images_of_manifest) || { ask_runtime; image=$(image_of_container); }
+  image=$(printf '%s\n' "$image" | grep -m 1 etcd)
   series=$(printf '%s\n' "${image%%@*}" | sed -n -E 's/.*:v?([0-9]+\.[0-9]+)\.[^:/]*$/\1/p')
   searched=
 }
@@ -67,7 +80,7 @@ beside_process() {
   exe=$(readlink "/proc/$pid/exe") && printf '%s\n' "/proc/$pid/root${exe%/*}"
 }
 of_running() {
-  for id in $(crictl ps -q --state Running $labels 2> /dev/null); do
+  for id in $running; do
     is_static "$id" || continue
     beside_process "$id"
   done
@@ -75,7 +88,7 @@ of_running() {
 # Argument: a layer of CRI-O. Its file ``lower`` lists those below it, relative to the directory of all layers.
 below() { [ -f "$1/lower" ] && for link in $(tr : ' ' < "$1/lower"); do printf '%s\n' "${1%/*}/$link"; done | in_layers; }
 of_crio() {
-  for id in $(crictl ps -a -q $labels 2> /dev/null); do
+  for id in $(runtime ps -a -q $labels); do
     is_static "$id" || continue
     root=$(crictl inspect -o go-template --template '{{.info.runtimeSpec.root.path}}' "$id" 2> /dev/null)
     case $root in /*/merged) ;; *) continue ;; esac
@@ -87,7 +100,7 @@ of_crio_image() {
   may_be crio && store_of crio && [ -f "$value/overlay-images/images.json" ] || return 0
   named=${image:-$(images | grep -m 1 etcd)}
   [ -n "$named" ] || return 0
-  id=$(crictl inspecti -o go-template --template '{{.status.id}}' "$named" 2> /dev/null)
+  id=$(runtime inspecti -o go-template --template '{{.status.id}}' "$named")
   top=$(sed 's/"names-history":[^]]*]//g; s/{"id":/\n/g' "$value/overlay-images/images.json" | grep -F -m 1 "\"${id:-$named}\"" |
     sed -n 's/.*"layer":"\([0-9a-f]*\)".*/\1/p')
   [ -z "$top" ] || { printf '%s\n' "$value/overlay/$top/diff" | in_layers; below "$value/overlay/$top"; }
@@ -100,7 +113,10 @@ of_docker_image() {
 search_image() {
   [ -z "$searched" ] || return 0
   searched=yes
-  for search in of_containerd of_running of_crio_image of_docker_image of_crio; do
+  directories=$(of_containerd)
+  [ -z "$directories" ] || return 0
+  ask_runtime
+  for search in of_running of_crio_image of_docker_image of_crio; do
     directories=$($search)
     [ -z "$directories" ] || break
   done

@@ -6,8 +6,10 @@
 #   own ADDRESS         an address of this host
 #   list URL HOST...    the hosts in the member list of the etcd at this URL, and what their names resolve to
 #   foreign URL         the server there has a certificate of another CA
+#   failed CODE OUTPUT  etcdctl has not succeeded
 #
 # etcdctl lists members only with a quorum. The peer port lists them without one, even before etcd serves clients.
+: from etcdctl_failed.sh etcdctl_failed
 : from must.sh must no_answer
 
 set -fu
@@ -45,8 +47,7 @@ for url in $peers; do
 done
 for url in $clients; do
   {
-    said=$("$@" "--endpoints=$url" member list -w json 2>&1)
-    refuse_if_killed "$?" etcdctl
+    said=$("$@" "--endpoints=$url" member list -w json 2>&1) || etcdctl_failed "$?" "$said"
     case $said in
       *'signed by unknown authority'*) printf 'foreign %s\n' "$url" ;;
       *) printf '%s\n' "$said" | print_list "$url" ;;

@@ -18,10 +18,11 @@ from enum import Enum, auto
 from functools import cached_property
 
 from runbook.base.ip_versions import with_port
-from runbook.base.shell import load
+from runbook.base.shell import Script, load
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, parse_digits
 from runbook.cluster import clients, etcd, member_database, ports
+from runbook.cluster.client_answers import ETCDCTL_ANSWERS
 from runbook.cluster.host_config import HostConfig, MemberConfig
 from runbook.model.network_address import Address, host_and_port, is_self_address, is_self_url, normalize_host
 from runbook.model.plan import Node, Plan
@@ -35,8 +36,9 @@ MAX_UNPLANNED = 30
 USUAL_CLIENT_PORT = 2379
 USUAL_PEER_PORT = 2380
 
-ASK_SCRIPT = load(__file__, "ask_members", "peers.ASK")
-LISTS_SCRIPT = load(__file__, "member_lists", "peers.LISTS")
+_ETCDCTL_FAILED = load(__file__, "etcdctl_failed")
+ASK_SCRIPT = Script("peers.ASK", _ETCDCTL_FAILED + load(__file__, "ask_members"))
+LISTS_SCRIPT = Script("peers.LISTS", _ETCDCTL_FAILED + load(__file__, "member_lists"))
 
 
 class MemberSource(Enum):
@@ -323,7 +325,19 @@ class _Replies:
     open_ports: set[Address] = field(default_factory=set)
     host_addresses: set[str] = field(default_factory=set)
     unfinished: UnknownAnswer | None = None
-    """The first question that failed or timed out."""
+    """The first question that failed or timed out, or gave an unrecognised result."""
+
+
+def find_unrecognised_errors(answer: Result) -> list[Result]:
+    """Return those failures of etcdctl in a script's output that do not show that the member is down."""
+    failures = []
+    for line in answer.out.splitlines():
+        match line.split(" ", 2):
+            case ["failed", digits, errors]:
+                code = parse_digits(digits, 3) or 1
+                if not ETCDCTL_ANSWERS.include(code, errors):
+                    failures.append(Result(code, err=errors, is_unrecognised=True))
+    return failures
 
 
 def _parse_replies(asking_host: str, results: Sequence[Result]) -> _Replies:
@@ -331,7 +345,9 @@ def _parse_replies(asking_host: str, results: Sequence[Result]) -> _Replies:
     if not results:
         return replies
     statuses, ports_answer, lists = results
-    replies.unfinished = next((UnknownAnswer(asking_host, result) for result in results if not result.ok), None)
+    failures = [result for result in results if not result.ok]
+    failures += find_unrecognised_errors(statuses) + find_unrecognised_errors(lists)
+    replies.unfinished = UnknownAnswer(asking_host, failures[0]) if failures else None
     for line in statuses.out.splitlines():
         url, _, text = line.partition(" ")
         with contextlib.suppress(ParseError):

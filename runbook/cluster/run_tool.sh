@@ -12,7 +12,7 @@
 # If the image's etcdctl does not run on the host, it runs in the container. It does not start if a variable there sets
 # the same option as a flag.
 # shellcheck disable=SC2086 # some variables hold several words, and are split on purpose
-: from find_tool.sh "${labels-}" "${unfit-}" any_image choose read_image
+: from find_tool.sh "${running-}" "${runtime_code-}" "${unfit-}" any_image ask_runtime choose read_image
 : for find_tool.sh "${manifests-}"
 
 name=$1
@@ -45,7 +45,12 @@ if find_it; then
   exec "$tool" "$@"
 fi
 id=
-[ "$name" != etcdctl ] || id=$(crictl ps -q --state Running $labels 2> /dev/null | head -n 1)
+[ "$name" != etcdctl ] || { ask_runtime; id=${running%%[[:space:]]*}; }
+# crictl ends with 1 if the runtime is stopped. If crictl has crashed, it is unknown whether the host has the tool.
+case $runtime_code in
+  '' | 0 | 1 | 126 | 127) ;;
+  *) echo "crictl failed on the host, so $name could not be found" >&2; exit "$runtime_code" ;;
+esac
 [ -n "$id" ] || { echo "$name was found neither on this host nor in the image of its etcd container" >&2; exit 127; }
 set -- etcdctl "$@"
 variables='{{range .info.runtimeSpec.process.env}}{{println .}}{{end}}'

@@ -49,6 +49,8 @@ def why_not_ignorable(reference: str) -> str | None:
     can_be_ignored = check.if_ignored and reference in (check.reference(), *check.predicting_codes)
     if can_be_ignored or not check.guards:
         return None
+    if reference == check.reference() and check.may_ignore_unrecognised_results():
+        return None
     refusal = f"{reference} cannot be ignored. Without it, {check.guards}. {check.advice}"
     if check.guards == UNVERIFIED_RESULT:
         refusal += " If the check is wrong, `runbook finish --accept` closes the run."

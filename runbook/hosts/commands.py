@@ -10,6 +10,7 @@ from runbook.base import invocation, lab_network
 from runbook.hosts import container_runtime
 from runbook.hosts.known_hosts import known_hosts_option
 from runbook.hosts.sudo_logins import wants_password
+from runbook.model.known_answers import YES_OR_NO, KnownAnswers
 from runbook.model.login_options import effective_login
 from runbook.model.plan import Node, Ssh, Worker
 from runbook.model.services import API_SERVER, ETCD
@@ -22,14 +23,16 @@ _USR_LOCAL_PROGRAMS = re.compile(r"(?<![\w/.-])(?:kubectl|kubeadm|crictl|ctr|etc
 _EXTEND_PATH = "PATH=$PATH:/usr/local/bin"
 
 
-def read_only_script(text: str, *arguments: str, timeout: float = QUERY_TIMEOUT) -> Command:
+def read_only_script(
+    text: str, *arguments: str, timeout: float = QUERY_TIMEOUT, answers: KnownAnswers = YES_OR_NO
+) -> Command:
     """Return a constant read-only shell text with its positional arguments."""
-    return Command(("sh", "-c", text, "runbook", *arguments), timeout, changes=False)
+    return Command(("sh", "-c", text, "runbook", *arguments), timeout, changes=False, answers=answers)
 
 
-def read_only_command(*argv: str, timeout: float = QUERY_TIMEOUT) -> Command:
+def read_only_command(*argv: str, timeout: float = QUERY_TIMEOUT, answers: KnownAnswers = YES_OR_NO) -> Command:
     """Return a read-only command."""
-    return Command(argv, timeout, changes=False)
+    return Command(argv, timeout, changes=False, answers=answers)
 
 
 def is_node(target: Target) -> bool:

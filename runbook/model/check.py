@@ -43,6 +43,9 @@ class Check(ABC):
     guards: ClassVar[str | None] = None
     """For a check that guards data or exclusive access: the harm that it prevents. It goes on from "Without it, ".
     Nobody can ignore it, so ``advice`` must be a way out. With both, only findings of ``predicts`` can be ignored."""
+    is_never_ignored: ClassVar[bool] = False
+    """For a guard that judges every result itself, or asks no host. Any other guard can be ignored as long as it blocks
+    only because a command has given an unrecognised result."""
     codes: ClassVar[tuple[str, ...]] = ()
     """The more exact references that its blocking findings can have. People see them, and may type them."""
     predicting_codes: ClassVar[tuple[str, ...]] = ()
@@ -98,6 +101,11 @@ class Check(ABC):
     def title(cls) -> str:
         """Return the first line of the docstring, without its full stop."""
         return (cls.__doc__ or cls.__name__).strip().splitlines()[0].rstrip(".")
+
+    @classmethod
+    def may_ignore_unrecognised_results(cls) -> bool:
+        """Return True for a guard whose ID passes a result that runbook does not recognise, and nothing else."""
+        return bool(cls.guards) and cls.guards != UNVERIFIED_RESULT and not cls.is_never_ignored
 
     def applies(self, plan: Plan) -> bool:
         """Return True if the plan needs this check."""

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from hashlib import sha256
 
 from runbook.base.untrusted import ParseError
 from runbook.model.step import Command, Result, Upload
+from runbook.model.unknown_answer import mark_if_unrecognised
 
 AskHosts = Callable[[Mapping[str, Sequence[Command]]], Mapping[str, Sequence[Result]]]
 
@@ -15,8 +17,10 @@ AskHosts = Callable[[Mapping[str, Sequence[Command]]], Mapping[str, Sequence[Res
 def ask_with_sequels(ask: AskHosts, commands_by_host: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
     """Ask the hosts, and append the output of each sequel to its answer. Only a sequel costs another round trip.
 
-    A sequel may have one of its own, which gets the whole answer so far.
+    A sequel may have one of its own, which gets the whole answer so far. A result that its command does not declare as
+    an answer is marked as unrecognised.
     """
+    ask = partial(_ask_and_mark, ask)
     answers = _ask_shared_once(ask, commands_by_host)
     latest_commands = {host: dict(enumerate(commands)) for host, commands in commands_by_host.items()}
     while latest_commands := _find_sequels(latest_commands, answers):
@@ -26,6 +30,13 @@ def ask_with_sequels(ask: AskHosts, commands_by_host: Mapping[str, Sequence[Comm
                 so_far = answers[host][index]
                 answers[host][index] = replace(so_far, out=so_far.out + result.out) if result.ok else result
     return {host: tuple(results) for host, results in answers.items()}
+
+
+def _ask_and_mark(ask: AskHosts, commands_by_host: Mapping[str, Sequence[Command]]) -> dict[str, list[Result]]:
+    return {
+        host: list(map(mark_if_unrecognised, commands_by_host[host], results))
+        for host, results in ask(commands_by_host).items()
+    }
 
 
 def _ask_shared_once(ask: AskHosts, commands_by_host: Mapping[str, Sequence[Command]]) -> dict[str, list[Result]]:

@@ -21,6 +21,7 @@ from runbook.base.tool_output import readable_lines
 from runbook.model.earlier_look import EarlierLook
 from runbook.model.edits import EDITS_TO_BE_CHOSEN, ChosenEdits
 from runbook.model.generation import FIRST_GENERATION, Generation, generation_directory, generation_tag
+from runbook.model.known_answers import YES_OR_NO, KnownAnswers
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.reason import Reason
 from runbook.model.time_limit import TIMED_OUT
@@ -140,6 +141,8 @@ class Command:
     """The question may wait for a server, so a host answers it at the same time as its other questions."""
     needs_quorum: bool = False
     """An answer proves that the cluster serves."""
+    answers: KnownAnswers = field(default=YES_OR_NO, hash=False, repr=False)
+    """The failures that are answers. For a check, any other failure of the command is unknown."""
     sequel: Callable[[Result], Command | None] | None = None
     """Returns the question that completes an answer, if it needs one; see ``runbook.model.sequels``."""
     shared_key: str = ""
@@ -211,6 +214,8 @@ class Result:
     """Why a changing command failed and what to do, if the host is at fault: a full disk, for example."""
     timeout_text: str = ""
     """If the command was ended at its time limit: what timed out, after how long, and what raises the limit."""
+    is_unrecognised: bool = field(default=False, compare=False)
+    """The command has finished, but with none of its ``answers``."""
 
     @property
     def ok(self) -> bool:

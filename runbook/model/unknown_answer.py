@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NoReturn
 
 from runbook.base.shell import NO_ANSWER
-from runbook.model.step import Result
+from runbook.model.known_answers import CANNOT_START, LAST_OWN_EXIT_CODE, find_crash
+from runbook.model.step import Command, Result
 from runbook.model.timeouts import TIMED_OUT
 
 OWN_QUESTION = ""
 """In the place of a fact's name: one of the check's own commands."""
-_LAST_OWN_EXIT_CODE = 128
-"""A higher exit code means that a signal has ended the program."""
-_SHELL_ERROR = 2
-"""The exit code of a shell that cannot go on. Programs such as sed and etcdctl use it too, for an answer."""
+_CRASH_EXIT_CODES = (2, CANNOT_START)
+"""Of a Go program or a shell that cannot go on. Programs such as sed and etcdctl use 2 for an answer too."""
 
 
 @dataclass(frozen=True)
@@ -39,17 +38,27 @@ class UnknownAnswer:
         raise TypeError("an unknown answer is neither true nor false")
 
 
-def has_failed_on_host(result: Result, *, must_succeed: bool = False) -> bool:
-    """Return True if a command timed out or broke on the host, so that its output proves nothing.
+def mark_if_unrecognised(command: Command, result: Result) -> Result:
+    """Return the result, with a mark if the command has finished with none of its declared answers."""
+    if result.code is None or _has_not_finished(result) or command.answers.include(result.code, result.err):
+        return result
+    return replace(result, is_unrecognised=True)
 
-    A program's own exit code is an answer, as when etcdctl finds no server. A script in which a program has failed ends
-    with ``NO_ANSWER``. A program that is not installed is an answer too: the checks of the tools report it.
-    ``must_succeed`` is for a command that never answers with the exit code 1, so that this code is a failure too.
-    """
+
+def has_failed_on_host(result: Result) -> bool:
+    """Return True if a command has timed out, has crashed or has given an unrecognised result, so it proves nothing."""
+    return result.is_unrecognised or _has_not_finished(result)
+
+
+def describe_failure(result: Result) -> str:
+    """Return why a command has given no answer. A crash has its reason at the top of a long stack trace."""
+    crash = find_crash(result.err)
+    return (replace(result, err=crash) if crash else result).tail(1)
+
+
+def _has_not_finished(result: Result) -> bool:
     if result.code is None:
         return False
-    if must_succeed and result.code == 1:
+    if result.code in (TIMED_OUT, NO_ANSWER) or result.code > LAST_OWN_EXIT_CODE:
         return True
-    if result.code in (TIMED_OUT, NO_ANSWER) or result.code > _LAST_OWN_EXIT_CODE:
-        return True
-    return result.code == _SHELL_ERROR and "cannot fork" in result.err.lower()
+    return result.code in _CRASH_EXIT_CODES and bool(find_crash(result.err))

@@ -211,9 +211,10 @@ def test_a_killed_client_is_no_silent_server(tmp_path, script, program, words, p
         (tmp_path / name).symlink_to(shutil.which(name))
     (tmp_path / program).write_text(f'#!/bin/sh\n[ "$1" = version ] || exit {program_code}\n')
     (tmp_path / program).chmod(0o755)
-    argv = [shutil.which("sh"), "-c", loaded(script), "runbook", *words]
+    argv = [shutil.which("sh"), "-c", loaded("etcdctl_failed") + loaded(script), "runbook", *words]
     done = subprocess.run(argv, env={"PATH": str(tmp_path)}, capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stdout) == (code, "")
+    assert done.returncode == code
+    assert done.stdout.split() == (["failed", str(program_code)] if program == "etcdctl" and code == 0 else [])
 
 
 @pytest.mark.parametrize(("error", "code"), [("Stale file handle", 1), ("No such file or directory", 0)])

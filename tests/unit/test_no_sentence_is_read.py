@@ -38,7 +38,7 @@ READERS = {
     "model/host_fault.py": "strerror",
     "model/timeouts.py": "etcdctl and kubectl",
     "model/trouble.py": "sudo",
-    "model/unknown_answer.py": "the shell",
+    "model/known_answers.py": "the shell and Go's runtime",
     "planfile/yaml_tree.py": "PyYAML",
     "procedures/etcd/member_probes.py": "etcd",
     "runs/first_release.py": "0.1.0, which stored no code for a refusal",

@@ -101,7 +101,7 @@ def _collect_api_urls(visit: Visit) -> Collecting[list[str]]:
     return list(dict.fromkeys((yield {"urls": question})["urls"].out.split()))
 
 
-CONFIG = Fact("configuration", "the configuration", Cost.LOCAL, _collect_config, on_nodes, must_succeed=("config",))
+CONFIG = Fact("configuration", "the configuration", Cost.LOCAL, _collect_config, on_nodes)
 CERTIFICATES = Fact(
     "certificates",
     "the certificates",

@@ -47,6 +47,7 @@ class BundleFits(LookingCheck[BundleComparison | UnreadSnapshot], id=check_ids.B
 
     advice = "Use another snapshot, or write the plan again."
     guards = "the cluster could get CAs and keys that do not belong to its data"
+    is_never_ignored = True
     why_unchanging = "It compares the bundle with the snapshot, and the run is bound to the snapshot's checksum."
     slow = True
 

@@ -14,6 +14,7 @@ from runbook.cluster.ports import CONNECT_TIMEOUT, REACH_SCRIPT
 from runbook.hosts.commands import is_node, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered, plan_hosts
 from runbook.model.finding import Finding, Severity
+from runbook.model.known_answers import ONLY_SUCCESS
 from runbook.model.network_address import Address, host_and_port, is_self_address, normalize_host
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
@@ -147,7 +148,7 @@ class OldClusterGone(Check, id="OldClusterGone"):
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Ask for the certificates at the old endpoint, and at each old API server's own address."""
         return [
-            replace(read_only_script(SERVED_CERTIFICATE_SCRIPT, address), parallel=True)
+            replace(read_only_script(SERVED_CERTIFICATE_SCRIPT, address, answers=ONLY_SUCCESS), parallel=True)
             for address in _old_api_addresses(target.plan)
         ]
 

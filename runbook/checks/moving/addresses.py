@@ -13,6 +13,7 @@ from runbook.checks.repair.hosts import SET_THE_CLOCK
 from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import clients
 from runbook.cluster.address_edits import AddressChange
+from runbook.cluster.client_answers import ETCDCTL_ANSWERS
 from runbook.cluster.etcd import answering_endpoints
 from runbook.cluster.host_config import HostConfig
 from runbook.cluster.ports import CONNECT_TIMEOUT, REACH_SCRIPT
@@ -54,7 +55,7 @@ def _old_address_questions(target: Target, old_address: str) -> dict[str, Comman
     url = AddressChange({target.node.address: old_address}).edit_text(target.node.client_urls[0])
     words = (*clients.etcdctl_words(target, 3), f"--endpoints={url}", "endpoint", "status", "-w", "json")
     return {
-        "status": replace(read_only_command(*words), parallel=True),
+        "status": replace(read_only_command(*words, answers=ETCDCTL_ANSWERS), parallel=True),
         "naming_files": read_only_script(
             NAMING_FILES_SCRIPT, old_address, target.node.paths.manifests, *UNEDITED_PATHS
         ),

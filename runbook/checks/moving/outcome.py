@@ -16,6 +16,7 @@ from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE_SECONDS, LI
 from runbook.cluster import clients, node_listing
 from runbook.model.check import UNVERIFIED_RESULT, Answers
 from runbook.model.finding import ADVICE_FOR_LATER, Finding
+from runbook.model.known_answers import ONLY_SUCCESS
 from runbook.model.network_address import host_of, is_self_address, normalize_host, parse_ip_address
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -173,7 +174,8 @@ def _lease_questions(target: Target) -> dict[str, Command]:
 
 def _watch_workers(visit: Visit) -> Collecting[WorkerNodes]:
     """Watch one heartbeat, if there are workers: a Node that has lost the API stays Ready for a while."""
-    listing = (yield {"listing": node_listing.nodes_question(visit.target, LISTING_SECONDS)})["listing"]
+    question = replace(node_listing.nodes_question(visit.target, LISTING_SECONDS), answers=ONLY_SUCCESS)
+    listing = (yield {"listing": question})["listing"]
     workers = [node for node in parse_nodes(listing) if not node.control_plane]
     if not workers:
         return WorkerNodes()
@@ -189,7 +191,6 @@ WORKERS_AFTER_MOVE = Fact(
     _is_first_to_ask,
     lambda target: list(_lease_questions(target).values()),
     keeps_failures=True,
-    must_succeed=("listing",),
 )
 
 

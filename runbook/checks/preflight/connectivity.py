@@ -137,6 +137,7 @@ class Reachable(Check, id=check_ids.REACHABLE):
     advice = "Fix the SSH login, the host key or sudo, as the message says. `--without NODE` leaves out a dead host."
     codes = tuple(map(str, HostFailureCause))
     guards = "a host that runbook has not checked could go on serving the old data"
+    is_never_ignored = True
     round = 0
 
     def host_commands(self, target: Target) -> Sequence[Command]:

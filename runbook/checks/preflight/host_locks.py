@@ -30,6 +30,7 @@ class Locks(Check, id="Locks"):
     guards_lock = True
     advice = "Ask the person who started the other run to finish it, or take that run over with `runbook adopt`."
     guards = "two runs could change the same host, and destroy each other's data"
+    is_never_ignored = True
     severity = Severity.LOCKED_BY_OTHER_RUN
     round = 1
 

@@ -18,6 +18,7 @@ from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_member, is_node, read_only_command, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered
 from runbook.model.finding import Finding, Rank, Severity
+from runbook.model.known_answers import MISSING_FILE
 from runbook.model.plan import Plan
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.snapshot_url import parse_reference
@@ -199,4 +200,6 @@ def ca_question(target: Target) -> Command:
     """Return the question for the certificates in Kubernetes' ca.crt. A host without that file prints none."""
     directory = kubeconfig_directory(target.node, kubernetes_pki_directory(target.plan, target.node))
     path = f"{directory}/pki/ca.crt"
-    return read_only_command("sed", "-n", "/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p", path)
+    return read_only_command(
+        "sed", "-n", "/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p", path, answers=MISSING_FILE
+    )

@@ -24,6 +24,7 @@ from runbook.hosts.commands import read_only_script, runtime_command, ssh_comman
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import SETTLED_BY_RESTORE, Finding, Rank, Severity
+from runbook.model.known_answers import ANY_EXIT_CODE
 from runbook.model.plan import Node, Plan, SourceProblem
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.sources.opening import flaws
@@ -82,13 +83,16 @@ def snapshot_status_question(target: Target) -> Command:
     """Return the question for the status of the plan's snapshot, which is on this host."""
     path = str(target.plan.as_restore.snapshot.path)
     words = (*tools.early_argv(target, "etcdutl"), "snapshot", "status", path, "-w", "json")
-    return read_only_script(STATUS_SCRIPT, path, *words, timeout=5 * target.plan.timeouts.command)
+    return read_only_script(
+        STATUS_SCRIPT, path, *words, timeout=5 * target.plan.timeouts.command, answers=ANY_EXIT_CODE
+    )
 
 
 class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
     """The snapshot is complete, undamaged, and matches the plan."""
 
     rank = Rank.DATA
+    is_never_ignored = True
     advice = "Use another copy, or another snapshot."
     guards = "damaged data, or data that nobody has approved, could replace the cluster's data"
     why_unchanging = "The run is bound to the snapshot's checksum, and each host verifies its copy."

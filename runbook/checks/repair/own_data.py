@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from runbook.base.text import listed
@@ -23,6 +23,7 @@ from runbook.members.recovery import skimming
 from runbook.members.recovery.disks import HostDisk, open_host_disks
 from runbook.model.check import Answers
 from runbook.model.finding import Finding, Rank
+from runbook.model.known_answers import KnownAnswers
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
@@ -129,9 +130,9 @@ def starts_on_its_data(plan: Plan, node: Node) -> bool:
 
 
 def _head_question(target: Target, file: str) -> Command:
-    return remote_reader.command(
-        remote_reader.PIECE_SCRIPT, repair_files.wal_directory(target.node), file, "1", str(HEAD_BYTES)
-    )
+    directory = repair_files.wal_directory(target.node)
+    question = remote_reader.command(remote_reader.PIECE_SCRIPT, directory, file, "1", str(HEAD_BYTES))
+    return replace(question, answers=KnownAnswers((2,)))  # etcd has removed the file meanwhile
 
 
 def _parse_owner(head: _LogHead) -> _Owner | None:

@@ -12,6 +12,7 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair.walk import API_IS_INTERRUPTED, CHOOSE_A_TIME, RepairSimulation, describe_last_api_server
 from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster import below_prefix, clients, divergence, etcd, membership, repair_files
+from runbook.cluster.client_answers import ETCDCTL_ANSWERS
 from runbook.cluster.identity import BY_WORKLOADS, setup_of
 from runbook.hosts.commands import is_member, read_only_script
 from runbook.model import check_ids, repair_order
@@ -377,7 +378,9 @@ class SameData(Surveyed, id="SameData"):
 
 def _hashes_question(target: Target, urls: str) -> Command:
     words = (*clients.etcdctl_words(target, membership.HASH_TIMEOUT), f"--endpoints={urls}")
-    return read_only_script(clients.HASHES_SCRIPT, "", *words, timeout=3 * membership.HASH_TIMEOUT)
+    return read_only_script(
+        clients.HASHES_SCRIPT, "", *words, timeout=3 * membership.HASH_TIMEOUT, answers=ETCDCTL_ANSWERS
+    )
 
 
 def _staying_members(plan: Plan) -> list[str]:

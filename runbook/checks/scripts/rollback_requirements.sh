@@ -2,16 +2,15 @@
 #
 # Arguments: data directory, WAL directory or "", the plan's etcd or "", the kubelet's directory. Read-only.
 # old_data_identity.sh follows it.
-# shellcheck disable=SC2086 # some variables hold several words, and are split on purpose
-: from find_tool.sh in_image read_image unopened
+: from find_tool.sh "${running-}" "${runtime_code-}" ask_runtime in_image read_image unopened
 : for find_tool.sh "${manifests-}"
 
 set -u
 data=$1
 wal_dir=$2
 planned_etcd=${3-}
-pods='--label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.container.name=etcd'
-running=$(crictl ps -q --state Running $pods 2>/dev/null) || echo unknown
+ask_runtime
+[ "$runtime_code" = 0 ] || echo unknown
 if [ -n "$running" ]; then echo server running; fi
 manifests=$4
 if [ -z "$running" ] && read_image && { in_image etcd || unopened; }; then echo server image; fi

@@ -9,6 +9,7 @@ from runbook.checks.facts.host import API_URLS
 from runbook.checks.surveyed import Fact, Surveyed, on_api_hosts
 from runbook.checks.verify.workloads import GRACE_SECONDS, REQUEST_SECONDS
 from runbook.cluster import clients
+from runbook.cluster.client_answers import KUBECTL_ANSWERS
 from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
@@ -19,7 +20,7 @@ from runbook.survey.errors import error_of, parse_failed_checks, summarize_faile
 
 def _readyz_question(target: Target, server: str) -> Command:
     words = clients.with_kubeconfig(target.node.paths.kubeconfig, REQUEST_SECONDS, "--server", server)
-    return Command((*words, "get", "--raw", "/readyz"), REQUEST_SECONDS, changes=False)
+    return Command((*words, "get", "--raw", "/readyz"), REQUEST_SECONDS, changes=False, answers=KUBECTL_ANSWERS)
 
 
 def _ask_endpoints(visit: Visit) -> Collecting[Mapping[str, Result]]:

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from runbook.base.text import plural
 from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import member_view
+from runbook.cluster.client_answers import ETCDCTL_ANSWERS
 from runbook.cluster.clients import HASHES_SCRIPT, etcdctl, hashing_timeout
 from runbook.cluster.member_view import bind_judge
 from runbook.hosts.commands import is_member, read_only_script, ssh_command
@@ -107,7 +108,11 @@ def _all_hashes_question(target: Target) -> Command:
     argv = etcdctl(target, timeout=hashing_timeout(target), everyone=True).unmasked_argv()
     words = [word for word in argv if word != "--cluster"]
     return read_only_script(
-        HASHES_SCRIPT, "--cluster" if "--cluster" in argv else "", *words, timeout=hashing_timeout(target) + 20
+        HASHES_SCRIPT,
+        "--cluster" if "--cluster" in argv else "",
+        *words,
+        timeout=hashing_timeout(target) + 20,
+        answers=ETCDCTL_ANSWERS,
     )
 
 

@@ -28,6 +28,7 @@ from runbook.hosts.commands import (
 from runbook.model import repair_order
 from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
 from runbook.model.finding import ADVICE_FOR_LATER, Finding, Severity
+from runbook.model.known_answers import ANY_EXIT_CODE, ONLY_SUCCESS
 from runbook.model.network_address import host_and_port, parse_ip_address
 from runbook.model.plan import Node, Plan
 from runbook.model.services import COMPONENTS, KUBE_SYSTEM
@@ -243,7 +244,7 @@ def _look_at_pods(visit: Visit) -> Collecting[ControlPlanePods]:
     labelled.
     """
     target = visit.target
-    crictl_ps = with_crictl(target, read_only_command("crictl", "ps", "-a", "-o", "json"))
+    crictl_ps = with_crictl(target, read_only_command("crictl", "ps", "-a", "-o", "json", answers=ONLY_SUCCESS))
     containers = (yield {"containers": crictl_ps})["containers"]
     node_name = parse_node_name(containers, COMPONENTS)
     selector = f"{NODE_SELECTOR}{quote(node_name)}" if node_name else "labelSelector=tier=control-plane"
@@ -263,7 +264,6 @@ CONTROL_PLANE_PODS = Fact(
     _has_static_pods,
     lambda target: [_system_pods_question(target, f"{NODE_SELECTOR}$NODE"), _probe_question("$URLS")],
     keeps_failures=True,
-    must_succeed=("containers",),
 )
 
 
@@ -557,7 +557,7 @@ class HeldBack(ClusterCheck, id="HeldBack"):
 
 def _shell_command(text: str, within: float) -> Command:
     timeout = max(1.0, min(within, 60.0)) if within else 60.0
-    return Command(("sh", "-c", text), timeout, changes=False, may_leave_processes=True)
+    return Command(("sh", "-c", text), timeout, changes=False, may_leave_processes=True, answers=ANY_EXIT_CODE)
 
 
 def _runs_on(where: str, host: object) -> bool:

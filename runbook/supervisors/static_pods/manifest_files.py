@@ -11,6 +11,7 @@ from typing import NamedTuple
 from runbook.base import untrusted
 from runbook.base.shell import load
 from runbook.cluster.commands import script
+from runbook.model.known_answers import THERE_OR_NOT
 from runbook.model.services import API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import pod_manifest
@@ -42,7 +43,9 @@ def programs_by_name(files: Mapping[str, ManifestFile], programs: Collection[str
 def read_all(target: Target) -> Command:
     """Return the command that reads the manifests directory. Several checks use it, but it runs only once."""
     return replace(
-        script(READ_SCRIPT, target.node.paths.manifests, timeout=READ_TIMEOUT, changes=False), sequel=read_references
+        script(READ_SCRIPT, target.node.paths.manifests, timeout=READ_TIMEOUT, changes=False),
+        sequel=read_references,
+        answers=THERE_OR_NOT,
     )
 
 

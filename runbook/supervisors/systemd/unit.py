@@ -6,11 +6,12 @@ import base64
 import posixpath
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property, lru_cache
 
 from runbook.base.untrusted import ParseError, parse_digits
 from runbook.cluster.commands import script
+from runbook.model.known_answers import THERE_OR_NOT
 from runbook.model.step import Command
 from runbook.supervisors.flags import Word
 from runbook.supervisors.systemd import scripts, shell_line, syntax
@@ -48,7 +49,8 @@ def fence_path(unit: str) -> str:
 
 def read(*units: str) -> Command:
     """Return the question for these units. ``+PROGRAM`` stands for all that may start that program."""
-    return script(scripts.READ, DIRECTORY, *units, timeout=READ_TIMEOUT, changes=False)
+    question = script(scripts.READ, DIRECTORY, *units, timeout=READ_TIMEOUT, changes=False)
+    return replace(question, answers=THERE_OR_NOT)
 
 
 def read_as_repaired(unit: str, members: str) -> Command:

@@ -22,7 +22,7 @@ from tests.support.repair_plans import plan
 from tests.support.repair_quorum import status
 from tests.support.snapshot_file import keyspace
 
-WELL, SILENT = status(1), Result(1)
+WELL, SILENT = status(1), Result(1, err="connection refused")
 FULL, CORRUPT = (status(1, errors=(f"memberID:1 alarm:{kind} ",)) for kind in ("NOSPACE", "CORRUPT"))
 
 

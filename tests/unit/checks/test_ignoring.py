@@ -156,8 +156,9 @@ def test_a_guard_refuses_with_its_way_out(responder: FakeResponder, reference: s
     assert all(finding.do and finding.ignoring_fields() == {"ignorable": False} for finding in blocking)
     cause(responder, fault)
     words = ("run", str(responder.plan_path), "--yes", "--ignore-check", reference, "--output", "json")
-    (result,) = responder.results(responder.type(*words, code=3 if check.if_ignored else 2))
-    assert (blocking[0].do if check.if_ignored else check.advice) in result["error"]
+    may_be_named = check.if_ignored or check.may_ignore_unrecognised_results()
+    (result,) = responder.results(responder.type(*words, code=3 if may_be_named else 2))
+    assert (blocking[0].do if may_be_named else check.advice) in result["error"]
     assert "cannot be ignored" in result["error"]
 
 

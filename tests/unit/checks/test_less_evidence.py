@@ -1,7 +1,7 @@
 """Less evidence never lets a guard pass.
 
-Take each case in which a guard blocks. Make each answer time out or fail in turn, then all answers of one host, and
-then one answer on every host. The run must still be refused, apart from ``EXCEPTIONS``.
+Take each case in which a guard blocks. Make each answer time out, crash or be unrecognised in turn, then all
+answers of one host, and then one answer on every host. The run must still be refused, apart from ``EXCEPTIONS``.
 
 CI tries a seeded sample; ``RUNBOOK_ALL_GUARD_CASES=1`` tries all.
 """
@@ -13,8 +13,8 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from runbook.base.shell import NO_ANSWER, Script
-from runbook.model.finding import Severity
+from runbook.base.shell import NO_ANSWER
+from runbook.model.finding import UNKNOWN_ANSWER, Severity
 from runbook.model.step import Result
 from runbook.procedures.registry import known_checks
 from tests.support.check_cases import command_names, read_case
@@ -30,10 +30,15 @@ FAILURES = {
     "times out": Result(124),
     "is killed": Result(137),
     "loses a program": Result(NO_ANSWER, err="sed failed on the host"),
-    "ends with an error": Result(2, err="sh: cannot fork"),
+    "cannot fork": Result(2, err="sh: cannot fork"),
+    "runs out of memory": Result(2, err="fatal error: runtime: out of memory"),
+    "gets no thread": Result(2, err="runtime/cgo: pthread_create failed: Resource temporarily unavailable"),
+    "cannot be started": Result(126, err="sh: 1: exec: Cannot allocate memory"),
+    "ends with an unknown exit code": Result(42),
+    "ends with an unknown error": Result(1, err="something new"),
 }
-ONLY_OF_SCRIPTS = ("loses a program", "ends with an error")
-"""If etcdctl or kubectl ends with an error of its own, that is an answer: the server is down."""
+UNRECOGNISED = ("ends with an unknown exit code", "ends with an unknown error")
+"""These must block too, but the responder may ignore the guard then."""
 
 EVERY_HOST = "every host"
 EXCEPTIONS = {("own-data", "m1"): "old data that cannot be read only warns, and the plan does not start m1"}
@@ -57,8 +62,7 @@ class Trial:
     def answer(self, target, command):
         if self.host not in (target.name, EVERY_HOST) or self.question not in ("", name_of(command)):
             return None
-        is_script = any(isinstance(word, Script) for word in plain_argv(command))
-        return FAILURES[self.failure] if is_script or self.failure not in ONLY_OF_SCRIPTS else None
+        return FAILURES[self.failure]
 
 
 def name_of(command):
@@ -77,17 +81,23 @@ def list_cases():
         yield pytest.param(reference, None, id=reference)
 
 
-def refuses(found):
-    return any(finding.is_blocking and not finding.is_ignorable for finding in found)
+def refuses(found, failure=""):
+    """Return True if a guard blocks. Only after an unrecognised result may it offer to be ignored."""
+    return any(
+        finding.is_blocking
+        and (not finding.is_ignorable or (failure in UNRECOGNISED and finding.has_mark(UNKNOWN_ANSWER)))
+        for finding in found
+    )
 
 
 def is_refused(guard, fault, trial, *, with_other_checks):
     spoilt = replace(fault, override=trial.answer)
-    if refuses(spoilt.findings(guard)):
+    if refuses(spoilt.findings(guard), trial.failure):
         return True
     group = "verify" if guard.id() in {check.id() for check in all_checks("verify")} else "preflight"
     return with_other_checks and refuses(
-        findings(*fault.changes, lambda *asked: trial.answer(*asked[:2]) or asked[2], plan=fault.plan, group=group)
+        findings(*fault.changes, lambda *asked: trial.answer(*asked[:2]) or asked[2], plan=fault.plan, group=group),
+        trial.failure,
     )
 
 

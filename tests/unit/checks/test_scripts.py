@@ -87,13 +87,14 @@ def test_a_missing_manifest_directory_is_an_error_and_an_empty_directory_is_not(
     assert manifest_files.parse_files(sh(manifest_files.READ_SCRIPT, tmp_path).out) == {}
 
 
-def test_each_address_is_asked_and_only_what_answers_is_printed(tmp_path: Path) -> None:
+def test_each_address_is_asked_and_its_status_or_its_failure_is_printed(tmp_path: Path) -> None:
     tool = tmp_path / "etcdctl"
     tool.write_text("#!/bin/sh\ncase $* in *--endpoints=https://10.0.1.12:2379*) echo '[]' ;; *) exit 1 ;; esac\n")
     tool.chmod(0o755)
     urls = "https://10.0.1.12:2379 https://10.0.1.13:2379 $(touch${IFS}owned) *"
     result = sh(outside_members.ASK_SCRIPT, urls, tool)
-    assert (result.code, result.out) == (0, "https://10.0.1.12:2379 []\n")
+    assert result.ok
+    assert sorted(result.out.splitlines()) == [*["failed 1  "] * 3, "https://10.0.1.12:2379 []"]
     assert not (tmp_path / "owned").exists()
     assert sh(outside_members.ASK_SCRIPT, "", tool) == Result(0)
 

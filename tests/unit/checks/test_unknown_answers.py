@@ -9,13 +9,14 @@ from runbook.checks.preflight.host_locks import RUNNING_JOBS_SCRIPT
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.unknown_answers import report_unknown
 from runbook.cluster import member_database, outside_members
+from runbook.guidance.ignored_checks import why_not_ignorable
 from runbook.model.finding import UNKNOWN_ANSWER
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.step import Result
 from runbook.model.unknown_answer import UnknownAnswer
 from runbook.planfile.builder import naming_timeout_option
 from tests.support.check_cases import command_names
-from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, findings, fixed_answer
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, findings, fixed_answer, plain_argv
 from tests.support.unlisted_members import M4
 
 ROLLBACK = Generation(1, OLD_DATA, previous_status="complete", token="t", source_host="m1")
@@ -113,3 +114,51 @@ def test_a_plain_error_of_a_local_command_is_not_verified(check, question):
     assert finding.host == "m2"
     assert "it is unknown whether" in finding.saw
     assert "out of memory" in finding.saw
+
+
+MEMBER_LIST = "etcdctl member list -w json"
+UNRECOGNISED = Result(1, err="Error: something new")
+
+
+def fail_everywhere(question, failure):
+    return lambda _, command, result: failure if question in command_names(command) else result
+
+
+def test_an_unrecognised_result_blocks_until_its_guards_are_ignored():
+    change = fail_everywhere(MEMBER_LIST, UNRECOGNISED)
+    references = {finding.reference for finding in blocking(findings(change))}
+    assert "members" in references
+    assert not any(map(why_not_ignorable, references))
+    assert not blocking(findings(change, inputs=RUN_INPUTS.ignoring(sorted(references))))
+
+
+def test_a_crash_cannot_be_ignored_and_is_named_by_its_reason():
+    crash = Result(2, err="fatal error: out of memory\n\nnet/http: timeout, EOF\ngs 0x0")
+    found = findings(fail_everywhere(MEMBER_LIST, crash), inputs=RUN_INPUTS.ignoring(["members"]))
+    refusals = [finding for finding in blocking(found) if finding.check == "Members"]
+    assert refusals
+    assert all("fatal error: out of memory" in finding.saw for finding in refusals)
+
+
+def test_an_unrecognised_error_does_not_show_that_a_peer_is_down():
+    odd = change_answer(outside_members.ASK_SCRIPT, fixed_answer(f"failed 1 {UNRECOGNISED.err}\n"), on="")
+    (finding,) = blocking(findings(ALL_KNOW_M4, odd))
+    assert finding.reference == "peers"
+    assert finding.is_ignorable
+
+
+@pytest.mark.parametrize(
+    "failure",
+    [
+        pytest.param(Result(1, err="dial tcp 10.0.1.10:2379: connect: connection refused"), id="refused"),
+        pytest.param(Result(1, err="dial tcp 10.0.1.10:2379: connect: no route to host"), id="no route"),
+        pytest.param(Result(128, err="Error: open /pki/ca.crt: no such file or directory"), id="no certificate"),
+        pytest.param(Result(127, err="not found"), id="not installed"),
+        pytest.param(Result(126, err="sh: 1: exec: Exec format error"), id="of another architecture"),
+    ],
+)
+def test_no_guard_refuses_a_dead_cluster(failure):
+    def fail_clients(_, command, result):
+        return failure if plain_argv(command)[0] in ("etcdctl", "kubectl") else result
+
+    assert not [finding for finding in findings(fail_clients) if finding.has_mark(UNKNOWN_ANSWER)]

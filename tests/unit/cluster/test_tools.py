@@ -385,3 +385,18 @@ def test_a_known_etcdutl_is_not_searched_for_until_it_is_gone(host: Host) -> Non
     Path(path).unlink()
     host.etcd_tools("bin", "3.5.25")
     assert "3.5.25" in host.ask(question).out
+
+
+@pytest.mark.parametrize("has_manifest", [True, False], ids=["with a manifest", "without a manifest"])
+@pytest.mark.parametrize("name", tools.ETCD_TOOLS)
+def test_the_search_stops_after_the_first_failure_of_crictl(host: Host, name: str, has_manifest: bool) -> None:
+    host.program("bin/crictl", 'echo call >> "$HOME/calls"; exit 1')
+    if not has_manifest:
+        (host.root / "etcd.yaml").unlink()
+    assert host.ask(Command((*tools.early_argv(host.target, name), "version"))).code == 127
+    assert (host.root / "calls").read_text() == "call\n"
+
+
+def test_a_tool_is_not_called_missing_if_crictl_has_crashed(host: Host) -> None:
+    host.program("bin/crictl", "exit 2")
+    assert host.ask(Command((*tools.early_argv(host.target, "etcdctl"), "version"))).code == 2

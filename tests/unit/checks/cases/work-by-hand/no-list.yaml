@@ -1,7 +1,7 @@
 hosts:
   all:
     answers:
-      kubectl get --raw /apis/apps/v1/daemonsets: {out: '', err: Forbidden, code: 1}
+      kubectl get --raw /apis/apps/v1/daemonsets: {out: '', err: 'Error from server (Forbidden)', code: 1}
 finds:
 - host: plan
   severity: warns
