@@ -2,6 +2,8 @@
 
 The cluster has to be up (`make real-up`) and healthy, and this machine idle. The three take turns, and who goes first
 rotates. The programs are counted in a further round, because strace slows a host. Exits with 1 where a goal is missed.
+
+`--silent-host` cuts the last host's power meanwhile, and compares triage and the checks only with the last release's.
 """
 
 from __future__ import annotations
@@ -16,12 +18,13 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 from runbook.lab import Lab
 from tests.bench.realoutage import prepared_desk, summed_up, timed
 from tests.compat.releases import LAST
-from tests.real.judge import eventually
+from tests.real.judge import eventually, servers_not_ready
 from tests.real.responder import RealResponder
 
 QUESTIONS = """set -e; pki=/etc/kubernetes/pki/etcd
@@ -38,6 +41,8 @@ GOALS = (
 )
 MOST_PROGRAMS = 400
 """The goal for triage on one host."""
+SETTLING_SECONDS = 60
+"""After a power cut, the other members elect a leader, and Kubernetes marks the Node as not ready."""
 TRACE = "/opt/backup/programs"
 
 
@@ -82,13 +87,39 @@ def programs(lab: Lab, command: Callable[[], object]) -> Counter[str]:
     return found
 
 
+def compare_with_silent_host(responder: RealResponder, rounds: int) -> bool:
+    """Time triage and the dry run of both programs while one host is off. Return True if a goal is missed."""
+    lab, seen = responder.lab, defaultdict(list)
+    programs_by_prefix = [("", responder), ("released ", Released(lab, responder.home))]
+    gone = lab.nodes[-1].name
+    lab.crash(gone)
+    try:
+        time.sleep(SETTLING_SECONDS)
+        with contextlib.redirect_stdout(io.StringIO()):
+            for _ in range(rounds):
+                for prefix, program in programs_by_prefix:
+                    triage = partial(program.runbook, "triage", *responder.hosts())
+                    dry_run = partial(program.runbook, "preview", "--check", responder.plan, code=3)
+                    seen[f"{prefix}triage"].append(timed(triage))
+                    seen[f"{prefix}checks"].append(timed(dry_run))
+                programs_by_prefix.reverse()
+    finally:
+        lab.boot(gone)
+        eventually("the API servers are ready", lambda: servers_not_ready(lab))
+    return summed_up(seen, GOALS)
+
+
 def main(argv: list[str]) -> int:
     """Measure; print the medians, their ratios, and the programs."""
     parser = argparse.ArgumentParser(prog="python -m tests.bench.reallooking", description=__doc__)
     parser.add_argument("--rounds", type=int, default=6, help="default: %(default)s")
     parser.add_argument("--with-release", action="store_true", help="also time the last release, in turn")
     parser.add_argument("--only", choices=("triage", "checks"), help="compare only this with the four questions")
+    parser.add_argument("--silent-host", action="store_true", help="compare with the last release, with one host off")
     chosen = parser.parse_args(argv)
+    if chosen.silent_host:
+        with prepared_desk() as responder:
+            return int(compare_with_silent_host(responder, chosen.rounds))
     seen: dict[str, list[float]] = defaultdict(list)
     with prepared_desk() as responder:
         ways: dict[str, Callable[[], object]] = {

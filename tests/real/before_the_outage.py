@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from tests.real.kubespray import sh
+from tests.real.members import KILL_WITH_API
 from tests.real.responder import RealResponder
 from tests.real.writer import Writer
 
@@ -57,5 +58,24 @@ def test_the_image_judges_etcds_flags(responder: RealResponder) -> None:
     finally:
         sh(responder.lab, node, f"sed -i /--oops/d {MANIFEST}; systemctl start kubelet")
     responder.runbook("resume", "--accept-manifest", node.name)
+    assert responder.era() == "kept"
+    responder.runbook("finish", "--yes")
+
+
+def test_a_dead_runtime_is_an_answer(responder: RealResponder) -> None:
+    """The only control plane has no container runtime. No guard refuses, and the restore works once it is started."""
+    (node,) = responder.lab.nodes
+    responder.take_snapshot()
+    responder.init()
+    sh(responder.lab, node, f"systemctl stop kubelet; {KILL_WITH_API}\nsystemctl stop containerd")
+    try:
+        done = responder.runbook("preview", "--check", responder.plan, "--output", "json", code=3)
+    finally:
+        sh(responder.lab, node, "systemctl start containerd kubelet")
+    blocking = [finding for finding in json.loads(done.stdout)["findings"] if finding["severity"] == "blocks"]
+    assert "runtime" in {finding.get("reference") for finding in blocking}
+    assert not [finding for finding in blocking if not finding["ignorable"]]
+    assert not [finding for finding in blocking if "it is unknown whether" in finding["saw"]]
+    responder.runbook("run", responder.plan, "--yes")
     assert responder.era() == "kept"
     responder.runbook("finish", "--yes")
