@@ -1,40 +1,27 @@
-"""The one survey of a pass of checks. Collectors and checks share the round trips, and no question is put twice."""
+"""The one survey of a pass of checks: what each check asks, and which answers it has or lacks.
+
+The driver of ``runbook.survey.collecting`` puts the questions. Collectors and checks share its round trips, and no
+question is put twice.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from runbook.base.text import duration
+from runbook.base.untrusted import brief
 from runbook.checks.surveyed import Fact, SurveyAnswers, Surveyed, is_slow
 from runbook.model.check import Check
 from runbook.model.plan import Node, Worker
-from runbook.model.sequels import ask_with_sequels
-from runbook.model.step import Command, Result, Target
-from runbook.model.timeouts import (
-    NO_SERVER_ANSWER_EXIT_CODE,
-    has_timed_out,
-    scale_limit,
-    with_longer_timeout,
-)
+from runbook.model.step import Result, Target
+from runbook.model.timeouts import NO_SERVER_ANSWER_EXIT_CODE, has_timed_out
 from runbook.model.transport import Hosts
-from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer, describe_failure, has_failed_on_host
-from runbook.survey.collecting import CollectorJob, Visit
-from runbook.survey.facts import Facts, HostFacts, NotChecked
-from runbook.survey.overload import find_overloaded_hosts
+from runbook.model.unknown_answer import OWN_QUESTION, Lack, UnknownAnswer, has_failed_on_host
+from runbook.survey.collecting import CollectorJob, Driver, Question, Visit
+from runbook.survey.facts import Facts, HostFacts
 
-
-class _Question(NamedTuple):
-    host: str
-    command: Command
-    pauses: int = 0
-    """A collector that has paused wants to see a change, so no earlier answer counts."""
-
-    @property
-    def is_client(self) -> bool:
-        """True for etcdctl and kubectl, the only commands with a time limit of their own."""
-        return self.command.retry_variant is not None
+_NO_RESULT = Result(None)
 
 
 class _Topic(NamedTuple):
@@ -44,60 +31,19 @@ class _Topic(NamedTuple):
     name: str
 
 
-class _Collection:
-    """One collector on one host, with all that it has asked."""
-
-    def __init__(self, collector: Fact[Any], visit: Visit) -> None:
-        self.collector = collector
-        self.visit = visit
-        self.asked: list[_Question] = []
-        self.names: dict[_Question, str] = {}
-        """The collector's name for each question, which is the same on every host."""
-        self._pauses = 0
-        known = getattr(visit.host_facts, collector.field, None)
-        self.job = CollectorJob(collector if known is None else replace(collector, is_needed=lambda _: False), visit)
-        if known is not None:
-            self.job.fact = known
-
-    @property
-    def gap(self) -> NotChecked | None:
-        """Why the host does not show the fact; None if it does."""
-        if self.collector.keeps_failures and self.job.fact is not None:
-            return None
-        return self.job.gap
-
-    def advance(self, results: Mapping[_Question, Result]) -> list[_Question]:
-        """Run it as far as these answers allow, and return the questions that it then waits for."""
-        while self.job.questions is not None:
-            questions = {
-                name: _Question(self.job.host, command, self._pauses) for name, command in self.job.questions.items()
-            }
-            if unanswered := [question for question in questions.values() if question not in results]:
-                return unanswered
-            self.asked += questions.values()
-            self.names |= {question: name for name, question in questions.items()}
-            if "pause" in questions:  # a collector's name for its `sleep`; later questions are put anew
-                self._pauses += 1
-            self.job.advance({name: results[question] for name, question in questions.items()})
-        return []
-
-
 class Survey:
     """All that one pass has asked, and the answers."""
 
     def __init__(self, hosts: Hosts, targets: Sequence[Target], known: Facts, tell: Callable[[str], None]) -> None:
-        self._hosts = hosts
+        self._driver = Driver(hosts, targets, is_patient=True, tell=tell)
         self._targets = targets
         self._known = known
-        self._tell = tell
-        self.silent: dict[str, Result] = {}
+        self.silent = self._driver.silent
         """Hosts that did not answer, or not as root, when the connections were opened. They are not queried again."""
-        self.failed: dict[Check, Exception] = {}
-        self._results: dict[_Question, Result] = {}
-        self._repeated: set[_Question] = set()
-        self._collections: dict[tuple[str, str], _Collection] = {}
-        self._check_questions: dict[Check, dict[str, list[_Question]]] = {}
+        self._jobs: dict[tuple[str, str], CollectorJob] = {}
+        self._check_questions: dict[Check, dict[str, list[Question]]] = {}
         self._needed_facts: dict[Check, dict[str, list[Fact[Any]]]] = {}
+        self._check_failures: dict[Check, UnknownAnswer] = {}
 
     def ask(self, checks: Sequence[Check]) -> None:
         """Collect the facts of these checks, and put their own questions.
@@ -121,17 +67,55 @@ class Survey:
             self._add_follow_ups(check, answers)
         self._make_round_trip(list(answers_by_check))
 
+    def repeat_timeouts(self, checks: Sequence[Check]) -> bool:
+        """Repeat questions that timed out. Return True if there were any; the caller must then call ``ask`` again."""
+        questions = dict.fromkeys(question for check in checks for question in self._results_of(check))
+        repeated = self._driver.retry_timeouts(list(questions))
+        for key, job in self._jobs.items():
+            if not job.asked.keys().isdisjoint(repeated):
+                self._jobs[key] = CollectorJob(job.collector, job.visit)
+        return bool(repeated)
+
+    def note_failure(self, check: Check, error: Exception) -> None:
+        """Note that a check could not ask or look, so that it does not pass."""
+        self._check_failures[check] = describe_check_failure(error)
+
+    def answers(self, check: Check) -> SurveyAnswers:
+        """Return what a check judges. A host that has lost one of its answers has no facts, and only lost answers."""
+        lost = self._lost_results(check)
+        results_by_host = {
+            host: tuple(lost.get(host) or self._driver.results[question] for question in questions)
+            for host, questions in self._check_questions[check].items()
+            if questions
+        }
+        facts: dict[str, dict[Node | Worker, Any]] = {}
+        if isinstance(check, Surveyed):
+            facts = {fact.field: {} for fact in check.collectors}
+        for job in self._jobs_of(check):
+            if job.host not in lost and job.fact is not None:
+                facts[job.collector.field][job.visit.target.host] = job.fact
+        return SurveyAnswers(results_by_host, facts)
+
+    def unknown_answers(self, check: Check) -> list[UnknownAnswer]:
+        """Return every answer that this check lacks, with the reason. A lost host lacks nothing else."""
+        lost = self._lost_results(check)
+        others = [*self._find_failed_commands(check), *self._find_slow_servers(check), *self._find_missing_facts(check)]
+        unknowns = [UnknownAnswer(host, result, lack=Lack.LOST_HOST) for host, result in lost.items()]
+        unknowns += [unknown for unknown in others if unknown.host not in lost]
+        if check in self._check_failures:
+            unknowns.append(self._check_failures[check])
+        return unknowns
+
     def _begin(self, check: Check) -> None:
         self._check_questions[check] = {}
         self._needed_facts[check] = {}
         for target in self._targets:
             host = target.name
-            self._check_questions[check][host] = [_Question(host, command) for command in check.host_commands(target)]
+            self._check_questions[check][host] = [Question(host, command) for command in check.host_commands(target)]
             self._needed_facts[check][host] = check.collectors_on(target) if isinstance(check, Surveyed) else []
             for fact in self._needed_facts[check][host]:
-                if (host, fact.field) not in self._collections:
-                    visit = Visit(target, known=self._known_facts(target))
-                    self._collections[host, fact.field] = _Collection(fact, visit)
+                if (host, fact.field) not in self._jobs:
+                    self._jobs[host, fact.field] = _begin_job(fact, Visit(target, known=self._known_facts(target)))
 
     def _known_facts(self, target: Target) -> Facts:
         """Return the facts of this host that the caller already knows.
@@ -145,211 +129,135 @@ class Survey:
         is_same = replace(host.place, ssh=target.host.ssh) == target.host
         return Facts((host if is_same else HostFacts(target.host, machine=host.machine),))
 
-    def _collections_on(self, check: Check, host: str) -> list[_Collection]:
-        return [self._collections[host, fact.field] for fact in self._needed_facts[check][host]]
+    def _jobs_of(self, check: Check) -> list[CollectorJob]:
+        return [self._jobs[host, fact.field] for host, facts in self._needed_facts[check].items() for fact in facts]
 
-    def _all_collections(self, check: Check) -> list[_Collection]:
-        return [collection for target in self._targets for collection in self._collections_on(check, target.name)]
+    def _own_questions(self, check: Check) -> list[Question]:
+        return [question for questions in self._check_questions[check].values() for question in questions]
 
-    def _open_questions(self, check: Check) -> list[_Question]:
+    def _open_questions(self, check: Check) -> list[Question]:
         """Return the questions that a check waits for."""
-        unanswered = []
-        for questions in self._check_questions[check].values():
-            unanswered += [question for question in questions if question not in self._results]
-        for collection in self._all_collections(check):
-            unanswered += collection.advance(self._results)
+        unanswered = self._driver.find_unanswered(self._own_questions(check))
+        for job in self._jobs_of(check):
+            unanswered += self._driver.advance(job)
         return unanswered
 
     def _add_follow_ups(self, check: Check, answers: SurveyAnswers) -> None:
         if not isinstance(check, Surveyed):
             return
-        lost = self.lost_answers(check)
+        lost = self._lost_results(check)
         try:
             for target in self._targets:
                 host = target.name
                 was_asked = self._check_questions[check][host] or self._needed_facts[check][host]
                 if was_asked and host not in lost:
                     commands = check.follow_up_commands(target, answers)
-                    self._check_questions[check][host] += [_Question(host, command) for command in commands]
+                    self._check_questions[check][host] += [Question(host, command) for command in commands]
         except Exception as error:  # a check that cannot ask must not pass
-            self.failed[check] = error
+            self.note_failure(check, error)
 
     def _make_round_trip(self, checks: Sequence[Check]) -> bool:
-        """Put the open questions, and return True if there were any.
-
-        An important one (``Command.needs_patience``) gets the longer limit of a retry at once. That wait overlaps with
-        the others, where a retry would only begin after them.
-        """
-        questions = list(dict.fromkeys(question for check in checks for question in self._open_questions(check)))
-        self._results |= {
-            question: self.silent[question.host] for question in questions if question.host in self.silent
-        }
-        to_send = [question for question in questions if question.host not in self.silent]
-        self._repeated.update(question for question in to_send if question.command.needs_patience)
-        self._send(to_send, lambda command: with_longer_timeout(command) if command.needs_patience else command)
+        """Put the open questions, and return True if there were any."""
+        questions = [question for check in checks for question in self._open_questions(check)]
+        self._driver.ask(questions)
         return bool(questions)
 
-    def _send(
-        self,
-        questions: Sequence[_Question],
-        sent_as: Callable[[Command], Command],
-        overloaded_hosts: Iterable[str] = (),
-    ) -> None:
-        """Send the questions, and store the results. An overloaded host gets its questions one at a time."""
-        questions_by_host: dict[str, list[_Question]] = {target.name: [] for target in self._targets}
-        for question in questions:
-            questions_by_host[question.host].append(question)
-        commands_by_host = {
-            host: [sent_as(question.command) for question in host_questions]
-            for host, host_questions in questions_by_host.items()
-            if host_questions
-        }
-        for host in overloaded_hosts:
-            commands_by_host[host] = [replace(command, parallel=False) for command in commands_by_host[host]]
-        if commands_by_host:
-            for host, results in ask_with_sequels(self._hosts.ask, commands_by_host).items():
-                self._results |= zip(questions_by_host[host], results, strict=True)
+    def _results_of(self, check: Check) -> dict[Question, Result]:
+        questions = [question for job in self._jobs_of(check) for question in job.asked]
+        return {question: self._driver.results[question] for question in (*questions, *self._own_questions(check))}
 
-    def _repeat(self, late: Sequence[_Question]) -> None:
-        if not late:
-            return
-        hosts = dict.fromkeys(question.host for question in late)
-        timeouts = {target.name: target.host.ssh.command_timeout for target in self._targets}
-        seconds = max(
-            scale_limit(with_longer_timeout(question.command).timeout, timeouts[question.host]) for question in late
-        )
-        self._tell(f"no answer in time from {', '.join(hosts)}: trying again for up to {duration(seconds)}")
-        self._repeated.update(late)
-        suspects = dict.fromkeys(question.host for question in late if self._results[question].timeout_text)
-        self._send(late, with_longer_timeout, overloaded_hosts=find_overloaded_hosts(self._hosts, suspects))
-
-    def repeat_timeouts(self, checks: Sequence[Check]) -> bool:
-        """Repeat questions that timed out. Return True if there were any; the caller must then call ``ask`` again."""
-        results = {question: result for check in checks for question, result in self._results_of(check).items()}
-        late = [
-            question for question, result in results.items() if has_timed_out(result) and question not in self._repeated
-        ]
-        if late:
-            for key, collection in self._collections.items():
-                if not set(collection.asked).isdisjoint(late):
-                    self._collections[key] = _Collection(collection.collector, collection.visit)
-            self._repeat(late)
-        return bool(late)
-
-    def _results_of(self, check: Check) -> dict[_Question, Result]:
-        question_lists = [collection.asked for collection in self._all_collections(check)]
-        question_lists += self._check_questions[check].values()
-        return {question: self._results[question] for questions in question_lists for question in questions}
-
-    def lost_answers(self, check: Check) -> dict[str, Result]:
+    def _lost_results(self, check: Check) -> dict[str, Result]:
         """Return the hosts that have left a question of this check, or of its collectors, unanswered."""
         return {question.host: result for question, result in self._results_of(check).items() if result.unknown}
 
-    def answers(self, check: Check) -> SurveyAnswers:
-        """Return what a check judges. A host that has lost one of its answers has no facts, and only lost answers."""
-        lost = self.lost_answers(check)
-        results_by_host = {
-            host: tuple(lost.get(host) or self._results[question] for question in questions)
-            for host, questions in self._check_questions[check].items()
-            if questions
-        }
-        facts: dict[str, dict[Node | Worker, Any]] = {}
-        if isinstance(check, Surveyed):
-            facts = {fact.field: {} for fact in check.collectors}
-        for target in self._targets:
-            for collection in self._collections_on(check, target.name):
-                if target.name not in lost and collection.job.fact is not None:
-                    facts[collection.collector.field][target.host] = collection.job.fact
-        return SurveyAnswers(results_by_host, facts)
-
-    def gaps(self, check: Check) -> dict[Node | Worker, str]:
-        """Return the hosts that answer, but do not show a fact that this check needs, each with the reason."""
-        lost = self.lost_answers(check)
-        reasons: dict[Node | Worker, str] = {}
-        for target in self._targets:
-            if target.name in lost:
-                continue
-            for collection in self._collections_on(check, target.name):
-                if collection.gap:
-                    reasons[target.host] = collection.gap.why
-        return reasons
-
-    def unknown_answers(self, check: Check) -> list[UnknownAnswer]:
-        """Return the questions of this check that timed out or broke on a host that still answers."""
+    def _find_failed_commands(self, check: Check) -> list[UnknownAnswer]:
+        results = self._results_of(check)
+        failed = [question for question, result in results.items() if has_failed_on_host(result)]
+        if not failed:
+            return []
         topics = self._topics_of(check)
-        unknown = [question for question in topics if has_failed_on_host(self._results[question])]
-        answered = [
-            question for question in topics if question not in unknown and _says_something(self._results[question])
-        ]
-        lost = self.lost_answers(check)
-        return [
-            UnknownAnswer(
-                question.host,
-                self._results[question],
-                topics[question].fact,
-                topics[question].name,
-                any(other.host != question.host and topics[other] == topics[question] for other in answered),
+        answered = [question for question, result in results.items() if _says_something(result)]
+        unknowns = []
+        for question in failed:
+            topic = topics[question]
+            is_answered_elsewhere = any(other.host != question.host and topics[other] == topic for other in answered)
+            unknowns.append(
+                UnknownAnswer(question.host, results[question], topic.fact, topic.name, is_answered_elsewhere)
             )
-            for question in unknown
-            if question.host not in lost
-        ]
+        return unknowns
 
-    def _topics_of(self, check: Check) -> dict[_Question, _Topic]:
+    def _topics_of(self, check: Check) -> dict[Question, _Topic]:
         """Return the topic of each question of this check.
 
         The check's own questions are counted from the end, because a host's follow-ups may leave out the first ones.
         """
-        topics: dict[_Question, _Topic] = {}
-        for collection in self._all_collections(check):
-            for question, name in collection.names.items():
-                topics.setdefault(question, _Topic(collection.collector.field, name))
+        topics: dict[Question, _Topic] = {}
+        for job in self._jobs_of(check):
+            for question, name in job.asked.items():
+                topics.setdefault(question, _Topic(job.collector.field, name))
         for questions in self._check_questions[check].values():
             for position, question in enumerate(reversed(questions)):
                 topics.setdefault(question, _Topic(OWN_QUESTION, str(position)))
         return topics
 
-    def late_hosts(self, check: Check) -> list[str]:
-        """Return the hosts on which a question of this check ran out of time, or broke.
+    def _find_slow_servers(self, check: Check) -> list[UnknownAnswer]:
+        """Return the questions for which a client has waited in vain, if that is no answer.
 
         If etcd or an API server lets a client wait, that is an answer: it is down. This does not hold if the cluster
         has a quorum, and the check has that result on every host that has something to show.
         """
-        results = self._results_of(check)
-        hosts = [question.host for question, result in results.items() if has_failed_on_host(result)]
-        client_results = self._client_results(results)
-        have_all_waited = all(any(map(_has_waited_in_vain, host_results)) for host_results in client_results.values())
-        if have_all_waited and self._has_seen_quorum():
-            hosts += client_results.keys()
-        return list(dict.fromkeys(hosts))
+        unknowns = []
+        for host, results in self._client_results(check).items():
+            waits = [result for result in results if has_timed_out(result) and not result.out]
+            if not waits:
+                return []
+            unknowns += [UnknownAnswer(host, result, lack=Lack.SLOW_SERVER) for result in waits]
+        return unknowns if unknowns and self._has_seen_quorum() else []
 
-    def explain_late_checks(self, checks: Iterable[Check]) -> str:
-        """Say why these checks lack an answer. Of several reasons, the one that took the longest is given."""
-        results = [result for check in checks for result in self._results_of(check).values()]
-        if failed := [result for result in results if has_failed_on_host(result)]:
-            return describe_failure(max(failed, key=lambda result: result.seconds))
-        seconds = max((result.seconds for result in results if has_timed_out(result)), default=0.0)
-        return f"etcd or the API server did not answer within {duration(seconds)}; this timeout is not configurable"
-
-    def _client_results(self, results: Mapping[_Question, Result]) -> dict[str, list[Result]]:
+    def _client_results(self, check: Check) -> dict[str, list[Result]]:
         """Return the results of etcdctl and kubectl by host, but not of a host on which one has found no server."""
         results_by_host: dict[str, list[Result]] = {}
-        for question, result in results.items():
-            if question.is_client and question.host not in self.silent:
+        for question, result in self._results_of(check).items():
+            is_client = question.command.retry_variant is not None  # only they have a time limit of their own
+            if is_client and question.host not in self.silent:
                 results_by_host.setdefault(question.host, []).append(result)
         return {
-            host: host_results
-            for host, host_results in results_by_host.items()
-            if all(result.code != NO_SERVER_ANSWER_EXIT_CODE for result in host_results)
+            host: results
+            for host, results in results_by_host.items()
+            if all(result.code != NO_SERVER_ANSWER_EXIT_CODE for result in results)
         }
 
     def _has_seen_quorum(self) -> bool:
-        return any(question.command.needs_quorum and result.ok for question, result in self._results.items())
+        return any(question.command.needs_quorum and result.ok for question, result in self._driver.results.items())
+
+    def _find_missing_facts(self, check: Check) -> list[UnknownAnswer]:
+        """Return the last fact that each host has not shown. A fact that holds a failed answer is not missing."""
+        unknowns = {}
+        for host, facts in self._needed_facts[check].items():
+            for fact in facts:
+                job = self._jobs[host, fact.field]
+                if job.gap and not (fact.keeps_failures and job.fact is not None):
+                    unknowns[host] = UnknownAnswer(
+                        host, _NO_RESULT, fact.field, lack=Lack.MISSING_FACT, why=job.gap.why
+                    )
+        return list(unknowns.values())
+
+
+def describe_check_failure(error: Exception) -> UnknownAnswer:
+    """Return the answer that a check lacks because of its own exception."""
+    return UnknownAnswer("", _NO_RESULT, lack=Lack.FAILED_CHECK, why=f"{type(error).__name__}: {brief(error, 500)}")
+
+
+def _begin_job(fact: Fact[Any], visit: Visit) -> CollectorJob:
+    """Return the job that collects a fact. If the caller knows the fact, the job has it at once."""
+    known = getattr(visit.host_facts, fact.field, None)
+    if known is None:
+        return CollectorJob(fact, visit)
+    job = CollectorJob(replace(fact, is_needed=lambda _: False), visit)
+    job.fact = known
+    return job
 
 
 def _says_something(result: Result) -> bool:
     """Return True for a success, or a part of an answer, as when one of several members is down."""
-    return result.ok or bool(result.out)
-
-
-def _has_waited_in_vain(result: Result) -> bool:
-    return has_timed_out(result) and not result.out
+    return not has_failed_on_host(result) and (result.ok or bool(result.out))

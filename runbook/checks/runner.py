@@ -18,11 +18,18 @@ from functools import partial
 
 from runbook.base.clock import Clock
 from runbook.base.text import listed, plural
-from runbook.base.untrusted import brief
-from runbook.checks.asking import Survey
+from runbook.checks.asking import Survey, describe_check_failure
 from runbook.checks.preflight.protection import correct_for_edits
-from runbook.checks.surveyed import ExaminingCheck, LookingCheck, SurveyAnswers, Surveyed, is_slow
-from runbook.checks.unknown_answers import with_unknown_answers
+from runbook.checks.surveyed import ExaminingCheck, LookingCheck, SurveyAnswers, is_slow
+from runbook.checks.unknown_answers import (
+    LATE,
+    find_unnoticed_hosts,
+    report_check_failure,
+    report_lost_hosts,
+    warn_of_unanswered_checks,
+    with_missing_facts,
+    with_unknown_answers,
+)
 from runbook.checks.waiting import note_awaited
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
@@ -32,6 +39,7 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.time_limit import describe_timeout, setting_of
 from runbook.model.timeouts import TIMED_OUT, has_timed_out, with_longer_timeout
 from runbook.model.transport import Hosts
+from runbook.model.unknown_answer import Lack, UnknownAnswer, select_unknown
 from runbook.model.workers import UNFIT, workers_beyond_limit
 from runbook.survey.facts import Facts
 
@@ -135,12 +143,6 @@ def _describe_pending(pending: Mapping[Check, Sequence[Finding]]) -> str:
     return f"the check {check.reference()}{others}: {host}{finding.saw}"
 
 
-def _find_unnoticed_hosts(late: Sequence[str], findings: Sequence[Finding]) -> list[str]:
-    """Return those of the late hosts about which a check neither warns nor blocks."""
-    noticed = {finding.host for finding in findings if finding.severity is not Severity.OK}
-    return [] if _is_blocked(findings) else [host for host in late if host not in noticed]
-
-
 def _downgrade_for_worker(finding: Finding) -> Finding:
     """Turn a worker's blocking finding into a warning: the control plane is restored without it."""
     if finding.severity is not Severity.BLOCKS:
@@ -217,28 +219,28 @@ class _Pass:
             survey.ask(checks)
         survey.follow_up({check: self._answers(check, local[check]) for check in slow_checks})
 
-        findings = {check.id(): self._judge(check, local[check]) for check in checks}
-        late = {check: survey.late_hosts(check) for check in checks}
-        lost = {check: survey.lost_answers(check) for check in checks}
+        unknowns = {check: survey.unknown_answers(check) for check in checks}
+        findings = {check: self._judge(check, local[check], unknowns[check]) for check in checks}
         unsettled = [
             check
             for check in checks
-            if _is_blocked(findings[check.id()]) or _find_unnoticed_hosts(late[check], findings[check.id()])
+            if _is_blocked(findings[check]) or find_unnoticed_hosts(unknowns[check], findings[check])
         ]
         if survey.repeat_timeouts([check for check in unsettled if not check.retry_seconds(self.plan)]):
             survey.ask(checks)
             survey.follow_up({check: self._answers(check, local[check]) for check in slow_checks})
             for check in checks:
-                if check in unsettled or late[check]:
-                    findings[check.id()] = self._judge(check, local[check])
-                    late[check] = survey.late_hosts(check)
-                    lost[check] = survey.lost_answers(check)
+                if check in unsettled or select_unknown(unknowns[check], *LATE):
+                    unknowns[check] = survey.unknown_answers(check)
+                    findings[check] = self._judge(check, local[check], unknowns[check])
 
         for check in checks:
-            findings[check.id()] += self._report_lost_hosts(check, lost[check], findings[check.id()])
+            findings[check] += report_lost_hosts(check, unknowns[check], findings[check], self.reported)
+            self.reported.update(lost.host for lost in select_unknown(unknowns[check], Lack.LOST_HOST))
             if check.round == 0:
-                self._leave_out_refused_hosts(findings[check.id()])
-        return findings | self._report_timeouts(late, findings)
+                self._leave_out_refused_hosts(findings[check])
+        findings |= warn_of_unanswered_checks(unknowns, findings)
+        return {check.id(): findings[check] for check in checks}
 
     def _leave_out_refused_hosts(self, findings: Sequence[Finding]) -> None:
         for finding in findings:
@@ -252,26 +254,6 @@ class _Pass:
         answers.look_result = local.looked
         return answers
 
-    def _report_timeouts(
-        self, late: Mapping[Check, list[str]], findings: Mapping[str, list[Finding]]
-    ) -> dict[str, list[Finding]]:
-        """Return other findings for the checks that lack an answer and do not block. One warning names them all."""
-        unnoticed: dict[Check, list[str]] = {}
-        corrected: dict[str, list[Finding]] = {}
-        for check, late_hosts in late.items():
-            if hosts := _find_unnoticed_hosts(late_hosts, findings[check.id()]):
-                unnoticed[check] = hosts
-                corrected[check.id()] = [finding for finding in findings[check.id()] if not finding.is_bare_pass(hosts)]
-        if unnoticed:
-            slow_hosts = listed(dict.fromkeys(host for hosts in unnoticed.values() for host in hosts))
-            references = listed(check.reference() for check in unnoticed)
-            why = self.survey.explain_late_checks(unnoticed)
-            saw = f"these checks got no answer on {slow_hosts}, and have not passed: {references}; {why}"
-            first = next(iter(unnoticed))
-            warning = first.warns("", saw, "find out why the host is slow or failing, and check again", {"late": True})
-            corrected[first.id()].append(warning)
-        return corrected
-
     def _ask_this_machine(self, check: Check) -> _LocalAnswers:
         """Run the check's commands and ``look`` on the responder's machine."""
         try:
@@ -281,7 +263,7 @@ class _Pass:
                 results, check.look(self.plan, self.inputs) if isinstance(check, LookingCheck) else None
             )
         except Exception as error:  # a check that cannot look must not pass
-            self.survey.failed[check] = error
+            self.survey.note_failure(check, error)
             return _LocalAnswers()
 
     def _look_slowly(self, check: Check, local: dict[Check, _LocalAnswers]) -> None:
@@ -294,9 +276,9 @@ class _Pass:
             return True
         return host in self.survey.silent
 
-    def _judge(self, check: Check, local: _LocalAnswers) -> list[Finding]:
-        if check in self.survey.failed:
-            return [_report_check_failure(check, self.survey.failed[check])]
+    def _judge(self, check: Check, local: _LocalAnswers, unknowns: Sequence[UnknownAnswer]) -> list[Finding]:
+        if failures := select_unknown(unknowns, Lack.FAILED_CHECK):
+            return [report_check_failure(check, failures[0])]
         limit = MAX_FINDINGS + len(self.plan.workers)
         answers = self._answers(check, local)
         try:
@@ -304,34 +286,14 @@ class _Pass:
                 answers.examine_result = check.examine(self.plan, self.inputs, answers, self.hosts)
             findings = list(itertools.islice(check.judge(self.plan, self.inputs, answers), limit + 1))
         except Exception as error:  # a check that cannot judge must not pass
-            return [_report_check_failure(check, error)]
+            return [report_check_failure(check, describe_check_failure(error))]
         if len(findings) > limit:  # no cluster has so many; the rest is unknown
             saw = f"this check has more than {MAX_FINDINGS} findings"
             findings[limit:] = [check.blocks("", saw, "fix the first ones, then try again")]
-        for host, why in self.survey.gaps(check).items():
-            if isinstance(check, Surveyed) and (gap := check.report_gap(self.plan, host, why)):
-                kept = (
-                    finding for finding in findings if finding.host != host.name or finding.severity is not Severity.OK
-                )
-                findings = [*kept, replace(gap, gap=why)]
-        unknowns = self.survey.unknown_answers(check)
-        needed = [unknown for unknown in unknowns if not check.can_do_without(self.plan, answers, unknown)]
+        findings = with_missing_facts(check, self.targets, findings, unknowns)
+        failed = select_unknown(unknowns, Lack.FAILED_COMMAND)
+        needed = [unknown for unknown in failed if not check.can_do_without(self.plan, answers, unknown)]
         return with_unknown_answers(check, self.plan, self.inputs, findings, needed)
-
-    def _report_lost_hosts(self, check: Check, lost: Mapping[str, Result], known: Sequence[Finding]) -> list[Finding]:
-        """Return a finding for each host that left this check unanswered, unless a finding already reports the host.
-
-        One that can be ignored does not count: the guards have not seen that host either.
-        """
-        findings = []
-        hosts_with_finding = {finding.host for finding in known if not finding.is_ignorable}
-        for host, result in lost.items():
-            if host not in self.reported and host not in hosts_with_finding:
-                saw = f"the host stopped answering: {result.tail(1) or 'the connection was lost'}"
-                finding = check.blocks(host, saw, "check the host and the network, then try again")
-                findings.append(replace(finding, silent=True))
-            self.reported.add(host)
-        return findings
 
 
 @contextlib.contextmanager
@@ -343,14 +305,6 @@ def _in_background(jobs: Sequence[Callable[[], None]]) -> Iterator[None]:
     yield
     for thread in threads:
         thread.join()
-
-
-def _report_check_failure(check: Check, error: Exception) -> Finding:
-    saw = f"the check itself failed: {type(error).__name__}: {brief(error, 500)}"
-    do = "this is a bug in runbook; fix any other findings and try again"
-    if check.guards or not check.if_ignored:
-        do += "; if it still blocks, `runbook preview --scripts PLAN` prints the commands for a restore by hand"
-    return check.warns("", saw, do) if check.severity is Severity.WARNS else check.blocks("", saw, do)
 
 
 def _run_here_patiently(command: Command) -> Result:

@@ -1,4 +1,4 @@
-"""What a guard reports if one of its own commands on a host has given no answer.
+"""What a check reports if it lacks an answer, for each of the reasons in ``Lack``.
 
 A guard that does not know blocks. The advice is always a way out: a longer timeout, or the failure to fix. Only a
 result that runbook does not recognise can also be ignored, because it may be one more way to say that a server is down.
@@ -6,14 +6,16 @@ result that runbook does not recognise can also be ignored, because it may be on
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
+from runbook.base.text import duration, listed
+from runbook.checks.surveyed import Surveyed
 from runbook.model.check import UNVERIFIED_RESULT, Check
 from runbook.model.durations import MAX_WAIT_SECONDS, format_duration
-from runbook.model.finding import UNKNOWN_ANSWER, Finding, TriageAdvice
+from runbook.model.finding import UNKNOWN_ANSWER, Finding, Severity, TriageAdvice
 from runbook.model.plan import Plan
-from runbook.model.step import RunInputs
+from runbook.model.step import RunInputs, Target
 from runbook.model.time_limit import (
     COMMAND_TIMEOUT_KEY,
     COMMAND_TIMEOUT_OPTION,
@@ -21,8 +23,10 @@ from runbook.model.time_limit import (
     DEFAULT_COMMAND_TIMEOUT,
     setting_of,
 )
-from runbook.model.unknown_answer import UnknownAnswer, describe_failure
+from runbook.model.unknown_answer import Lack, UnknownAnswer, describe_failure, describe_loss, select_unknown
 
+LATE = (Lack.FAILED_COMMAND, Lack.SLOW_SERVER)
+"""The reasons for which another attempt may bring the answer."""
 SUGGESTED_FACTOR = 5
 """The advice suggests a command timeout that is so many times the present one."""
 
@@ -68,6 +72,83 @@ def with_unknown_answers(
 
 def _refuses_host(finding: Finding, host: str) -> bool:
     return finding.host == host and finding.is_blocking and not finding.is_ignorable
+
+
+def with_missing_facts(
+    check: Check, targets: Sequence[Target], findings: Sequence[Finding], unknowns: Sequence[UnknownAnswer]
+) -> list[Finding]:
+    """Return the findings, with the check's report in place of a pass for each host that does not show a fact."""
+    findings = list(findings)
+    for unknown in select_unknown(unknowns, Lack.MISSING_FACT):
+        target = next(target for target in targets if target.name == unknown.host)
+        host = target.host
+        if isinstance(check, Surveyed) and (gap := check.report_gap(target.plan, host, unknown.why)):
+            kept = (finding for finding in findings if finding.host != host.name or finding.severity is not Severity.OK)
+            findings = [*kept, replace(gap, gap=unknown.why)]
+    return findings
+
+
+def report_lost_hosts(
+    check: Check, unknowns: Sequence[UnknownAnswer], known: Sequence[Finding], reported_hosts: Collection[str]
+) -> list[Finding]:
+    """Return a finding for each host that left this check unanswered, unless a finding already reports the host.
+
+    One that can be ignored does not count: the guards have not seen that host either.
+    """
+    hosts_with_finding = {finding.host for finding in known if not finding.is_ignorable}
+    findings = []
+    for lost in select_unknown(unknowns, Lack.LOST_HOST):
+        if lost.host not in reported_hosts and lost.host not in hosts_with_finding:
+            do = "check the host and the network, then try again"
+            findings.append(replace(check.blocks(lost.host, describe_loss(lost.result), do), silent=True))
+    return findings
+
+
+def report_check_failure(check: Check, failure: UnknownAnswer) -> Finding:
+    """Return the finding that a check has raised an exception."""
+    saw = f"the check itself failed: {failure.why}"
+    do = "this is a bug in runbook; fix any other findings and try again"
+    if check.guards or not check.if_ignored:
+        do += "; if it still blocks, `runbook preview --scripts PLAN` prints the commands for a restore by hand"
+    return check.warns("", saw, do) if check.severity is Severity.WARNS else check.blocks("", saw, do)
+
+
+def find_unnoticed_hosts(unknowns: Sequence[UnknownAnswer], findings: Sequence[Finding]) -> list[str]:
+    """Return the hosts whose answer is late, and about which the check neither warns nor blocks."""
+    if any(finding.is_blocking for finding in findings):
+        return []
+    noticed = {finding.host for finding in findings if finding.severity is not Severity.OK}
+    late_hosts = dict.fromkeys(unknown.host for unknown in select_unknown(unknowns, *LATE))
+    return [host for host in late_hosts if host not in noticed]
+
+
+def warn_of_unanswered_checks(
+    unknowns: Mapping[Check, Sequence[UnknownAnswer]], findings: Mapping[Check, Sequence[Finding]]
+) -> dict[Check, list[Finding]]:
+    """Return other findings for the checks that lack an answer and do not block. One warning names them all."""
+    slow_hosts: list[str] = []
+    corrected: dict[Check, list[Finding]] = {}
+    for check, found in findings.items():
+        if hosts := find_unnoticed_hosts(unknowns[check], found):
+            slow_hosts += hosts
+            corrected[check] = [finding for finding in found if not finding.is_bare_pass(hosts)]
+    if corrected:
+        references = listed(check.reference() for check in corrected)
+        why = _explain_delay([unknown for check in corrected for unknown in unknowns[check]])
+        hosts_text = listed(dict.fromkeys(slow_hosts))
+        saw = f"these checks got no answer on {hosts_text}, and have not passed: {references}; {why}"
+        first = next(iter(corrected))
+        do = "find out why the host is slow or failing, and check again"
+        corrected[first].append(first.warns("", saw, do, {"late": True}))
+    return corrected
+
+
+def _explain_delay(unknowns: Sequence[UnknownAnswer]) -> str:
+    """Say why these answers are late. Of several reasons, the one that took the longest is given."""
+    if failed := select_unknown(unknowns, Lack.FAILED_COMMAND):
+        return describe_failure(max((unknown.result for unknown in failed), key=lambda result: result.seconds))
+    seconds = max(unknown.result.seconds for unknown in select_unknown(unknowns, Lack.SLOW_SERVER))
+    return f"etcd or the API server did not answer within {duration(seconds)}; this timeout is not configurable"
 
 
 def advise_on_unknown(plan: Plan, unknown: UnknownAnswer) -> str:

@@ -46,6 +46,11 @@ class Check(ABC):
     is_never_ignored: ClassVar[bool] = False
     """For a guard that judges every result itself, or asks no host. Any other guard can be ignored as long as it blocks
     only because a command has given an unrecognised result."""
+    cluster_facts: ClassVar[tuple[str, ...]] = ()
+    """For a guard: the facts of which one host's answer is enough, because all hosts would give the same. Each is the
+    ``field`` of a fact, or ``OWN_QUESTION``. The guard needs every answer that is not listed here or below."""
+    optional_facts: ClassVar[tuple[str, ...]] = ()
+    """For a guard: the facts without which it is still safe."""
     codes: ClassVar[tuple[str, ...]] = ()
     """The more exact references that its blocking findings can have. People see them, and may type them."""
     predicting_codes: ClassVar[tuple[str, ...]] = ()
@@ -116,8 +121,10 @@ class Check(ABC):
         return 0.0
 
     def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True if a guard may pass although this answer is missing. By default, it needs every answer."""
-        return False
+        """Return True if a guard may pass although this answer is missing. Override it if that depends on the plan."""
+        if unknown.fact in self.optional_facts:
+            return True
+        return unknown.fact in self.cluster_facts and unknown.is_answered_elsewhere
 
     def final_check(self) -> Check | None:
         """Return a part of the check that costs too much to be repeated. It runs once, after all checks have passed."""

@@ -1,8 +1,10 @@
-"""The answer that a check does not have, because runbook's own command on a host failed or timed out."""
+"""The answer that a check does not have, and the reason for that."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
+from enum import Enum, auto
 from typing import NoReturn
 
 from runbook.base.shell import NO_ANSWER
@@ -14,6 +16,21 @@ OWN_QUESTION = ""
 """In the place of a fact's name: one of the check's own commands."""
 _CRASH_EXIT_CODES = (2, CANNOT_START)
 """Of a Go program or a shell that cannot go on. Programs such as sed and etcdctl use 2 for an answer too."""
+
+
+class Lack(Enum):
+    """Why a check has no answer."""
+
+    FAILED_COMMAND = auto()
+    """A command has timed out, has crashed, or has given an unrecognised result."""
+    LOST_HOST = auto()
+    """The host does not answer."""
+    SLOW_SERVER = auto()
+    """The cluster has a quorum, but every client has waited in vain."""
+    MISSING_FACT = auto()
+    """The host answers, but a collector cannot make its fact of the answers."""
+    FAILED_CHECK = auto()
+    """The check has raised an exception, and has not asked."""
 
 
 @dataclass(frozen=True)
@@ -28,6 +45,9 @@ class UnknownAnswer:
     """That fact's name for the command."""
     is_answered_elsewhere: bool = False
     """Another host has answered this question. That helps only if the question is about the whole cluster."""
+    lack: Lack = Lack.FAILED_COMMAND
+    why: str = ""
+    """The reason for a lack that no result shows."""
 
     @property
     def has_timed_out(self) -> bool:
@@ -56,9 +76,22 @@ def describe_failure(result: Result) -> str:
     return (replace(result, err=crash) if crash else result).tail(1)
 
 
+def describe_loss(result: Result) -> str:
+    """Return why a host has given no result."""
+    return f"the host stopped answering: {result.tail(1) or 'the connection was lost'}"
+
+
+def has_crashed(result: Result) -> bool:
+    """Return True if a program has said that it cannot go on, as for lack of memory."""
+    return result.code in _CRASH_EXIT_CODES and bool(find_crash(result.err))
+
+
 def _has_not_finished(result: Result) -> bool:
     if result.code is None:
         return False
-    if result.code in (TIMED_OUT, NO_ANSWER) or result.code > LAST_OWN_EXIT_CODE:
-        return True
-    return result.code in _CRASH_EXIT_CODES and bool(find_crash(result.err))
+    return result.code in (TIMED_OUT, NO_ANSWER) or result.code > LAST_OWN_EXIT_CODE or has_crashed(result)
+
+
+def select_unknown(unknowns: Iterable[UnknownAnswer], *lacks: Lack) -> list[UnknownAnswer]:
+    """Return the answers that are unknown for one of these reasons."""
+    return [unknown for unknown in unknowns if unknown.lack in lacks]

@@ -18,7 +18,7 @@ from runbook.model.known_answers import ONLY_SUCCESS
 from runbook.model.network_address import Address, host_and_port, is_self_address, normalize_host
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
-from runbook.model.unknown_answer import UnknownAnswer
+from runbook.model.unknown_answer import OWN_QUESTION
 from runbook.supervisors.kubeadm import new_machine
 from runbook.supervisors.kubeadm.control_plane import ControlPlane
 from runbook.survey.collectors.certificates import is_issued
@@ -140,10 +140,8 @@ class OldClusterGone(Check, id="OldClusterGone"):
 
     advice = "Turn the old control planes off, or repair them instead."
     guards = "two copies of the cluster would act on the same workers and volumes"
-
-    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True if another host has answered, because all hosts ask the same addresses."""
-        return unknown.is_answered_elsewhere
+    cluster_facts = (OWN_QUESTION,)
+    """All hosts ask the same addresses."""
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Ask for the certificates at the old endpoint, and at each old API server's own address."""

@@ -29,7 +29,7 @@ from runbook.model.network_address import Address, host_and_port, host_of, norma
 from runbook.model.plan import ApiServer, Node, Plan
 from runbook.model.services import API_SERVER
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer
+from runbook.model.unknown_answer import OWN_QUESTION
 from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.virtual_ips import RESOLVE_SCRIPT
 
@@ -314,13 +314,8 @@ class ApiServersListed(Surveyed, LookingCheck[Content | UnreadSnapshot | None], 
     slow = True
     fetches_snapshot = True
     collectors = (CONFIG, STATUS, UNIT_HOST_ADDRESSES)
-
-    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True if another member has answered.
-
-        Every member has the same leases, but each host has its own addresses.
-        """
-        return unknown.is_answered_elsewhere and unknown.fact in (STATUS.field, OWN_QUESTION)
+    cluster_facts = (STATUS.field, OWN_QUESTION)
+    """Every member has the same leases, but each host has its own addresses."""
 
     def applies(self, plan: Plan) -> bool:
         """Apply unless etcd is stacked. With stacked etcd, the checks of the members find such a host."""

@@ -204,10 +204,7 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
     guards = "a running control plane could go on working with the old data"
     skip_on_catch_up = True
     collectors = (CONTROL_PLANE_NODES,)
-
-    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True if another API server has answered, because all of them list the same nodes."""
-        return unknown.is_answered_elsewhere
+    cluster_facts = (CONTROL_PLANE_NODES.field,)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Match nodes by name (kubeadm gives node and member the same name) or by address."""

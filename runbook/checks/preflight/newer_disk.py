@@ -21,7 +21,6 @@ from runbook.model.recovery_url import is_choice_left_open, pin_shipped_log
 from runbook.model.stakes import ServiceLevel
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.model.unknown_answer import UnknownAnswer
 from runbook.planfile.sources import store_file_url
 
 
@@ -50,16 +49,14 @@ class NewerDisk(ContentCheck, ExaminingCheck[DiskSearch], id="NewerDisk"):
     )
     guards = "a backup could replace newer data that can still be restored"
     collectors = (STATUS, RUNNING_CLUSTER)
+    optional_facts = (STATUS.field, RUNNING_CLUSTER.field)
+    """If a member does not say that it has a quorum, its disk is read."""
 
     def applies(self, plan: Plan) -> bool:
         """Apply only if runbook has chosen the backup. A name, a moment and a checksum are a person's choice."""
         snapshot = plan.as_restore.snapshot
         backup = snapshot.base or snapshot
         return snapshot.is_fetched and is_choice_left_open(snapshot.source) and not backup.sha256
-
-    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True: if a member does not say that it has a quorum, its disk is read."""
-        return True
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> DiskSearch:
         """Compare the disks with the backup, unless the backup's cluster has a quorum.

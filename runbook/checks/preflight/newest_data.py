@@ -23,7 +23,7 @@ from runbook.model.plan import Plan
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.snapshot_url import parse_reference
 from runbook.model.step import Command, RunInputs, Target
-from runbook.model.unknown_answer import UnknownAnswer
+from runbook.model.unknown_answer import OWN_QUESTION
 from runbook.sources.foreign.belonging import UNPROVEN, find_objection, is_certain
 from runbook.sources.newer_places import rank_source_warning
 
@@ -153,13 +153,8 @@ class BackupsCluster(ContentCheck, id="BackupsCluster"):
         "runbook sees that as new data."
     )
     collectors = (STATUS, RUNNING_CLUSTER)
-
-    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True if another host has answered.
-
-        All hosts have the same CA, and all members have the same cluster.
-        """
-        return unknown.is_answered_elsewhere
+    cluster_facts = (STATUS.field, RUNNING_CLUSTER.field, OWN_QUESTION)
+    """All hosts have the same CA, and all members have the same cluster."""
 
     def applies(self, plan: Plan) -> bool:
         """Apply only if runbook chose the backup by its date.

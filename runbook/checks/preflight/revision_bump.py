@@ -33,7 +33,7 @@ from runbook.model.generation import MAX_REVISION, round_up_bump
 from runbook.model.plan import Cluster, NewerCopy, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.model.unknown_answer import UnknownAnswer
+from runbook.model.unknown_answer import OWN_QUESTION
 from runbook.runs.grown_bump import GROWN
 from runbook.sources.opening.flaws import Flawed
 
@@ -115,14 +115,9 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
     slow = True
     fetches_snapshot = True
     collectors = (STATUS, RUNNING_CLUSTER)
-
-    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True if another member has shown the cluster's revision, or another answer is missing.
-
-        Without the snapshot's revision, the outage checks the bump again.
-        """
-        is_about_status = unknown.fact == STATUS.field
-        return unknown.is_answered_elsewhere or not is_about_status
+    cluster_facts = (STATUS.field,)
+    optional_facts = (RUNNING_CLUSTER.field, OWN_QUESTION)
+    """Without the snapshot's revision, the outage checks the bump again."""
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Ask for the revision of a snapshot on this host."""

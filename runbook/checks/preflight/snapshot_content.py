@@ -35,7 +35,6 @@ from runbook.model.check import Answers
 from runbook.model.finding import Finding, Rank
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
-from runbook.model.unknown_answer import UnknownAnswer
 from runbook.sources.copies.copy import plausible_time
 from runbook.sources.opening import flaws, held_copy, opener
 from runbook.sources.opening.flaws import Flawed, Use
@@ -189,10 +188,8 @@ class SnapshotContent(ContentCheck, id=check_ids.SNAPSHOT_CONTENT):
     guards = "a file without a usable cluster could replace the cluster's data"
     why_unchanging = "It checks only the snapshot, and the run is bound to the snapshot's checksum."
     collectors = (CONFIG, STATUS)
-
-    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True: what this check guards is in the snapshot. The hosts' answers only serve its predictions."""
-        return True
+    optional_facts = (CONFIG.field, STATUS.field)
+    """What this check guards is in the snapshot. The hosts' answers only serve its predictions."""
 
     def report_unread(self, plan: Plan, inputs: RunInputs, unread: UnreadSnapshot | None) -> Iterator[Finding]:
         """Report why the content is unknown. The connection check reports a silent host."""

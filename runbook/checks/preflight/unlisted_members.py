@@ -135,19 +135,13 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
     slow = True
     fetches_snapshot = True
     collectors: ClassVar[tuple[Fact[Any], ...]] = (CONFIG, STATUS, MEMBER_LIST, MEMBERS_IN_DATA)
+    cluster_facts = (STATUS.field, MEMBER_LIST.field, CLUSTER_VIEW.field)
+    optional_facts = (MEMBERS_IN_DATA.field, OWN_QUESTION)
+    """Old data that cannot be read only warns, and ``judge`` reports each peer that no host could ask."""
 
     def look(self, plan: Plan, inputs: RunInputs) -> Content | UnreadSnapshot | None:
         """Return the snapshot's content, read once for all checks. A rollback does not need the file."""
         return None if inputs.generation.is_rollback else snapshot_content.read_snapshot_content(plan, inputs)
-
-    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True if the check can pass without this answer.
-
-        Old data that cannot be read only warns, and ``judge`` reports each peer that no host could ask.
-        """
-        if unknown.fact in (MEMBERS_IN_DATA.field, OWN_QUESTION):
-            return True
-        return unknown.is_answered_elsewhere and unknown.fact != CONFIG.field
 
     def listed_members(self, target: Target, answers: Answers) -> Sequence[Member]:
         """Return the members that the host's own etcd lists."""

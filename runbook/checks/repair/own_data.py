@@ -168,10 +168,8 @@ class WholeLog(Surveyed, ExaminingCheck[Sequence[_LogState]], id="WholeLog"):
     guards = "etcd would drop the acknowledged writes that come after the gap in its log"
     collectors = (STATUS,)
     needs_download = True
-
-    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True: a member without a status counts as stopped, so its log is read."""
-        return True
+    optional_facts = (STATUS.field,)
+    """A member without a status counts as stopped, so its log is read."""
 
     def applies(self, plan: Plan) -> bool:
         """Apply only if the plan may start a member on its data."""

@@ -15,7 +15,7 @@ from runbook.model.check import UNVERIFIED_RESULT, Answers, hosts_that_answered
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.unknown_answer import UnknownAnswer
+from runbook.model.unknown_answer import OWN_QUESTION
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 SHORT_LIST = "/api/v1/namespaces?limit=1"
@@ -73,10 +73,8 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
     guards = UNVERIFIED_RESULT
     proves = "the API serves the {data}"
     collectors = (SERVED_REVISION, RESTORED_SNAPSHOT)
-
-    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True if another member has shown etcd's revision. Every API server must show its own revision."""
-        return unknown.is_answered_elsewhere and unknown.fact != SERVED_REVISION.field
+    cluster_facts = (RESTORED_SNAPSHOT.field, OWN_QUESTION)
+    """One member's revision is enough, but every API server must show its own."""
 
     def retry_seconds(self, plan: Plan) -> float:
         """Return a short time for retries.

@@ -33,7 +33,7 @@ from runbook.model.network_address import host_and_port, parse_ip_address
 from runbook.model.plan import Node, Plan
 from runbook.model.services import COMPONENTS, KUBE_SYSTEM
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.unknown_answer import UnknownAnswer
+from runbook.model.unknown_answer import OWN_QUESTION
 from runbook.runs.local_checks import WITHHELD, approval_digest
 from runbook.supervisors.static_pods import crictl
 from runbook.survey.collecting import Collecting, Cost, Visit
@@ -86,10 +86,7 @@ class NodesReady(ClusterCheck, id="NodesReady"):
     guards = UNVERIFIED_RESULT
     proves = "{saw}"
     collectors = (RESTORED_SNAPSHOT,)
-
-    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
-        """Return True if another API server has answered, because all of them list the same nodes."""
-        return unknown.is_answered_elsewhere
+    cluster_facts = (RESTORED_SNAPSHOT.field, OWN_QUESTION)
 
     def applies(self, plan: Plan) -> bool:
         """Apply unless the plan turns this check off."""

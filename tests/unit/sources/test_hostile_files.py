@@ -38,6 +38,7 @@ from runbook.model.check import Check
 from runbook.model.finding import Finding, Severity
 from runbook.model.states import ProbeVerdict, judge_answer
 from runbook.model.step import Command, Question, Result, RunInputs, Target
+from runbook.model.unknown_answer import Lack, select_unknown
 from runbook.planfile import load as planfile
 from runbook.sources.copies.search import Listing
 from runbook.sources.opening import on_node
@@ -240,9 +241,10 @@ def judges_itself(checks, nodes, reply):
     made, inputs = plan(3), RunInputs("x")
     survey = Survey(hosts, [Target(made, inputs, node) for node in made.nodes[:nodes]], Facts(), str)
     survey.ask(checks)
-    assert not survey.failed
     for check in checks:
-        assert not [why for why in survey.gaps(check).values() if "a bug in runbook" in why]
+        unknowns = survey.unknown_answers(check)
+        assert not select_unknown(unknowns, Lack.FAILED_CHECK)
+        assert not [unknown.why for unknown in unknowns if "a bug in runbook" in unknown.why]
         answers = survey.answers(check)
         answers[""] = ()
         answers.look_result = SnapshotSizes(1000) if check.id() in ("DiskSpace", "Quota", "WayBack") else None

@@ -88,3 +88,10 @@ def test_a_lost_answer_is_listed_as_not_checked():
     facts = collected(Echoing(silent=["m1"]), FIRST)
     assert [host.first for host in facts.hosts] == [None, "m2 a"]
     assert [(gap.id, gap.host) for gap in facts.not_checked] == [("first", "m1")]
+
+
+def test_a_program_that_has_crashed_is_listed_as_not_checked():
+    hosts = Echoing()
+    hosts.ask = lambda _: {"m1": (Result(2, err="fatal error: out of memory\ngs 0x0"),), "m2": (Result(2),)}
+    (gap,) = collected(hosts, FIRST).not_checked
+    assert gap.why == "the first word on m1: fatal error: out of memory"

@@ -9,13 +9,13 @@ import pytest
 import yaml
 
 from runbook.checks.asking import Survey
-from runbook.model.plan import Node
 from runbook.model.step import Command, Result, Target
+from runbook.survey.collecting import Collector, Cost, Visit, collect
 from runbook.survey.errors import error_of
-from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts import Facts
 from runbook.survey.facts.client import ApiState
 from runbook.survey.facts.member import MemberState
-from runbook.survey.overload import LOAD_QUESTION, OverloadWatch, parse_load
+from runbook.survey.overload import LOAD_QUESTION, parse_load
 from runbook.survey.requests import speaks_for_cluster
 from runbook.triage.decision import decide
 from runbook.triage.situation import Situation
@@ -45,17 +45,26 @@ class SlowHost:
         return Result(0, self.load) if command == LOAD_QUESTION else self.answers[command.parallel]
 
 
-def watching(host):
-    return OverloadWatch(host, [HostFacts(Node("m1", "10.0.0.1", (), ()))])
+def collect_requests(host, times=1):
+    """Return m1's facts. ``member`` has the answers of each time that a collector has sent the requests."""
+
+    def send_requests(_):
+        answers = []
+        for _ in range(times):
+            answers += (yield {request.argv[0]: request for request in REQUESTS}).values()
+        return answers
+
+    visit = Visit(Target(PLAN, RUN_INPUTS, PLAN.nodes[0]))
+    return collect(host, [visit], [Collector("member", "the requests", Cost.REQUEST, send_requests)]).host("m1")
 
 
 def test_requests_that_timed_out_are_retried_one_at_a_time_and_so_are_later_ones_sent():
     host = SlowHost(BUSY, together=ENDED, alone=Result(0))
-    watch = watching(host)
-    assert watch.ask({"m1": REQUESTS}) == watch.ask({"m1": REQUESTS}) == {"m1": [Result(0), Result(0)]}
+    facts = collect_requests(host, times=2)
+    assert facts.member == [Result(0)] * 4
     one_at_a_time = [replace(request, parallel=False) for request in REQUESTS]
     assert host.sent == [*REQUESTS, LOAD_QUESTION, *one_at_a_time, *one_at_a_time]
-    assert watch.overloads["m1"].lasting_timeouts == ()
+    assert facts.overload.lasting_timeouts == ()
 
 
 @pytest.mark.parametrize(("load", "is_parallel"), [(BUSY, False), (IDLE, True)])
@@ -70,9 +79,8 @@ def test_the_checks_also_retry_one_at_a_time_on_an_overloaded_host(load, is_para
 
 
 def test_a_timeout_that_lasts_is_noted_as_the_other_facts_quote_it():
-    watch = watching(SlowHost(BUSY, together=ENDED, alone=GAVE_UP))
-    watch.ask({"m1": REQUESTS})
-    assert watch.overloads["m1"].lasting_timeouts == (error_of(GAVE_UP),)
+    facts = collect_requests(SlowHost(BUSY, together=ENDED, alone=GAVE_UP))
+    assert facts.overload.lasting_timeouts == (error_of(GAVE_UP),)
     assert error_of(GAVE_UP).startswith("context deadline exceeded; the request timed out after 4 s")
 
 
@@ -83,9 +91,9 @@ def test_a_timeout_that_lasts_is_noted_as_the_other_facts_quote_it():
 )
 def test_an_overload_needs_both_a_high_load_and_a_command_that_the_host_had_to_end(load, answer, reads_load):
     host = SlowHost(load, together=answer, alone=Result(0))
-    watch = watching(host)
-    assert watch.ask({"m1": REQUESTS}) == {"m1": [answer, answer]}
-    assert not watch.overloads
+    facts = collect_requests(host)
+    assert facts.member == [answer, answer]
+    assert not facts.overload
     assert (LOAD_QUESTION in host.sent) == reads_load
 
 
