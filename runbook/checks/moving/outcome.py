@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from urllib.parse import quote
 
 from runbook.base.text import listed, plural
+from runbook.base.untrusted import ParseError
 from runbook.checks.facts.host import MACHINE
 from runbook.checks.preflight.node_names import find_node_name, match_workers
 from runbook.checks.preflight.snapshot_content import format_names as some
@@ -16,10 +17,10 @@ from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE_SECONDS, LI
 from runbook.cluster import clients, node_listing
 from runbook.model.check import UNVERIFIED_RESULT, Answers
 from runbook.model.finding import ADVICE_FOR_LATER, Finding
-from runbook.model.known_answers import ONLY_SUCCESS
 from runbook.model.network_address import host_of, is_self_address, normalize_host, parse_ip_address
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.unknown_answer import describe_failure
 from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.facts.machine import MachineFacts
 
@@ -174,8 +175,9 @@ def _lease_questions(target: Target) -> dict[str, Command]:
 
 def _watch_workers(visit: Visit) -> Collecting[WorkerNodes]:
     """Watch one heartbeat, if there are workers: a Node that has lost the API stays Ready for a while."""
-    question = replace(node_listing.nodes_question(visit.target, LISTING_SECONDS), answers=ONLY_SUCCESS)
-    listing = (yield {"listing": question})["listing"]
+    listing = (yield {"listing": node_listing.nodes_question(visit.target, LISTING_SECONDS)})["listing"]
+    if not listing.ok:
+        raise ParseError(describe_failure(listing))
     workers = [node for node in parse_nodes(listing) if not node.control_plane]
     if not workers:
         return WorkerNodes()
