@@ -52,11 +52,6 @@ class StoreArgument:
         return plan.name if plan else ""
 
     @property
-    def signed_by(self) -> Sequence[str]:
-        """The public keys of which a restore plan requires one."""
-        return (self.restore.snapshot.base or self.restore.snapshot).signed_by if self.restore else ()
-
-    @property
     def needs_bundle(self) -> bool:
         """Whether a restore plan is for new machines."""
         return bool(self.restore and self.restore.fresh_hosts)

@@ -17,16 +17,17 @@ from runbook.base.text import utc
 from runbook.cluster.identity import SetupStage
 from runbook.members.followed import segment
 from runbook.members.followed.read_back import FEW_SEGMENTS, ReadBack
-from runbook.members.followed.restoring import FIRST_MOMENT_DELAY, BaseSnapshot
+from runbook.members.followed.restoring import FIRST_MOMENT_DELAY, BaseSnapshot, require_no_newer_unsigned
 from runbook.model.fork import Fork, Forks
 from runbook.sources.copies.given_up import GIVEN_UP, AllGivenUp
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.selection import only_others_count
+from runbook.sources.signatures import Unsigned
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import CLOCK_TOLERANCE, Catalogue
 from runbook.stores.cluster_names import all_names_of
 from runbook.stores.sealing import Unsealable
-from runbook.stores.sidecar import Sidecar, is_signed, segment_name
+from runbook.stores.sidecar import Sidecar, segment_name
 
 
 @dataclass(frozen=True)
@@ -119,21 +120,26 @@ def find_own_window(
     argument: StoreArgument, contents: Catalogue, files: StoreFiles, forks: Forks, now: datetime
 ) -> RecoveryWindow:
     """Choose among runbook's own snapshots and logs, as ``?latest`` does. Raises StoreTrouble."""
-    if only_others_count(files, contents) and not argument.signed_by:
+    if only_others_count(files, contents):
         return RecoveryWindow(obstacle="the store has no usable backup", admits_other_tools=True)
-    window = _choose_own_data(argument, contents, forks, now)
-    is_restricted = bool(argument.signed_by or argument.needs_bundle)
+    window = _choose_own_data(argument, contents, files, forks, now)
+    is_restricted = bool(argument.store.signed_by or argument.needs_bundle)
     forks_of_cluster = [fork for fork in forks.recorded if fork.may_be_of(window.cluster_uid)]
     return replace(window, admits_other_tools=bool(window.cluster_uid) and not is_restricted, forks=forks_of_cluster)
 
 
-def _choose_own_data(argument: StoreArgument, contents: Catalogue, forks: Forks, now: datetime) -> RecoveryWindow:
+def _choose_own_data(
+    argument: StoreArgument, contents: Catalogue, files: StoreFiles, forks: Forks, now: datetime
+) -> RecoveryWindow:
     if not contents.items:
         return RecoveryWindow(obstacle="the store has no snapshot that runbook has saved")
     store = argument.store
-    read_back = ReadBack(store, argument.signed_by, FEW_SEGMENTS)
+    read_back = ReadBack(store, FEW_SEGMENTS)
     try:
         point = restorable.choose_latest(store, contents, argument.cluster, read_back, forks)
+        require_no_newer_unsigned(point.base, contents, files)
+    except Unsigned as error:
+        return RecoveryWindow(obstacle=error.what)
     except AllGivenUp as error:
         return RecoveryWindow(obstacle=str(error))
     except StoreTrouble as error:
@@ -146,24 +152,20 @@ def _choose_own_data(argument: StoreArgument, contents: Catalogue, forks: Forks,
     cluster_names = all_names_of(contents.items, base.sidecar.cluster)
     if argument.backup and base.sidecar.cluster not in all_names_of(contents.items, argument.cluster):
         return RecoveryWindow(obstacle=f"the store has no snapshot of {argument.cluster}")
-    if argument.signed_by and not is_signed(base.sidecar, argument.signed_by):
-        return RecoveryWindow(obstacle=f"{base.sidecar.name} is not signed by a key in spec.snapshot.signedBy")
     if point.is_base_damaged:
         return RecoveryWindow(obstacle=point.fault)
     good = [item.sidecar for item in contents.items if item.is_good and item.sidecar]
     good = [sidecar for sidecar in good if sidecar.cluster in cluster_names]
-    if argument.signed_by:
-        good = [sidecar for sidecar in good if is_signed(sidecar, argument.signed_by)]
-    return _measure_window(point, good, contents, argument.signed_by, now)
+    return _measure_window(point, good, contents, now)
 
 
 def _measure_window(
-    point: restorable.LatestChoice, good: Sequence[Sidecar], contents: Catalogue, signers: Sequence[str], now: datetime
+    point: restorable.LatestChoice, good: Sequence[Sidecar], contents: Catalogue, now: datetime
 ) -> RecoveryWindow:
     base = point.base
     window = RecoveryWindow(source=base.sidecar.name, snapshot=base.sidecar, log_fault=point.fault)
     if point.fault:
-        end, has_later_format = _find_intact_end(base, signers)
+        end, has_later_format = _find_intact_end(base)
         window = replace(window, has_later_format=has_later_format)
     elif point.at:
         end = datetime.fromtimestamp(point.at, UTC)
@@ -207,9 +209,9 @@ def _doubt_base(base: BaseSnapshot) -> Iterator[str]:
         yield f"{sidecar.name} is a snapshot of an empty cluster"
 
 
-def _find_intact_end(base: BaseSnapshot, signers: Sequence[str]) -> tuple[datetime, bool]:
+def _find_intact_end(base: BaseSnapshot) -> tuple[datetime, bool]:
     """Return the time up to which a faulty log can be restored, and whether a later release has written the rest."""
-    intact, fault = base.cut_at_fault(signers)
+    intact, fault = base.cut_at_fault()
     return _time_of(intact.end) if intact.end else base.sidecar.taken_at, isinstance(fault, segment.LaterSegment)
 
 

@@ -6,11 +6,19 @@ import shlex
 from dataclasses import dataclass
 
 from runbook.base.errors import NextStep, Refused, UsageError
-from runbook.base.sshsig import Key, load_key
+from runbook.base.sshsig import Key, load_key, public_text
 from runbook.model.backup_plan import Backup
 from runbook.model.snapshot_url import accepting_unsigned
 from runbook.planfile.sources import store_file_url
 from runbook.stores.sidecar import Sidecar
+
+
+def list_signers(backup: Backup) -> tuple[str, ...]:
+    """Return the public keys for a plan that is derived from this one. A backup plan need not list its own key."""
+    key = Signing.from_plan(backup).key
+    own = public_text(key) if key else ""
+    is_listed = any(signer.startswith(own) for signer in backup.signed_by)
+    return (*backup.signed_by, own) if own and not is_listed else backup.signed_by
 
 
 @dataclass(frozen=True)
@@ -42,5 +50,5 @@ class Signing:
                 "a plan that requires the signature refuses ?latest until the store has newer signed data, "
                 "so take the next snapshot where the signing key is"
             ),
-            next=(NextStep(restore, "only if you need to restore this snapshot; RESTORE_PLAN is your restore plan"),),
+            next=(NextStep(restore, "only if you need to restore this snapshot. RESTORE_PLAN is your restore plan"),),
         )

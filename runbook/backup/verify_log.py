@@ -44,7 +44,7 @@ def find_followed_base(store: Store, cluster: str, tell: Callable[[str], None]) 
 
 def verify_log(base: restoring.BaseSnapshot, snapshot: Path, identities: Sequence[Any]) -> VerifiedLog:
     """Apply a log to the plain file of its base, as a restore does. Raises Refused and StoreTrouble."""
-    log = restoring.StoredLog(base, identities, ())
+    log = restoring.StoredLog(base, identities)
     try:
         with snapshot.open("rb") as file, scratch.create_file(snapshot.stat().st_size) as out:
             report = log.build(file, Recovery(), out)

@@ -13,6 +13,7 @@ import click
 import yaml
 
 from runbook.backup.arguments import load_backup_plan
+from runbook.backup.signing import list_signers
 from runbook.base import invocation
 from runbook.base.errors import NextStep, UsageError, command, format_closing
 from runbook.base.text import as_json, plural, visible
@@ -167,7 +168,7 @@ def init(
         return
     named_plan = Path(snapshot) if kind == "restore" and snapshot and shared_plan.names_a_plan(snapshot) else None
     origin = _load_origin(named_plan, login_options) if named_plan and fresh_hosts else None
-    backup = load_backup_plan(named_plan, print_notice) if named_plan and not fresh_hosts else None
+    backup = _load_backup(named_plan) if named_plan and not fresh_hosts else None
     hosts, ssh = _choose_hosts(hosts, login_options, backup)
     request = InitRequest(
         hosts,
@@ -220,6 +221,18 @@ def _require_no_snapshot_for_backup(request: InitRequest) -> None:
             facts="no plan was written",
             next=(replace(request, snapshot="").command_line(),),
         )
+
+
+def _load_backup(file: Path) -> Backup:
+    """Load the backup plan that the new plan is derived from, with the keys whose signature that plan requires."""
+    backup = load_backup_plan(file, print_notice)
+    signers = list_signers(backup)
+    if backup.sign and not signers:
+        print_notice(
+            f"warning: the new plan requires no signature, because {backup.sign} cannot be read here; add its public "
+            f"key to spec.signedBy in {file}, and type this command again"
+        )
+    return replace(backup, signed_by=signers)
 
 
 def _load_origin(file: Path, login_options: LoginOptions) -> Origin:
@@ -306,8 +319,9 @@ def _init_drill_plan(
 ) -> None:
     """Write a drill plan. It names a store and no host."""
     if not snapshot:
-        raise click.UsageError("a drill plan needs --snapshot, with a store or a snapshot")
-    text = drill_plan.render_plan(snapshot, out, tools and tools.absolute(), name)
+        raise click.UsageError("a drill plan needs --snapshot, with a backup plan, a store or a snapshot")
+    source = _load_backup(Path(snapshot)) if shared_plan.names_a_plan(snapshot) else snapshot
+    text = drill_plan.render_plan(source, out, tools and tools.absolute(), name)
 
     def retry_command(file: Path) -> str:
         return command(

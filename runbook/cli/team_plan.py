@@ -24,7 +24,7 @@ def with_team_plan(request: InitRequest, file: Path, typed_login: LoginOptions) 
         hosts=origin.list_hosts(request.hosts),
         ssh=origin.login,
         # An undelete needs a backup only if etcd's own history lacks the object.
-        snapshot=request.snapshot if request.is_for_undelete else request.snapshot or origin.backups,
+        snapshot=origin.typed_snapshot if request.is_for_undelete else origin.typed_snapshot or origin.backups,
         tools=request.tools or str(origin.plan.tools.upload or ""),
         origin=origin,
     )

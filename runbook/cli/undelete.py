@@ -161,20 +161,13 @@ class _Undeletion:
         planned = [self._planned_backups] if self._planned_backups else []
         return list(dict.fromkeys([*planned, *backup_search.places_on_hosts(self.draft.hosts)]))
 
-    @property
-    def _requires_signature(self) -> bool:
-        if not self.request.origin:
-            return False
-        snapshot = self.request.origin.plan.snapshot
-        return bool((snapshot.base or snapshot).signed_by)
-
     def _may_search(self, error: NotFound) -> bool:
         """Return True if the backups may be searched for objects that etcd's history no longer has.
 
         After a likely typo there is no search: the user must hear of the typo at once, because etcd may compact its
         history during a search.
         """
-        return bool(error.forgotten) and not error.nearest and not self._requires_signature
+        return bool(error.forgotten) and not error.nearest
 
     def _search_backups(self, entries: Sequence[Undelete], error: NotFound) -> dict[str, str]:
         """Return the source for each forgotten object that a backup has. Raises Refused and UsageError."""
@@ -232,11 +225,6 @@ class _Undeletion:
 
     def _step_with(self, place: BackupPlace) -> NextStep:
         note = "if the name is right: looks for the object in this backup"
-        if self._requires_signature:
-            note += (
-                "; your plan requires a signature, but undelete does not check signatures, "
-                "so make sure that you can trust it"
-            )
         return NextStep(replace(self.request, snapshot=place.newest).command_line(), note)
 
 

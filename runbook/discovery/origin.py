@@ -19,12 +19,13 @@ from runbook.model.network_address import normalize_host
 from runbook.model.plan import Node, Paths, RestorePlan, Ssh
 from runbook.model.plan_keys import values_by_field
 from runbook.model.recovery_url import is_salvage, snapshot_part
-from runbook.model.snapshot_url import LATEST, is_store_reference, parse_reference
+from runbook.model.snapshot_url import LATEST, is_store_reference, parse_reference, split_off_unsigned
 from runbook.planfile import load as planfile
 from runbook.planfile.formats import check_token
 from runbook.planfile.sources import absolute_local_path
 from runbook.stores import known_location
 from runbook.survey.facts import HostFacts
+from runbook.survey.facts.snapshot import is_part_of
 
 
 @dataclass(frozen=True)
@@ -35,11 +36,14 @@ class Origin:
     values: Values
     typed_login: LoginOptions
     typed_snapshot: str = ""
+    accepts_unsigned: bool = False
+    """The typed ``--snapshot`` says that it needs no signature."""
 
     @classmethod
     def from_plan(cls, plan: RestorePlan, typed_login: LoginOptions, typed_snapshot: str = "") -> Origin:
         """Read the values from the plan's text."""
-        return cls(plan, planfile.read_values(plan), typed_login, typed_snapshot)
+        source, accepts_unsigned = split_off_unsigned(typed_snapshot)
+        return cls(plan, planfile.read_values(plan), typed_login, source, accepts_unsigned)
 
     @property
     def login(self) -> Ssh:
@@ -64,11 +68,24 @@ class Origin:
         """Return the plan's control planes and members, and the typed hosts, which replace the plan's."""
         return list_plan_hosts(self.plan.nodes, typed_hosts, self.typed_login)
 
+    def find_signers(self, url: str) -> tuple[str, ...]:
+        """Return the keys whose signature a store, or a source in it, needs.
+
+        A backup that triage finds on a host is in nobody's store. Its owner vouches for it, as for the member's disk.
+        """
+        if self.accepts_unsigned:
+            return ()
+        stores = [self.backups]
+        if self.typed_snapshot.endswith("/") or "?" in self.typed_snapshot:
+            stores.append(self.typed_snapshot.partition("?")[0])
+        is_named = any(store and is_part_of(url, store) for store in stores)
+        return self.plan.signed_by if is_named or not url.startswith("host://") else ()
+
     @contextlib.contextmanager
     def opening_backups(self) -> Iterator[None]:
-        """Within the block, reach the plan's store with its endpoint and region, and decrypt with the plan's key."""
+        """Within the block, reach the plan's store with its settings and signers, and decrypt with the plan's key."""
         backup = self.plan.snapshot.base or self.plan.snapshot
-        with known_location.using(backup.store), age_keys.using_by_default(backup.identity_file):
+        with known_location.using(backup.store, self.find_signers), age_keys.using_by_default(backup.identity_file):
             yield
 
     def write_into(self, draft: Draft) -> None:
@@ -82,7 +99,8 @@ class Origin:
         draft.kept["directory"] = _without_dots(plan.directory)
         if not draft.fresh_hosts:  # new machines have their own programs
             draft.tools |= {tool: path for tool, path in spec.get("tools", {}).items() if tool != "upload" and path}
-        draft.origin_backup = plan.snapshot.base or plan.snapshot
+        backup = plan.snapshot.base or plan.snapshot
+        draft.origin_backup = replace(backup, signed_by=()) if self.accepts_unsigned else backup
         self._keep_workspaces(draft)
         if plan.workers:  # a step must not reach a worker that the team has left out
             control_planes = {normalize_host(node.host) for node in (*draft.nodes, *draft.api_hosts)}
@@ -177,9 +195,12 @@ class Origin:
         """Return the keys of ``spec.snapshot`` that apply to the draft's source."""
         written = self.values["spec"]["snapshot"]
         keys: list[str] = []
-        if is_store_reference(snapshot_part(draft.source.url)):
-            keys += ["identityFile", "require", "signedBy"]
-        elif written.get("require") and not draft.source.url.startswith("member://"):
+        file = snapshot_part(draft.source.url)
+        if is_store_reference(file):
+            keys.append("identityFile")
+        if is_store_reference(file) and self.find_signers(file):
+            keys += ["require", "signedBy"]
+        elif written.get("require") and file:
             unsigned = f"{self.plan.file.name} requires a signed snapshot, but {draft.source.url} has no signature"
             draft.warn(BY_HAND, f"{unsigned}: make sure that you can trust it")
         snapshot = self.plan.snapshot

@@ -49,6 +49,7 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
         "paths": plan_writer.render_paths(draft),
         **plan_writer.render_timeouts(draft),
         **{key: draft.kept[key] for key in ("notify", "directory") if key in draft.kept},
+        **_render_signers(repairs, draft.origin_backup),
         **({"triage": next_triage} if next_triage else {}),
     }
     if nodes_down:
@@ -58,6 +59,12 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
     version = Commented("runbook/v1", [f"{MODELINE}{path_of(REPAIR).as_uri()}", comment])
     metadata = {"name": draft.name, **draft.kept_metadata}
     return format_document({"apiVersion": version, "kind": REPAIR, "metadata": metadata, "spec": spec})
+
+
+def _render_signers(repairs: Sequence[Repair], backup: Snapshot | None) -> dict[str, list[str]]:
+    """Return the signature that the team's plan requires, if one of these repairs may read a store."""
+    may_read_store = any("storeEndpoint" in repair.options for repair in repairs)
+    return {"signedBy": list(backup.signed_by)} if may_read_store and backup and backup.signed_by else {}
 
 
 def _render_next_triage(draft: Draft) -> dict[str, str]:

@@ -12,6 +12,7 @@ from runbook.discovery.draft import Draft
 from runbook.hosts.host_argument import with_ssh_config
 from runbook.model.backup_plan import Backup
 from runbook.model.plan import Cluster, Node, Ssh
+from runbook.planfile.backup import signature_as_plan_values
 from runbook.survey.facts.snapshot import SnapshotCandidate
 
 
@@ -27,8 +28,6 @@ def describe_source(backup: Backup) -> SnapshotCandidate:
     ]
     if backup.recipients:
         hints.append(f"to decrypt it, set {IDENTITY_VARIABLE} to the path of the age key")
-    if backup.sign:
-        hints.append("to accept only signed snapshots, add `require: signed`, and the public key in signedBy")
     return SnapshotCandidate(f"{backup.store.url}?latest", hints=tuple(hints))
 
 
@@ -37,6 +36,7 @@ def share(draft: Draft, backup: Backup) -> list[str]:
     warnings = list(_warn_of_logins([*draft.nodes, *draft.api_hosts]))
     draft.is_shared = True
     draft.store = backup.store
+    draft.kept["snapshot"] = signature_as_plan_values(backup.signed_by)
     draft.ssh = _without_person(draft.ssh)
     draft.nodes = [replace(node, ssh=_without_person(node.ssh)) for node in draft.nodes]
     draft.api_hosts = [replace(node, ssh=_without_person(node.ssh)) for node in draft.api_hosts]

@@ -27,8 +27,7 @@ from runbook.sources.selection import NoneFits, find, only_others_count
 from runbook.stores import catalogue, cluster_names
 from runbook.stores.base import NO_DIRECTORY, Store, StoreTrouble
 from runbook.stores.host import HostStore
-from runbook.stores.known_location import find_location
-from runbook.stores.registry import open_store
+from runbook.stores.known_location import open_known_store
 from runbook.stores.sidecar import Sidecar
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate, StoreState, UnreadSource
@@ -41,7 +40,7 @@ STORE_TIMEOUT = 20.0
 def store_at(url: str, hosts: Sequence[HostFacts]) -> Iterator[Store]:
     """Yield a store, with this machine's credentials or the login of a member's host. Raises StoreTrouble."""
     nodes = tuple(replace(host.node, name=host.label, paths=host.setup.paths) for host in hosts if not host.why_silent)
-    store = open_store(find_location(url), Plan("init", nodes) if nodes else None)
+    store = open_known_store(url, Plan("init", nodes) if nodes else None)
     store.plan = ""
     with (
         contextlib.closing(store) if isinstance(store, HostStore) else contextlib.nullcontext(),

@@ -55,7 +55,7 @@ def drill_for_argument(argument: str, tell: Callable[[str], None]) -> Drill:
 def _drill_for_backup(backup: Backup) -> Drill:
     store_url_of(backup.store.url)  # refuses a store on a node
     key_file = choose_identity_file(backup.drill.identity_file if backup.drill else None)
-    latest = Drill(backup.store, follow=True, require_log=False, as_latest=True)
+    latest = Drill(backup.store, signed_by=backup.signed_by, follow=True, require_log=False, as_latest=True)
     return replace(latest, name=backup.name, identity_file=key_file, file=backup.file, text=backup.text)
 
 
@@ -103,13 +103,20 @@ def _find_only_cluster(url: str) -> str:
     return names.pop() if len(names) == 1 else ""
 
 
-def render_plan(source: str, out: Path | None, etcd: Path | None, name: str = "") -> str:
-    """Return the text of a plan for a store, or for the store of a snapshot. Raises UsageError."""
-    url = store_url_of(source.partition("?")[0])
+def render_plan(source: str | Backup, out: Path | None, etcd: Path | None, name: str = "") -> str:
+    """Return the text of a plan for a store, or for the store of a snapshot or a backup plan. Raises UsageError."""
+    if isinstance(source, Backup):
+        url = store_url_of(source.store.url)
+        location = source.store
+        name = name or source.name
+        signed_by = source.signed_by
+    else:
+        url = store_url_of(source.partition("?")[0])
+        location = with_shell_settings(StoreLocation(url))
+        signed_by = ()
     parent, _, last = url.rpartition("/")
     is_snapshot = bool(cluster_of(last)) or last.endswith((".db", *PACKED_SUFFIXES))
     is_foreign_snapshot = is_snapshot and not cluster_of(last)
-    location = with_shell_settings(StoreLocation(url))
     values = {
         "endpoint": location.endpoint or None,
         "region": location.region or None,
@@ -118,7 +125,15 @@ def render_plan(source: str, out: Path | None, etcd: Path | None, name: str = ""
         "store": parent if is_snapshot else url,
         "snapshot": last if is_foreign_snapshot else None,
         "choose": None if is_foreign_snapshot else "latest-verified",
+        "require": "signed" if signed_by else None,
+        "signed_by": signed_by or None,
         "etcd": str(etcd or ""),
     }
     head = "".join(f"# {comment}\n" for comment in editor_comments(DRILL))
-    return head + fill(__package__, "plan.yaml", values, lambda value, _: format_scalar(value))
+    return head + fill(__package__, "plan.yaml", values, _quote)
+
+
+def _quote(value: object, _line: str) -> str:
+    if isinstance(value, tuple):
+        return f"[{', '.join(map(format_scalar, value))}]"
+    return format_scalar(value)

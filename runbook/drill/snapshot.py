@@ -29,10 +29,11 @@ from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.held_copy import HeldCopy
 from runbook.sources.opening.opener import Download, OpenedSnapshot, open_snapshot
 from runbook.sources.selection import NoneFits, SelectedSnapshot, find, require_no_gap
+from runbook.sources.signatures import Unsigned
 from runbook.stores import bundles, catalogue, cluster_names
 from runbook.stores.base import Store
 from runbook.stores.sealing import Locked
-from runbook.stores.sidecar import Sidecar, base_of, cluster_of, is_signed
+from runbook.stores.sidecar import Sidecar, base_of, cluster_of
 from runbook.stores.upload import rfc3339
 from runbook.supervisors.kubeadm import stored_bundle
 
@@ -56,6 +57,8 @@ def _with_specific_references() -> Iterator[None]:
     """Give some flaws a reference of their own, by which monitoring tells them apart."""
     try:
         yield
+    except Unsigned as error:
+        raise Refused(error.what, reference="snapshot-not-signed") from error
     except Locked as error:
         raise Refused(str(error), reference="snapshot-locked") from error
     except Flawed as error:
@@ -69,6 +72,7 @@ def _with_specific_references() -> Iterator[None]:
 @_with_specific_references()
 def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record: DrillRecord) -> OpenedSnapshot:
     """Put the plain snapshot into ``directory``. Raises Refused for a bad backup, StoreTrouble, and OSError."""
+    store.signed_by = drill.signed_by
     if _wants_log(drill, store):
         try:
             return _build_from_log(drill, store, keys, directory, record)
@@ -145,6 +149,9 @@ def _build_from_log(
     with record.phase("select"):
         try:
             bases = restoring.find_bases(store, drill.name, drill.until, followed=True)
+            if drill.signed_by and not drill.until:
+                listed = catalogue.read_newest(store, record.began)
+                restoring.require_no_newer_unsigned(bases[0], listed, StoreFiles.from_store(store))
             if last_resort := restoring.as_last_resort(bases[0], drill.until):
                 bases.append(last_resort)
         except NoneFits as error:
@@ -156,7 +163,7 @@ def _build_from_log(
     with record.phase("fetch"), open(os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600), "w+b") as out:
         for base in bases:
             selected = _find_acceptable(drill, store, base.sidecar.name, record)
-            log = restoring.StoredLog(base, keys, drill.signed_by)
+            log = restoring.StoredLog(base, keys)
             try:
                 scratch.require_room(scratch.directory(), 3 * selected.plain_size)
                 opened = open_snapshot(
@@ -181,8 +188,8 @@ def _build_from_log(
     with record.phase("verify"):
         rebuilt = open_snapshot(path, Use.IDENTIFY, name=name, wanted=tuple(drill.required_keys.values()))
         verified = _verify(rebuilt, record)
-    candidates = bundles.snapshots_along_log(store, base.sidecar, report.revision, log.end, drill.signed_by)
-    fitting = stored_bundle.find_first_that_fits(store, candidates, keys, verified, drill.signed_by)
+    candidates = bundles.snapshots_along_log(store, base.sidecar, report.revision, log.end)
+    fitting = stored_bundle.find_first_that_fits(store, candidates, keys, verified)
     if fitting and fitting[0].sort_key < candidates[0].sort_key:
         fitting = None  # a restore would fall back on an older bundle, but a drill must report the newest
     bundle_owner = fitting[0] if fitting else next(iter(candidates), selected.sidecar)
@@ -225,18 +232,10 @@ def _choose(drill: Drill, store: Store, record: DrillRecord) -> tuple[SelectedSn
 def _find_acceptable(drill: Drill, store: Store, name: str, record: DrillRecord) -> SelectedSnapshot:
     """Find a snapshot, and check all that its sidecar and the store's list can show."""
     try:
-        selected = find(
-            store,
-            SnapshotReference(store.url, name, at=drill.at),
-            record.began,
-            drill.name,
-            own_only=bool(drill.signed_by),
-        )
+        selected = find(store, SnapshotReference(store.url, name, at=drill.at), record.began, drill.name)
     except NoneFits as error:
         raise Refused(str(error), reference="drill-no-snapshot") from error
     record.snapshot = {"name": selected.name, "bytes": selected.plain_size, "sha256": selected.sha256}
-    if drill.signed_by and not is_signed(selected.sidecar, drill.signed_by):
-        raise Refused(f"{selected.name} is not signed by a key in signedBy", reference="snapshot-not-signed")
     for warning in selected.choice.warnings() if selected.choice else ():
         only_warns = drill.at or warning.id != "newer-faulty"
         record.note("newer", "warned" if only_warns else "failed", warning.saw)

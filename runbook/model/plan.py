@@ -586,6 +586,11 @@ class Plan:
         """The plan's own steps. Only a :class:`RestorePlan` has any."""
         return ()
 
+    @property
+    def signed_by(self) -> tuple[str, ...]:
+        """The public keys of which one must have signed whatever the plan takes from a store."""
+        return ()
+
     def find_move(self, name: str) -> Move | None:
         """Return the node's entry in ``readdress``."""
         return next((move for move in self.readdress if move.node == name), None)
@@ -668,6 +673,11 @@ class RestorePlan(Plan):
         return self.strategy == "new-directory"
 
     @property
+    def signed_by(self) -> tuple[str, ...]:
+        """The keys in ``spec.snapshot.signedBy``."""
+        return (self.snapshot.base or self.snapshot).signed_by
+
+    @property
     def was_compared_with_disks(self) -> bool:
         """True if the source was chosen by triage, or is a member's own data. Only advice depends on this."""
         recovery = self.snapshot.recovery
@@ -696,6 +706,7 @@ class RepairPlan(Plan):
 
     repair: tuple[Repair, ...] = ()
     endpoint: str = ""
+    signed_by: tuple[str, ...] = ()
     triage_plan: str = field(default="", metadata=key("spec.triage.plan"))
     """The restore plan for the next triage; only advice, like ``triage_snapshot``."""
     triage_snapshot: str = field(default="", metadata=key("spec.triage.snapshot"))

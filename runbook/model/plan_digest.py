@@ -28,7 +28,7 @@ FORMS: Forms = {
     ),
     model.RepairPlan: Form(
         _COMMON_FIELDS,
-        when_set="notify runs_as ignore_checks endpoint",
+        when_set="notify runs_as ignore_checks endpoint signed_by",
         # Repairs count as the journal has them.
         left_out=f"{_FILE_FIELDS} triage_plan triage_snapshot deleted_objects repair",
     ),

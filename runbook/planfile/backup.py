@@ -5,7 +5,7 @@ The hosts are checked and built like those of a restore plan.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -161,7 +161,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
         follow=LogShipping(**follow_ages, wanted="follow" in spec),
         drill=_build_weekly_drill(spec["drill"].get("identityFile", ""), base) if "drill" in spec else None,
         sign=absolute_local_path(spec["sign"], base) if spec.get("sign") else None,
-        signed_by=tuple(spec.get("signedBy", ())),
+        signed_by=tuple(spec.get("signedBy", ())) if spec.get("sign") else (),
         metrics=absolute_local_path(metrics, base) if metrics else None,
         file=file,
         text=text,
@@ -179,6 +179,11 @@ def store_as_plan_values(store: StoreLocation) -> dict[str, str]:
     default = StoreLocation("")
     names = _STORE_FIELD_BY_KEY.items()
     return {key: getattr(store, name) for key, name in names if getattr(store, name) != getattr(default, name)}
+
+
+def signature_as_plan_values(signed_by: Sequence[str]) -> dict[str, Any]:
+    """Return the keys of ``spec.snapshot`` with which a restore or drill plan requires one of these signatures."""
+    return {"require": "signed", "signedBy": list(signed_by)} if signed_by else {}
 
 
 def _build_hosts(data: Values, file: Path, text: bytes, base: Path) -> Plan:

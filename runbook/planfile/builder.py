@@ -88,7 +88,9 @@ def find_directory(data: Values, file: Path) -> Path:
 
 
 def _build_repair_plan(cluster_plan: Plan, spec: Values, base: Path) -> RepairPlan:
-    plan = RepairPlan(**cluster_plan.common_fields(), endpoint=spec.get("endpoint", ""))
+    plan = RepairPlan(
+        **cluster_plan.common_fields(), endpoint=spec.get("endpoint", ""), signed_by=tuple(spec.get("signedBy", ()))
+    )
     entries = tuple(build_repair(values).complete_from_plan(plan, base) for values in spec["repair"])
     if not any(entry.redirects for entry in entries):  # the rules have warned of these keys
         plan = replace(plan, workers=(), endpoint="")

@@ -14,8 +14,7 @@ from runbook.sources.opening.opener import Download, open_snapshot
 from runbook.sources.opening.stored import Backup
 from runbook.sources.selection import SelectedSnapshot, find
 from runbook.stores.base import Store, StoreEntry, StoreTrouble
-from runbook.stores.known_location import find_location
-from runbook.stores.registry import open_store
+from runbook.stores.known_location import open_known_store
 from runbook.stores.sealing import Unsealable
 
 UNAVAILABLE = (RunbookError, StoreTrouble, Unsealable, age_keys.NoKey, OSError, ValueError)
@@ -40,5 +39,5 @@ def open_stored(url: str) -> IO[bytes]:
 def locate(url: str, cluster: str = "", *, needs_bundle: bool = False) -> tuple[Store, SelectedSnapshot]:
     """Return the store of a URL, with the environment's credentials, and the snapshot that the URL means now."""
     reference = parse_reference(url)
-    store = open_store(find_location(reference.store_url), None)
+    store = open_known_store(reference.store_url, None)
     return store, find(store, reference, datetime.now(UTC), cluster, needs_bundle=needs_bundle)

@@ -20,6 +20,7 @@ from runbook.model.fork import NO_FORKS, Forks
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, SnapshotReference
 from runbook.planfile.sources import store_file_url
+from runbook.sources import signatures
 from runbook.sources.copies import before_a_time, in_store, late_arrivals, lineage, newer_unread
 from runbook.sources.copies.copy import Copy, copy_from_sidecar
 from runbook.sources.copies.given_up import AllGivenUp, warn_of_given_up, warn_of_unused_records, withhold_if_given_up
@@ -117,11 +118,14 @@ def find(
     ``known`` are the forks that are on record outside the store.
 
     Raises:
+        Unsigned: the requested snapshot, or a newer file, lacks the signature that the store requires.
         NoneFits: no snapshot fits, or the cluster is unclear; the message lists what exists.
         StoreTrouble: the store did not answer, or gave an invalid answer.
     """
     if reference.name:
-        return _select_by_name(store, reference.name)
+        selected = _select_by_name(store, reference.name)
+        signatures.require_signed(store, selected.name, selected.sidecar)
+        return selected
     with store.cached_listing():
         listed = listed or catalogue.read_newest(store, now, reference.moment)
         forks = NO_FORKS if reference.moment else read_forks(store, listed, known)
@@ -184,6 +188,7 @@ def _choose(
     ):
         return earlier
     if store_files and not (listed.items or listed.orphans):
+        signatures.require_no_newer_foreign_file(store_files, until=reference.moment)
         _require_all_searched(store_files)
     usable = find_usable(store, listed, reference.moment, now, cluster)
     copies = [judge_by_forks(store, sidecar, forks) for sidecar in usable]
@@ -195,6 +200,7 @@ def _choose(
         return _select_foreign(best.backup.entry, choice)
     newest = good[0]
     require_no_gap(store, listed, newest, reference.moment)
+    _require_no_newer_unsigned(store, listed, store_files, newest, reference.moment)
     warnings = (*warn_of_given_up(given_up, newest.taken_at.timestamp()), *warn_of_unused_records(forks))
     selected = SelectedSnapshot(newest.name, newest, newest.stored.size, newest.taken_at, listed, forks=forks)
     if not store_files:
@@ -206,6 +212,17 @@ def _choose(
             _select_foreign(choice.chosen.backup.entry, choice), listing=listed, overtaken=newest, forks=forks
         )
     return replace(selected, warnings=choice.warnings())
+
+
+def _require_no_newer_unsigned(
+    store: Store, listed: catalogue.Catalogue, files: StoreFiles | None, chosen: Sidecar, until: datetime | None
+) -> None:
+    signed_source = store_file_url(store.url, chosen.name)
+    for unsigned in signatures.list_unsigned_rivals(listed, chosen, until):
+        if unsigned.sort_key > chosen.sort_key:
+            raise signatures.Unsigned(store, unsigned.name, signed_source)
+    if files:
+        signatures.require_no_newer_foreign_file(files, chosen.taken_at.timestamp(), signed_source, until)
 
 
 def _find_before_all_own(
@@ -403,6 +420,8 @@ def find_usable(
     ]
     if not good and (hidden := [item for item in listed.unreadable("", None, until) if item in items]):
         raise _unreadable_error(hidden[0], "")
+    if not good and (unsigned := signatures.list_unsigned(items, until)):
+        raise signatures.refuse_snapshot(store, listed, unsigned[0])
     if not good:
         raise _none_verified_error(store, listed, items, until, now, cluster)
     ahead = [item.name for item in items if item.is_future_dated and not item.is_misdated]

@@ -92,6 +92,8 @@ class Store(ABC):
     """The plan file without which no command reaches this store; "" if its URL is enough."""
     endpoint = region = ""
     """Used together with the URL to reach an object store."""
+    signed_by: tuple[str, ...] = ()
+    """If there are any, one of these public keys must have signed whatever is restored from this store."""
     machine = ""
     """Where the store's directory is, as a message names it; "" for an object store."""
     unlisted: tuple[str, ...] = ()
@@ -130,8 +132,11 @@ class Store(ABC):
         """Return the paths of the symbolic links behind which :meth:`tree` misses files."""
         return []
 
-    def untrusted_owner(self, name: str) -> str:
-        """Return the user ID of a file's owner, unless that account is privileged or owns the store; else ""."""
+    def untrusted_owner(self, name: str, *, of_log: bool = False) -> str:
+        """Return the user ID of a file's owner, unless that account is privileged or owns the store; else "".
+
+        With ``of_log``, every segment of that snapshot's shipped log is examined instead.
+        """
         return ""
 
     def missing_disks(self) -> list[str]:

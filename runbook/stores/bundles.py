@@ -21,7 +21,7 @@ from runbook.planfile.locations import check_host_path
 from runbook.stores import catalogue
 from runbook.stores.base import NotThere, Store, StoreTrouble
 from runbook.stores.sealing import Locked, Unsealable
-from runbook.stores.sidecar import BUNDLE_SUFFIX, Sidecar, StoredBundle, is_signed
+from runbook.stores.sidecar import BUNDLE_SUFFIX, Sidecar, StoredBundle
 
 MAX_BYTES = 16 << 20
 """Of the stored file. kubeadm's own files take about 60 KiB."""
@@ -63,7 +63,7 @@ def read(store: Store, stored: StoredBundle, identities: Sequence[Any]) -> Bundl
         raise Locked(f"{stored.name} cannot be decrypted with the given private key: {error}") from None
 
 
-def find_nearest(store: Store, sidecar: Sidecar | None, signed_by: Sequence[str] = ()) -> StoredBundle:
+def find_nearest(store: Store, sidecar: Sidecar | None) -> StoredBundle:
     """Return the snapshot's own bundle, or else that of the cluster's good snapshot that is nearest in time.
 
     An incomplete one of another snapshot comes last. The files rarely change, and the caller checks that they fit.
@@ -71,23 +71,21 @@ def find_nearest(store: Store, sidecar: Sidecar | None, signed_by: Sequence[str]
     """
     if sidecar and sidecar.bundle:
         return sidecar.bundle
-    closest = _find_nearest_of_others(store, sidecar, signed_by) if sidecar else None
+    closest = _find_nearest_of_others(store, sidecar) if sidecar else None
     if closest is None:
         do = "to restore on new machines without a bundle, put a copy of /etc/kubernetes/pki beside the snapshot"
-        if signed_by:
+        if store.signed_by:
             do += "; that copy is not signed, so if you trust it, remove spec.snapshot.signedBy"
-        kind = "signed bundle" if signed_by else "bundle"
+        kind = "signed bundle" if store.signed_by else "bundle"
         raise NoBundle(f"{store.url} has no {kind} of this snapshot's cluster", do)
     return closest
 
 
-def _find_nearest_of_others(store: Store, sidecar: Sidecar, signed_by: Sequence[str]) -> StoredBundle | None:
+def _find_nearest_of_others(store: Store, sidecar: Sidecar) -> StoredBundle | None:
     candidates: list[tuple[tuple[bool, timedelta], StoredBundle]] = []
     for item in catalogue.read(store, datetime.now(UTC)).items:
         other = item.sidecar
         if not (item.is_good and other and other.bundle and other.cluster == sidecar.cluster):
-            continue
-        if signed_by and not is_signed(other, signed_by):
             continue
         rank = (other.bundle.is_incomplete, abs(other.taken_at - sidecar.taken_at))
         candidates.append((rank, other.bundle))
@@ -97,9 +95,7 @@ def _find_nearest_of_others(store: Store, sidecar: Sidecar, signed_by: Sequence[
     return bundle
 
 
-def snapshots_along_log(
-    store: Store, base: Sidecar, revision: int, end: float, signed_by: Sequence[str] = ()
-) -> list[Sidecar]:
+def snapshots_along_log(store: Store, base: Sidecar, revision: int, end: float) -> list[Sidecar]:
     """Return the snapshots whose bundles may fit a revision of a base's log, which ends at the time ``end``.
 
     The last one before that revision comes first, and then the earlier ones back to the base. The next one after it
@@ -110,7 +106,7 @@ def snapshots_along_log(
     after: list[Sidecar] = []
     for item in catalogue.read_period(store, datetime.now(UTC), base.cluster, base.taken_at, until).items:
         snapshot = item.sidecar
-        if not (item.is_good and snapshot and snapshot.bundle) or (signed_by and not is_signed(snapshot, signed_by)):
+        if not (item.is_good and snapshot and snapshot.bundle):
             continue
         if snapshot.cluster_id != base.cluster_id or snapshot.is_of_another_cluster(base):
             continue

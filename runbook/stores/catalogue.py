@@ -15,6 +15,7 @@ from runbook.stores.hold import is_hold
 from runbook.stores.sidecar import (
     BUNDLE_SUFFIX,
     MAX_BYTES,
+    NOT_SIGNED,
     SUFFIX,
     LaterSidecar,
     NoSidecar,
@@ -22,6 +23,7 @@ from runbook.stores.sidecar import (
     base_of,
     cluster_of,
     is_name,
+    is_signed,
     time_in_name,
 )
 from runbook.stores.sidecar_cache import SidecarCache
@@ -56,6 +58,8 @@ class CatalogueItem:
     is_future_dated: bool = False
     is_suspect: bool = False
     is_from_later_release: bool = False
+    is_unsigned: bool = field(default=False, kw_only=True)
+    """True if the snapshot lacks the signature that the store requires."""
     is_misdated: bool = False
     """True if the snapshot is dated in the future, although a good snapshot has later writes.
 
@@ -407,6 +411,8 @@ def _read_item(
         return CatalogueItem(entry, None, f"invalid metadata file: {error}")
     if fault := _describe_fault(entry, sidecar):
         return CatalogueItem(entry, sidecar, fault)
+    if store.signed_by and not is_signed(sidecar, store.signed_by):
+        return CatalogueItem(entry, sidecar, NOT_SIGNED, is_unsigned=True)
     if sidecar.suspect:
         return CatalogueItem(
             entry, sidecar, f"suspect: a snapshot of {describe_mismatch(sidecar.suspect)}", is_suspect=True

@@ -109,17 +109,19 @@ class LocalStore(Store):
             unfollowed += [f"{prefix}{link.name}" for link in links if Path(os.path.realpath(link)) not in searched]
         return unfollowed
 
-    def untrusted_owner(self, name: str) -> str:
+    def untrusted_owner(self, name: str, *, of_log: bool = False) -> str:
         """Return the user ID of the file's owner, or "" if that owner is trusted.
 
         The owner of etcd's data directory is among the trusted users, because this machine may be a member's host.
         """
         with self._translating_errors(f"read the owner of {name} in"):
-            owner = (self.path / require_inside_store(name)).stat().st_uid
+            files = self.path.glob(f"{name}.*.log") if of_log else [self.path / require_inside_store(name)]
+            owners = {file.stat().st_uid for file in files}
             trusted = {0, os.geteuid(), self.path.stat().st_uid}
         with contextlib.suppress(OSError):
             trusted.add(Path(Paths().data_dir).stat().st_uid)
-        return "" if owner in trusted or str(owner) == os.environ.get("SUDO_UID") else str(owner)
+        strangers = {str(owner) for owner in owners - trusted} - {os.environ.get("SUDO_UID", "")}
+        return min(strangers, default="")
 
     def _walk(self, *, strictly: bool = True) -> dict[str, list[StoreEntry]]:
         """Return the files of this directory and of its folders, each after their prefix."""

@@ -109,11 +109,10 @@ class HostStore(Store):
         """Return the broken symbolic links in the store, such as those to a disk that is not mounted."""
         return self._run_or_raise("list", BROKEN_LINKS, str(SEARCH_DEPTH)).out.splitlines()
 
-    def untrusted_owner(self, name: str) -> str:
+    def untrusted_owner(self, name: str, *, of_log: bool = False) -> str:
         """Return the file's owner on the host, or "" if that owner is trusted."""
-        return self._run_or_raise(
-            f"read the owner of {name} in", STRANGE_OWNER, require_inside_store(name), self._data_dir
-        ).out.strip()
+        arguments = (require_inside_store(name), self._data_dir, "log" if of_log else "file")
+        return self._run_or_raise(f"read the owner of {name} in", STRANGE_OWNER, *arguments).out.strip()
 
     def command_line(self, verb: str, name: str = "", plan: str = "") -> str:
         """Return the command with which a person does ``verb`` in this store.

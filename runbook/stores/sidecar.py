@@ -341,6 +341,7 @@ def _parse_known_keys(
 
 # Signed sidecars: proof of who took a snapshot, for stores that others can write to.
 NAMESPACE = "runbook-snapshot"
+NOT_SIGNED = "not signed by a key in signedBy"
 SIGNED_FIELDS = ("at", "cluster", "cluster_id", "fingerprints", "name", "revision", "sha256", "size")
 """The fields that identify the snapshot. Others may change: `snapshot verify` updates a sidecar without the key."""
 

@@ -5,6 +5,7 @@ A plan names another tool's file and its checksum, so a backup that cron writes 
 
 from __future__ import annotations
 
+import contextlib
 import posixpath
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -16,6 +17,7 @@ from runbook.base.text import list_first_few, plural
 from runbook.cluster import writers
 from runbook.discovery import stored_snapshot
 from runbook.etcd_files.format.content import Content
+from runbook.members.followed import restoring
 from runbook.model.fork import NO_FORKS, Forks, UnusedRecord
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.snapshot_url import parse_reference
@@ -23,7 +25,7 @@ from runbook.planfile.locations import check_store_url
 from runbook.sources import earlier_backups
 from runbook.sources.copies import in_store
 from runbook.sources.copies.copy import Copy, CopyState
-from runbook.sources.copies.given_up import warn_of_unused_records
+from runbook.sources.copies.given_up import AllGivenUp, warn_of_unused_records
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.copies.reading import BackupLead, BackupReader
 from runbook.sources.copies.search import Hit, Listing
@@ -32,6 +34,7 @@ from runbook.sources.foreign.belonging import UNPROVEN, WantedCluster
 from runbook.sources.opening.opener import OpenedSnapshot
 from runbook.sources.opening.stored import Backup
 from runbook.sources.selection import NoneFits, choose_foreign_backup, find, read_forks
+from runbook.sources.signatures import Unsigned
 from runbook.stores import fork_records
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sidecar import Sidecar, is_name
@@ -189,12 +192,29 @@ class Backups:
             self.has_files_in_store = bool(shelf.nonempty_folders or unsearched)
             if missing_disks:
                 self.unreadable = UnreadSource(state.url, missing_disks[0].saw)
+            if unsigned := self._find_newer_unsigned(store, state.option):
+                self.unreadable = UnreadSource(unsigned.url, str(unsigned))
             self.searched.append(SearchedPlace(state.url, ", ".join(saw)))
             self.searched += [SearchedPlace(state.url, limit=limit.saw) for limit in limits]
         except StoreTrouble as error:
             self.searched.append(SearchedPlace(state.url, limit=f"the named backup is not used: {error}"))
             self.given = SnapshotCandidate(store=state)
             self.unreadable = UnreadSource(state.url, str(error))
+
+    def _find_newer_unsigned(self, store: Store, option: str) -> Unsigned | None:
+        """Return why a restore of the store's latest data would be refused for a missing signature, if it would."""
+        if not store.signed_by:
+            return None
+        cluster = self.given.cluster
+        try:
+            with contextlib.suppress(NoneFits, AllGivenUp):
+                if option == "latest":
+                    restoring.find_bases_of_any_tool(store, cluster, "", known=self.forks)
+                else:
+                    find(store, parse_reference(f"{store.url}?{option}"), datetime.now(UTC), cluster, known=self.forks)
+        except Unsigned as unsigned:
+            return unsigned
+        return None
 
     def list_data_directories(self, host: SearchedHost) -> list[Hit]:
         """Return the copies of a ``member`` directory on a host: those that were found, and those that were named."""
@@ -221,9 +241,12 @@ class Backups:
             return []
         top = state.url.removeprefix(machine)
         try:
-            paths = [f"{unquote(top)}/{entry.name}" for entry in self._store_at(state.url).tree()]
+            store = self._store_at(state.url)
+            paths = [f"{unquote(top)}/{entry.name}" for entry in store.tree()]
         except StoreTrouble:  # read_store reports it
             return []
+        if store.signed_by and any(is_name(posixpath.basename(path)) for path in paths):
+            return []  # whoever can write to the backups could have put such a directory among them
         return [path.removesuffix("/snap/db") for path in paths if path.endswith("/snap/db")]
 
     def _read_at_its_time(self, shelf: StoreFiles, option: str) -> None:

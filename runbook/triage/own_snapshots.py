@@ -24,6 +24,7 @@ from runbook.sources.copies.copy import Copy, CopyKind, CopyState, copy_from_sid
 from runbook.sources.copies.reading import ReadBackup
 from runbook.sources.foreign.belonging import OTHER_CA, WantedCluster
 from runbook.sources.opening import held_copy
+from runbook.sources.signatures import list_unsigned_rivals
 from runbook.stores import catalogue, cluster_names
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sealing import Unsealable
@@ -77,7 +78,9 @@ class RunbookStore:
         for late in late_arrivals.find_late_snapshots(listed, newest)[: late_arrivals.MAX_COMPARED]:
             series.offer(late)
         # Otherwise ?latest may mean another tool's file, or an earlier snapshot.
-        is_newest_meant = not (in_store.StoreFiles.from_store(self.store).backups or self._is_given_up(newest))
+        files = in_store.StoreFiles.from_store(self.store)
+        has_newer_unsigned = any(one.sort_key > newest.sort_key for one in list_unsigned_rivals(listed, newest))
+        is_newest_meant = not (files.backups or files.unsigned or has_newer_unsigned or self._is_given_up(newest))
         first = series.offer(newest)
         if self.given and first.snapshot and is_newest_meant and not _is_behind_a_disk(first.copy, disks):
             series.offers[newest.name] = self._offer_as_given(first, first.snapshot, newest)
@@ -217,6 +220,10 @@ class RunbookStore:
         if end.fault or not is_latest:
             url = with_option(url, f"until={end.copy.revision}")
         withheld = newest.copy.withheld or ("" if self.with_log else f"?{LATEST} leaves the shipped log out")
+        if not self.given and (
+            strange := in_store.warnings_about_strange_owner(self.store, base.sidecar.name, of_log=True)
+        ):
+            withheld = withheld or strange[0].saw
         copy = replace(end.copy, source=url, evidence=newest.copy.evidence, withheld=withheld, doubt=newest.copy.doubt)
         copy = replace(with_misfits(copy, self.wanted), unusable=newest.copy.unusable)
         what = f"the shipped log brings the snapshot forward to revision {copy.revision}"
@@ -241,7 +248,7 @@ def _is_behind_a_disk(backup: Copy, disks: Sequence[Copy]) -> bool:
 def _state_of_unusable(item: catalogue.CatalogueItem) -> CopyState:
     if item.is_suspect:
         return CopyState.VERIFIED
-    return CopyState.DAMAGED if item.sidecar and item.why else CopyState.UNREAD
+    return CopyState.DAMAGED if item.sidecar and item.why and not item.is_unsigned else CopyState.UNREAD
 
 
 def _load_age_identities(sidecar: Sidecar) -> Sequence[Any]:

@@ -176,7 +176,9 @@ def test_a_backup_needs_only_the_members(responder: Responder) -> None:
     responder.runbook("init", "--kind=backup", *responder.logins(), "-o", file)
     file.write_text(file.read_text().replace("file:///var/backups/etcd", f"file://{store}"))
     responder.runbook("snapshot", "save", file)
-    responder.runbook("snapshot", "verify", f"file://{store}?latest=verified")
+    responder.runbook(
+        "snapshot", "verify", f"file://{store}?latest=verified", "--identity-file", responder.home / "backup.key"
+    )
 
 
 def follow_triage(responder: Responder) -> list[str]:

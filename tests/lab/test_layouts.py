@@ -9,7 +9,6 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-import pyrage
 import pytest
 import yaml
 
@@ -109,11 +108,10 @@ def test_a_reboot_starts_nothing_and_another_machine_takes_over(responder: Opera
 def test_a_followed_backup_has_every_write(responder: Operator, monkeypatch: pytest.MonkeyPatch) -> None:
     file, store = responder.home / "backup.yaml", responder.home / "store"
     store.mkdir(mode=0o700)
-    plan = yaml.safe_load(responder.runbook("init", "--kind=backup", *responder.logins()).stdout)
-    key = pyrage.x25519.Identity.generate()
-    (identity := responder.home / "identity.txt").write_text(f"{key}\n")
+    identity = responder.home / "identity.txt"
+    plan = yaml.safe_load(responder.runbook("init", "--kind=backup", "--key", identity, *responder.logins()).stdout)
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(identity))
-    plan["spec"] |= {"store": {"url": f"file://{store}"}, "encrypt": {"recipients": [str(key.to_public())]}}
+    plan["spec"] |= {"store": {"url": f"file://{store}"}}
     file.write_text(yaml.safe_dump(plan))
     responder.runbook("snapshot", "save", file)
     responder.runbook("snapshot", "follow", file, "--once")

@@ -126,7 +126,8 @@ class RealResponder(BackupResponder):
 
     def write_backup(self, **changes: Any) -> Path:
         """The members and their certificates are as `init` finds them, on any layout."""
-        found = yaml.safe_load(self.runbook("init", "--kind", "backup", *self.hosts()).stdout)["spec"]
+        printed = self.runbook("init", "--kind", "backup", "--key", self.home / "unused.key", *self.hosts()).stdout
+        found = yaml.safe_load(printed)["spec"]
         return super().write_backup(**{key: found[key] for key in ("nodes", "paths", "etcd") if key in found} | changes)
 
     def hosts(self) -> list[str | Path]:

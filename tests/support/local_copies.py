@@ -33,10 +33,11 @@ def host(root, unplanned=""):
     return SearchedHost(root.name, listing("backups", root), listing("set_aside", root), unplanned)
 
 
-def store_at(home, url):
+def store_at(home, url, signed_by=()):
     """The files of the host NAME are below ``home/NAME``."""
     store = LocalStore(Path(url.removeprefix("file://")) if url.startswith("file://") else home / url[len("host://") :])
     store.url = url
+    store.signed_by = tuple(signed_by)
     return store
 
 
@@ -48,9 +49,9 @@ def read_named_snapshot(snapshot):
         return snapshot_argument.unusable_snapshot(error, str(snapshot))
 
 
-def with_copies(c, home, hosts=(), *, snapshot="", disks=(), aside=(), wanted=None):
+def with_copies(c, home, hosts=(), *, snapshot="", disks=(), aside=(), wanted=None, signed_by=()):
     """Return the facts after the choice."""
-    stores = functools.cache(functools.partial(store_at, home))
+    stores = functools.cache(functools.partial(store_at, home, signed_by=signed_by))
     backups = Backups(
         read_named_snapshot(snapshot),
         hosts,

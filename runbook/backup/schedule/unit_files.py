@@ -18,7 +18,7 @@ from runbook.base.files import replace_file
 from runbook.model.backup_plan import Backup
 from runbook.model.cron import parse_cron
 from runbook.model.durations import format_duration
-from runbook.planfile.backup import store_as_plan_values
+from runbook.planfile.backup import signature_as_plan_values, store_as_plan_values
 from runbook.planfile.writer import Commented, format_document
 from runbook.view import units as installed_units
 from runbook.view.templating import fill
@@ -137,7 +137,7 @@ def _drill_plan(schedule: ValidSchedule) -> str:
         snapshot |= {"choose": "follow", "requireLog": False}  # the first drill may be faster than the first base
     spec = {
         "store": store_as_plan_values(backup.store),
-        "snapshot": snapshot,
+        "snapshot": snapshot | signature_as_plan_values(backup.signed_by),
         "targets": {"rpo": format_duration(schedule.stale_after)},
         "schedule": {"cron": WEEKLY, "overdue": "192h"},
         "metrics": str(backup.metrics or ""),

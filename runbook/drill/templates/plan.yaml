@@ -15,6 +15,9 @@ spec:
     choose: ${choose}
     # The key that decrypts the snapshots; "" for $RUNBOOK_AGE_IDENTITY.
     identityFile: ""
+    # The drill fails unless one of these keys has signed the snapshot.
+    require: ${require}
+    signedBy: ${signed_by}
   # data: etcd serves the snapshot. api: a real kube-apiserver reads it. cluster: the whole restore runs on a lab.
   level: data
   tools:

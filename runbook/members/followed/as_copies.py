@@ -110,7 +110,7 @@ def follow_log(base: BaseSnapshot, snapshot: ReadBackup | None, identities: Sequ
 
 
 def _apply_log(base: BaseSnapshot, copy: Copy, snapshot: OpenedSnapshot, identities: Sequence[Any]) -> IntactLog:
-    log = StoredLog(base, identities, ())
+    log = StoredLog(base, identities)
     with (
         snapshot.path.open("rb") as file,
         scratch.create_file(0) as spool,

@@ -25,6 +25,8 @@ from runbook.model.plan import ChoiceWarning, Recovery
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import BEFORE_DELETE, pin_shipped_log
 from runbook.model.times import parse_time
+from runbook.planfile.sources import store_file_url
+from runbook.sources import signatures
 from runbook.sources.copies import in_store, late_arrivals, lineage
 from runbook.sources.copies.copy import Copy, copy_from_sidecar
 from runbook.sources.copies.given_up import (
@@ -54,7 +56,7 @@ from runbook.stores import catalogue
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.cluster_names import all_names_of
 from runbook.stores.sealing import Unsealable
-from runbook.stores.sidecar import Sidecar, StoredFile, is_name, segment_name, time_in_name
+from runbook.stores.sidecar import NOT_SIGNED, Sidecar, StoredFile, is_name, segment_name, time_in_name
 
 PARALLEL_SEGMENTS = 8
 """Segments that are read in parallel. A log of six hours has 4,320."""
@@ -123,6 +125,7 @@ class BaseSnapshot:
         """Read by number, not by the store's list, so that a gap shows. Raises StoreTrouble and Unsealable."""
         names = [segment_name(self.sidecar.name, number) for number in range(len(self.segments))]
         previous = self.sidecar.sha256
+        keys = sshsig.public_keys(self.store.signed_by)
         for start in range(0, len(names), PARALLEL_SEGMENTS):
             reads = [
                 run_in_thread(partial(segment.read, self.store, name))
@@ -131,17 +134,16 @@ class BaseSnapshot:
             for next_segment in (read.result() for read in reads):
                 if next_segment.header.previous != previous:
                     raise Unsealable("does not continue the log")
+                if self.store.signed_by and not next_segment.is_signed(keys):
+                    raise Unsealable(f"is {NOT_SIGNED}")
                 previous = next_segment.header.sha256
                 yield next_segment
 
-    def cut_at_fault(self, signed_by: Sequence[str] = ()) -> tuple[BaseSnapshot, Unsealable | None]:
+    def cut_at_fault(self) -> tuple[BaseSnapshot, Unsealable | None]:
         """Read all of the log. Return the base with the part before the first fault, and that. Raises StoreTrouble."""
-        keys = sshsig.public_keys(signed_by)
         intact = 0
         try:
-            for next_segment in self.read_segments():
-                if signed_by and not next_segment.is_signed(keys):
-                    raise Unsealable("is not signed by a key in signedBy")
+            for _ in self.read_segments():
                 intact += 1
         except Unsealable as error:
             return replace(self, segments=self.segments[:intact]), error
@@ -163,6 +165,11 @@ class BaseSnapshot:
     def url_until(self, end: segment.Header) -> str:
         """Return the source that restores this log up to a segment."""
         return pin_shipped_log(self.store.url, self.sidecar.name, end.revision)
+
+    @property
+    def pinned_url(self) -> str:
+        """The source that restores exactly what this base has now. Raises StoreTrouble and LaterSegment."""
+        return self.url_until(self.end) if self.end else store_file_url(self.store.url, self.sidecar.name)
 
     def copy_at(self, end: segment.Header) -> Copy:
         """Describe the snapshot with its log, up to this segment."""
@@ -218,6 +225,8 @@ def find_bases(
     """
     now = datetime.now(UTC)
     listed = listed or _read_catalogue(store, now, until, name)
+    for unsigned in signatures.list_unsigned(item for item in listed.items if item.name == name):
+        raise signatures.refuse_snapshot(store, listed, unsigned)
     latest = _parse_until_time(until)
     forks = NO_FORKS if until or name else read_forks(store, listed, known)
     listed = read_past_given_up(store, listed, forks, now)
@@ -373,6 +382,10 @@ def _find_bases_of_any_tool(
     if not (until or name):
         shelf = replace(shelf, forks=read_forks(store, listed, known))
         listed = replace(read_past_given_up(store, listed, shelf.forks, now), fork_records=())  # they are read now
+    if name and not is_name(name):
+        signatures.require_signed(store, name, None)
+    if not listed.items:
+        signatures.require_no_newer_foreign_file(shelf, until=_parse_until_time(until))
     if not is_name(name) and (name or only_others_count(shelf, listed)):
         named = tuple(backup for backup in shelf.backups if name in ("", backup.entry.name))
         return _find_foreign_bases(replace(shelf, backups=named), until, listed)
@@ -392,6 +405,8 @@ def _find_bases_of_any_tool(
         end = base.end
     except segment.LaterSegment:  # the restore from that log names the format
         return iter(own_bases)
+    require_no_newer_unsigned(base, listed, shelf)
+    _require_signed_end(base)
     usable = find_usable(store, listed, None, now, cluster)
     good = [one for one in usable if one == base.sidecar or not judge_by_forks(store, one, shelf.forks).withheld]
     choice = rank_with_own(shelf, good, base.copy_at(end) if end else None, needs_bundle=needs_bundle)
@@ -400,6 +415,39 @@ def _find_bases_of_any_tool(
         choice = replace(choice, store_warnings=(*about_forks, *choice.store_warnings))
         return iter([_base_of_foreign_backup(best, choice)])
     return iter([replace(base, warnings=(*base.warnings, *choice.warnings()))])
+
+
+def require_no_newer_unsigned(base: BaseSnapshot, listed: catalogue.Catalogue, files: StoreFiles) -> None:
+    """Raise Unsigned if a file without the required signature may have later data than a base with its log.
+
+    A snapshot that somebody has saved without the key stops counting once the signed log has passed it.
+    """
+    store = base.store
+    if not store.signed_by:
+        return
+    signed = base.copy_at(base.end) if base.end else copy_from_sidecar(base.sidecar.name, base.sidecar)
+    revision = signed.revision or 0
+    rivals = signatures.list_unsigned_rivals(listed, base.sidecar)
+    for rival in rivals:
+        is_passed = base.end and rival.revision <= revision and rival.taken_at.timestamp() <= signed.last_write
+        if rival.sort_key > base.sidecar.sort_key and not is_passed:
+            raise signatures.refuse_snapshot(store, listed, rival, base.pinned_url)
+    if followed := next((rival for rival in rivals if rival.name in listed.logs), None):
+        end = BaseSnapshot(store, followed, listed.segments(followed.name)).end
+        if end and end.revision > revision and end.at > signed.last_write:
+            raise signatures.refuse_snapshot(store, listed, followed, base.pinned_url)
+    signatures.require_no_newer_foreign_file(files, signed.last_write, base.pinned_url)
+
+
+def _require_signed_end(base: BaseSnapshot) -> None:
+    """Raise Unsigned if a signed log goes on with segments that are not signed. Only the last one shows that early."""
+    store = base.store
+    if not (store.signed_by and base.segments) or base.cut:
+        return
+    with contextlib.suppress(Unsealable):  # the restore from that log says what is damaged
+        if not segment.read(store, base.segments[-1]).is_signed(sshsig.public_keys(store.signed_by)):
+            signed_part, _ = base.cut_at_fault()
+            raise signatures.Unsigned(store, base.segments[-1], signed_part.pinned_url, base.pinned_url)
 
 
 def _find_own_then_foreign_bases(
@@ -526,7 +574,6 @@ class StoredLog:
 
     base: BaseSnapshot
     identities: Sequence[Any]
-    signed_by: Sequence[str]
     end: int = 0
     has_later_format: bool = False
     """The log continues with a segment of a later release."""
@@ -564,13 +611,11 @@ class StoredLog:
 
     def load(self, index: int, entries: Entries) -> str:
         """Add the entries after ``index``. Return what is wrong with the first bad segment, or ""."""
-        sidecar, keys = self.base.sidecar, sshsig.public_keys(self.signed_by)
+        sidecar = self.base.sidecar
         self.end, good_segments = int(sidecar.taken_at.timestamp()), 0
         self._clock = [(sidecar.revision, self.end)]
         try:
             for next_segment in self.base.read_segments():
-                if self.signed_by and not next_segment.is_signed(keys):
-                    raise Unsealable("is not signed by a key in signedBy")
                 data = list(next_segment.entries(self.identities))
                 if next_segment.header.last != index + len(data):
                     raise Unsealable("does not continue the log")

@@ -137,7 +137,7 @@ class LogSearch:
         try:
             selected = selection.SelectedSnapshot(sidecar.name, sidecar)
             keys = load_keys_if_encrypted(source, selected, f"{base.store.url}/{sidecar.name}")
-            fault = StoredLog(base, keys.identities, source.signed_by).load_without_snapshot(entries)
+            fault = StoredLog(base, keys.identities).load_without_snapshot(entries)
         except (SnapshotUnavailable, StoreTrouble, Unsealable, OSError) as error:
             self.problems.append(f"The shipped log of {sidecar.name} could not be read: {error}.")
             return None

@@ -21,6 +21,7 @@ from runbook.model.plan import Plan, RestorePlan, Snapshot, StoreLocation
 from runbook.model.recovery_url import FRESHEST
 from runbook.model.step import RunInputs, Target
 from runbook.operate.snapshots import snapshot_supply
+from runbook.planfile.backup import signature_as_plan_values
 from runbook.planfile.builder import build_plan_snapshot
 from runbook.planfile.locations import check_snapshot_url
 from runbook.runs.directory import state_dir
@@ -57,7 +58,10 @@ def readable_snapshot(
     if fault := check_snapshot_url(url):
         raise UsageError(mask_input(f"{url} {fault}"), reference="recovery-url-invalid")
     settings = {"from": url, "store": {"endpoint": store.endpoint_option, "region": store.region}}
-    source = build_plan_snapshot(settings | ({"identityFile": str(identity_file)} if identity_file else {}), Path.cwd())
+    signature = signature_as_plan_values(hosts_plan.signed_by if hosts_plan else ())
+    source = build_plan_snapshot(
+        settings | signature | ({"identityFile": str(identity_file)} if identity_file else {}), Path.cwd()
+    )
     if source.recovery:
         recovery = replace(source.recovery, force=True, accepts_unprotected=True, decrypt=partial(decrypt, keys=keys))
         source = replace(source, recovery=replace(recovery, rounds_up=rounds_up))

@@ -174,23 +174,16 @@ def _build_on_stored_base(
     with translating_recovery_errors(), offering_given_up_copies(plan):
         store = open_snapshot_store(replace(plan, snapshot=source))
         continues = partial(log_continues, source)
-        if not source.signed_by:
-            bases = restoring.find_bases_of_any_tool(
-                store,
-                plan.name,
-                recovery.until,
-                requested_name,
-                needs_bundle=bool(plan.fresh_hosts),
-                wanted=wanted_cluster(plan),
-                continues=continues,
-                known=plan.forks,
-            )
-        else:
-            bases = iter(
-                restoring.find_bases(
-                    store, plan.name, recovery.until, requested_name, continues=continues, known=plan.forks
-                )
-            )
+        bases = restoring.find_bases_of_any_tool(
+            store,
+            plan.name,
+            recovery.until,
+            requested_name,
+            needs_bundle=bool(plan.fresh_hosts),
+            wanted=wanted_cluster(plan),
+            continues=continues,
+            known=plan.forks,
+        )
         newest_base = next(bases)
         late_warnings = tuple(restoring.warn_of_late_snapshots(newest_base, partial(has_no_newer_writes, source)))
 
@@ -199,11 +192,13 @@ def _build_on_stored_base(
         log = None
         if base.segments or base.trusts_date or recovery.until in ("", str(base.sidecar.revision)):
             keys = load_keys_if_encrypted(source, SelectedSnapshot(name, base.sidecar), f"{base.store.url}/{name}")
-            log = restoring.StoredLog(base, keys.identities, source.signed_by)
+            log = restoring.StoredLog(base, keys.identities)
         snapshot_with_base = replace(plan.snapshot, base=replace(source, name=name))
         built_plan = _build_from_log(replace(plan, snapshot=snapshot_with_base), recovery, stack, stream, log)
         with translating_recovery_errors():
             owner_warnings = in_store.warnings_about_strange_owner(store, name)
+            if base.segments:
+                owner_warnings += in_store.warnings_about_strange_owner(store, name, of_log=True)
         warnings = tuple(dict.fromkeys((*base.warnings, *late_warnings, *owner_warnings)))
         if log and base.segments and plan.fresh_hosts:
             with translating_store_errors(required_store_location(source), name):
@@ -246,11 +241,9 @@ def _choose_bundle_for_end_of_log(
     """
     store = log.base.store
     revision = plan.snapshot.recovery_report.revision if plan.snapshot.recovery_report else log.base.sidecar.revision
-    candidates = bundles.snapshots_along_log(store, log.base.sidecar, revision, log.end, log.signed_by)
+    candidates = bundles.snapshots_along_log(store, log.base.sidecar, revision, log.end)
     opened_snapshot = open_snapshot(plan.snapshot, Use.IDENTIFY)
-    match = find_first_that_fits(
-        store, candidates, log.identities, opened_snapshot, log.signed_by, plan.required_fresh_hosts.files
-    )
+    match = find_first_that_fits(store, candidates, log.identities, opened_snapshot, plan.required_fresh_hosts.files)
     if not match:
         return plan.snapshot.bundle, ()
     sidecar, bundle = match
@@ -342,7 +335,6 @@ def fetch_snapshot(
                     file,
                     copy.unpacked.files,
                     keys_for,
-                    source.signed_by,
                     plan.required_fresh_hosts.files,
                 )
             if bundle.lost_host:

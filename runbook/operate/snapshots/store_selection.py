@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
@@ -14,7 +13,7 @@ from runbook.hosts.connecting import find_missing_login_files
 from runbook.members import choice_warnings
 from runbook.members.followed import as_copies, restoring
 from runbook.model.plan import ChoiceWarning, Plan, RestorePlan, Snapshot
-from runbook.model.snapshot_url import SnapshotReference, is_store_reference, parse_reference
+from runbook.model.snapshot_url import SnapshotReference, parse_reference
 from runbook.operate.snapshots.private_keys import load_keys_if_encrypted
 from runbook.operate.snapshots.unavailable import (
     SnapshotUnavailable,
@@ -25,12 +24,11 @@ from runbook.operate.snapshots.unavailable import (
 )
 from runbook.sources.copies import late_arrivals
 from runbook.sources.foreign.belonging import WantedCluster
-from runbook.sources.selection import NoneFits, SelectedSnapshot, describe_age, find
-from runbook.stores import catalogue
+from runbook.sources.selection import SelectedSnapshot, describe_age, find
 from runbook.stores.base import Store
 from runbook.stores.copying import shared_copy
 from runbook.stores.registry import open_store
-from runbook.stores.sidecar import Sidecar, is_signed
+from runbook.stores.sidecar import Sidecar
 from runbook.view.progress import waiting
 
 
@@ -148,14 +146,10 @@ def find_in_store(store: Store, plan: RestorePlan) -> SelectedSnapshot:
             reference,
             datetime.now(UTC),
             plan.name,
-            own_only=bool(source.signed_by),
             needs_bundle=bool(plan.fresh_hosts),
             wanted=wanted_cluster(plan),
             known=plan.forks,
         )
-        if source.signed_by and not is_signed(selection.sidecar, source.signed_by):
-            problem = f"{store.url}/{selection.name} is not signed by a key in spec.snapshot.signedBy"
-            raise NoneFits(problem, f"it may be forged; {_suggest_signed_snapshot(store, source.signed_by)}")
     if source.sha256 and selection.sha256 and selection.sha256 != source.sha256:
         problem = (
             f"{store.url}/{selection.name}: its metadata has the sha256 {selection.sha256}, "
@@ -163,13 +157,3 @@ def find_in_store(store: Store, plan: RestorePlan) -> SelectedSnapshot:
         )
         raise SnapshotUnavailable(problem, "correct spec.snapshot.from or spec.snapshot.sha256")
     return selection
-
-
-def _suggest_signed_snapshot(store: Store, keys: Sequence[str]) -> str:
-    """Name the newest good snapshot that is signed."""
-    for item in catalogue.read(store, datetime.now(UTC)).items:
-        if item.is_good and item.sidecar and is_signed(item.sidecar, keys):
-            url = f"{store.url}/{item.name}"
-            url = url if is_store_reference(url) else f"{store.url}?at={item.sidecar.at}"
-            return f"for the newest signed snapshot, set spec.snapshot.from to {url}"
-    return "this store has no snapshot that these keys have signed"

@@ -19,6 +19,7 @@ from runbook.sources.copies.newer_unread import NewerBackupUnread
 from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flawed
 from runbook.sources.selection import NoneFits
+from runbook.sources.signatures import Unsigned
 from runbook.stores.base import StoreTrouble
 from runbook.stores.sealing import Unsealable
 
@@ -68,6 +69,18 @@ class OnlyGivenUpCopies(SnapshotUnavailable):
         return [NextStep(with_source(command, source), note) for source, note in self._offers.items()]
 
 
+class SourceUnsigned(SnapshotUnavailable):
+    """The file that the source means lacks the signature that the plan requires."""
+
+    def __init__(self, trouble: Unsigned) -> None:
+        super().__init__(trouble.what, trouble.do, reference="snapshot-not-signed")
+        self._offers = trouble.offers
+
+    def list_choices(self, command: str) -> list[NextStep]:
+        """Return this command with the signed data, if there is any, and with the unsigned file."""
+        return [NextStep(with_source(command, source), note) for source, note in self._offers.items()]
+
+
 @contextlib.contextmanager
 def refusing_if_unavailable(retry_command: str) -> Iterator[None]:
     """Turn SnapshotUnavailable into Refused: nothing has been started."""
@@ -75,7 +88,7 @@ def refusing_if_unavailable(retry_command: str) -> Iterator[None]:
         yield
     except SnapshotUnavailable as error:
         next_steps = [*error.next_steps, NextStep(retry_command, "after fixing the problem")]
-        if isinstance(error, SourceUndecided | OnlyGivenUpCopies):
+        if isinstance(error, SourceUndecided | OnlyGivenUpCopies | SourceUnsigned):
             next_steps = error.list_choices(retry_command)
         raise Refused(
             f"spec.snapshot.from: {error}",
@@ -98,6 +111,8 @@ def translating_store_errors(location: StoreLocation, name: str = "", key_note: 
         yield
     except NewerBackupUnread as error:
         raise SourceUndecided(error) from error
+    except Unsigned as error:
+        raise SourceUnsigned(error) from error
     except StoreTrouble as error:
         raise SnapshotUnavailable(error.what, error.do, list_advice if isinstance(error, NoneFits) else ()) from error
     except Flawed as error:
@@ -136,6 +151,8 @@ def translating_recovery_errors() -> Iterator[None]:
         ) from error
     except NewerBackupUnread as error:
         raise SourceUndecided(error) from error
+    except Unsigned as error:
+        raise SourceUnsigned(error) from error
     except StoreTrouble as error:
         raise SnapshotUnavailable(error.what, error.do) from error
     except (OSError, SourceError) as error:

@@ -150,8 +150,10 @@ def _look_in(
             if source == place.newest:
                 raise
             continue  # the store has no log that reaches the deletion
-        if objections := [note["saw"] for note in deletion.metadata.notes if note["id"] in doubts]:
-            _warn(f"a backup is not used: {objections[0]}", stream)
+        if objections := [note for note in deletion.metadata.notes if note["id"] in doubts]:
+            _warn(f"a backup is not used: {objections[0]['saw']}", stream)
+            if all(note["id"] == STRANGE_OWNER for note in objections):
+                continue  # if only the log is a stranger's, the snapshot alone will do
             return None
         return _Found(deletion.metadata.revision, source)
     return None

@@ -49,6 +49,8 @@ class StoreFiles:
     """The backups that :meth:`up_to` has left out by their dates alone, each with the store's trouble."""
     forks: Forks = NO_FORKS
     """The forks that the choice must respect. There are none if the user has named a file or a moment."""
+    unsigned: tuple[Backup, ...] = ()
+    """If the store requires a signature, it has no ``backups``. These are the likely ones that it would have."""
 
     @classmethod
     def from_store(cls, store: Store, wanted: WantedCluster | None = None) -> StoreFiles:
@@ -72,7 +74,11 @@ class StoreFiles:
             frozenset(entry.name.partition("/")[0] for entry in entries),
         )
         backups = tuple(Backup(store, entry) for entry in others)
-        return cls(store, backups, tuple(sorted(folders)), filled, wanted or WantedCluster())
+        files = cls(store, backups, tuple(sorted(folders)), filled, wanted or WantedCluster())
+        if not store.signed_by:
+            return files
+        likely = tuple(backup for backup in files.top_level_backups if names.is_likely(backup.entry))
+        return replace(files, backups=(), unsigned=likely)
 
     @property
     def is_foreign(self) -> bool:
@@ -274,10 +280,11 @@ def warnings_about_missing_disks(store: Store) -> tuple[ChoiceWarning, ...]:
     return tuple(ChoiceWarning(UNSEARCHED, saw, do) for saw in store.missing_disks())
 
 
-def warnings_about_strange_owner(store: Store, name: str) -> tuple[ChoiceWarning, ...]:
+def warnings_about_strange_owner(store: Store, name: str, *, of_log: bool = False) -> tuple[ChoiceWarning, ...]:
     """Return a warning if somebody else has put this file into a store that the user has named. Raises StoreTrouble."""
-    if not (owner := store.untrusted_owner(name)):
+    if not (owner := store.untrusted_owner(name, of_log=of_log)):
         return ()
-    saw = f"{store.url}/{name} is owned by the user {owner}, who is not root, the login, "
+    file = f"a part of the shipped log of {store.url}/{name}" if of_log else f"{store.url}/{name}"
+    saw = f"{file} is owned by the user {owner}, who is not root, the login, "
     saw += "or the owner of that directory or of etcd's data"
     return (ChoiceWarning(STRANGE_OWNER, saw, "if you do not trust that account with the cluster, name another file"),)

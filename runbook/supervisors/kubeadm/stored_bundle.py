@@ -27,7 +27,6 @@ def read_for_new_machines(
     snapshot: IO[bytes],
     packed_with_it: Sequence[File],
     keys_for: Callable[[str], Sequence[Any]],
-    signed_by: Sequence[str] = (),
     planned: Sequence[str] = (),
 ) -> Bundle:
     """Return a stored bundle, or else one from another tool's files, which nobody has signed.
@@ -35,12 +34,12 @@ def read_for_new_machines(
     ``keys_for`` gets the bundle's name. If the result has a ``lost_host``, :mod:`new_manifests` must complete it.
     """
     try:
-        stored = bundles.find_nearest(store, selected.sidecar, signed_by)
+        stored = bundles.find_nearest(store, selected.sidecar)
     except bundles.NoBundle:
-        if signed_by:
+        if store.signed_by:
             raise
         return archived_bundle.read_bundle(store, selected, packed_with_it, snapshot)
-    return read_completed(store, selected.sidecar, stored, keys_for(stored.name), signed_by, planned)
+    return read_completed(store, selected.sidecar, stored, keys_for(stored.name), planned)
 
 
 def read_completed(
@@ -48,7 +47,6 @@ def read_completed(
     sidecar: Sidecar | None,
     stored: StoredBundle,
     keys: Sequence[Any],
-    signed_by: Sequence[str] = (),
     planned: Sequence[str] = (),
 ) -> Bundle:
     """Read the bundle. If it is known to be incomplete, the nearest complete one gives what it lacks.
@@ -60,7 +58,7 @@ def read_completed(
     if not (sidecar and stored.is_incomplete):
         return bundle
     with contextlib.suppress(bundles.NoBundle, Unsealable):
-        other = bundles.read(store, bundles.find_nearest(store, replace(sidecar, bundle=None), signed_by), keys)
+        other = bundles.read(store, bundles.find_nearest(store, replace(sidecar, bundle=None)), keys)
         if not needs.has_components(bundle):  # manifests have their host's address, so they do not mix
             return other
         is_same_cluster = comparison.is_same_cluster(bundle, other)
@@ -77,7 +75,6 @@ def find_first_that_fits(
     candidates: Sequence[Sidecar],
     keys: Sequence[Any],
     snapshot: OpenedSnapshot,
-    signed_by: Sequence[str] = (),
     planned: Sequence[str] = (),
 ) -> tuple[Sidecar, Bundle] | None:
     """Return the first of these snapshots whose bundle has the CAs and keys for other data, with that bundle.
@@ -88,7 +85,7 @@ def find_first_that_fits(
     unplanned = None
     for sidecar in candidates:
         try:
-            bundle = read_completed(store, sidecar, bundles.find_nearest(store, sidecar), keys, signed_by, planned)
+            bundle = read_completed(store, sidecar, bundles.find_nearest(store, sidecar), keys, planned)
         except Unsealable:
             continue
         if fit.compare_with_snapshot(bundle, snapshot.path, snapshot.content, needs.external_keys(bundle)).faults:

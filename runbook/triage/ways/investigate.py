@@ -57,7 +57,7 @@ class Investigate(WayRule):
 
     def for_unread_source(self, cluster: ClusterFacts, unread: UnreadSource) -> Way:
         """Return the way that comes before the restore of any other copy than the one that the user has named."""
-        remark = "the source that you named could not be read, and may be newer than the other copies"
+        remark = "the source that you named cannot be used as it is, and may be newer than the other copies"
         way = self._offer_with_outage(cluster, Rank.NEEDED_FIRST, f"{remark}: {unread.why}")
         return replace(way, remark=remark)
 
@@ -107,7 +107,7 @@ def list_investigation_steps(situation: Situation) -> Iterator[NextStep]:
     for problem in find_manual_problems(situation) or (situation.faults if cluster.is_viable else ()):
         yield from (*problem.steps, by_hand(problem.remedy))
     if cluster.unread_source and not cluster.serves_its_data:
-        yield by_hand(f"make {cluster.unread_source.url} readable, as the warning below explains")
+        yield by_hand(f"make {cluster.unread_source.url} usable, or name another source, as the warning below explains")
     if cluster.undecided:
         yield by_hand("preview the plans of the copies below, and run one of them")
     elif is_salvage_the_only_option(situation):

@@ -51,6 +51,7 @@ def test_a_store_alone_is_enough_to_set_up_backups_and_drills(responder):
     assert (len(enable), enable) == (3, [name for name in texts if "[Install]" in texts[name]])
     drill, warnings = planfile.load_drill(Path(written["files"][-1]))
     assert (drill.store, drill.identity_file, drill.metrics, warnings) == (backup.store, key, backup.metrics, ())
+    assert drill.signed_by == backup.signed_by != ()
     everything = said.output + backup.text.decode() + json.dumps([written, texts, script])
     assert [word for word in (secret, "hunter2") if word in everything] == []
 

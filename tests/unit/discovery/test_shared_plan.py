@@ -40,6 +40,35 @@ def test_the_restore_plan_has_the_name_hosts_and_store_of_the_backup_plan(respon
     assert yaml.safe_load(Path("restore.yaml").read_text())["spec"]["snapshot"]["from"] == "s3://backups/prod?latest"
 
 
+def planned_signers():
+    return planfile.load_backup(Path("backup.yaml"))[0].signed_by
+
+
+def test_the_restore_plan_requires_the_signature_on_a_machine_without_the_key(responder):
+    write_backup_plan(responder)
+    Path("backup-signing.key").unlink()
+    init()
+    assert planfile.load(Path("restore.yaml")).signed_by == planned_signers() != ()
+
+
+def test_the_signers_come_from_the_key_if_the_backup_plan_lists_none(responder):
+    write_backup_plan(responder)
+    signers = planned_signers()
+    document = yaml.safe_load(Path("backup.yaml").read_text())
+    del document["spec"]["signedBy"]
+    Path("backup.yaml").write_text(yaml.safe_dump(document))
+    init()
+    assert planfile.load(Path("restore.yaml")).signed_by == signers
+
+
+def test_the_drill_plan_has_the_store_and_requires_the_signature(responder):
+    write_backup_plan(responder, "--store=s3://backups/prod", f"--endpoint={ENDPOINT}", "--region=eu")
+    init("--kind=drill")
+    drill, _ = planfile.load_drill(Path("restore.yaml"))
+    assert drill.store == planfile.load_backup(Path("backup.yaml"))[0].store
+    assert drill.signed_by == planned_signers() != ()
+
+
 def test_init_logs_in_like_the_backups_but_the_plan_names_no_person(responder):
     write_backup_plan(
         responder, hosts=["--host=alice@10.0.1.10", "--host=alice@10.0.1.11", "--host=bob@10.0.1.12:2222"]

@@ -1,5 +1,6 @@
 """How `runbook undelete` ends if it starts no run. The hosts' answers are made up."""
 
+import io
 import json
 import os
 import shlex
@@ -15,6 +16,7 @@ from runbook.base.errors import Refused
 from runbook.checks.undelete.beforehand import Undeletable
 from runbook.cli.main import cli
 from runbook.members.recovery.rebuild import open_database
+from runbook.model.repairs import Undelete
 from runbook.model.time_limit import describe_limit
 from runbook.model.timeouts import scale_limit
 from runbook.operate.forks.replaced_data import ReplacedData, ReplacedDataListing
@@ -211,11 +213,35 @@ def test_no_other_backup_is_taken_if_those_of_the_plan_cannot_be_read(world, tea
     assert result["next"][-1].endswith(f"--snapshot {ON_HOST}")
 
 
-def test_a_plan_that_requires_signatures_leaves_the_choice_to_the_user(team_plan):
+@pytest.mark.parametrize("accepts_unsigned", [False, True])
+def test_the_backups_are_read_with_the_signature_that_the_plan_requires(
+    world, team_plan, monkeypatch, accepts_unsigned
+):
     plan = json.loads(team_plan.read_text())
     key = Ed25519PrivateKey.generate().public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).decode()
     plan["spec"]["snapshot"] = {"from": "file:///srv/store?latest", "require": "signed", "signedBy": [key]}
     team_plan.write_text(json.dumps(plan))
-    result, sources = with_plan(team_plan, "ns/blog", "--yes")
-    assert (result["exit_code"], sources) == (3, [])
-    assert shlex.split(result["next"][0])[-2:] == ["--snapshot", "file:///srv/store?latest=verified"]
+    required = set()
+
+    def open_history(sources, source, entry):
+        required.add(sources.plan.signed_by)
+        return world.history(PLANNED if source.startswith("file:") else source, entry)
+
+    monkeypatch.setattr(DeletionSources, "_open_history", open_history)
+    typed = ["--snapshot", f"{PLANNED}?unsigned=accept"] if accepts_unsigned else []
+    _, sources = with_plan(team_plan, "ns/blog", *typed)
+    assert sources
+    assert required == {() if accepts_unsigned else (key,)}
+
+
+def test_a_snapshot_is_taken_without_a_log_that_a_stranger_owns():
+    note = {"id": STRANGE_OWNER, "saw": "a part of the log is owned by the user 1001", "do": "name another file"}
+    store = backup_search.BackupPlace("host://m1/backup", is_store=True)
+
+    def find_deletions(entry):
+        notes = [] if entry.source == store.newest else [note]
+        return [SimpleNamespace(metadata=SimpleNamespace(notes=notes, revision=7))]
+
+    sources = SimpleNamespace(find_deletions=find_deletions)
+    found = backup_search._look_in_turn([store], Undelete("namespace/blog"), sources, io.StringIO())
+    assert found.source == store.newest

@@ -1,0 +1,66 @@
+"""The refusal of a store's file that lacks a required signature.
+
+The requirement belongs to the opened store (``Store.signed_by``), so no command can read that store without it. The
+catalogue counts no unsigned snapshot as good, ``StoreFiles`` offers no other tool's backup, and a log ends at its first
+unsigned segment. This module keeps a choice from silently passing over such a file, or from taking it by name.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable
+from datetime import datetime
+
+from runbook.model.snapshot_url import accepting_unsigned
+from runbook.planfile.sources import store_file_url
+from runbook.sources.copies.in_store import StoreFiles
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.catalogue import Catalogue, CatalogueItem
+from runbook.stores.cluster_names import all_names_of
+from runbook.stores.sidecar import NOT_SIGNED, Sidecar, is_signed
+
+
+class Unsigned(StoreTrouble):
+    """The file that was asked for, or the newest one, is not signed. ``offers`` are the sources to choose from."""
+
+    def __init__(self, store: Store, name: str, signed_source: str = "", unsigned_source: str = "") -> None:
+        self.url = f"{store.url}/{name}"
+        accepted = accepting_unsigned(unsigned_source or store_file_url(store.url, name))
+        self.offers = {signed_source: "takes the newest signed data"} if signed_source else {}
+        self.offers[accepted] = "takes the unsigned data, so use it only if you know who has stored that file"
+        choices = [f"--snapshot {shlex.quote(source)} {note}" for source, note in self.offers.items()]
+        super().__init__(f"{self.url} is {NOT_SIGNED}, so it may be forged", "; ".join(choices))
+
+
+def require_signed(store: Store, name: str, sidecar: Sidecar | None) -> None:
+    """Raise Unsigned if the store requires a signature that this file lacks."""
+    if store.signed_by and not is_signed(sidecar, store.signed_by):
+        raise Unsigned(store, name)
+
+
+def list_unsigned(items: Iterable[CatalogueItem], until: datetime | None = None) -> list[Sidecar]:
+    """Return the unsigned snapshots up to a time, the newest first."""
+    sidecars = [item.sidecar for item in items if item.is_unsigned and item.sidecar]
+    in_time = [sidecar for sidecar in sidecars if not until or sidecar.taken_at <= until]
+    return sorted(in_time, key=lambda sidecar: sidecar.sort_key, reverse=True)
+
+
+def list_unsigned_rivals(listed: Catalogue, chosen: Sidecar, until: datetime | None = None) -> list[Sidecar]:
+    """Return the unsigned snapshots of the chosen snapshot's cluster, the newest first."""
+    names = all_names_of(listed.items, chosen.cluster)
+    return [sidecar for sidecar in list_unsigned(listed.items, until) if sidecar.cluster in names]
+
+
+def refuse_snapshot(store: Store, listed: Catalogue, unsigned: Sidecar, signed_source: str = "") -> Unsigned:
+    """Return the error for an unsigned snapshot of runbook. If it has a shipped log, the offer includes that."""
+    with_log = f"{store.url}?latest&name={unsigned.name}" if unsigned.name in listed.logs else ""
+    return Unsigned(store, unsigned.name, signed_source, with_log)
+
+
+def require_no_newer_foreign_file(
+    files: StoreFiles, signed_until: float = 0, signed_source: str = "", until: datetime | None = None
+) -> None:
+    """Raise Unsigned if another tool's backup is dated after the signed data, which ends at ``signed_until``."""
+    for backup in files.unsigned:
+        if backup.taken.timestamp() > signed_until and not (until and backup.taken > until):
+            raise Unsigned(files.store, backup.entry.name, signed_source)

@@ -1,0 +1,168 @@
+"""A plan that requires a signature takes nothing unsigned from a store, and each refusal has a way out."""
+
+import os
+import shlex
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.model.plan import RepairPlan, StoreLocation
+from runbook.operate.snapshots.readable_copy import readable_snapshot
+from runbook.operate.snapshots.snapshot_supply import local_snapshot
+from runbook.planfile import snapshot_option
+from runbook.planfile.load import load, load_with_warnings
+from runbook.sources.copies.in_store import STRANGE_OWNER
+from runbook.triage.run import replay
+from tests.support.backup_plan import make_backup_plan
+from tests.support.local_copies import with_copies
+from tests.support.objects import run_command
+from tests.support.shipped_logs import History
+from tests.support.store import SAMPLE
+from tests.unit.triage import sketches
+
+
+@pytest.fixture
+def history(tmp_path):
+    return History(tmp_path)
+
+
+def restore(plan, source=""):
+    """Fetch what `run PLAN --snapshot SOURCE` would restore, and return the name of its file in the store."""
+    typed = snapshot_option.make_absolute(source) if source else ""
+    with local_snapshot(load_with_warnings(plan, snapshot=typed)[0], f"runbook run {plan}", None) as fetched:
+        report = fetched.snapshot.recovery_report
+        return report.base if report else fetched.snapshot.name
+
+
+def follow_refusal(plan, source=""):
+    """Return what each command of the refusal restores."""
+    with pytest.raises(Refused) as refusal:
+        restore(plan, source)
+    assert refusal.value.reference == "snapshot-not-signed"
+    return [restore(plan, shlex.split(step.command)[-1]) for step in refusal.value.next]
+
+
+def add_other_tools_file(history, hours):
+    file = shutil.copyfile(SAMPLE, history.shelf.path / "etcd-snapshot.db")
+    os.utime(file, (history.ago(hours).timestamp(),) * 2)
+    return file.name
+
+
+@pytest.mark.parametrize("selector", ["latest", "latest=verified", "at=2099-01-01T00:00:00Z"])
+def test_a_newer_unsigned_snapshot_blocks_and_either_one_can_be_restored(history, selector):
+    signed = history.save(3)
+    unsigned = history.save(1, signed=False)
+    plan = history.plan(f"{history.shelf.url}?{selector}", **history.signed)
+    assert follow_refusal(plan) == [signed.name, unsigned.name]
+
+
+@pytest.mark.parametrize("selector", ["latest", "latest=verified"])
+def test_a_newer_file_of_another_tool_blocks_and_either_one_can_be_restored(history, selector):
+    signed = history.save(3)
+    other = add_other_tools_file(history, 1)
+    plan = history.plan(f"{history.shelf.url}?{selector}", **history.signed)
+    assert follow_refusal(plan) == [signed.name, other]
+
+
+def test_older_unsigned_files_do_not_block(history):
+    history.ship(history.save(5, signed=False), [4.5], signed=False)
+    add_other_tools_file(history, 4)
+    signed = history.save(3)
+    assert restore(history.plan(**history.signed)) == signed.name
+
+
+def test_an_unsigned_snapshot_that_the_signed_log_has_passed_does_not_block(history):
+    base = history.save(3)
+    history.save(2, signed=False)
+    history.ship(base, [2.5, 1])
+    assert restore(history.plan(**history.signed)) == base.name
+
+
+def test_the_newer_log_of_an_older_unsigned_snapshot_blocks(history):
+    history.ship(history.save(5, signed=False), [4, 1], signed=False)
+    history.save(3)
+    with pytest.raises(Refused) as refusal:
+        restore(history.plan(**history.signed))
+    assert refusal.value.reference == "snapshot-not-signed"
+
+
+def test_unsigned_segments_block_and_either_end_can_be_restored(history):
+    base = history.save(3)
+    history.ship(base, [2, 1], writes=0, signed=False)
+    assert follow_refusal(history.plan(**history.signed)) == [base.name, base.name]
+
+
+def test_a_store_without_any_signature_can_still_be_restored_with_its_log(history):
+    base = history.save(3, signed=False)
+    history.ship(base, [1], signed=False)
+    assert follow_refusal(history.plan(**history.signed)) == [base.name]
+
+
+def test_a_name_alone_does_not_lift_the_requirement(history):
+    unsigned = history.save(1, signed=False)
+    plan = history.plan(**history.signed)
+    assert follow_refusal(plan, f"{history.shelf.url}/{unsigned.name}") == [unsigned.name]
+
+
+def test_a_copy_of_the_store_needs_the_signature_too(history):
+    unsigned = history.save(1, signed=False)
+    copy = shutil.copytree(history.shelf.path, history.home / "copy")
+    assert follow_refusal(history.plan(**history.signed), str(copy)) == [unsigned.name]
+
+
+@pytest.mark.parametrize("source", ["member://freshest", "host://m1/root/etcd.db", "file:///srv/etcd.db"])
+def test_what_is_not_in_a_store_needs_no_signature(history, source):
+    plan, _ = load_with_warnings(history.plan(**history.signed), snapshot=source)
+    assert plan.snapshot.source == source
+
+
+def test_the_daily_job_fails_while_a_restore_would_be_refused(history):
+    history.save(0.2)
+    history.save(0.1, signed=False)
+    history.list(history.plan(**history.signed), "--max-age=1h", code=3)
+
+
+@pytest.mark.parametrize("newest", ["signed snapshot", "unsigned snapshot", "unsigned segment", "other tool"])
+def test_triage_leaves_the_choice_to_a_person_unless_the_newest_file_is_signed(history, newest, monkeypatch):
+    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(history.home / "age"))
+    base = history.save(3)
+    if newest == "unsigned segment":
+        history.ship(base, [1], signed=False)
+    elif newest == "other tool":
+        add_other_tools_file(history, 1)
+    else:
+        history.save(1, signed=newest == "signed snapshot")
+    cluster = sketches.cluster("wiped", survivor="")
+    facts = with_copies(cluster, history.home, snapshot=history.shelf.path, signed_by=history.signed["signedBy"])
+    recommended, *_ = replay(sketches.facts_of(facts), Path("facts.json")).ways
+    assert recommended.id == ("snapshot" if newest == "signed snapshot" else "investigate")
+
+
+def test_a_repair_reads_no_unsigned_snapshot(history):
+    history.save(1, signed=False)
+    plan = RepairPlan(**load(history.plan()).common_fields(), signed_by=tuple(history.signed["signedBy"]))
+    reading = readable_snapshot(
+        f"{history.shelf.url}?latest", plan, StoreLocation(""), history.home / "age", sys.stderr
+    )
+    with pytest.raises(Refused) as refusal, reading:
+        pass
+    assert refusal.value.reference == "snapshot-not-signed"
+
+
+def test_without_its_key_a_snapshot_is_stored_and_the_printed_command_restores_it(history):
+    backup = make_backup_plan(history.home, name="prod", store={"url": history.shelf.url}, encrypt={}, sign="lost")
+    failed = run_command("push", SAMPLE, backup.file, code=3)
+    (command,) = (line for line in failed.stderr.splitlines() if "runbook run" in line)
+    (stored,) = history.shelf.path.glob("*.zst")
+    assert restore(history.plan(**history.signed), shlex.split(command)[-1]) == stored.name
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
+def test_one_segment_of_a_stranger_is_noticed(history):
+    first, _ = history.ship(history.save(3), [2, 1])
+    os.chown(first, 65534, -1)
+    with local_snapshot(load(history.plan()), "again", None) as fetched:
+        assert STRANGE_OWNER in [warning.id for warning in fetched.snapshot.warnings]
