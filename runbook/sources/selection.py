@@ -421,7 +421,7 @@ def find_usable(
     if not good and (hidden := [item for item in listed.unreadable("", None, until) if item in items]):
         raise _unreadable_error(hidden[0], "")
     if not good and (unsigned := signatures.list_unsigned(items, until)):
-        raise signatures.refuse_snapshot(store, listed, unsigned[0])
+        raise signatures.Unsigned(store, unsigned[0].name)
     if not good:
         raise _none_verified_error(store, listed, items, until, now, cluster)
     ahead = [item.name for item in items if item.is_future_dated and not item.is_misdated]

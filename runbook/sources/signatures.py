@@ -51,12 +51,6 @@ def list_unsigned_rivals(listed: Catalogue, chosen: Sidecar, until: datetime | N
     return [sidecar for sidecar in list_unsigned(listed.items, until) if sidecar.cluster in names]
 
 
-def refuse_snapshot(store: Store, listed: Catalogue, unsigned: Sidecar, signed_source: str = "") -> Unsigned:
-    """Return the error for an unsigned snapshot of runbook. If it has a shipped log, the offer includes that."""
-    with_log = f"{store.url}?latest&name={unsigned.name}" if unsigned.name in listed.logs else ""
-    return Unsigned(store, unsigned.name, signed_source, with_log)
-
-
 def require_no_newer_foreign_file(
     files: StoreFiles, signed_until: float = 0, signed_source: str = "", until: datetime | None = None
 ) -> None:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from functools import cached_property, partial
 from typing import IO, Any
+from urllib.parse import quote
 
 from runbook.base import formats, sshsig
 from runbook.base.background import run_in_thread
@@ -54,7 +55,7 @@ from runbook.sources.selection import (
 )
 from runbook.stores import catalogue
 from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.cluster_names import all_names_of
+from runbook.stores.cluster_names import all_names_of, snapshots_of_cluster
 from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import NOT_SIGNED, Sidecar, StoredFile, is_name, segment_name, time_in_name
 
@@ -225,8 +226,7 @@ def find_bases(
     """
     now = datetime.now(UTC)
     listed = listed or _read_catalogue(store, now, until, name)
-    for unsigned in signatures.list_unsigned(item for item in listed.items if item.name == name):
-        raise signatures.refuse_snapshot(store, listed, unsigned)
+    _require_a_signed_base(store, listed, cluster, until, name)
     latest = _parse_until_time(until)
     forks = NO_FORKS if until or name else read_forks(store, listed, known)
     listed = read_past_given_up(store, listed, forks, now)
@@ -251,6 +251,19 @@ def find_bases(
         begun_at_moment = None if name else _find_begun_at(all_bases, latest)
         return [replace(base, next_log_hint=hint, begun_at_moment=begun_at_moment) for base in bases]
     return [replace(base, late=late_arrivals.find_late_snapshots(listed, base.sidecar)) for base in bases]
+
+
+def _require_a_signed_base(store: Store, listed: catalogue.Catalogue, cluster: str, until: str, name: str) -> None:
+    """Raise Unsigned if only unsigned snapshots fit the request. The error offers the same moment."""
+    items = [item for item in snapshots_of_cluster(listed.items, cluster) or () if name in ("", item.name)]
+    unsigned = signatures.list_unsigned(items)
+    if not unsigned or any(item.is_good for item in items):
+        return
+    source = f"{store.url}?latest"
+    if until:
+        source += f"&name={name}" if name else ""
+        source += f"&until={quote(until, safe=':/')}"
+    raise signatures.Unsigned(store, unsigned[0].name, unsigned_source=source)
 
 
 def _list_bases(
@@ -427,15 +440,16 @@ def require_no_newer_unsigned(base: BaseSnapshot, listed: catalogue.Catalogue, f
         return
     signed = base.copy_at(base.end) if base.end else copy_from_sidecar(base.sidecar.name, base.sidecar)
     revision = signed.revision or 0
-    rivals = signatures.list_unsigned_rivals(listed, base.sidecar)
+    unsigned = signatures.list_unsigned_rivals(listed, base.sidecar)
+    rivals = [BaseSnapshot(store, sidecar, listed.segments(sidecar.name)) for sidecar in unsigned]
     for rival in rivals:
-        is_passed = base.end and rival.revision <= revision and rival.taken_at.timestamp() <= signed.last_write
-        if rival.sort_key > base.sidecar.sort_key and not is_passed:
-            raise signatures.refuse_snapshot(store, listed, rival, base.pinned_url)
-    if followed := next((rival for rival in rivals if rival.name in listed.logs), None):
-        end = BaseSnapshot(store, followed, listed.segments(followed.name)).end
-        if end and end.revision > revision and end.at > signed.last_write:
-            raise signatures.refuse_snapshot(store, listed, followed, base.pinned_url)
+        taken = rival.sidecar.taken_at.timestamp()
+        is_passed = base.end and rival.sidecar.revision <= revision and taken <= signed.last_write
+        if rival.sidecar.sort_key > base.sidecar.sort_key and not is_passed:
+            raise signatures.Unsigned(store, rival.sidecar.name, base.pinned_url, rival.pinned_url)
+    followed = next((rival for rival in rivals if rival.segments), None)
+    if followed and followed.end and followed.end.revision > revision and followed.end.at > signed.last_write:
+        raise signatures.Unsigned(store, followed.sidecar.name, base.pinned_url, followed.pinned_url)
     signatures.require_no_newer_foreign_file(files, signed.last_write, base.pinned_url)
 
 

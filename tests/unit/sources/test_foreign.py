@@ -132,7 +132,7 @@ def test_the_time_of_a_file_does_not_decide(home):
 def test_a_plan_that_requires_a_signature_takes_no_backup_of_another_tool(ending, cron):
     with pytest.raises(Refused) as caught:
         supplied(cron.as_uri() + ending, require="signed", signedBy=[KEY])
-    assert caught.value.reference == "snapshot-unavailable"
+    assert caught.value.reference == "snapshot-not-signed"
 
 
 def test_a_snapshot_of_runbook_does_not_hide_the_backups_of_other_tools(cron, home):

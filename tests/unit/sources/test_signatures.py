@@ -101,6 +101,14 @@ def test_a_store_without_any_signature_can_still_be_restored_with_its_log(histor
     assert follow_refusal(history.plan(**history.signed)) == [base.name]
 
 
+def test_the_way_out_keeps_the_moment_that_was_asked_for(history):
+    history.ship(history.save(3, signed=False), [1], signed=False)
+    with pytest.raises(Refused) as refusal:
+        restore(history.plan(f"{history.shelf.url}?latest&until=52", **history.signed))
+    (step,) = refusal.value.next
+    assert shlex.split(step.command)[-1] == f"{history.shelf.url}?latest&until=52&unsigned=accept"
+
+
 def test_a_name_alone_does_not_lift_the_requirement(history):
     unsigned = history.save(1, signed=False)
     plan = history.plan(**history.signed)

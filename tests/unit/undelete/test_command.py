@@ -227,7 +227,7 @@ def test_the_backups_are_read_with_the_signature_that_the_plan_requires(
         required.add(sources.plan.signed_by)
         return world.history(PLANNED if source.startswith("file:") else source, entry)
 
-    monkeypatch.setattr(DeletionSources, "_open_history", open_history)
+    monkeypatch.setattr(DeletionSources, "open_history", open_history)
     typed = ["--snapshot", f"{PLANNED}?unsigned=accept"] if accepts_unsigned else []
     _, sources = with_plan(team_plan, "ns/blog", *typed)
     assert sources
