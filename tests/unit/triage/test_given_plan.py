@@ -339,6 +339,15 @@ def test_an_undelete_opens_the_store_as_the_plan_does(team, source, has_key, has
     assert (entry.store_endpoint, entry.store_region) == (tuple(store.values()) if has_endpoint else ("", ""))
 
 
+def test_an_undelete_requires_the_signature_of_the_teams_plan(team):
+    team.write(snapshot={"from": STORE, "require": "signed", "signedBy": [SIGNER]})
+    request = team.ask()
+    draft = draft_hosts(request, ask_hosts(request)[0], SnapshotCandidate())
+    writer = PlanWriter(situation(cluster("up up up")), draft, team.out, str)
+    way = writer.with_run(Way(Cure.UNDELETE, True, "why"), [Undelete("namespace/shop", source=STORE)], "u", "")
+    assert load(Path(way.plan), repairs=True).signed_by == (SIGNER,)
+
+
 def test_a_signature_stays_required_or_its_lack_is_named(team):
     team.write(snapshot={"from": STORE, "require": "signed", "signedBy": [SIGNER]})
     assert load(Path(team.restore().plan)).as_restore.snapshot.base.signed_by == (SIGNER,)
