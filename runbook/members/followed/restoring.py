@@ -443,8 +443,8 @@ def require_no_newer_unsigned(base: BaseSnapshot, listed: catalogue.Catalogue, f
     unsigned = signatures.list_unsigned_rivals(listed, base.sidecar)
     rivals = [BaseSnapshot(store, sidecar, listed.segments(sidecar.name)) for sidecar in unsigned]
     for rival in rivals:
-        taken = rival.sidecar.taken_at.timestamp()
-        is_passed = base.end and rival.sidecar.revision <= revision and taken <= signed.last_write
+        taken = (rival.sidecar.taken_at - catalogue.CLOCK_TOLERANCE).timestamp()  # a log is dated by another clock
+        is_passed = base.end_reaching(rival.sidecar) and taken <= signed.last_write
         if rival.sidecar.sort_key > base.sidecar.sort_key and not is_passed:
             raise signatures.Unsigned(store, rival.sidecar.name, base.pinned_url, rival.pinned_url)
     followed = next((rival for rival in rivals if rival.segments), None)

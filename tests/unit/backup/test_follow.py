@@ -149,10 +149,12 @@ def test_no_bad_segment_is_restored(site: Site) -> None:
     two, three = second.read_bytes(), third.read_bytes()
     real = segment.read(site.shelf.store, third.name)
     forged = replace(segment.seal(real.header, [wal.put("evil")], [PUBLIC], None), signature=real.signature)
-    for contents in ((three, two), (two, two), (two[:-1], three), (two, b"[]\n\n"), (two, b"".join(forged.pieces()))):
+    for contents in ((three, two), (two, two), (two[:-1], three), (two, b"[]\n\n")):
         second.write_bytes(contents[0])
         third.write_bytes(contents[1])
         assert failure(site.build) == (3, "followed-log-broken")
+    third.write_bytes(b"".join(forged.pieces()))
+    assert failure(site.build) == (3, "snapshot-not-signed")
     third.write_bytes(three)
     second.unlink()
     assert failure(lambda: site.build(f"until={revisions[1]}")) == (3, "followed-log-broken")
