@@ -150,7 +150,9 @@ class ObjectRequest:
             url = f"{Path(path).expanduser().resolve().as_uri()}{trailing_slash}?{query}"
         hosts = planfile.load_hosts(plan) if plan else None
         copy = stack.enter_context(
-            readable_copy.readable_snapshot(url, hosts, source.location, self._find_identity_file(), sys.stderr, keys)
+            readable_copy.readable_snapshot(
+                url, hosts, readable_copy.StoreAccess(source.location, self._find_identity_file()), sys.stderr, keys
+            )
         )
         for warning in copy.warnings:
             print_notice(f"warning: {warning}")

@@ -40,23 +40,31 @@ class ReadableSnapshot:
     """Returns the keys for encryption at rest in the snapshot's bundle, if there is one that can be opened."""
 
 
+@dataclass(frozen=True)
+class StoreAccess:
+    """How a source's store is read: ``location`` has its endpoint and region, and ``identity_file`` its age key."""
+
+    location: StoreLocation
+    identity_file: Path | None = None
+
+
 @contextlib.contextmanager
 def readable_snapshot(
     url: str,
     hosts_plan: Plan | None,
-    store: StoreLocation,
-    identity_file: Path | None,
+    access: StoreAccess,
     stream: TextIO,
     keys: Sequence[EncryptionKey] = (),
     *,
     rounds_up: bool = False,
 ) -> Iterator[ReadableSnapshot]:
-    """Yield the copy until the block ends. ``store`` has the endpoint and the region. Raises UsageError and Refused.
+    """Yield the copy until the block ends. Raises UsageError and Refused.
 
     Nothing is restored, so a cluster with quorum is no reason to refuse. ``keys`` show when a deletion began.
     """
     if fault := check_snapshot_url(url):
         raise UsageError(mask_input(f"{url} {fault}"), reference="recovery-url-invalid")
+    store, identity_file = access.location, access.identity_file
     settings = {"from": url, "store": {"endpoint": store.endpoint_option, "region": store.region}}
     signature = signature_as_plan_values(hosts_plan.signed_by if hosts_plan else ())
     source = build_plan_snapshot(

@@ -270,7 +270,12 @@ class DeletionSources:
             age_key = Path(entry.identity_file) if entry.identity_file else None
             snapshot = self.stack.enter_context(
                 readable_copy.readable_snapshot(
-                    url, hosts_plan, store, age_key, self.stream, self.keys, rounds_up=rounds_up
+                    url,
+                    hosts_plan,
+                    readable_copy.StoreAccess(store, age_key),
+                    self.stream,
+                    self.keys,
+                    rounds_up=rounds_up,
                 )
             )
             warnings = {

@@ -80,7 +80,9 @@ def typed(*words):
 
 
 def undelete(file):
-    with readable_copy.readable_snapshot(file.as_uri(), None, StoreLocation(""), None, io.StringIO()) as copy:
+    with readable_copy.readable_snapshot(
+        file.as_uri(), None, readable_copy.StoreAccess(StoreLocation("")), io.StringIO()
+    ) as copy:
         return True, " ".join(copy.warnings)
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.model.plan import RepairPlan, StoreLocation
-from runbook.operate.snapshots.readable_copy import readable_snapshot
+from runbook.operate.snapshots.readable_copy import StoreAccess, readable_snapshot
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile import snapshot_option
 from runbook.planfile.load import load, load_with_warnings
@@ -153,7 +153,7 @@ def test_a_repair_reads_no_unsigned_snapshot(history):
     history.save(1, signed=False)
     plan = RepairPlan(**load(history.plan()).common_fields(), signed_by=tuple(history.signed["signedBy"]))
     reading = readable_snapshot(
-        f"{history.shelf.url}?latest", plan, StoreLocation(""), history.home / "age", sys.stderr
+        f"{history.shelf.url}?latest", plan, StoreAccess(StoreLocation(""), history.home / "age"), sys.stderr
     )
     with pytest.raises(Refused) as refusal, reading:
         pass
