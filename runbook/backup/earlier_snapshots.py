@@ -9,7 +9,7 @@ from runbook.backup.plain_snapshots import Destination
 from runbook.backup.suspicion import Baseline
 from runbook.base.errors import NextStep, Refused
 from runbook.model.snapshot_url import store_command
-from runbook.stores.base import UNLISTABLE, StoreTrouble
+from runbook.stores.base import UNLISTABLE, CutShort, StoreTrouble
 from runbook.stores.catalogue import Catalogue
 from runbook.stores.sidecar import Sidecar
 
@@ -26,15 +26,19 @@ class EarlierSnapshots:
     def read(cls, destination: Destination, read_catalogue: Callable[[], Catalogue]) -> EarlierSnapshots:
         """Read the store, and check that it may get the next snapshot. Raises StoreTrouble and UsageError.
 
-        A bucket that cannot be listed does not stop the backups, unless only its listing could allow a plain snapshot.
+        A bucket that cannot be listed does not stop the backups, but it gets a plain snapshot only if the part of
+        its listing that has arrived ends with a plain one.
         """
         try:
             contents = read_catalogue()
         except StoreTrouble as error:
-            if error.reason != UNLISTABLE or destination.is_plain_unasked:
+            if error.reason != UNLISTABLE:
+                raise
+            names = error.names if isinstance(error, CutShort) else ()
+            if destination.is_plain_unasked and not destination.continues_plain_snapshots(names):
                 raise
             return cls(destination, Catalogue(()), error)
-        destination.require_no_new_leak(contents)
+        destination.require_no_new_leak(item.name for item in contents.items)
         return cls(destination, contents)
 
     def build_baseline(self, *, new_cluster: bool) -> Baseline:

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.pasting import Prose
 from runbook.model.backup_plan import Backup, StoreLocation
 from runbook.model.snapshot_url import OBJECT_STORE_SCHEMES
-from runbook.stores.catalogue import Catalogue
-from runbook.stores.sidecar import Sidecar
+from runbook.stores.sidecar import Sidecar, cluster_of, time_in_name
 
+_ENCRYPTED = ".age"
 _DANGER = "anyone who can read the store can read every Secret of the cluster"
 _CREATE_KEY = NextStep("age-keygen -o backup.key", "only if you have no key yet; it prints the PUBLIC_KEY")
 
@@ -36,12 +36,15 @@ class Destination:
         """True if the snapshot is not encrypted, and nobody has said that this is intended."""
         return not (self.recipients or self.allow_unencrypted)
 
-    def require_no_new_leak(self, contents: Catalogue) -> None:
-        """Raise UsageError for a plain snapshot that would follow an encrypted one, or be the first in a bucket."""
+    def require_no_new_leak(self, names: Iterable[str]) -> None:
+        """Raise UsageError for a plain snapshot that would follow an encrypted one, or be the first in a bucket.
+
+        The ``names`` of the store's files decide, because a job may not be allowed to read what it has stored.
+        """
         if not self.is_plain_unasked:
             return
-        newest = _find_newest(contents, self.cluster)
-        if newest and newest.stored.recipients:
+        newest = _find_newest(names, self.cluster)
+        if newest.endswith(_ENCRYPTED):
             problem = f"the newest snapshot in {self.location.url} is encrypted, but this snapshot would not be"
         elif self._is_open_bucket and not newest:
             problem = f"this snapshot would not be encrypted, and {self.location.url} is a bucket"
@@ -54,6 +57,11 @@ class Destination:
             meaning=_DANGER,
             next=self._list_choices(),
         )
+
+    def continues_plain_snapshots(self, names: Iterable[str]) -> bool:
+        """Return True if the newest snapshot among these files is plain."""
+        newest = _find_newest(names, self.cluster)
+        return bool(newest) and not newest.endswith(_ENCRYPTED)
 
     def find_shortfall(self, stored: Sidecar) -> Refused | None:
         """Return the error for a plain snapshot that a bucket took only so that its backups do not stop."""
@@ -85,11 +93,11 @@ class Destination:
         return _CREATE_KEY, Prose(encrypt), Prose(allow)
 
 
-def _find_newest(contents: Catalogue, cluster: str) -> Sidecar | None:
-    """Return the cluster's newest snapshot, or else the store's newest.
+def _find_newest(names: Iterable[str], cluster: str) -> str:
+    """Return the name of the cluster's newest snapshot, or else of the store's newest; "" if there is none.
 
     Clusters may share a store. The encrypted snapshots of one must not stop the backups of another.
     """
-    sidecars = [item.sidecar for item in contents.items if item.sidecar]
-    own = [sidecar for sidecar in sidecars if sidecar.cluster == cluster]
-    return max(own or sidecars, key=lambda sidecar: sidecar.sort_key, default=None)
+    times = {name: time for name in names if (time := time_in_name(name))}
+    own = [name for name in times if cluster_of(name) == cluster]
+    return max(own or times, key=lambda name: (times[name], name.endswith(_ENCRYPTED)), default="")

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import IO, ClassVar
@@ -67,6 +67,14 @@ class StoreTrouble(Exception):
 
 class NotThere(StoreTrouble):
     """The store has no file of that name."""
+
+
+class CutShort(StoreTrouble):
+    """The server has listed only the files with these ``names``, and there may be more."""
+
+    def __init__(self, what: str, do: str, names: Sequence[str]) -> None:
+        super().__init__(what, do, UNLISTABLE)
+        self.names = names
 
 
 class AlreadyThere(StoreTrouble):

@@ -1,7 +1,7 @@
 """List a bucket to its end, or refuse.
 
 The library asks for the next page only if the server sends a continuation token, and some S3 servers send none. So a
-listing that ends with a full page is continued from its last name.
+listing that may have filled a page is continued from its last name.
 """
 
 from __future__ import annotations
@@ -13,13 +13,15 @@ from typing import TYPE_CHECKING
 import obstore
 from obstore.store import ObjectStore, S3Store
 
-from runbook.stores.base import MAX_LISTED_FILES, UNLISTABLE, StoreTrouble
+from runbook.stores.base import MAX_LISTED_FILES, CutShort
 
 if TYPE_CHECKING:  # the library has these for type checkers only
     from obstore import ListResult, ObjectMeta
 
 PAGE_ENTRIES = 1000
 """How many objects and folders S3 lists in one response."""
+SMALLEST_PAGE = 100
+"""Other servers have other page sizes. A shorter listing is taken to be whole, which saves a request."""
 
 
 def list_top(url: str, store: ObjectStore) -> ListResult[Sequence[ObjectMeta]]:
@@ -50,27 +52,29 @@ def _list_after(url: str, store: ObjectStore, last: str | None) -> Iterator[Obje
     """Yield the objects at any depth whose names come after ``last``; with None, all objects."""
     while True:
         offset = last
-        count = 0
+        names = []
         for meta in itertools.chain.from_iterable(obstore.list(store, offset=offset, chunk_size=PAGE_ENTRIES)):
-            count += 1
+            names.append(meta["path"])
             if offset is None or meta["path"] > offset:
                 last = max(last or "", meta["path"])
                 yield meta
-        if not _may_be_cut_short(store, count):
+        if not _may_be_cut_short(store, len(names)):
             return
-        if last == offset:
-            raise _cut_short_error(url)
+        if last == offset:  # the server ignores start-after, so only the count can show a cut
+            if len(names) % PAGE_ENTRIES == 0:
+                raise _cut_short_error(url, names)
+            return
 
 
 def _may_be_cut_short(store: ObjectStore, entries: int) -> bool:
-    return isinstance(store, S3Store) and entries > 0 and entries % PAGE_ENTRIES == 0
+    return isinstance(store, S3Store) and entries >= SMALLEST_PAGE
 
 
-def _cut_short_error(url: str) -> StoreTrouble:
-    return StoreTrouble(
+def _cut_short_error(url: str, names: Sequence[str]) -> CutShort:
+    return CutShort(
         f"cannot list {url}: the listing may be cut short, because the server stops after a page of "
         f"{PAGE_ENTRIES:,} files, sends no continuation token, and ignores start-after",
         "use a server that supports ListObjectsV2; to restore now, give a snapshot's full URL, or copy the store into "
         "a directory with `rclone copy --s3-list-version 1`, and use that directory as the store",
-        UNLISTABLE,
+        names,
     )

@@ -10,6 +10,7 @@ from runbook.backup.save import save
 from runbook.base.errors import Refused, UsageError
 from runbook.planfile import load as planfile
 from runbook.stores import catalogue
+from runbook.stores.base import StoreTrouble
 from runbook.stores.files import LocalStore
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.support.objects import run_command
@@ -79,6 +80,23 @@ def test_the_options_that_the_refusal_names_get_past_it(store, option):
     assert option.partition("=")[0] in refused.stderr
     run_command("push", SAMPLE, BUCKET, "--name=prod", option)
     assert count_snapshots(store) == 1
+
+
+@pytest.mark.parametrize(
+    ("url", "existing", "code"),
+    [
+        pytest.param(BUCKET, PLAIN, 3, id="plain backups go on"),
+        pytest.param(DIRECTORY, ENCRYPTED, 2, id="an encrypted store gets no plain snapshot"),
+    ],
+)
+def test_a_job_that_may_not_read_the_store_is_judged_by_the_names(store, monkeypatch, url, existing, code):
+    def deny(*_):
+        raise StoreTrouble("access denied", "", "denied")
+
+    fill(store, [existing])
+    monkeypatch.setattr(store, "read_small", deny)
+    run_command("push", SAMPLE, write_plan(store, url=url), code=code)
+    assert count_snapshots(store) == (1 if code == 2 else 2)
 
 
 def test_save_refuses_before_it_asks_a_host(store, monkeypatch):

@@ -14,6 +14,7 @@ PAGE = 4
 @pytest.fixture
 def mock(monkeypatch, tmp_path):
     monkeypatch.setattr(bucket_listing, "PAGE_ENTRIES", PAGE)
+    monkeypatch.setattr(bucket_listing, "SMALLEST_PAGE", PAGE)
     with running_mock_store(monkeypatch, tmp_path) as store:
         yield store
 
@@ -58,6 +59,20 @@ def test_a_listing_that_cannot_be_continued_is_refused(mock, names):
     assert mock.open().read_small(names[-1], 1) == b"x"
 
 
+@pytest.mark.parametrize("page", [pytest.param(3, id="smaller"), pytest.param(5, id="larger")])
+def test_a_server_with_another_page_size_is_listed_whole(mock, monkeypatch, page):
+    monkeypatch.setattr(bucket_listing, "SMALLEST_PAGE", 2)
+    fill(mock, "abcdefghijk")
+    page_without_tokens(mock, page, obeys_start_after=True)
+    assert [entry.name for entry in mock.open().entries()] == list("abcdefghijk")
+
+
+def test_a_whole_listing_is_accepted_from_a_server_that_ignores_start_after(mock):
+    fill(mock, "abcde")
+    page_without_tokens(mock, 100, obeys_start_after=False)
+    assert [entry.name for entry in mock.open().tree()] == list("abcde")
+
+
 def test_a_short_listing_costs_one_request(mock):
     fill(mock, "abc")
     mock.open().entries()
@@ -84,4 +99,18 @@ def test_a_name_that_cannot_be_listed_is_named(mock, scheme, name):
 def test_backups_go_on_in_a_bucket_that_cannot_be_listed(mock, options, snapshots):
     fill(mock, ["/notes.txt"])
     run_command("push", SAMPLE, "s3://bucket/p", "--name=prod", f"--endpoint={mock.endpoint}", *options, code=3)
+    assert sum(name.endswith(".json") for name in mock.files) == snapshots
+
+
+@pytest.mark.parametrize(
+    ("ending", "snapshots"),
+    [
+        pytest.param("db.zst", 1, id="after plain snapshots"),
+        pytest.param("db.zst.age", 0, id="not after encrypted snapshots"),
+    ],
+)
+def test_plain_backups_go_on_if_the_listing_is_cut_short(mock, ending, snapshots):
+    fill(mock, [f"prod-2026010{day}t000000z-0000.{ending}" for day in range(1, 7)])
+    page_without_tokens(mock, PAGE, obeys_start_after=False)
+    run_command("push", SAMPLE, "s3://bucket/p", "--name=prod", f"--endpoint={mock.endpoint}", code=3)
     assert sum(name.endswith(".json") for name in mock.files) == snapshots
