@@ -110,14 +110,15 @@ def push(
             meaning="the cluster's later writes may not be in any backup",
             next=(location.command_line("list"),),
         )
-    if pushed.shortfall:
-        raise pushed.shortfall
     text = (
         f"{location.store.url}/{sidecar.name}\nrevision {sidecar.revision}, {size(sidecar.size)}, "
         f"stored {size(sidecar.stored.size)}"
     )
     document = json.loads(sidecar.to_json()) | {"store": location.store.url, "warnings": pushed.warnings}
-    show(document, text + describe_encryption(sidecar) + describe_suspicion(sidecar), output)
+    if output != "json" or not pushed.shortfall:  # in JSON, the error is the only document
+        show(document, text + describe_encryption(sidecar) + describe_suspicion(sidecar), output)
+    if pushed.shortfall:
+        raise pushed.shortfall
 
 
 def _require_name_or_plan(location: StoreArgument, cluster: str, recipients: tuple[str, ...]) -> None:

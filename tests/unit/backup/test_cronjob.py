@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -165,6 +166,24 @@ def test_the_push_names_its_member_so_that_frozen_data_fails_the_job(any_backup:
     push = next(container for container in containers(cronjob(any_backup)[1]) if container["name"] == "push")
     assert '--member "$NODE"' in push["args"][0]
     assert {"name": "RUNBOOK_FAIL_IF_SUSPECT", "value": "1"} in push["env"]
+
+
+@pytest.mark.parametrize(
+    ("result", "code", "prunes"),
+    [
+        pytest.param("s3://backups/prod/NAME", 0, True, id="stored"),
+        pytest.param("s3://backups/prod/NAME", 3, True, id="stored without a protection"),
+        pytest.param("", 3, False, id="no good snapshot was stored"),
+    ],
+)
+def test_the_job_prunes_after_every_good_snapshot_and_keeps_the_exit_code(tmp_path, result, code, prunes):
+    script = containers(cronjob(make_backup_plan(tmp_path))[1])[-1]["args"][0]
+    stand_in = f'runbook() {{ [ "$2" = push ] || {{ echo pruned; return; }}; printf "{result}"; return {code}; }}\n'
+    done = subprocess.run(
+        ["/bin/sh", "-euc", stand_in + script], env={"NODE": "m1", "ETCD": ""}, capture_output=True, check=False
+    )
+    assert done.returncode == code
+    assert (b"pruned" in done.stdout) == prunes
 
 
 def test_push_gets_no_pki_option_if_the_etcd_ca_is_in_an_unusual_place(tmp_path: Path) -> None:

@@ -99,6 +99,14 @@ def test_a_job_that_may_not_read_the_store_is_judged_by_the_names(store, monkeyp
     assert count_snapshots(store) == (1 if code == 2 else 2)
 
 
+def test_push_prints_its_result_only_if_it_has_stored_the_snapshot(store):
+    """The CronJob prunes only after a result."""
+    plan = write_plan(store, url=BUCKET)
+    assert run_command("push", SAMPLE, plan, code=2).stdout == ""
+    fill(store, [PLAIN])
+    assert run_command("push", SAMPLE, plan, code=3).stdout.startswith(f"{store.url}/prod-")
+
+
 def test_save_refuses_before_it_asks_a_host(store, monkeypatch):
     monkeypatch.setattr("runbook.backup.save.connect", lambda *_: pytest.fail("a host was asked"))
     backup, _ = planfile.load_backup(write_plan(store, url=BUCKET))

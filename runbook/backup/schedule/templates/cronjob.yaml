@@ -197,9 +197,16 @@ spec:
               command: [sh, -euc]
               args:
                 - |
-                  # If the snapshot cannot be stored, the job ends here and deletes nothing.
-                  runbook snapshot push /work/snapshot.db /etc/runbook/backup.yaml --member "$NODE" --etcd "$ETCD"${pki}
+                  code=0
+                  stored=$(
+                    runbook snapshot push /work/snapshot.db /etc/runbook/backup.yaml --member "$NODE" --etcd "$ETCD"${pki}
+                  ) || code=$?
+                  # If no good snapshot was stored, push prints no result. The job then ends here and deletes nothing.
+                  [ -n "$stored" ] || exit "$code"
+                  echo "$stored"
                   runbook snapshot prune /etc/runbook/backup.yaml --yes
+                  # A snapshot that lacks its encryption or signature still fails the job.
+                  [ "$code" = 0 ] || exit "$code"
               # The sidecar of the snapshot names its origin: node, etcd version, and the fingerprint of the CA below.
               env:
                 - {name: HOME, value: /work}
