@@ -21,6 +21,28 @@ def list_signers(backup: Backup) -> tuple[str, ...]:
     return (*backup.signed_by, own) if own and not is_listed else backup.signed_by
 
 
+def load_key_for_log(backup: Backup) -> Key | None:
+    """Return the key for log shipping; None if the plan does not sign. Raises UsageError.
+
+    Log shipping does not go on without the key. Its unsigned log would block ``?latest``, and it and a follower that
+    has the key would take new bases in turn for ever.
+    """
+    signing = Signing.from_plan(backup)
+    if not signing.trouble:
+        return signing.key
+    save = f"runbook snapshot save {shlex.quote(str(backup.file))}"
+    raise UsageError(
+        signing.trouble,
+        reference="signing-key-invalid",
+        facts="no log is shipped",
+        meaning=(
+            "put the key back, or ship the log from the machine that has it. If the key is lost, create another, and "
+            "add its public key to signedBy in the backup plan and in your restore plans, or they refuse the new data"
+        ),
+        next=(NextStep(save, "stores an unsigned snapshot meanwhile"),),
+    )
+
+
 @dataclass(frozen=True)
 class Signing:
     """The plan's signing key, or the ``trouble`` with it. A plan that does not sign has neither."""

@@ -15,10 +15,10 @@ from runbook.backup.follow import chain as chains
 from runbook.backup.follow.chain import Chain
 from runbook.backup.follow.member import FollowedMember, MemberStatus
 from runbook.backup.follow.tail import BATCH_BYTES, BrokenLog, OtherHistory, Tail, entry_mark
+from runbook.backup.signing import load_key_for_log
 from runbook.backup.suspicion import Baseline
 from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused, RunbookError, Unavailable
-from runbook.base.sshsig import load_key
 from runbook.base.text import group_hosts_by_message
 from runbook.cluster import identity
 from runbook.cluster.divergence import RevisionPoint
@@ -81,7 +81,7 @@ class Follower:
         self._store = store
         self._members = members
         self._tell = tell
-        self._key = load_key(backup.sign) if backup.sign else None
+        self._key = load_key_for_log(backup)
         self.chain: Chain | None = None
         self.tail: Tail | None = None
         self.revision = 0

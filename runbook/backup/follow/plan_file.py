@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from runbook.backup.signing import load_key_for_log
 from runbook.base.errors import RunbookError, UsageError
-from runbook.base.sshsig import load_key
 from runbook.hosts.connecting import find_missing_login_files
 from runbook.model.backup_plan import Backup
 from runbook.planfile.load import load_backup
@@ -47,8 +47,7 @@ class WatchedPlanFile:
             changed, _ = load_backup(self.backup.file)
             require_followable(changed)
             open_store(changed.store, None)
-            if changed.sign:
-                load_key(changed.sign)
+            load_key_for_log(changed)
         except RunbookError as error:
             self.fault = error.message
         except StoreTrouble as error:

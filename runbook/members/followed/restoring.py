@@ -454,9 +454,12 @@ def require_no_newer_unsigned(base: BaseSnapshot, listed: catalogue.Catalogue, f
 
 
 def _require_signed_end(base: BaseSnapshot) -> None:
-    """Raise Unsigned if a signed log goes on with segments that are not signed. Only the last one shows that early."""
+    """Raise Unsigned if a signed log goes on with segments that are not signed. Only the last one shows that early.
+
+    A fork is no excuse: its record is unsigned too, and a forged end would hide the signed writes after the fork.
+    """
     store = base.store
-    if not (store.signed_by and base.segments) or base.cut:
+    if not (store.signed_by and base.segments):
         return
     with contextlib.suppress(Unsealable):  # the restore from that log says what is damaged
         if not segment.read(store, base.segments[-1]).is_signed(sshsig.public_keys(store.signed_by)):

@@ -4,23 +4,30 @@ import os
 import shlex
 import shutil
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from runbook.base.errors import Refused
+from runbook.backup.follow.chain import Chain
+from runbook.backup.follow.follower import Follower
+from runbook.base.errors import Refused, UsageError
+from runbook.members.followed import segment
 from runbook.model.plan import RepairPlan, StoreLocation
 from runbook.operate.snapshots.readable_copy import StoreAccess, readable_snapshot
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile import snapshot_option
 from runbook.planfile.load import load, load_with_warnings
+from runbook.sources.copies.given_up import GIVEN_UP
 from runbook.sources.copies.in_store import STRANGE_OWNER
+from runbook.stores.sidecar import segment_name
 from runbook.triage.run import replay
 from tests.support.backup_plan import make_backup_plan
+from tests.support.forks import make_fork, write_record
 from tests.support.local_copies import with_copies
 from tests.support.objects import run_command
 from tests.support.shipped_logs import History
-from tests.support.store import SAMPLE
+from tests.support.store import REVISION, SAMPLE
 from tests.unit.triage import sketches
 
 
@@ -166,6 +173,36 @@ def test_without_its_key_a_snapshot_is_stored_and_the_printed_command_restores_i
     (command,) = (line for line in failed.stderr.splitlines() if "runbook run" in line)
     (stored,) = history.shelf.path.glob("*.zst")
     assert restore(history.plan(**history.signed), shlex.split(command)[-1]) == stored.name
+
+
+def test_without_its_key_log_shipping_is_refused_and_the_advice_keeps_the_backups_going(history):
+    backup = make_backup_plan(history.home, name="prod", store={"url": history.shelf.url}, sign="lost")
+    with pytest.raises(UsageError) as refusal:
+        Follower(backup, history.shelf.store, [], print)
+    assert [step.command for step in refusal.value.next] == [f"runbook snapshot save {backup.file}"]
+
+
+@pytest.mark.parametrize("selector", ["latest", "latest=verified"])
+def test_an_unsigned_record_of_a_fork_hides_no_signed_snapshot_in_silence(history, selector):
+    history.save(3)
+    newest = history.save(1, revision=REVISION + 9)
+    write_record(history.shelf.path, make_fork(REVISION, hours_ago=0.5))
+    plan = history.plan(f"{history.shelf.url}?{selector}", **history.signed)
+    with local_snapshot(load(plan), "again", None) as fetched:
+        (warning,) = (warning for warning in fetched.snapshot.warnings if warning.id == GIVEN_UP)
+    assert newest.name in warning.do
+
+
+def test_an_unsigned_record_of_a_fork_does_not_excuse_an_unsigned_segment(history):
+    """The last segment claims to end at the fork, so no signed write after the fork would be named."""
+    base = history.save(3)
+    history.ship(base, [2.5, 2])
+    head = segment.newest_header(history.shelf.store, [segment_name(base.name, 1)])
+    Chain(history.shelf.store, None, base, head, 2).append(replace(head, revision=REVISION), [])
+    write_record(history.shelf.path, make_fork(REVISION, hours_ago=0.5))
+    with pytest.raises(Refused) as refusal:
+        restore(history.plan(**history.signed))
+    assert refusal.value.reference == "snapshot-not-signed"
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
