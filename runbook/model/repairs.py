@@ -322,7 +322,7 @@ class Revert(Undelete):
     verb, options = "revert", (*Undelete.options, "through", "restored")
     remains_after_undo = (
         "an object that somebody has changed since the revert keeps that change, "
-        "and any volume that was set to Retain stays so"
+        "any volume that was set to Retain stays so, and no StatefulSet is scaled down if that deletes its claims"
     )
 
     def __str__(self) -> str:

@@ -11,13 +11,17 @@ from runbook.etcd_files.objects import cleaning
 from runbook.etcd_files.objects.cleaning import FieldPath, field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.model.object_name import ObjectName
-from runbook.undelete.item import CONTROLLER_ANNOTATIONS, digest, kind_with_group
+from runbook.undelete.item import CONTROLLER_ANNOTATIONS, STATEFUL_SET, digest, kind_with_group
 from runbook.undelete.managers import RUNBOOK_MANAGER
 from runbook.undelete.parcel import compact_json
 from runbook.undelete.volumes import RETAIN
 
 POLICY = ("spec", "persistentVolumeReclaimPolicy")
 DELETE = "Delete"
+_REPLICAS = ("spec", "replicas")
+_WHEN_SCALED = ("spec", "persistentVolumeClaimRetentionPolicy", "whenScaled")
+_FOREIGN_ANNOTATIONS = (*CONTROLLER_ANNOTATIONS, "runbook/")
+"""These are no content. The last ones mark the objects that a restore has edited."""
 _IPS = (("spec", "clusterIP"), ("spec", "clusterIPs"))
 _FINALIZERS = ("metadata", "finalizers")
 _OWN_FINALIZERS = ("kubernetes.io", "k8s.io", "external-attacher/")
@@ -81,6 +85,13 @@ def would_set_delete_policy(wanted: Json, live: Json) -> bool:
     return is_volume and field_at(wanted, POLICY) == DELETE and field_at(live, POLICY) != DELETE
 
 
+def would_delete_claims(wanted: Json, live: Json) -> bool:
+    """Return True for a StatefulSet that had fewer replicas, and deletes the claim of each pod that it gives up."""
+    if kind_with_group(wanted) != STATEFUL_SET or field_at(wanted, _WHEN_SCALED) != DELETE:
+        return False
+    return (field_at(wanted, _REPLICAS) or 0) < (field_at(live, _REPLICAS) or 0)
+
+
 def retain_volume(volume: Json) -> None:
     """Change the reclaim policy Delete to Retain, in place."""
     if field_at(volume, POLICY) == DELETE:
@@ -108,6 +119,8 @@ def _find_kept_fields(wanted: Json, live: Json) -> Iterator[FieldPath]:
         yield from _IPS
     if would_set_delete_policy(wanted, live):
         yield POLICY
+    if would_delete_claims(wanted, live):
+        yield _REPLICAS
     if _built_in_kind(kind_with_group(wanted)) == "persistentvolumeclaims":
         yield from (path for path in _SET_ONCE if field_at(wanted, path) is None)
 
@@ -137,7 +150,7 @@ def _has_address(body: Json) -> bool:
 def _select_annotations(body: Json, *, of_controllers: bool) -> Json:
     annotations = body["metadata"].get("annotations") or {}
     return {
-        name: value for name, value in annotations.items() if name.startswith(CONTROLLER_ANNOTATIONS) == of_controllers
+        name: value for name, value in annotations.items() if name.startswith(_FOREIGN_ANNOTATIONS) == of_controllers
     }
 
 

@@ -69,6 +69,8 @@ class Reversal:
     """These do not come back, not even with their namespace or their owner."""
     retained: list[bytes] = field(default_factory=list)
     """The volumes that do not get the reclaim policy Delete back."""
+    not_scaled_down: list[bytes] = field(default_factory=list)
+    """The StatefulSets that keep their replicas, because Kubernetes would delete the claims of the surplus pods."""
     emptied: list[bytes] = field(default_factory=list)
     """The volumes that do not come back, because their data was deleted with them."""
     named: set[bytes] = field(default_factory=set)
@@ -77,7 +79,7 @@ class Reversal:
     @property
     def is_empty(self) -> bool:
         """True if no object is selected."""
-        return not (self.updates or self.deleted or self.conflicts or self.already_back)
+        return not (self.updates or self.deleted or self.conflicts or self.already_back or self.not_scaled_down)
 
 
 def is_kept_by_cluster(key: bytes) -> bool:
@@ -155,6 +157,8 @@ class ReversalFinder:
     def _add_update(self, key: bytes, wanted: Json, now: Json) -> None:
         if content.would_set_delete_policy(wanted, now):
             self._reversal.retained.append(key)
+        if content.would_delete_claims(wanted, now):
+            self._reversal.not_scaled_down.append(key)
         request = content.build_request(wanted, now)
         if not _have_same_content(request, now):
             self._reversal.updates[key] = Versions(wanted, now)

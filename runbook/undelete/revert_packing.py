@@ -52,12 +52,12 @@ def build_parcel(
         item.content = content.content_digest(wanted)
         builder.packer.add(item, {}, None, {})
     builder.packer.add_summary(_summarize(list(reversal.updates), created))
-    for note in _find_notes(reversal):
+    for note in _find_notes(reversal, states):
         builder.packer.add_note(note)
     return builder.build()
 
 
-def describe_new_objects(new: Sequence[Json]) -> ParcelNote:
+def describe_new_objects(new: Sequence[Json], *, is_after_restore: bool) -> ParcelNote:
     """Return the note about the objects that the earlier state lacks, with the command that deletes them."""
     ids = [id_of(body) for body in new]
     by_namespace = defaultdict(list)
@@ -67,10 +67,14 @@ def describe_new_objects(new: Sequence[Json]) -> ParcelNote:
         shlex.join(("kubectl", "delete", *(("-n", namespace) if namespace else ()), *names))
         for namespace, names in sorted(by_namespace.items(), reverse=True)  # a namespace itself comes last
     ]
-    do = "delete them yourself if they are part of the mistake"
+    if is_after_restore:
+        saw = f"these objects were deleted before the restore, which has brought them back: {list_briefly(ids)}"
+        do = "keep them if their deletion was the mistake, and delete only those that somebody has deleted on purpose"
+    else:
+        saw = f"the earlier state lacks these objects, and a revert deletes nothing: {list_briefly(ids)}"
+        do = "delete them yourself if they are part of the mistake"
     if len(ids) > _MAX_OBJECTS_TO_DELETE:
         do += f" (the command has the first {_MAX_OBJECTS_TO_DELETE})"
-    saw = f"the earlier state lacks these objects, and a revert deletes nothing: {list_briefly(ids)}"
     return ParcelNote(note_ids.NEW, saw, do, [str(object_id) for object_id in ids], command=" && ".join(commands))
 
 
@@ -118,7 +122,7 @@ def _summarize(updated: Sequence[bytes], created: Sequence[bytes]) -> Json:
     return summary
 
 
-def _find_notes(reversal: Reversal) -> Iterator[ParcelNote]:
+def _find_notes(reversal: Reversal, states: States) -> Iterator[ParcelNote]:
     if names := [label(key) for key in reversal.already_back]:
         yield ParcelNote("already-back", f"these have their earlier content already: {list_briefly(names)}", "", names)
     if names := [label(key) for key in reversal.retained]:
@@ -126,11 +130,17 @@ def _find_notes(reversal: Reversal) -> Iterator[ParcelNote]:
             f"these volumes do not get the reclaim policy Delete back, so that no data is erased: {list_briefly(names)}"
         )
         yield ParcelNote("policy-kept", saw, "", names)
+    if names := [label(key) for key in reversal.not_scaled_down]:
+        saw = (
+            "these StatefulSets keep their present number of replicas, because Kubernetes would delete the "
+            f"PersistentVolumeClaims of the surplus pods: {list_briefly(names)}"
+        )
+        yield ParcelNote(note_ids.NOT_SCALED_DOWN, saw, "if you do not need that data, scale them down yourself", names)
     if names := [label(key) for key in reversal.emptied]:
         saw = f"these deleted volumes had the reclaim policy Delete, and do not come back: {list_briefly(names)}"
         yield ParcelNote("volumes-left-out", saw, "if their disks still exist, name the volumes too", names)
     if reversal.new:
-        yield describe_new_objects(reversal.new)
+        yield describe_new_objects(reversal.new, is_after_restore=states.is_after_restore)
     bodies = [*(body for versions in reversal.updates.values() for body in versions), *reversal.deleted.values()]
     if tools := add_ons.find_managing_tools(name for body in bodies for name in _list_marks(body)):
         saw = (

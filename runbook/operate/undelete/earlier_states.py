@@ -180,7 +180,7 @@ class RevertReader:
             message = f"there is nothing to bring back in {targets}: the restore has lost no selected change there"
         error = Refused(message, reference="revert-empty")
         if reversal.new:
-            note = revert_packing.describe_new_objects(reversal.new)
+            note = revert_packing.describe_new_objects(reversal.new, is_after_restore=states.is_after_restore)
             error.message += f"; {note.saw}"
             error.next = (NextStep(note.command, note.do),)
         raise error

@@ -49,7 +49,7 @@ from runbook.procedures.registry import known_checks
 from runbook.runs.directory import Run
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import RunHistory
-from runbook.undelete.note_ids import DELETED_TWICE, GITOPS, MEANWHILE, MISTAKE_RETURNS, OTHER_CLUSTER
+from runbook.undelete.note_ids import DELETED_TWICE, GITOPS, MEANWHILE, MISTAKE_RETURNS, NOT_SCALED_DOWN, OTHER_CLUSTER
 from runbook.view.preview.changed_objects import describe_namespaces
 from runbook.view.preview.follow_up import ClusterAddOns, describe_task, find_api_host, list_follow_up_tasks
 from runbook.view.report import attempts, data_loss, edit_tasks, hazard_tasks, other_ca
@@ -68,7 +68,7 @@ CHECKS_SETTLED_BY_RESTORE = {
 INDENT = 15
 """Of the text at the end of a command; the indent is that of ``What it means:``."""
 UNDELETE_ENDED = (RunStatus.COMPLETE, RunStatus.UNVERIFIED)
-_DOUBTS = (OTHER_CLUSTER, DELETED_TWICE, MEANWHILE, MISTAKE_RETURNS, GITOPS)
+_DOUBTS = (OTHER_CLUSTER, DELETED_TWICE, MEANWHILE, MISTAKE_RETURNS, GITOPS, NOT_SCALED_DOWN)
 
 
 def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, str]]:

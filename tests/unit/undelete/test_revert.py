@@ -9,6 +9,7 @@ from click.testing import CliRunner
 
 from runbook.base.errors import NoSuchState, NotFound, Refused, UsageError
 from runbook.cli.main import cli
+from runbook.comparison.protection.choice import FORMER_SCHEDULE_TIME
 from runbook.members.recovery import moment
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
@@ -166,6 +167,52 @@ def test_without_through_the_mistake_comes_back_too_and_a_note_says_so(world, sh
     packed = select(world, OLD_DATA, restored=RESTORED)
     assert list_work(packed)["changed"] == "update"
     assert find_note(packed, note_ids.MISTAKE_RETURNS).do
+
+
+def test_what_the_restore_has_brought_back_is_not_offered_for_deletion_as_a_part_of_the_mistake(world, shop):
+    world.backups[RESTORED] = world.database()
+    world.delete(shop["deleted"])
+    world.put(change(shop["later"], data={"value": "work"}))
+    world.backups[OLD_DATA] = world.database()
+    world.put(shop["deleted"], shop["later"])
+    assert find_note(select(world, OLD_DATA, restored=RESTORED), note_ids.NEW).do.startswith("keep them")
+
+
+def test_the_edit_of_a_restore_is_no_conflict(world, shop):
+    cron_job = make_object("CronJob", "bill", spec={"schedule": "@daily"})
+    world.put(cron_job)
+    world.backups[RESTORED] = world.database()
+    world.put(change(cron_job, spec={"schedule": "@hourly"}))
+    world.backups[OLD_DATA] = world.database()
+    edited = change(cron_job, status={"lastScheduleTime": "2026-04-09T14:00:00Z"})
+    edited["metadata"]["annotations"] = {FORMER_SCHEDULE_TIME: "never"}
+    world.put(edited)
+    assert list_work(select(world, OLD_DATA, restored=RESTORED)) == {"bill": "update"}
+
+
+def make_stateful_set(replicas, when_scaled):
+    policy = {"whenScaled": when_scaled}
+    return make_object("StatefulSet", "db", spec={"replicas": replicas, "persistentVolumeClaimRetentionPolicy": policy})
+
+
+@pytest.mark.parametrize(
+    ("wanted", "when_scaled", "requested"),
+    [
+        pytest.param(1, "Delete", 3, id="claims would be deleted"),
+        pytest.param(1, "Retain", 1, id="claims are retained"),
+        pytest.param(5, "Delete", 5, id="more replicas"),
+    ],
+)
+def test_a_request_never_makes_a_stateful_set_delete_its_claims(wanted, when_scaled, requested):
+    request = build_request(make_stateful_set(wanted, when_scaled), make_stateful_set(3, when_scaled))
+    assert request["spec"]["replicas"] == requested
+
+
+def test_a_stateful_set_that_keeps_its_replicas_is_named(world, shop):
+    world.put(make_stateful_set(1, "Delete"))
+    before = mark_revision(world)
+    world.put(make_stateful_set(3, "Delete"))
+    assert "shop/db" in find_note(select(world, before), note_ids.NOT_SCALED_DOWN).saw
 
 
 def test_a_resumed_run_does_not_select_a_change_from_after_the_question(world, shop):
