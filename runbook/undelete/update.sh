@@ -53,4 +53,3 @@ if [ -z "$list" ] || [ -s "$list" ] || [ "$tag" = put-back ]; then
     $1 == tag && ($2 in open) && $5 != "" { print $5 }' >update.wave || exit
   send "$tag-applied" "$@" apply set-last-applied --create-annotation -o "$printed"'{"\tend\n"}'
 fi
-[ -z "$list" ] || awk -F '\t' '$1 == "say" { print $2; said = 1 } END { exit said }' "$list" >&2

@@ -14,6 +14,9 @@ from runbook.undelete.content import build_request, content_digest
 from runbook.undelete.item import ObjectId, id_of, list_briefly
 from runbook.undelete.parcel import PUT_BACK, REVERT, compact_json
 
+LEFT_ALONE_FILE = "left-alone"
+"""In the run's directory on the host. A rollback journals its first line, which the result shows."""
+
 
 class UpdateState(Enum):
     """What a look shows of one object."""
@@ -110,17 +113,16 @@ def format_work(look: str) -> str:
     return "".join(_format_line(REVERT, update, update.request) for update in pending)
 
 
-def format_undo_work(look: str, *, names_conflicts: bool) -> str:
-    """Return the list that puts the replaced versions back. ``names_conflicts``: the script reports the others."""
-    updates = parse_updates(look.split("\n"))
-    lines = [
-        _format_line(PUT_BACK, update, update.replaced) for update in select_for_undo(updates, UpdateState.PENDING)
-    ]
-    if names_conflicts and (
-        names := list_briefly(update.id for update in select_for_undo(updates, UpdateState.CONFLICT))
-    ):
-        lines.append(f"say\tthese objects have changed since the revert, and are left as they are: {names}\n")
-    return "".join(lines)
+def format_undo_work(look: str) -> str:
+    """Return the list that puts the replaced versions back."""
+    pending = select_for_undo(parse_updates(look.split("\n")), UpdateState.PENDING)
+    return "".join(_format_line(PUT_BACK, update, update.replaced) for update in pending)
+
+
+def format_left_alone(look: str) -> str:
+    """Return the objects that an undo leaves alone: a brief list in the first line, and then each in its own line."""
+    names = [update.id for update in select_for_undo(parse_updates(look.split("\n")), UpdateState.CONFLICT)]
+    return "".join(f"{line}\n" for line in (list_briefly(names), *names))
 
 
 def select_for_undo(updates: Iterable[Update], state: UpdateState) -> Iterator[Update]:

@@ -60,7 +60,7 @@ ADVICE_BY_VOLUME_FATE = {
     ),
     VolumeFate.PASSED_OVER: (
         "these PersistentVolumes stay unused, because their claims were created again with other volumes",
-        "stop the pods that use the new claims, delete those claims, and type this undelete again: "
+        "stop the pods that use the new claims, delete those claims, and type this command again: "
         "it brings back the saved claims",
     ),
 }
@@ -120,7 +120,7 @@ LIVE_OBJECTS = Fact(
 class Undeletable(
     Surveyed, ExaminingCheck[source_comparison.SourceComparison | ParseError | None], id=check_ids.UNDELETABLE
 ):
-    """The API server can accept the deleted objects."""
+    """The API server can accept the objects that are to be created."""
 
     rank = Rank.DATA
     needs_download = True

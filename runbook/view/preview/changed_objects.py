@@ -26,20 +26,22 @@ EFFECT_LABELS = {"created": "Will be deleted", "changed": "Will be reverted", "d
 _PLACE_NAMES = {NO_NAMESPACE: "outside namespaces", OTHER_NAMESPACES: "all other namespaces"}
 
 
-def format_counts(screen: Screen, summary: Mapping[str, Any], max_kinds: int = MAX_KINDS) -> list[str]:
+def format_counts(
+    screen: Screen, summary: Mapping[str, Any], max_kinds: int = MAX_KINDS, max_namespaces: int = MAX_NAMESPACES
+) -> list[str]:
     """Return the lines that count a summary's objects by kind, and by namespace."""
-    by_namespace = SummaryRow("By namespace", describe_namespaces(LossCount.from_stored(summary)))
+    by_namespace = SummaryRow("By namespace", describe_namespaces(LossCount.from_stored(summary), max_namespaces))
     return [
         *_format_kind_table(screen, without_heartbeats(summary), max_kinds),
         *format_rows(screen, [by_namespace], OBJECTS_LABEL_WIDTH),
     ]
 
 
-def describe_namespaces(count: LossCount) -> str:
+def describe_namespaces(count: LossCount, limit: int = MAX_NAMESPACES) -> str:
     """Return the counts of the namespaces with the most changes, and count the others; "" if there are none."""
     parts = list_namespaces(count)
-    if len(parts) > MAX_NAMESPACES:
-        parts[MAX_NAMESPACES:] = [f"and {plural(len(parts) - MAX_NAMESPACES, 'more namespace')}"]
+    if len(parts) > limit:
+        parts[limit:] = [f"and {plural(len(parts) - limit, 'more namespace')}"]
     return "; ".join(parts)
 
 

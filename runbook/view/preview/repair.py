@@ -17,7 +17,7 @@ from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.repairs import Revert
 from runbook.model.step import Phase, RunInputs
-from runbook.undelete import note_ids, parcel, updates
+from runbook.undelete import cluster_objects, note_ids, parcel, updates
 from runbook.undelete.content import content_of
 from runbook.view.objects import format_change
 from runbook.view.preview import addresses
@@ -127,19 +127,22 @@ def summarize_stakes(
     if not changes:
         return StakesSummary(rest, summary, objects)
     hazards = {hazard: CountedObjects.from_stored(named) for hazard, named in changes["named"].items()}
-    return StakesSummary(
-        rest, summary, [*objects, *format_counts(screen, changes)], list_hazard_rows(hazards, is_counted=True)
-    )
+    # Another team's change at the time of the mistake is selected too, and its namespace has the smallest count.
+    counts = format_counts(screen, changes, max_namespaces=len(changes["namespaces"]))
+    return StakesSummary(rest, summary, [*objects, *counts], list_hazard_rows(hazards, is_counted=True))
 
 
 def format_differences(plan: Plan) -> list[str]:
-    """Return each field that a revert changes, with the values of Secrets masked."""
-    lines: list[str] = []
+    """Return each object that a revert creates, and each field that it changes, with the values of Secrets masked."""
+    if not cluster_objects.revert_entries(plan):
+        return []
+    lines = [f"+ {item.id}" for item in parcel.read_items(plan.deleted_objects)]
     for update in updates.parse_updates(parcel.read_update_lines(plan.deleted_objects)):
         is_secret = update.id.kind == "Secret"
         fields = find_differences(content_of(update.replaced), content_of(update.request), masks=is_secret)
         lines += format_change(ObjectChange(str(update.id), fields))
-    return ["WHAT THE REVERT CHANGES, from now to afterwards", *map(visible, lines), ""] if lines else []
+    heading = "WHAT THE REVERT CHANGES, from now to afterwards (+ is created if it is missing)"
+    return [heading, *map(visible, lines), ""] if lines else []
 
 
 def _describe_loss(plan: Plan, newer: Sequence[Finding]) -> str:

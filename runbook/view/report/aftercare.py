@@ -50,6 +50,7 @@ from runbook.runs.directory import Run
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import RunHistory
 from runbook.undelete.note_ids import DELETED_TWICE, GITOPS, MEANWHILE, MISTAKE_RETURNS, NOT_SCALED_DOWN, OTHER_CLUSTER
+from runbook.undelete.updates import LEFT_ALONE_FILE
 from runbook.view.preview.changed_objects import describe_namespaces
 from runbook.view.preview.follow_up import ClusterAddOns, describe_task, find_api_host, list_follow_up_tasks
 from runbook.view.report import attempts, data_loss, edit_tasks, hazard_tasks, other_ca
@@ -82,6 +83,7 @@ def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, 
             *own_steps.manual_tasks(history, plan),
             *tasks,
             *_undelete_tasks(history),
+            *_left_alone_tasks(history),
             *_cluster_api_tasks(history),
         ]
     inputs = tools.as_journalled(
@@ -172,6 +174,21 @@ def _undelete_tasks(history: RunHistory) -> list[dict[str, str]]:
             case [str(why), str(command)]:
                 tasks[command] = {"why": printable(why), "on": "", "command": printable(command), "when": ""}
     return list(reversed(tasks.values()))
+
+
+def _left_alone_tasks(history: RunHistory) -> list[dict[str, str]]:
+    """Return the task that names the objects which the rollback of a revert has not put back."""
+    if history.status != RunStatus.ROLLED_BACK or not history.repairs:
+        return []
+    commands = attempts.read_activity(history.lines).commands
+    listings = [command for command in commands if command.action.endswith(f"/{LEFT_ALONE_FILE}") and command.code == 0]
+    if not (listings and listings[-1].output):
+        return []
+    why = (
+        "check these objects, which have changed since the revert, so the rollback has left them as they are: "
+        f"{printable(listings[-1].output)}"
+    )
+    return [{"id": "changed-since-revert", "why": why, "on": "", "command": "", "when": ""}]
 
 
 def _salvage_notes(history: RunHistory, *ids: str) -> list[Mapping[str, Any]]:
@@ -293,8 +310,11 @@ def describe_warning(open_warning: Mapping[str, str]) -> str:
 
 def document(history: RunHistory, plan: Plan | None) -> dict[str, Any]:
     """Return the loss, the work by hand and the open warnings, for programs."""
+    lost = data_loss.find_run_loss(history)
+    revert = _suggest_revert(history, lost.count)
     return {
-        "lost": data_loss.find_run_loss(history).document(),
+        "lost": lost.document(),
+        "suggestions": [{"id": "revert-lost-work", "command": step.command, "note": step.note} for step in revert],
         "stakes": stakes.latest_stakes(history).to_stored(),
         "edits": edit_tasks.document(history) if has_restored(history) else [],
         "follow_up": list_manual_tasks(history, plan),
@@ -401,7 +421,7 @@ def _suggest_revert(history: RunHistory, count: LossCount) -> list[NextStep]:
         for namespace, loss in (count.namespaces or {}).items()
         if namespace not in (NO_NAMESPACE, OTHER_NAMESPACES) and (loss.created or loss.changed)
     ]
-    if history.generation.is_rollback or not with_lost_work:
+    if history.generation.is_rollback or not (has_restored(history) and with_lost_work):
         return []
     command = f"runbook revert --plan {_name_plan_file(history)} --run {history.run_id} -n {quote(with_lost_work[0])}"
     note = "brings the lost work back. To leave out a mistake, add --through MOMENT"

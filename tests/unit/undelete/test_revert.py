@@ -3,25 +3,36 @@
 import copy
 import io
 import json
+from dataclasses import replace
 
 import pytest
 from click.testing import CliRunner
 
 from runbook.base.errors import NoSuchState, NotFound, Refused, UsageError
+from runbook.base.layout import Screen
+from runbook.checks.undelete.reverts import Revertible
 from runbook.cli.main import cli
 from runbook.comparison.protection.choice import FORMER_SCHEDULE_TIME
 from runbook.members.recovery import moment
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import with_until
+from runbook.model.run_status import RunStatus
+from runbook.model.step import RunInputs, Upload, format_for_journal
 from runbook.operate.undelete import deleted_objects
 from runbook.planfile.load import PlanErrors
-from runbook.undelete import note_ids, parcel, updates
+from runbook.procedures.etcd.repair import undeleting
+from runbook.procedures.registry import procedure_for_plan
+from runbook.runs.run_history import RunHistory
+from runbook.undelete import cluster_objects, note_ids, parcel, updates
 from runbook.undelete.content import build_request, content_digest
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.undelete.updates import Update, UpdateState
+from runbook.view.preview import repair as repair_view
+from runbook.view.report import aftercare
 from tests.support import repair_plans
 from tests.support.deleted_shop import make_object, terminating
+from tests.support.journal_lines import HEADER, line
 
 OLD_DATA, RESTORED = "/backups/old.db", "/backups/restored.db"
 FINISHED = {"conditions": [{"type": "Complete", "status": "True"}]}
@@ -344,6 +355,52 @@ def test_the_state_of_an_update(live, state):
 )
 def test_the_state_of_an_undo(written, live, state):
     assert Update("", "", REQUEST, BAD, written, live).find_undo_state() is state
+
+
+def roll_back(live):
+    """Return the tasks in the result of a rollback that finds the reverted object like this."""
+    plan = build_plan("namespace/shop", OLD_DATA)
+    step = undeleting.UpdateObjects(0, plan.repair[0], ["m1"])
+    actions = step.undo(cluster_objects.host_of(plan, RunInputs(HEADER["run"])))
+    versions = {"revert\tword\t3": REQUEST, "put-back\tword\t3": BAD, "written\tword": REQUEST, "live": live}
+    look = "".join(f"{start}\t{json.dumps(body)}\n" for start, body in versions.items())
+    files = {}
+    lines = []
+    for key, action in enumerate(actions):
+        output = ""
+        if isinstance(action, Upload):
+            files[action.dest] = action.transform(look) if action.dest.endswith(updates.LEFT_ALONE_FILE) else ""
+        elif action.argv[0] == "head":
+            output = files[action.argv[-1]].splitlines()[0]
+        place = {"step": step.id(), "host": "m1", "key": str(key)}
+        lines.append(line("begin", key, action=format_for_journal(action), **place))
+        lines.append(line("end", key, code=0, said=output, **place))
+    header = {"repair": [{"verb": "revert", "target": "namespace/shop"}]}
+    history = RunHistory({}, status=RunStatus.ROLLED_BACK, header=header, lines=lines)
+    return aftercare.list_manual_tasks(history, None)
+
+
+def test_the_result_of_a_rollback_names_an_object_that_was_edited_since():
+    (task,) = roll_back(EDITED)
+    assert task["why"].endswith(": configmap/shop/prices")
+
+
+def test_a_rollback_that_puts_everything_back_leaves_no_task():
+    assert roll_back(BAD) == []
+
+
+def test_the_question_shows_a_single_deletion_in_the_namespace_of_another_team(world):
+    synced = [make_config(name, namespace=f"team-{number}") for number in range(8) for name in ("a", "b")]
+    other = make_config("unwanted", namespace="zoo")
+    world.put(*synced, other)
+    before = mark_revision(world)
+    world.delete(*synced, other)
+    packed = select(world, before, "/registry/", through=mark_revision(world))
+    plan = replace(build_plan("namespace/shop", OLD_DATA), deleted_objects=packed)
+    finding = Revertible().ok("", "", {"about": note_ids.CHANGES, **parcel.read_summary(packed)})
+    stakes = repair_view.summarize_stakes(plan, RunInputs(), procedure_for_plan(plan), [finding], Screen.current())
+    assert "zoo: 1 back" in " ".join(" ".join(stakes.objects).split())
+    assert "+ configmap/zoo/unwanted" in repair_view.format_differences(plan)
 
 
 def test_a_look_that_is_cut_off_is_not_taken_for_deleted_objects():

@@ -11,7 +11,7 @@ CHANGED = {"created": 0, "changed": 1, "deleted": 0}
 DELETED = {"created": 0, "changed": 0, "deleted": 1}
 
 
-def list_revert_commands(namespaces, plan_file="/gone/restore.yaml"):
+def replay_restore(namespaces, plan_file="/gone/restore.yaml"):
     totals = {verb: sum(counts[verb] for counts in namespaces.values()) for verb in CREATED}
     journal = [
         line("run", 0, **{**HEADER, "plan_file": str(plan_file)}),
@@ -19,7 +19,17 @@ def list_revert_commands(namespaces, plan_file="/gone/restore.yaml"):
         line("loss", 2, **totals, namespaces=namespaces, why=""),
         line("state", 3, to="complete", **{"from": "outage"}),
     ]
-    return [row.strip() for row in aftercare.format_loss(replay(journal), None) if "runbook revert" in row]
+    return replay(journal)
+
+
+def list_revert_commands(*arguments):
+    return [row.strip() for row in aftercare.format_loss(replay_restore(*arguments), None) if "runbook revert" in row]
+
+
+def test_programs_get_the_command_with_an_id():
+    (suggestion,) = aftercare.document(replay_restore({"ml": CREATED}), None)["suggestions"]
+    assert suggestion["id"] == "revert-lost-work"
+    assert [suggestion["command"]] == list_revert_commands({"ml": CREATED})
 
 
 @pytest.mark.parametrize(

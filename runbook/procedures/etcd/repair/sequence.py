@@ -134,7 +134,7 @@ class VerifyRepair(VerifyCluster, id="VerifyRepair"):
 
 
 class CheckUndelete(CheckEverything, id="CheckUndelete"):
-    """Check that the API server can take the deleted objects, before anything is changed."""
+    """Check that the API server can take the objects, before anything is changed."""
 
     @property
     def checks(self) -> CheckList:

@@ -87,19 +87,19 @@ def _apply_changes(
 
 
 class StageObjects(RepairStep, id="StageObjects"):
-    """Copy the deleted objects into the run's directory, which only root can read."""
+    """Copy the objects into the run's directory, which only root can read."""
 
     phase = Phase.PREPARE
     effects = (Effect.STAGES_OBJECTS,)
-    label = "Copy the deleted objects to {it}"
+    label = "Copy the objects to {it}"
     changes_short = "a file in run's directory"
-    state_when_done = f"the deleted objects are in the run's directory, as {parcel.FILE}"
+    state_when_done = f"the objects are in the run's directory, as {parcel.FILE}"
 
     def do(self, target: Target) -> Sequence[Action]:
         upload = Upload(
             path_in_run_dir(target, parcel.FILE),
             "",
-            "the deleted objects",
+            "the objects",
             timeout=target.plan.timeouts.restore,
             secret=True,
         )
@@ -269,15 +269,20 @@ class UpdateObjects(RepairStep, id="UpdateObjects"):
         return _probe_parcel(target)
 
     def undo(self, target: Target) -> Sequence[Action]:
-        attempt = _update_again(target, parcel.PUT_BACK, partial(updates.format_undo_work, names_conflicts=False))
-        work_list, update = _update_again(
-            target, parcel.PUT_BACK, partial(updates.format_undo_work, names_conflicts=True)
+        attempt = _update_again(target, parcel.PUT_BACK, updates.format_undo_work)
+        left_alone = Upload(
+            path_in_run_dir(target, updates.LEFT_ALONE_FILE),
+            "",
+            "the list of objects that have changed since the revert",
+            source_command=cluster_objects.look_at_updates(target, parcel.PUT_BACK),
+            transform=updates.format_left_alone,
         )
         return [
             *attempt,
             *attempt,
-            work_list,
-            replace(update, optional=True),  # it fails in order to name the conflicts, and `undone` judges the rest
+            *attempt,
+            left_alone,
+            Command(("head", "-n", "1", "--", left_alone.dest)),
             *_apply_changes(target, Purpose.MANAGERS, managers.undo_changes, optional=True),
             Command(("rm", "-f", "--", self.marker_path(target))),
         ]
