@@ -62,7 +62,9 @@ def with_unknown_answers(
         refusals = [finding for finding in findings if _refuses_host(finding, unknown.host)]
         if not refusals:
             findings = [finding for finding in findings if not finding.is_bare_pass([unknown.host])]
-            findings.append(report_unknown(check, plan, inputs, unknown))
+            report = report_unknown(check, plan, inputs, unknown)
+            if report not in findings:  # the check may have reported it already
+                findings.append(report)
         elif unknown.has_timed_out and not any(finding.has_mark(UNKNOWN_ANSWER) for finding in refusals):
             first = refusals[0]
             advice = f"{first.do}; if the host is only slow, {_advise_more_time(plan)}"

@@ -44,8 +44,9 @@ _OF_ETCDCTL = (
     r"\b(?:etcdserver|auth|mvcc): ",
     "unknown (?:shorthand )?(?:flag|command)",
     "conflicting environment variable",
+    "Incorrect Usage|flag provided but not defined",  # etcdctl 3.3, whose default is the API v2
 )
-"""The last two say that this etcdctl cannot ask at all. The checks of the tools report that."""
+"""The last three say that this etcdctl cannot ask at all. The checks of the tools report that."""
 
 
 def _match_any(*errors: str) -> re.Pattern[str]:

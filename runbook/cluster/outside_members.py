@@ -325,7 +325,7 @@ class _Replies:
     open_ports: set[Address] = field(default_factory=set)
     host_addresses: set[str] = field(default_factory=set)
     unfinished: UnknownAnswer | None = None
-    """The first question that failed or timed out, or gave an unrecognised result."""
+    """The first question that failed or timed out, or else the first that gave an unrecognised result."""
 
 
 def find_unrecognised_errors(answer: Result) -> list[Result]:
@@ -347,7 +347,9 @@ def _parse_replies(asking_host: str, results: Sequence[Result]) -> _Replies:
     statuses, ports_answer, lists = results
     failures = [result for result in results if not result.ok]
     failures += find_unrecognised_errors(statuses) + find_unrecognised_errors(lists)
-    replies.unfinished = UnknownAnswer(asking_host, failures[0]) if failures else None
+    if failures:
+        gravest = min(failures, key=lambda failure: failure.is_unrecognised)
+        replies.unfinished = UnknownAnswer(asking_host, gravest)
     for line in statuses.out.splitlines():
         url, _, text = line.partition(" ")
         with contextlib.suppress(ParseError):

@@ -54,7 +54,7 @@ YES_OR_NO = KnownAnswers((1, 3))
 """The exit code 1 means no. A script ends with 3 if the thing that it should read is missing or unreadable."""
 THERE_OR_NOT = KnownAnswers((3,))
 """For a script that ends with 1 only if something has gone wrong."""
-MISSING_FILE = KnownAnswers((1, 2))
-"""For a program such as sed, which ends with 2 if its file is missing."""
+MISSING_FILE = KnownAnswers((2,), re.compile("No such file"))
+"""For sed, which ends with 2 if its file is missing. BusyBox's sed ends with 1, as for any other error."""
 ANY_EXIT_CODE = KnownAnswers(tuple(range(1, LAST_OWN_EXIT_CODE + 1)))
 """For a trial of a program or of a file, in which any failure is the finding."""

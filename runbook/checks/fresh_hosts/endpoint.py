@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from runbook.base.text import listed, printable
 from runbook.checks.facts.host import bundled_control_plane
-from runbook.checks.fresh_hosts.machines import ABSENT_PATHS_SCRIPT
+from runbook.checks.fresh_hosts.machines import absent_paths_question
 from runbook.checks.scripts import shell
 from runbook.cluster.outside_members import addresses_of
 from runbook.cluster.ports import CONNECT_TIMEOUT, REACH_SCRIPT
@@ -50,7 +50,7 @@ class EndpointServed(Check, id="EndpointServed"):
         host, port = _endpoint_address(target.plan)
         connect = replace(read_only_script(REACH_SCRIPT, str(CONNECT_TIMEOUT), host, str(port)), parallel=True)
         plane = bundled_control_plane(target.plan)
-        absent = read_only_script(ABSENT_PATHS_SCRIPT, *map(_interface_path, plane.interfaces if plane else ()))
+        absent = absent_paths_question(map(_interface_path, plane.interfaces if plane else ()))
         return [read_only_script(RESOLVE_SCRIPT, host), connect, absent] if is_node(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:

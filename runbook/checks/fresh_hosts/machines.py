@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from runbook.base.text import listed, printable
@@ -17,6 +17,7 @@ from runbook.cluster import ports, tools
 from runbook.hosts.commands import is_node, read_only_command, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered, plan_hosts
 from runbook.model.finding import Finding
+from runbook.model.known_answers import ONLY_SUCCESS
 from runbook.model.plan import Node, Plan
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -32,6 +33,11 @@ _PROVIDE_RESOLV_CONF = (
 )
 
 
+def absent_paths_question(paths: Iterable[str]) -> Command:
+    """Return the question that prints those of the paths that the host lacks."""
+    return read_only_script(ABSENT_PATHS_SCRIPT, *paths, answers=ONLY_SUCCESS)
+
+
 class NewMachines(Check, id="NewMachines"):
     """Each host is empty, and has the files that the manifests mount."""
 
@@ -43,12 +49,11 @@ class NewMachines(Check, id="NewMachines"):
         """Ask for the files of a cluster, pods, open ports, and missing volumes."""
         if not is_node(target):
             return ()
-        expected = read_only_script(ABSENT_PATHS_SCRIPT, *_find_expected_paths(target.plan))
         return [
             new_machine.leftovers_question(target),
             new_machine.ready_pods_question(),
-            read_only_command("ss", "-Hltn"),
-            expected,
+            read_only_command("ss", "-Hltn", answers=ONLY_SUCCESS),
+            absent_paths_question(_find_expected_paths(target.plan)),
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -139,7 +144,7 @@ def _ask_new_machine(visit: Visit) -> Collecting[MachineAnswers]:
     answers = yield {
         **newcomers.KUBEADM_QUESTIONS,
         "images": new_machine.images_question(),
-        "missing_resolv_conf": read_only_script(ABSENT_PATHS_SCRIPT, *filter(None, [resolv_conf])),
+        "missing_resolv_conf": absent_paths_question(filter(None, [resolv_conf])),
     }
     return MachineAnswers(**answers)
 

@@ -14,6 +14,7 @@ from runbook.model.check import Answers, Check, hosts_that_answered
 from runbook.model.command_lines import adopt_command_for_lock
 from runbook.model.finding import Finding, Severity
 from runbook.model.host_lock import LockHolder, parse_lock_output
+from runbook.model.known_answers import ONLY_SUCCESS
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import HOST_LOCK_PATH
@@ -95,7 +96,7 @@ class OtherJobs(Check, id="OtherJobs"):
         is_touched = concerns.stopped_services(target.plan, target.node) or concerns.handles_etcd(
             target.plan, target.node
         )
-        return [read_only_script(RUNNING_JOBS_SCRIPT)] if is_touched else ()
+        return [read_only_script(RUNNING_JOBS_SCRIPT, answers=ONLY_SUCCESS)] if is_touched else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Block on a manual restore or an upgrade, and warn of other jobs.

@@ -23,7 +23,7 @@ from runbook.members.recovery import skimming
 from runbook.members.recovery.disks import HostDisk, open_host_disks
 from runbook.model.check import Answers
 from runbook.model.finding import Finding, Rank
-from runbook.model.known_answers import KnownAnswers
+from runbook.model.known_answers import THERE_OR_NOT, KnownAnswers
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
@@ -57,7 +57,7 @@ def _keeps_log(visit: Visit) -> bool:
 
 def _read_log_head(visit: Visit) -> Collecting[_LogHead]:
     question = remote_reader.command(remote_reader.LIST_SCRIPT, repair_files.wal_directory(visit.target.node))
-    listing = (yield {"listing": question})["listing"]
+    listing = (yield {"listing": replace(question, answers=THERE_OR_NOT)})["listing"]
     files = remote_reader.parse_sizes(listing, "") if listing.ok else {}
     if not files:
         return _LogHead(failure=listing.tail(1) if has_failed_on_host(listing) else "")

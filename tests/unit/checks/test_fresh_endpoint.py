@@ -10,6 +10,7 @@ import pytest
 from runbook.checks.fresh_hosts.endpoint import EndpointServed
 from runbook.model.plan import FreshHosts
 from runbook.model.step import Result, Target
+from runbook.model.unknown_answer import mark_if_unrecognised
 from runbook.supervisors.kubeadm import control_plane
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS
 from tests.support.stored_bundles import bundle
@@ -87,3 +88,9 @@ def test_a_missing_interface_blocks_if_nothing_else_serves_the_endpoint(knock, w
     answers = {name: answer_as_host(knock, has_interface=name in with_interface) for name in ("m1", "m2")}
     found = EndpointServed().judge(plan_with_kube_vip(env=ENS192), RUN_INPUTS, answers)
     assert {finding.host: finding.severity for finding in found} == severities
+
+
+def test_a_failed_search_for_interfaces_is_no_answer() -> None:
+    plan = plan_with_kube_vip(env=ENS192)
+    *_, question = EndpointServed().host_commands(Target(plan, RUN_INPUTS, plan.nodes[0]))
+    assert mark_if_unrecognised(question, Result(1)).is_unrecognised

@@ -62,7 +62,9 @@ class Trial:
     def answer(self, target, command):
         if self.host not in (target.name, EVERY_HOST) or self.question not in ("", name_of(command)):
             return None
-        return FAILURES[self.failure]
+        failure = FAILURES[self.failure]
+        is_plain_no = plain_argv(command)[0] == "test" and failure.code == 1  # for an error, `test` ends with 2
+        return None if is_plain_no else failure
 
 
 def name_of(command):

@@ -6,13 +6,14 @@ from dataclasses import replace
 import pytest
 
 from runbook.checks.preflight.host_locks import RUNNING_JOBS_SCRIPT
+from runbook.checks.preflight.newest_data import ca_question
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.unknown_answers import report_unknown
 from runbook.cluster import member_database, outside_members
 from runbook.guidance.ignored_checks import why_not_ignorable
 from runbook.model.finding import UNKNOWN_ANSWER
 from runbook.model.generation import OLD_DATA, Generation
-from runbook.model.step import Result
+from runbook.model.step import Result, Target
 from runbook.model.unknown_answer import UnknownAnswer
 from runbook.planfile.builder import naming_timeout_option
 from tests.support.check_cases import command_names
@@ -162,3 +163,37 @@ def test_no_guard_refuses_a_dead_cluster(failure):
         return failure if plain_argv(command)[0] in ("etcdctl", "kubectl") else result
 
     assert not [finding for finding in findings(fail_clients) if finding.has_mark(UNKNOWN_ANSWER)]
+
+
+@pytest.mark.parametrize("code", [1, 42])
+def test_an_unrecognised_result_of_the_search_for_jobs_is_reported_once_and_can_be_ignored(code):
+    (finding,) = blocking(findings(change_answer(RUNNING_JOBS_SCRIPT, fixed_answer(code=code, err="odd"), on="m2")))
+    assert finding.is_ignorable
+
+
+def test_an_unrecognised_result_does_not_hide_a_timeout_of_the_search_for_peers():
+    odd = change_answer(outside_members.ASK_SCRIPT, fixed_answer(code=42), on="")
+    slow = change_answer(outside_members.LISTS_SCRIPT, TIMES_OUT, on="")
+    found = findings(ALL_KNOW_M4, odd, slow, inputs=RUN_INPUTS.ignoring(["peers"]))
+    assert blocking(of_peers(found))
+
+
+@pytest.mark.parametrize(
+    ("result", "is_answer"),
+    [
+        pytest.param(Result(2, err="sed: can't read ca.crt: No such file or directory"), True, id="missing"),
+        pytest.param(Result(1, err="sed: ca.crt: No such file or directory"), True, id="missing, with BusyBox"),
+        pytest.param(Result(1, err="sed: memory exhausted"), False, id="no memory"),
+    ],
+)
+def test_only_a_missing_file_shows_that_a_host_has_no_ca(result, is_answer):
+    question = ca_question(Target(PLAN, RUN_INPUTS, PLAN.nodes[0]))
+    assert question.answers.include(result.code, result.err) is is_answer
+
+
+def test_an_etcdctl_that_is_too_old_is_left_to_the_checks_of_the_tools():
+    def fail_etcdctl(_, command, result):
+        too_old = Result(1, "Incorrect Usage.\n", "flag provided but not defined: -cacert")
+        return too_old if plain_argv(command)[0] == "etcdctl" else result
+
+    assert not [finding for finding in findings(fail_etcdctl) if finding.has_mark(UNKNOWN_ANSWER)]
