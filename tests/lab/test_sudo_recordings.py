@@ -128,6 +128,7 @@ def test_a_plain_store_on_a_host_leaves_no_secret_in_the_recordings(make_site):
     site.init_backup()
     plan = yaml.safe_load((site.responder.home / "backup.yaml").read_text())
     spec = {key: plan["spec"][key] for key in ("nodes", "ssh")} | {"store": {"url": "host://m1/var/backups/etcd"}}
+    spec["compress"] = False  # so that grep can find the Secret in the store
     (site.responder.home / "plain.yaml").write_text(yaml.safe_dump(plan | {"spec": spec}))
     sh(site.responder.lab, "m1", "mkdir -p /var/backups/etcd")
     site.type("snapshot", "save", "plain.yaml")
