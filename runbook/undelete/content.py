@@ -18,6 +18,7 @@ from runbook.undelete.volumes import RETAIN
 
 POLICY = ("spec", "persistentVolumeReclaimPolicy")
 DELETE = "Delete"
+_ERASING_POLICIES = (DELETE, "Recycle")
 _REPLICAS = ("spec", "replicas")
 _WHEN_SCALED = ("spec", "persistentVolumeClaimRetentionPolicy", "whenScaled")
 _FOREIGN_ANNOTATIONS = (*CONTROLLER_ANNOTATIONS, "runbook/")
@@ -80,9 +81,10 @@ def build_request(wanted: Json, live: Json) -> Json:
 
 
 def would_set_delete_policy(wanted: Json, live: Json) -> bool:
-    """Return True for a volume that had the reclaim policy Delete, and has another one now."""
+    """Return True for a volume that had a reclaim policy that erases it, and has another one now."""
     is_volume = _built_in_kind(kind_with_group(wanted)) == "persistentvolumes"
-    return is_volume and field_at(wanted, POLICY) == DELETE and field_at(live, POLICY) != DELETE
+    policy = field_at(wanted, POLICY)
+    return is_volume and policy in _ERASING_POLICIES and field_at(live, POLICY) != policy
 
 
 def would_delete_claims(wanted: Json, live: Json) -> bool:
@@ -93,8 +95,8 @@ def would_delete_claims(wanted: Json, live: Json) -> bool:
 
 
 def retain_volume(volume: Json) -> None:
-    """Change the reclaim policy Delete to Retain, in place."""
-    if field_at(volume, POLICY) == DELETE:
+    """Change a reclaim policy that erases the volume to Retain, in place."""
+    if field_at(volume, POLICY) in _ERASING_POLICIES:
         _set_field(volume, POLICY, RETAIN)
 
 

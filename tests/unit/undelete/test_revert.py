@@ -311,8 +311,9 @@ def test_a_request_keeps_what_the_cluster_has_written_and_drops_what_the_mistake
     }
 
 
-def test_a_request_never_sets_the_policy_delete():
-    assert build_request(make_volume("Delete"), make_volume("Retain"))["spec"] == make_volume("Retain")["spec"]
+@pytest.mark.parametrize("policy", ["Delete", "Recycle"])
+def test_a_request_never_sets_a_policy_that_erases_the_volume(policy):
+    assert build_request(make_volume(policy), make_volume("Retain"))["spec"] == make_volume("Retain")["spec"]
 
 
 def test_an_empty_selector_is_content():
