@@ -45,7 +45,8 @@ class FoldedBurst:
     def format_advice(self, revert_options: Sequence[str]) -> list[str]:
         """Return the command that reverts this burst. ``revert_options`` name the cluster, and any namespace."""
         burst = self.burst
-        if not self.is_current:
+        only_creates = all(change.verb == "create" for change in burst.changes)  # a revert deletes nothing
+        if only_creates or not self.is_current:
             return []
         if not (burst.before and burst.through):
             advice = (

@@ -99,6 +99,10 @@ def test_a_burst_from_before_a_restore_has_no_command():
     assert "burst" in row
 
 
+def test_a_burst_that_only_creates_has_no_command():
+    assert list_ranges(show(sync(verb="create"))) == []
+
+
 def delete_namespace():
     contents = sync("old", 30, "", verb="delete")
     return [change("namespaces/old", verb="terminate"), *contents, change("namespaces/old", verb="delete")]
