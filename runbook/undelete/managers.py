@@ -19,6 +19,7 @@ from runbook.undelete.parcel import compact_json
 RUNBOOK_MANAGER = "runbook"
 _RUN_MANAGERS = ((RUNBOOK_MANAGER, "Update"), ("kubectl", "Update"))
 """`kubectl apply set-last-applied` takes no name."""
+_KUBERNETES_MANAGERS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet")
 _RARE_BELOW = 10
 """Below so many objects of one shape, the start of kubectl costs more than reading them."""
 _BATCH_SIZE = 200
@@ -34,6 +35,19 @@ def managers_of(body: Json) -> list[Json]:
 def is_pending(body: Json) -> bool:
     """Return True if runbook manages fields of an object."""
     return any(entry.get("manager") == RUNBOOK_MANAGER for entry in managers_of(body))
+
+
+def is_edited_by_others(live: LiveObject) -> bool:
+    """Return True if somebody has written an object's content since a run has created it.
+
+    The API server gives a manager a time whenever that manager changes a field. The restored managers have none.
+    """
+    for entry in live.get("metadata.managedFields") or ():
+        is_own = (entry.get("manager"), entry.get("operation")) in _RUN_MANAGERS and not entry.get("subresource")
+        is_automatic = entry.get("manager") in _KUBERNETES_MANAGERS or set(entry.get("fieldsV1", ())) == {"f:status"}
+        if entry.get("time") and not (is_own or is_automatic or entry.get("subresource") == "status"):
+            return True
+    return False
 
 
 def restore_changes(view: ClusterObjects) -> Iterator[work.ScriptChange]:

@@ -125,7 +125,8 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
             below = [Scope(ALL, namespace)]
             if kind == NAMESPACE:
                 below = [Scope(ALL, item.id.name), Scope(LEASE, item.id.name, in_full=True), Scope(ALL, optional=True)]
-            return [object_scope, *below, Scope(VOLUME, in_full=True)]
+            with_managers = object_scope._replace(managers=not (object_scope.in_full or item.part))
+            return [with_managers, *below, Scope(VOLUME, in_full=True)]
         case Purpose.UPDATED:
             return []
         case _:

@@ -10,6 +10,7 @@ from runbook.base.untrusted import ParseError
 from runbook.etcd_files.objects.controlled import is_made_by
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
 from runbook.undelete.item import LEASE, NAMESPACE, SERVICE, SERVICE_ACCOUNT, VOLUME, ObjectId, list_briefly
+from runbook.undelete.managers import is_edited_by_others
 from runbook.undelete.parcel import compact_json
 from runbook.undelete.volumes import POLICY, RETAIN
 from runbook.undelete.work import ScriptChange
@@ -43,6 +44,9 @@ def describe_objection(view: ClusterObjects) -> str:
         live.id for live in doomed.values() if live.uid not in created_uids and not _is_derived(view, live, doomed)
     ]:
         objections.append(f"delete what this run has not created: {list_briefly(others)}")
+    if edited := [live.id for live in _find_edited(view)]:
+        do = "delete them yourself if nobody needs those changes"
+        objections.append(f"delete objects that somebody has changed since: {list_briefly(edited)} ({do})")
     if finalizers := [
         f"{name} of {live.id}"
         for live in doomed.values()
@@ -56,6 +60,14 @@ def describe_objection(view: ClusterObjects) -> str:
             f"leave objects that this run may have created, but has no record of: {list_briefly(unrecorded)} ({do})"
         )
     return f"the undo would {'; and '.join(objections)}" if objections else ""
+
+
+def _find_edited(view: ClusterObjects) -> Iterator[LiveObject]:
+    """Yield this run's objects that have somebody's later work. A controller's parts, such as pods, have none."""
+    for item in view.items:
+        live = view.find_created(item)
+        if live and not item.part and view.find_lasting(live.id) and is_edited_by_others(live):
+            yield live
 
 
 def _find_unrecorded(view: ClusterObjects) -> Iterator[LiveObject]:

@@ -104,6 +104,19 @@ def test_a_bad_sync_is_reverted_and_later_work_is_kept(responder: Responder, tea
     assert not list((responder.home / "state/deleted").glob("*.sealed"))
 
 
+def test_a_rollback_does_not_delete_a_created_object_that_somebody_has_edited(responder: Responder, team: Team) -> None:
+    before = read_revision(responder)
+    team("delete", "configmap", EDITED, "object-11")
+    revert(responder, "-n", team.name, "--to", before, "--yes")
+    team.edit(EDITED, "after the revert")
+    responder.runbook("rollback", code=None)
+    assert team.get(f"configmap/{EDITED}")["data"]["edited"] == "after the revert"
+
+    team("delete", "configmap", EDITED)
+    run(responder, "rollback")
+    assert not team.get("configmap/object-11")
+
+
 def test_apply_still_manages_the_objects_after_a_revert(responder: Responder, team: Team) -> None:
     team.sync("good", with_extras=True)
     before = read_revision(responder)

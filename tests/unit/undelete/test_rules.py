@@ -155,6 +155,25 @@ def test_the_undo_spares_orphans_that_the_new_owner_has_adopted(made_at, refused
     assert bool(undoing.describe_objection(seen(pack_parcel(WEB), pod, own=[web]))) == refused
 
 
+@pytest.mark.parametrize(
+    ("entry", "refused"),
+    [
+        pytest.param({"manager": "kubectl-edit"}, True, id="an edit"),
+        pytest.param({"manager": "kubectl", "subresource": "scale"}, True, id="kubectl scale"),
+        pytest.param({"manager": "helm", "time": None}, False, id="a restored manager"),
+        pytest.param({"manager": "runbook"}, False, id="the run itself"),
+        pytest.param({"manager": "kube-controller-manager"}, False, id="Kubernetes itself"),
+        pytest.param({"manager": "operator", "subresource": "status"}, False, id="a new status"),
+    ],
+)
+def test_the_undo_spares_its_own_object_if_somebody_has_edited_it(entry, refused):
+    entry = {"operation": "Update", "time": "2026-04-09T14:00:00Z", "fieldsV1": {"f:spec": {}}} | entry
+    view = seen(pack_parcel(WEB), own=[make_object("Deployment", "web")])
+    (web,) = undoing.remaining(view)
+    web.body["metadata"]["managedFields"] = [entry]
+    assert bool(undoing.describe_objection(view)) == refused
+
+
 def test_only_own_objects_are_linked_and_only_to_owners_that_stay():
     made, secret, new = (
         pack_parcel(BOOK, make_object("Secret", "db", owner=BOOK)),
