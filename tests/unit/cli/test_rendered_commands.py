@@ -83,4 +83,6 @@ def test_the_commands_in_the_systemd_services_have_the_expected_arguments(drills
     plan = make_backup_plan(drills.home, follow={"every": "5s"})
     rendered = "".join(units(plan, Path("/bin/runbook")).values())
     assert of_units(rendered) == [("save", str(plan.file)), ("follow", str(plan.file))]
-    assert of_units(drills.type("drill", "schedule", drills.plan(), "--systemd")) == [("run", str(drills.plan()))]
+    drill_units = drills.type("drill", "schedule", drills.plan(), "--systemd")
+    is_scheduled = "True"
+    assert of_units(drill_units) == [("run", str(drills.plan()), is_scheduled)]

@@ -393,7 +393,7 @@ SAFE = {
 }
 FREE = {"line", "title", "shell", "snapshot-url", "local-path", "local-path-or-empty", "store-url", "recipient"}
 FREE |= {"local-directory-or-empty"}
-FREE |= {"source-or-empty", "deleted-object", "time-or-empty", "reason"}
+FREE |= {"source-or-empty", "deleted-object", "time-or-empty", "moment-or-empty", "reason"}
 SEVERAL_LINES = {"shell", "shell-or-empty", "text-or-empty"}
 FREE |= SEVERAL_LINES
 GOOD = ["m1", "prod-eu1", "https://10.0.0.1:2380", "https://[fd00::1]:2380", "/var/lib/etcd", "root:root", "keep",

@@ -37,7 +37,9 @@ def looked(daemon_sets=(), deployments=(), addresses=("10.0.1.10",), failing=())
 
     def change(n, command, healthy):
         asked = command.unmasked_argv()[-1]
-        return healthy if asked not in answers else Result(1) if n.name in failing else Result(0, answers[asked])
+        if asked not in answers:
+            return healthy
+        return Result(1, err="connect: connection refused") if n.name in failing else Result(0, answers[asked])
 
     (finding,) = [one for one in findings(change, group="verify") if one.check == WorkByHand.id()]
     return finding

@@ -47,7 +47,8 @@ def changed(value: Any) -> Iterator[tuple[str, Any]]:
             if not field.compare:  # where the plan came from, and which keys it leaves out
                 continue
             if isinstance(value, Snapshot):
-                if field.name in ("name", "trouble", "recovery_report", "bundle", "by_date", "stamp"):  # from fetching
+                from_fetching = ("name", "trouble", "base_copy", "recovery_report", "bundle", "by_date", "stamp")
+                if field.name in from_fetching:
                     continue
                 typed = {"recovery": Recovery("m1"), "base": value, "literal": replace(value, source="/other")}
                 if field.name in typed:
