@@ -147,6 +147,11 @@ KUBE_VIP = """
 ip address add "$address/32" dev "$vip_interface"
 exec sleep 1000
 """
+USE_THE_VIRTUAL_IP = """
+sed -i -e 's|server: https://.*|server: https://10.0.1.100:6443|' -e 's|IP:10.96.0.1|&,IP:10.0.1.100|' \
+  /usr/local/bin/kubeadm
+"""
+"""The lab's kubeadm ignores controlPlaneEndpoint. The real one writes it into the kubeconfigs and the certificate."""
 
 
 def test_a_missing_interface_of_kube_vip_blocks_and_the_halt_shows_its_log(responder: BackupResponder) -> None:
@@ -156,6 +161,7 @@ def test_a_missing_interface_of_kube_vip_blocks_and_the_halt_shows_its_log(respo
     on(responder, f"printf %s {shlex.quote(kube_vip)} > {manifest}; rm -f {FIFTH}")
     responder.save()
     on(responder, "kubeadm reset --force")
+    on(responder, USE_THE_VIRTUAL_IP)
     plan = init(responder, count=1)["plan"]
     plan["spec"]["restore"]["freshHosts"]["endpoint"] = "10.0.1.100:6443"
     plan["spec"]["timeouts"] = {"apiServer": "30s"}
@@ -165,7 +171,8 @@ def test_a_missing_interface_of_kube_vip_blocks_and_the_halt_shows_its_log(respo
 
     said = responder.runbook("run", responder.plan, "--yes", "--ignore-check", "endpoint-served", code=4).stderr
     assert "ens192 is not valid interface" in " ".join(said.split())
-    responder.lab.exec("m1", ["sed", "-i", "s/ens192/eth0/", manifest], check=True)
+    assert "restart the kubelet" in " ".join(said.split())
+    responder.lab.exec("m1", ["sh", "-c", f"sed -i s/ens192/eth0/ {manifest} && systemctl restart kubelet"], check=True)
     responder.runbook("resume")
 
 

@@ -118,12 +118,15 @@ class EndpointServed(Check, id="EndpointServed"):
 
 
 def _describe_missing_interface(plane: ControlPlane, interface: str) -> tuple[str, str]:
-    """Return what it means that a host lacks this network interface, and what to do about it."""
+    """Return what it means that a host lacks this network interface, and what to do about it.
+
+    A kubelet that has never reached an API server does not replace a static pod until it is restarted.
+    """
     manifest = f"{plane.bundle.manifests}/{plane.bundle.pod_name(plane.interfaces[interface])}.yaml"
     saw = f"kube-vip needs the network interface {interface}, which the host does not have, so kube-vip would exit"
     do = (
         f"rename the host's interface to {interface}; or run the plan anyway, and when the run has halted or ended, "
-        f"write the right name into {manifest} on the host"
+        f"write the right name into {manifest} on the host, and restart the kubelet"
     )
     return printable(saw), printable(do)
 

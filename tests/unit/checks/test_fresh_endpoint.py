@@ -94,3 +94,9 @@ def test_a_failed_search_for_interfaces_is_no_answer() -> None:
     plan = plan_with_kube_vip(env=ENS192)
     *_, question = EndpointServed().host_commands(Target(plan, RUN_INPUTS, plan.nodes[0]))
     assert mark_if_unrecognised(question, Result(1)).is_unrecognised
+
+
+def test_the_advice_for_a_missing_interface_ends_with_a_restart_of_the_kubelet() -> None:
+    answers = {"m1": answer_as_host(SILENT, has_interface=False)}
+    (finding,) = EndpointServed().judge(plan_with_kube_vip(env=ENS192), RUN_INPUTS, answers)
+    assert finding.do.endswith("restart the kubelet")

@@ -256,7 +256,7 @@ class RegisterNodes(_MarkerStep, id="RegisterNodes"):
         query = clients.kubectl_at_endpoint(target, "get", "--raw", "/readyz")
         advice = "point that address to the new machines"
         if new_machine.other_pods(target.plan):
-            advice = f"correct the static pod that should serve that address, or {advice}"
+            advice = f"correct the static pod that should serve that address and restart the kubelet, or {advice}"
         failure_text = f"no API server answers at {endpoint}; {advice}"
         endpoint_probe = probe(
             f"an {API_SERVER} answers at {endpoint}",
