@@ -44,6 +44,8 @@ class RecoveryWindow:
 
     period: Period | None = None
     obstacle: str = ""
+    unsigned_advice: str = ""
+    """If the ``obstacle`` is a missing signature: the sources that a restore can still take."""
     source: str = ""
     """The file that has the newest data, or whose log has it."""
     snapshot: Sidecar | None = None
@@ -139,7 +141,7 @@ def _choose_own_data(
         point = restorable.choose_latest(store, contents, argument.cluster, read_back, forks)
         require_no_newer_unsigned(point.base, contents, files)
     except Unsigned as error:
-        return RecoveryWindow(obstacle=error.what)
+        return RecoveryWindow(obstacle=error.what, unsigned_advice=error.do)
     except AllGivenUp as error:
         return RecoveryWindow(obstacle=str(error))
     except StoreTrouble as error:

@@ -54,6 +54,8 @@ def build_rows(window: RecoveryWindow, drill: LastDrill | None, now: datetime) -
         yield "Restorable", f"{moments} (unchecked)" if window.is_unchecked else moments
         yield "Newest data", "\n".join(_describe_newest(window, window.period.end, now))
         yield "Log", "\n".join(_describe_log(window))
+    elif window.unsigned_advice:
+        yield "Restorable", f"not with ?latest: {window.obstacle}\n{window.unsigned_advice}"
     elif window.snapshot or window.is_unchecked:
         yield "Restorable", f"unknown: {window.obstacle}"
     else:
@@ -159,6 +161,12 @@ def find_refusal(
     if window.has_later_format:
         meaning = f"this release cannot tell how old the data is: {formats.UPGRADE}"
         return Refused(window.log_fault, reference="later-release", facts=facts, meaning=meaning)
+    if window.unsigned_advice:
+        meaning = (
+            "a restore with ?latest is refused until the store has newer signed data. Find out who wrote that file, "
+            f"and check spec.sign in the backup plan. If you must restore now, {window.unsigned_advice}"
+        )
+        return Refused(window.obstacle, reference="snapshot-not-signed", facts=facts, meaning=meaning, next=(save,))
     if excess := _describe_excess_age(window, max_age, now):
         message, meaning = excess
         return Refused(message, reference="backup-too-old", facts=facts, meaning=meaning, next=(save,))

@@ -21,7 +21,7 @@ from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.known_answers import MISSING_FILE
 from runbook.model.plan import Plan
 from runbook.model.recovery_report import RecoveryReport
-from runbook.model.snapshot_url import parse_reference
+from runbook.model.snapshot_url import parse_reference, split_off_unsigned
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.unknown_answer import OWN_QUESTION
 from runbook.sources.foreign.belonging import UNPROVEN, find_objection, is_certain
@@ -45,15 +45,23 @@ class SnapshotChoice(Check, id="SnapshotChoice"):
     def applies(self, plan: Plan) -> bool:
         """Apply to a snapshot from a store, or to one that was built on it and has something to report."""
         snapshot = plan.as_restore.snapshot
-        return snapshot.store is not None or bool(snapshot.by_date or snapshot.warnings)
+        return snapshot.store is not None or bool(snapshot.by_date or snapshot.warnings) or _waives_signature(plan)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Report what was found when the snapshot was selected, so that it stands before the question."""
+        if _waives_signature(plan):
+            saw = "the signature is waived: --snapshot has unsigned=accept, so the data may be forged"
+            yield self.warns("", saw, "go on only if you know who has stored this data", {"id": "signature-waived"})
         for warning in plan.as_restore.snapshot.warnings:
             data = {"id": warning.id, "empty": warning.is_about_empty_data}
             yield self.warns("", warning.saw, warning.do, data, rank=rank_source_warning(data))
         if plan.as_restore.snapshot.is_fetched and not plan.as_restore.snapshot.warnings:
             yield self.ok("", plan.as_restore.snapshot.by_date or plan.as_restore.snapshot.display_name)
+
+
+def _waives_signature(plan: Plan) -> bool:
+    _, accepts_unsigned = split_off_unsigned(plan.snapshot_option)
+    return accepts_unsigned
 
 
 class SourceOld(ContentCheck, id="SourceOld"):

@@ -104,6 +104,8 @@ def find_revision(
         revision, precision = _find_revision_after_time(window, until), f"the first Lease renewal after {until}"
     elif until:
         revision, precision = _find_revision_before_time(window, until, report)
+    elif recovery.base and window.first == window.last:
+        revision, precision = window.last, "the state of the snapshot itself"
     else:
         revision, precision = window.last, "the end of the log"
     if not window.first <= revision <= window.last:

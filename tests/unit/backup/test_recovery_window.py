@@ -318,7 +318,7 @@ def test_another_tools_file_counts_and_is_named_as_unchecked(history, monkeypatc
     put_file(history, "etcd-{}.db", 1, snapshot(keyspace(objects)))
     assert judge(history, "2h") == ""
     assert "another tool's files are unchecked" in history.list(history.plan()).stdout
-    assert judge(history, "2h", history.plan(**history.signed)) == "backup-too-old"
+    assert judge(history, "2h", history.plan(**history.signed)) == "snapshot-not-signed"
 
 
 @pytest.mark.parametrize(

@@ -12,18 +12,26 @@ import pytest
 from runbook.backup.follow.chain import Chain
 from runbook.backup.follow.follower import Follower
 from runbook.base.errors import Refused, UsageError
+from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.members.followed import segment
 from runbook.model.plan import RepairPlan, StoreLocation
+from runbook.model.step import RunInputs
 from runbook.operate.snapshots.readable_copy import StoreAccess, readable_snapshot
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile import snapshot_option
 from runbook.planfile.load import load, load_with_warnings
+from runbook.procedures.replay import replay as replay_journal
 from runbook.sources.copies.given_up import GIVEN_UP
 from runbook.sources.copies.in_store import STRANGE_OWNER
 from runbook.stores.sidecar import segment_name
 from runbook.triage.run import replay
+from runbook.view.preview.closing_rows import list_warnings
+from runbook.view.report import document, markdown
+from tests.support import journal_lines
 from tests.support.backup_plan import make_backup_plan
 from tests.support.forks import make_fork, write_record
+from tests.support.journal_lines import HEADER
+from tests.support.journalled_findings import finding_line
 from tests.support.local_copies import with_copies
 from tests.support.objects import run_command
 from tests.support.shipped_logs import History
@@ -122,6 +130,34 @@ def test_a_name_alone_does_not_lift_the_requirement(history):
     assert follow_refusal(plan, f"{history.shelf.url}/{unsigned.name}") == [unsigned.name]
 
 
+def judge_choice(plan, source):
+    """Return the findings about the choice of `run PLAN --snapshot SOURCE`."""
+    with local_snapshot(load_with_warnings(plan, snapshot=source)[0], f"runbook run {plan}", None) as fetched:
+        return list(SnapshotChoice().judge(fetched, RunInputs(), {})) if SnapshotChoice().applies(fetched) else []
+
+
+@pytest.mark.parametrize("selector", ["latest", "latest=verified"])
+def test_a_waived_signature_is_a_warning_at_the_prompt_and_in_the_report(history, selector):
+    history.save(1, signed=False)
+    findings = judge_choice(history.plan(**history.signed), f"{history.shelf.url}?{selector}&unsigned=accept")
+    (warning,) = list_warnings(findings)
+    assert "the signature is waived" in warning.saw
+    lines = [journal_lines.line("run", 0, **HEADER), finding_line(warning), journal_lines.step(1, "Lock", "ACTING")]
+    assert "the signature is waived" in markdown.render_report(document.gather_contents(lines, replay_journal(lines)))
+
+
+def test_a_signed_source_has_no_warning(history):
+    history.save(1)
+    assert not list_warnings(judge_choice(history.plan(**history.signed), f"{history.shelf.url}?latest=verified"))
+
+
+def test_the_end_of_a_log_is_not_named_if_there_is_no_log(history):
+    history.save(3)
+    with local_snapshot(load(history.plan(**history.signed)), "again", None) as fetched:
+        notes = {note["id"]: note["saw"] for note in fetched.snapshot.recovery_report.notes}
+    assert notes["moment"].endswith("the state of the snapshot itself")
+
+
 def test_a_copy_of_the_store_needs_the_signature_too(history):
     unsigned = history.save(1, signed=False)
     copy = shutil.copytree(history.shelf.path, history.home / "copy")
@@ -135,9 +171,16 @@ def test_what_is_not_in_a_store_needs_no_signature(history, source):
 
 
 def test_the_daily_job_fails_while_a_restore_would_be_refused(history):
-    history.save(0.2)
-    history.save(0.1, signed=False)
-    history.list(history.plan(**history.signed), "--max-age=1h", code=3)
+    signed = history.save(0.2)
+    unsigned = history.save(0.1, signed=False)
+    plan = history.plan(**history.signed)
+    refusal = history.json(plan, "--max-age=1h", code=3)
+    assert refusal["reference"] == "snapshot-not-signed"
+    assert unsigned.name in refusal["error"]
+    assert signed.name in refusal["means"]
+    assert "not with ?latest" in history.list(plan).stdout
+    history.save(0, revision=REVISION + 1)
+    history.list(plan, "--max-age=1h")
 
 
 @pytest.mark.parametrize("newest", ["signed snapshot", "unsigned snapshot", "unsigned segment", "other tool"])
