@@ -57,6 +57,7 @@ from runbook.model.login_options import LoginOptions, as_options, find_plan_node
 from runbook.model.network_address import normalize_host, parse_ip_address
 from runbook.model.plan import Cluster, Node, Plan, Ssh
 from runbook.model.recovery_url import is_salvage
+from runbook.model.snapshot_url import accepting_unsigned
 from runbook.model.step import RunInputs, Target
 from runbook.model.time_limit import COMMAND_TIMEOUT_OPTION, DEFAULT_COMMAND_TIMEOUT, TimeLimit
 from runbook.model.transport import READ_ONLY_CLAIM
@@ -237,10 +238,13 @@ class InitRequest:
         plan = origin.plan
         plan_words = (str(plan.file),) if self.is_for_triage else ("--plan", str(plan.file))
         default_snapshot = origin.backups if self.is_for_triage else ""
+        snapshot = self.snapshot
+        if origin.accepts_unsigned and snapshot == origin.typed_snapshot:  # the waiver is for no other source
+            snapshot = accepting_unsigned(snapshot)
         options = {
             **as_options(origin.typed_login.as_plan_values()),
             **origin.typed_login.command_timeout_option(),
-            "--snapshot": "" if self.snapshot == default_snapshot else self.snapshot,
+            "--snapshot": "" if snapshot == default_snapshot else snapshot,
             "--tools": "" if self.tools == str(plan.tools.upload) else self.tools,
             "-o": str((self.plans if self.is_for_triage else self.out) or ""),
         }

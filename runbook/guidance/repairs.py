@@ -13,7 +13,7 @@ from runbook.guidance.repair_outcome import STILL_DOWN, last_verification, leave
 from runbook.model import check_ids, command_lines, repair_order
 from runbook.model.finding import NOT_BACK
 from runbook.model.reason import LEARNER_DIFFERS
-from runbook.model.repairs import repairs_in_header
+from runbook.model.repairs import Revert, repairs_in_header
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Scope, Step
@@ -262,6 +262,9 @@ def advice_for_repair(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         return report, finish
     if history.status == RunStatus.UNVERIFIED and not history.unapproved_digest:
         accept = NextStep(f"{finish.command} --accept", "closes the run in its current state")
+        resume = NextStep(f"runbook resume {run_id}", "runs the checks again")
+        if all(isinstance(repair, Revert) for repair in history.repairs):  # triage does not look at objects
+            return resume, accept
         triage = _triage_command(history, "shows which problems remain. The hosts are no longer locked")
-        return NextStep(f"runbook resume {run_id}", "runs the checks again"), triage, accept
+        return resume, triage, accept
     return ()

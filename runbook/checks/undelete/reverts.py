@@ -28,7 +28,10 @@ from runbook.undelete.scopes import Purpose
 
 _MAX_NAMES = 2000
 """Of each finding, in the journal."""
-_RESOLVE_CONFLICT = "correct these objects by hand, or revert one by its name and without --through to overwrite it"
+_RESOLVE_CONFLICT = (
+    "correct these objects by hand; to overwrite one instead, close this run, and then revert the object by its name "
+    "and without --through"
+)
 
 
 def _is_asked(target: Target) -> bool:

@@ -41,7 +41,7 @@ def resolve_names(indexes: Sequence[Index]) -> Sequence[Index]:
 
 
 def _not_found_error(missing: Sequence[ObjectName], indexes: Sequence[Index]) -> NotFound:
-    where = " or ".join(index.name for index in indexes)
+    where = " or ".join(dict.fromkeys(index.name for index in indexes))
     hints = {name: _make_hint(name, indexes) for name in missing}
     message = "\n".join(f"{name} is not in {where}{hint}" for name, (hint, _) in hints.items())
     _, nearest = hints[missing[0]]

@@ -101,9 +101,7 @@ class RevertReader:
         notes = [ParcelNote(note_ids.SOURCE, f"the objects as of {description}", names=[entry.target])]
         notes += [ParcelNote(**note) for state in used for note in self._sources.notes_for(state.history)]
         if entry.restored and not entry.through:
-            saw = (
-                "the replaced data also has the mistake that the restore has undone, so the mistake comes back as well"
-            )
+            saw = "if the restore has undone a mistake, the replaced data still has it, so it comes back as well"
             do = "if the mistake concerned these objects, decline, and add --through with the end of the mistake"
             notes.append(ParcelNote(note_ids.MISTAKE_RETURNS, saw, do))
         states = States(

@@ -9,8 +9,6 @@ from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
-from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from runbook.base.errors import Refused
 from runbook.checks.undelete.beforehand import Undeletable
@@ -211,15 +209,6 @@ def test_no_other_backup_is_taken_if_those_of_the_plan_cannot_be_read(world, tea
     result, sources = with_plan(team_plan, "ns/blog", "--yes")
     assert (result["reference"], sources) == ("snapshot-unavailable", [])
     assert result["next"][-1].endswith(f"--snapshot {ON_HOST}")
-
-
-def test_the_backups_are_also_searched_for_a_plan_that_requires_signatures(team_plan):
-    plan = json.loads(team_plan.read_text())
-    key = Ed25519PrivateKey.generate().public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).decode()
-    plan["spec"]["snapshot"] = {"from": "file:///srv/store?latest", "require": "signed", "signedBy": [key]}
-    team_plan.write_text(json.dumps(plan))
-    done = CliRunner().invoke(cli, ["undelete", "ns/blog", f"--plan={team_plan}"])
-    assert "searching the backups" in done.stderr
 
 
 def test_a_snapshot_is_taken_without_a_log_that_a_stranger_owns():

@@ -13,6 +13,7 @@ from runbook.base.layout import Screen
 from runbook.checks.undelete.reverts import Revertible
 from runbook.cli.main import cli
 from runbook.comparison.protection.choice import FORMER_SCHEDULE_TIME
+from runbook.guidance.repairs import advice_for_repair
 from runbook.members.recovery import moment
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
@@ -178,6 +179,7 @@ def test_without_through_the_mistake_comes_back_too_and_a_note_says_so(world, sh
     packed = select(world, OLD_DATA, restored=RESTORED)
     assert list_work(packed)["changed"] == "update"
     assert find_note(packed, note_ids.MISTAKE_RETURNS).do
+    assert find_note(packed, note_ids.MISTAKE_RETURNS).saw.startswith("if the restore has undone a mistake")
 
 
 def test_what_the_restore_has_brought_back_is_not_offered_for_deletion_as_a_part_of_the_mistake(world, shop):
@@ -259,6 +261,19 @@ def test_a_mistyped_name_gets_the_nearest_one(world, shop):
     with pytest.raises(NotFound) as refusal:
         select(world, mark_revision(world), "cm/shop/chnged")
     assert "changed" in refusal.value.nearest[0]
+
+
+def test_a_mistyped_namespace_names_each_source_once(world, shop):
+    with pytest.raises(NotFound) as refusal:
+        select(world, mark_revision(world), "namespace/shpo")
+    assert refusal.value.message.count("etcd's data") == 1
+
+
+def test_after_a_conflict_the_next_steps_have_no_triage():
+    header = {"repair": [{"verb": "revert", "target": "namespace/shop"}]}
+    history = RunHistory({}, status=RunStatus.UNVERIFIED, header=header)
+    commands = [step.command for step in advice_for_repair(history, "RUN")]
+    assert commands == ["runbook resume RUN", "runbook finish RUN --accept"]
 
 
 def test_an_end_before_the_snapshot_is_refused(world, shop):
