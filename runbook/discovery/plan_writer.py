@@ -82,7 +82,8 @@ def _render_cluster(draft: Draft) -> dict[str, Any]:
     token = Commented(draft.token, draft.notes("token"), "the run's id, so that old and new members never mix")
     if draft.bump == Cluster.bump_revision:
         grows = "without bumpRevision, the bump is a billion, or as many billions as the cluster needs"
-        return {"token": token, "markCompacted": Commented(True, [grows, *draft.notes("bump")])}
+        clock = "if no host can tell the run the cluster's last revision, the bump comes from the clock"
+        return {"token": token, "markCompacted": Commented(True, [grows, clock, *draft.notes("bump")])}
     return {"token": token, "bumpRevision": Commented(draft.bump, draft.notes("bump")), "markCompacted": True}
 
 

@@ -20,6 +20,7 @@ from runbook.cluster.tools import ETCD_TOOLS, parse_located, tools_in_directory
 from runbook.discovery.draft import Draft
 from runbook.discovery.surveying import fingerprints_of
 from runbook.model.backup_plan import Backup
+from runbook.model.plan import Cluster
 from runbook.planfile import formats
 from runbook.planfile.load import load_backup
 from runbook.stores import cluster_names
@@ -79,6 +80,9 @@ def choose_bump(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     if reached + draft.bump <= last_revision + BUMP_MARGIN:
         draft.bump = sufficient_bump(last_revision, reached)
     basis = "the running cluster has" if live_revision is not None else "the data of the stopped members has at least"
+    if draft.bump == Cluster.bump_revision:  # the plan leaves it out, so only the run knows the sum
+        draft.note("bump", f"{basis} revision {last_revision}; the restored revision will be higher")
+        return
     what = f"snapshot {reached} + bump = {reached + draft.bump}" if reached else f"{draft.bump} alone"
     draft.note("bump", f"{basis} revision {last_revision}; {what} is higher")
 

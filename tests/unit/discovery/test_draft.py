@@ -75,6 +75,7 @@ def test_a_healthy_cluster_is_written_whole() -> None:
     assert plan.verify.rbac == ("clusterrole/cluster-admin",)
     assert plan.owner == "keep"
     assert plan.cluster.bump_revision == 1_000_000_000
+    assert "the bump comes from the clock" in text
     assert "api.prod:6443" in text
     golden(*having("3.5.24-0", text.splitlines()))
     assert draft_plan(machines, SNAPSHOT).warnings == []
