@@ -64,7 +64,7 @@ def _format_objects(
     rows = [SummaryRow("Not counted", _describe_uncounted(parse_amount(data)))]
     rows += [SummaryRow("Do first", text) for text in advice]
     lines += format_rows(screen, rows, OBJECTS_LABEL_WIDTH)
-    if any(data.get(verb) for verb in VERBS):
+    if lines and any(data.get(verb) for verb in VERBS):  # there are no lines if only Nodes have changed
         lines += _format_diff_command(screen, plan, loss_findings)
     return lines
 

@@ -136,6 +136,13 @@ def test_the_first_count_is_an_estimate_everywhere(plan):
     golden(stated(run(checked(plan, serving(LATE, 40)), None, "verifying")))
 
 
+def test_if_only_nodes_have_changed_no_heading_stands_above_a_lone_command(plan):
+    summary = summarize(compare(served={NODES + b"m1": Stamp(2, 2)}, replaced={NODES + b"m1": Stamp(9, 2)}))
+    figures, *_ = checked(plan, serving(SET_UP, 9))
+    found = [replace(figures, data={**figures.data, **summary, "at_least": False, "why": ""})]
+    assert restore.summarize_stakes(plan, RUN_INPUTS, found, Screen(80, 24)).objects == []
+
+
 def test_changes_to_existing_nodes_are_counted_only_for_programs():
     beating, joined, left, replaced = (NODES + name for name in (b"m1", b"w1", b"w2", b"w3"))
     prices = b"/registry/configmaps/shop/prices"
