@@ -22,8 +22,6 @@ _RUN_MANAGERS = ((RUNBOOK_MANAGER, "Update"), ("kubectl", "Update"))
 _KUBERNETES_MANAGERS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet")
 _RARE_BELOW = 10
 """Below so many objects of one shape, the start of kubectl costs more than reading them."""
-_BATCH_SIZE = 200
-"""So many of those objects then share one call."""
 
 
 def managers_of(body: Json) -> list[Json]:
@@ -61,8 +59,7 @@ def restore_changes(view: ClusterObjects) -> Iterator[work.ScriptChange]:
     rare = [(live, entries) for entries, objects in alike.items() if len(objects) < _RARE_BELOW for live in objects]
     rare = [(live, entries) for live, entries in rare if live.id in quiet]
     done = set()
-    for start in range(0, len(rare) - 1, _BATCH_SIZE):  # kubectl prints no list for a single object
-        batch = rare[start : start + _BATCH_SIZE]
+    for batch in work.split_for_lanes(rare) if len(rare) > 1 else ():  # kubectl prints no list for a single object
         done |= {live.id for live, _ in batch}
         argument = "\x1f".join(f"{live.uid}\x1f{entries}" for live, entries in batch)
         yield work.change("manage", argument, [live for live, _ in batch])

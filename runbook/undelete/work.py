@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
+import math
 import shlex
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from runbook.etcd_files.objects.controlled import has_ended
 from runbook.etcd_files.objects.decoding import Json
@@ -28,7 +29,12 @@ from runbook.undelete.item import (
 from runbook.undelete.parcel import ObjectForm, compact_json
 from runbook.undelete.volumes import VolumeFate
 
-_BATCH_SIZE = 250
+_LANES = 4
+"""``change.sh`` works on so many lines at once."""
+_SMALLEST_SHARE = 100
+"""For fewer objects, the start of another kubectl is not worth its cost."""
+_LARGEST_SHARE = 250
+_Element = TypeVar("_Element")
 
 
 class ScriptChange(NamedTuple):
@@ -38,9 +44,17 @@ class ScriptChange(NamedTuple):
     line: str
 
 
+def split_for_lanes(objects: Sequence[_Element]) -> Iterator[Sequence[_Element]]:
+    """Yield shares of equal size, so that the lanes end together. Each kubectl sends one request at a time."""
+    turns = math.ceil(len(objects) / (_LANES * _LARGEST_SHARE))
+    count = min(turns * _LANES, max(1, len(objects) // _SMALLEST_SHARE))
+    for share in range(count):
+        yield objects[share * len(objects) // count : (share + 1) * len(objects) // count]
+
+
 def patches(objects: Sequence[LiveObject], patch: Json, verb: str = "patch") -> Iterator[ScriptChange]:
     """Yield the changes that give many objects one patch."""
-    return (_patch(objects[start : start + _BATCH_SIZE], patch, verb) for start in range(0, len(objects), _BATCH_SIZE))
+    return (_patch(share, patch, verb) for share in split_for_lanes(objects))
 
 
 def _patch(objects: Sequence[LiveObject], patch: Json, verb: str = "patch") -> ScriptChange:

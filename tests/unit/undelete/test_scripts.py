@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from runbook.undelete import cluster_objects, parcel, rehearsal, undoing
-from runbook.undelete.work import creation_list
+from runbook.undelete.work import creation_list, split_for_lanes
 from tests.support.deleted_shop import SHOP, WEB, item_names, make_object, pack_parcel, seen
 from tests.support.held_back_objects import held_back
 
@@ -177,3 +177,19 @@ def test_the_feed_script_gives_each_object_to_kubectl_once(lanes):
     words = ["sh", "-c", rehearsal.FEED, "x", lanes, "sh", "-c", "cat"]
     printed = subprocess.run(words, input=packed, capture_output=True, check=True).stdout
     assert sorted(printed.decode().split()) == objects
+
+
+@pytest.mark.parametrize(
+    ("count", "sizes"),
+    [
+        pytest.param(0, [], id="no object"),
+        pytest.param(199, [199], id="too few for a second kubectl"),
+        pytest.param(201, [100, 101], id="no single object is left over"),
+        pytest.param(1000, [250] * 4, id="one turn of all lanes"),
+        pytest.param(1600, [200] * 8, id="no lane idles in the second turn"),
+    ],
+)
+def test_the_lanes_get_equal_shares_of_all_objects(count, sizes):
+    shares = list(split_for_lanes(range(count)))
+    assert [len(share) for share in shares] == sizes
+    assert list(itertools.chain(*shares)) == list(range(count))
