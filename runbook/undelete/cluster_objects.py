@@ -141,6 +141,11 @@ def kubectl(target: Target) -> tuple[str, ...]:
     return clients.kubectl_words(target, target.plan.timeouts.command)
 
 
+def kubectl_in_lanes(target: Target) -> tuple[str, ...]:
+    """Return kubectl for a script that runs several at once. Each works serially, so more threads only cost CPU."""
+    return ("env", "GOMAXPROCS=1", *kubectl(target))
+
+
 def look(target: Target, purpose: scopes.Purpose) -> Command:
     """Return the question for a run whose objects are on the host."""
     return _look(target, target.run_dir, purpose, "")

@@ -84,7 +84,8 @@ def build_reading(target: Target, objects: Sequence[str] = ()) -> Command:
 
 def _feed(target: Target, objects: Sequence[str], lanes: int, *words: str) -> Command:
     timeout = target.plan.timeouts.restore
-    command = script(FEED, str(lanes), *cluster_objects.kubectl(target), *words, timeout=timeout, changes=False)
+    kubectl = cluster_objects.kubectl_in_lanes(target)
+    command = script(FEED, str(lanes), *kubectl, *words, timeout=timeout, changes=False)
     packed = gzip.compress("".join(f"{text}\n" for text in objects).encode(), 1, mtime=0)
     return replace(command, large_output=True, secret_output=True, input=packed)
 

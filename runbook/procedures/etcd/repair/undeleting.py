@@ -79,7 +79,7 @@ def _apply_changes(
         script(
             cluster_objects.CHANGE,
             work_list.dest,
-            *cluster_objects.kubectl(target),
+            *cluster_objects.kubectl_in_lanes(target),
             timeout=target.plan.timeouts.restore,
             optional=optional,
         ),
@@ -199,7 +199,7 @@ class CreateBase(RepairStep, id="CreateBase"):
             target.run_dir,
             work_list.dest,
             wait_seconds,
-            *cluster_objects.kubectl(target),
+            *cluster_objects.kubectl_in_lanes(target),
             timeout=target.plan.timeouts.restore,
         )
         return [
@@ -292,7 +292,7 @@ class UpdateObjects(RepairStep, id="UpdateObjects"):
 
 
 def _update(target: Target, tag: str, work_list: str) -> Command:
-    words = (target.run_dir, tag, work_list, *cluster_objects.kubectl(target))
+    words = (target.run_dir, tag, work_list, *cluster_objects.kubectl_in_lanes(target))
     return script(cluster_objects.UPDATE, *words, timeout=target.plan.timeouts.restore)
 
 
