@@ -47,10 +47,12 @@ class States:
 
 
 class Versions(NamedTuple):
-    """An object as it shall be, and as it is; {} if it does not exist."""
+    """An object as it shall be and as it is, with the digests of its content after and before the update."""
 
     wanted: Json
     now: Json
+    content: str
+    replaced_content: str
 
 
 @dataclass
@@ -159,9 +161,10 @@ class ReversalFinder:
             self._reversal.retained.append(key)
         if content.would_delete_claims(wanted, now):
             self._reversal.not_scaled_down.append(key)
-        request = content.build_request(wanted, now)
-        if not _have_same_content(request, now):
-            self._reversal.updates[key] = Versions(wanted, now)
+        after = content.content_digest(content.build_request(wanted, now))
+        before = content.content_digest(now)
+        if after != before:
+            self._reversal.updates[key] = Versions(wanted, now, after, before)
 
     def _add_deleted(self, key: bytes, wanted: Json) -> None:
         if kind_of(key) == "persistentvolumes" and field_at(wanted, content.POLICY) == content.DELETE:

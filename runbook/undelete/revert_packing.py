@@ -96,12 +96,13 @@ def _pack_deleted(
 
 
 def _pack_update(packer: Packer, key: bytes, versions: Versions) -> None:
-    wanted, now = versions
+    wanted = versions.wanted
+    now = versions.now
     request = content.build_request(wanted, now)
     item = ParcelItem(id_of(wanted), wanted["apiVersion"], wave_of(kind_of(key)), now["metadata"].get("uid", ""))
     item.change = UPDATE
-    item.content = content.content_digest(request)
-    item.replaced_content = content.content_digest(now)
+    item.content = versions.content
+    item.replaced_content = versions.replaced_content
     item.available = count_available(item.id.kind, now)
     item.digests = digests({"metadata": wanted["metadata"], "apiVersion": wanted["apiVersion"], "kind": wanted["kind"]})
     item.owners = wanted["metadata"].get("ownerReferences") or []
@@ -141,7 +142,8 @@ def _find_notes(reversal: Reversal, states: States) -> Iterator[ParcelNote]:
         yield ParcelNote("volumes-left-out", saw, "if their disks still exist, name the volumes too", names)
     if reversal.new:
         yield describe_new_objects(reversal.new, is_after_restore=states.is_after_restore)
-    bodies = [*(body for versions in reversal.updates.values() for body in versions), *reversal.deleted.values()]
+    bodies = [body for versions in reversal.updates.values() for body in (versions.wanted, versions.now)]
+    bodies += reversal.deleted.values()
     if tools := add_ons.find_managing_tools(name for body in bodies for name in _list_marks(body)):
         saw = (
             f"some of the objects are managed by {listed(tools)}, which will repeat the mistake unless Git is corrected"
