@@ -4,11 +4,15 @@ from datetime import datetime
 from itertools import pairwise
 
 
-def seconds_by_step(journal) -> str:
+def measure_steps(journal) -> dict[str, float]:
     begins: dict[str, float] = {}
     for line in journal:
         begins.setdefault(line.get("step") or "start", end := datetime.fromisoformat(line["at"]).timestamp())
-    took = (f"{step} {later - at:.1f}" for (step, at), (_, later) in pairwise([*begins.items(), ("", end)]))
+    return {step: later - at for (step, at), (_, later) in pairwise([*begins.items(), ("", end)])}
+
+
+def seconds_by_step(journal) -> str:
+    took = (f"{step} {seconds:.1f}" for step, seconds in measure_steps(journal).items())
     return f"seconds by step: {', '.join(took)}"
 
 
