@@ -14,6 +14,10 @@ from tests.real.writer import Writer
 
 pytestmark = [pytest.mark.real, pytest.mark.nodes(1, workers=1)]
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
+# A kubelet that starts before the runtime answers ends at once, and the checks rightly refuse that.
+START_RUNTIME_THEN_KUBELET = (
+    "systemctl start containerd\ntimeout 60 sh -c 'until crictl version; do sleep 1; done'\nsystemctl start kubelet"
+)
 
 
 def test_a_busy_cluster_is_asked_once(responder: RealResponder) -> None:
@@ -71,7 +75,7 @@ def test_a_dead_runtime_is_an_answer(responder: RealResponder) -> None:
     try:
         done = responder.runbook("preview", "--check", responder.plan, "--output", "json", code=3)
     finally:
-        sh(responder.lab, node, "systemctl start containerd kubelet")
+        sh(responder.lab, node, START_RUNTIME_THEN_KUBELET)
     blocking = [finding for finding in json.loads(done.stdout)["findings"] if finding["severity"] == "blocks"]
     assert "runtime" in {finding.get("reference") for finding in blocking}
     assert not [finding for finding in blocking if not finding["ignorable"]]

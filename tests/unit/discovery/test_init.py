@@ -236,7 +236,7 @@ def test_a_snapshot_on_a_host_by_its_member_or_its_address(responder: InitRespon
     done = responder.init(*ALL, "--snapshot", f"host://{node}/opt/backup/etcd.db")
     plan, _ = planfile.read(done.stdout.encode(), Path("plan.yaml"))
     assert (plan.snapshot.node, str(plan.snapshot.path)) == ("m2", "/opt/backup/etcd.db")
-    assert " 4000 + " in done.stdout
+    assert "stopped members has at least revision 4000;" in done.stdout
     (unproven,) = [line for line in done.stderr.splitlines() if "/opt/backup/etcd.db" in line]
     golden(unproven)
     responder.machines[1].dead = None
