@@ -1,4 +1,4 @@
-"""The IDs of a parcel's notes that later commands look for."""
+"""The IDs of a parcel's notes, and the file, that later commands look for."""
 
 SOURCE = "source"
 DELETED_TWICE = "deleted-twice"
@@ -10,3 +10,6 @@ NEW = "new"
 NOT_SCALED_DOWN = "not-scaled-down"
 GITOPS = "gitops"
 MISTAKE_RETURNS = "mistake-returns"
+
+LEFT_ALONE_FILE = "left-alone"
+"""In the run's directory on the host. A rollback journals its first line, which the result shows."""

@@ -14,9 +14,6 @@ from runbook.undelete.content import build_request, content_digest
 from runbook.undelete.item import ObjectId, id_of, list_briefly
 from runbook.undelete.parcel import PUT_BACK, REVERT, compact_json
 
-LEFT_ALONE_FILE = "left-alone"
-"""In the run's directory on the host. A rollback journals its first line, which the result shows."""
-
 
 class UpdateState(Enum):
     """What a look shows of one object."""

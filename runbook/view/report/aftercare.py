@@ -49,8 +49,15 @@ from runbook.procedures.registry import known_checks
 from runbook.runs.directory import Run
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import RunHistory
-from runbook.undelete.note_ids import DELETED_TWICE, GITOPS, MEANWHILE, MISTAKE_RETURNS, NOT_SCALED_DOWN, OTHER_CLUSTER
-from runbook.undelete.updates import LEFT_ALONE_FILE
+from runbook.undelete.note_ids import (
+    DELETED_TWICE,
+    GITOPS,
+    LEFT_ALONE_FILE,
+    MEANWHILE,
+    MISTAKE_RETURNS,
+    NOT_SCALED_DOWN,
+    OTHER_CLUSTER,
+)
 from runbook.view.preview.changed_objects import describe_namespaces
 from runbook.view.preview.follow_up import ClusterAddOns, describe_task, find_api_host, list_follow_up_tasks
 from runbook.view.report import attempts, data_loss, edit_tasks, hazard_tasks, other_ca

@@ -231,12 +231,12 @@ def test_without_a_snapshot_the_placeholder_is_valid_and_told(responder: InitRes
 
 @pytest.mark.parametrize("node", ["m2", "10.0.1.11"])
 def test_a_snapshot_on_a_host_by_its_member_or_its_address(responder: InitResponder, node: str) -> None:
-    responder.machines[1].dead = 4000
+    responder.machines[1].dead = 5000
     responder.machines[1].lies = {"/opt/backup/etcd.db": "0 0 600 root root 483360 regular file"}
     done = responder.init(*ALL, "--snapshot", f"host://{node}/opt/backup/etcd.db")
     plan, _ = planfile.read(done.stdout.encode(), Path("plan.yaml"))
     assert (plan.snapshot.node, str(plan.snapshot.path)) == ("m2", "/opt/backup/etcd.db")
-    assert "stopped members has at least revision 4000;" in done.stdout
+    assert "etcd is at revision 4711, behind the snapshot" in done.stdout
     (unproven,) = [line for line in done.stderr.splitlines() if "/opt/backup/etcd.db" in line]
     golden(unproven)
     responder.machines[1].dead = None

@@ -62,7 +62,7 @@ def test_latest_lists_once_and_reads_few_files(mock):
     store.ship(sidecars[5], 0, NOW, 2000)
     mock.files = store.files
     assert next(restoring.find_bases_of_any_tool(mock.open(), "prod", "")).sidecar == sidecars[5]
-    assert sum(not request.name for request in mock.requests) == 1
+    assert sum(not request.name for request in mock.requests) == 2, "the listing, and the proof that it was whole"
     assert len(mock.requests) < 25
 
 

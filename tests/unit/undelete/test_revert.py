@@ -385,7 +385,7 @@ def roll_back(live):
     for key, action in enumerate(actions):
         output = ""
         if isinstance(action, Upload):
-            files[action.dest] = action.transform(look) if action.dest.endswith(updates.LEFT_ALONE_FILE) else ""
+            files[action.dest] = action.transform(look) if action.dest.endswith(note_ids.LEFT_ALONE_FILE) else ""
         elif action.argv[0] == "head":
             output = files[action.argv[-1]].splitlines()[0]
         place = {"step": step.id(), "host": "m1", "key": str(key)}

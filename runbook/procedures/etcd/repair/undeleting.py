@@ -17,6 +17,7 @@ from runbook.procedures.etcd.repair.base import RepairGroup, RepairStep
 from runbook.undelete import cluster_objects, managers, parcel, undoing, updates, work
 from runbook.undelete.cluster_objects import ClusterObjects
 from runbook.undelete.item import list_briefly
+from runbook.undelete.note_ids import LEFT_ALONE_FILE
 from runbook.undelete.scopes import Purpose
 from runbook.undelete.updates import Update, UpdateState
 
@@ -271,7 +272,7 @@ class UpdateObjects(RepairStep, id="UpdateObjects"):
     def undo(self, target: Target) -> Sequence[Action]:
         attempt = _update_again(target, parcel.PUT_BACK, updates.format_undo_work)
         left_alone = Upload(
-            path_in_run_dir(target, updates.LEFT_ALONE_FILE),
+            path_in_run_dir(target, LEFT_ALONE_FILE),
             "",
             "the list of objects that have changed since the revert",
             source_command=cluster_objects.look_at_updates(target, parcel.PUT_BACK),
