@@ -1,4 +1,4 @@
-"""The keys of ``facts.json``. Every later release reads them, so add keys, and never rename or remove one."""
+"""The keys of ``facts.json``. They stay when a field is renamed, so that saved facts still open."""
 
 from __future__ import annotations
 

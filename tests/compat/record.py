@@ -35,6 +35,7 @@ from tests.compat.releases import (
 )
 from tests.compat.responder import Responder
 from tests.lab import repairkit
+from tools import event_reference
 
 HOME = Path("/srv/incident")
 SNAPSHOT = "/var/tmp/snapshot.db"
@@ -243,6 +244,7 @@ def main(version):
     out = HOME / "recorded"
     out.mkdir()
     (out / "options.txt").write_text(listed)
+    (out / "event-fields.txt").write_text("\n".join(event_reference.signatures()) + "\n")
     with on_a_lab(release, HOME, nodes=1) as at:
         for part in (backups, plans, runs):
             part(release, at, out)

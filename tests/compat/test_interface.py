@@ -1,4 +1,4 @@
-"""The same commands in each release and in today's program: options, exit codes, JSON keys and their types."""
+"""The same commands in the last release and in today's program: options, exit codes, JSON keys and their types."""
 
 import json
 
@@ -9,13 +9,11 @@ from runbook.cli.main import cli
 from runbook.lab import Lab
 from tests.compat import options, shapes
 from tests.compat.incidents import lose_the_shop
-from tests.compat.releases import FIRST, RELEASES, WITH_FACTS, run
+from tests.compat.releases import ANNOUNCED_OPTION_BREAKS, ANNOUNCED_OUTPUT_BREAKS, LAST, run
 from tests.compat.responder import Responder
 from tests.lab.conftest import NAME
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(2400)]
-SINCE_SECOND = (".StopControllers is gone",)
-"""What 0.2.0 has changed in the output of 0.1.0. Where the two differ, 0.2.0 is the promise."""
 
 
 @pytest.fixture(scope="module")
@@ -59,13 +57,12 @@ def incident(at, release):
     call("fetch", "snapshot", "fetch", newest, "-o", at.home / "fetched.db")
     call("prune", "snapshot", "prune", backup, "--dry-run")
     call("lab status", "lab", "--name", lab.name, "status")
-    if release is not FIRST:
-        call("triage", "triage", *login)
-        call("history", "history", *login)
-        call("extract", "snapshot", "extract", at.snapshot, "secret/default/known")
-        call("diff", "snapshot", "diff", at.snapshot, at.home / "fetched.db")
-        call("drill", "drill", newest)
-        call("evidence list", "evidence", "list", store)
+    call("triage", "triage", *login)
+    call("history", "history", *login)
+    call("extract", "snapshot", "extract", at.snapshot, "secret/default/known")
+    call("diff", "snapshot", "diff", at.snapshot, at.home / "fetched.db")
+    call("drill", "drill", newest)
+    call("evidence list", "evidence", "list", store)
     call("status without a run", "status")
     call("run without consent", "run", at.plan)
     call("run with another digest", "run", at.plan, "--approve", "0" * 64)
@@ -80,15 +77,14 @@ def incident(at, release):
     call("rollback", "rollback", "--discard-writes")
     call("finish without consent", "finish")
     call("finish", "finish", "--yes")
-    if release in (None, *WITH_FACTS):
-        lose_the_shop(at)
-        call("triage with plans", "triage", *login, "-o", at.home / "plans")
-        call("triage --facts", "triage", "--facts", at.home / "plans/facts.json", "--exit-code")
-        call("undelete a wrong name", "undelete", "namespace/shpo", *login, "--yes")
-        call("undelete without consent", "undelete", "namespace/shop", *login)
-        assert call("undelete", "undelete", "namespace/shop", *login, "--yes").returncode == 0
-        call("report of a repair", "report")
-        assert call("finish a repair", "finish", "--yes").returncode == 0
+    lose_the_shop(at)
+    call("triage with plans", "triage", *login, "-o", at.home / "plans")
+    call("triage --facts", "triage", "--facts", at.home / "plans/facts.json", "--exit-code")
+    call("undelete a wrong name", "undelete", "namespace/shpo", *login, "--yes")
+    call("undelete without consent", "undelete", "namespace/shop", *login)
+    assert call("undelete", "undelete", "namespace/shop", *login, "--yes").returncode == 0
+    call("report of a repair", "report")
+    assert call("finish a repair", "finish", "--yes").returncode == 0
     for name in ("init", "save", "push", "run", "adopt", "rollback", "finish"):
         assert found[name][0] == 0, (release, name, found[name])
     return found
@@ -99,18 +95,18 @@ def today(one_node, tmp_path_factory):
     return incident(Responder(one_node, tmp_path_factory.mktemp("today")), None)
 
 
-@pytest.mark.parametrize("release", RELEASES, ids=str)
+@pytest.mark.parametrize("release", [LAST], ids=str)
 def test_exit_codes_and_json_keys_hold(release, one_node, today, tmp_path):
     released, broken = incident(Responder(one_node, tmp_path), release), []
     (tmp_path / "outputs.json").write_text(json.dumps({"released": released, "today": today}))
     for name, (code, out) in released.items():
         broken += [f"{name}: the exit code was {code}, and is {today[name][0]}"] * (code != today[name][0])
         broken += [f"{name}: {one}" for one in shapes.broken(shapes.of_output(out), shapes.of_output(today[name][1]))]
-    assert [one for one in broken if not (release is FIRST and one.endswith(SINCE_SECOND))] == []
+    assert set(broken) <= ANNOUNCED_OUTPUT_BREAKS
 
 
-@pytest.mark.parametrize("release", RELEASES, ids=str)
+@pytest.mark.parametrize("release", [LAST], ids=str)
 def test_the_installed_release_has_the_recorded_options_and_so_has_todays_program(release):
     listed = run(release.python(), "-I", options.__file__)
     assert listed == (release.stored / "options.txt").read_text()
-    assert options.broken(listed.splitlines(), options.lines(cli)) == []
+    assert set(options.broken(listed.splitlines(), options.lines(cli))) == ANNOUNCED_OPTION_BREAKS

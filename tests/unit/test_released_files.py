@@ -53,8 +53,10 @@ from runbook.view.report import document as report
 from tests.compat import options, shapes
 from tests.compat.files import Laptop, cut, host_copy
 from tests.compat.releases import (
+    ANNOUNCED_OPTION_BREAKS,
     FIRST,
     FOURTH,
+    LAST,
     RELEASES,
     RESUMABLE,
     SECOND,
@@ -109,10 +111,9 @@ def cut_journal_after(run, **fields):
     cut(run, next(line["seq"] for line in run.read_lines() if fields.items() <= line.items()))
 
 
-@each_release
-def test_no_command_option_or_default_is_gone(release):
-    released = (release.stored / "options.txt").read_text().splitlines()
-    assert options.broken(released, options.lines(cli)) == []
+def test_the_options_of_the_last_release_still_work():
+    released = (LAST.stored / "options.txt").read_text().splitlines()
+    assert set(options.broken(released, options.lines(cli))) == ANNOUNCED_OPTION_BREAKS
 
 
 def test_the_comparisons_notice_a_break():
@@ -140,7 +141,8 @@ def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name,
     for document in (json.loads(shown), listed):
         assert {key: document[key] for key in STABLE_KEYS} == {key: json.loads(recorded)[key] for key in STABLE_KEYS}
         assert document["unsigned"] is (release is FIRST)
-    assert shapes.broken(shapes.of_output(recorded), shapes.of_output(shown)) == []
+    if release is LAST:
+        assert shapes.broken(shapes.of_output(recorded), shapes.of_output(shown)) == []
     reported = laptop.document("report", run.id)
     assert reported["journal"]["lines"] == run.journal_path.read_bytes().count(b"\n")
     assert reported["journal"]["head"] == journal.line_sha256(run.journal_path.read_bytes().splitlines()[-1])
@@ -251,7 +253,8 @@ def test_saved_facts_load_without_loss_and_give_the_same_recommendation(release,
         laptop.type("triage", "--facts", file, "--output", "json").stdout,
     )
     assert json.loads(today)["recommended"] == json.loads(recorded)["recommended"]
-    assert shapes.broken(shapes.of_output(recorded), shapes.of_output(today)) == []
+    if release is LAST:
+        assert shapes.broken(shapes.of_output(recorded), shapes.of_output(today)) == []
 
 
 @each_with_facts

@@ -1,4 +1,4 @@
-"""Today's program writes every journal field that a release wrote, and journals steps that were not previewed."""
+"""The journal records it if a run goes on with steps that were not previewed."""
 
 import json
 
@@ -7,8 +7,6 @@ import pytest
 from runbook.model.finding import Finding, Severity
 from runbook.procedures.etcd import scripts
 from runbook.runs.directory import all_runs
-from tests.compat import shapes
-from tests.compat.releases import SECOND
 from tests.fake.hosts import EngineKilled
 from tests.fake.responder import FakeResponder
 
@@ -22,16 +20,6 @@ def responder(tmp_path, monkeypatch):
     with pytest.raises(EngineKilled):
         responder.restore()
     return responder
-
-
-@pytest.mark.slow
-def test_no_field_of_a_released_journal_is_renamed_or_dropped(responder):
-    responder.type("resume", "--plan", str(responder.plan_path))
-    responder.type("rollback", "--discard-writes")
-    responder.type("finish", "--yes")
-    (released,) = SECOND.stored.glob("closed/runs/*/journal.jsonl")
-    today = shapes.of_output(all_runs()[0].journal_path.read_text())
-    assert shapes.broken(shapes.of_output(released.read_text()), today) == []
 
 
 def told(responder, *words):

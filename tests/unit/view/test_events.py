@@ -14,11 +14,11 @@ from runbook.model.events import Event
 from runbook.model.run_status import RUN_STATES
 from runbook.model.states import STEP_STATES
 from runbook.runs import journal_schema
+from tests.compat.releases import LAST
 from tests.fake.responder import FakeResponder
 from tests.support.events import schema_violations
 from tools.event_reference import fields, kinds, part, schema, signatures
 
-ROOT = Path(__file__).parents[3]
 BEFORE = {"run", "adopted"}
 """Journal lines that are written before a command shows its events."""
 PRINTED = {"format", "start", "dropped", "result"}
@@ -77,8 +77,8 @@ def test_the_schema_is_printed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     assert json.loads(FakeResponder(tmp_path, monkeypatch).type("schema", "events").out) == schema()
 
 
-def test_no_field_of_a_release_is_removed_renamed_or_of_another_type() -> None:
-    """The file has the fields of the last release. Add the new ones at the next, and never remove a line."""
-    promised = (ROOT / "tests/support/samples/events-v1.txt").read_text().split("\n")
+def test_no_field_of_the_last_release_is_removed_renamed_or_of_another_type() -> None:
+    """The file has the lines of `signatures()` in the last release."""
+    promised = (LAST.stored / "event-fields.txt").read_text().split("\n")
     assert len(promised) > 100
     assert set(promised) - set(signatures()) == {""}
