@@ -28,7 +28,6 @@ from runbook.triage.newer_copies import NewerOption, find_way_for_copy
 from runbook.triage.situation import Situation
 from runbook.triage.unnamed_hosts import find_hosts_to_name
 from runbook.triage.verdict import VerdictScreen
-from runbook.triage.warnings import find_problem_warnings
 from runbook.triage.way import Way
 
 EXIT_FAULT = 9
@@ -65,7 +64,6 @@ class TriageReport:
         warnings = (
             *self.warnings,
             *(option.warning for option in self.newer_options if option.timing is not Timing.GIVEN_UP),
-            *find_problem_warnings(situation),
         )
         return {
             "recommended": self.ways[0].id,

@@ -15,20 +15,6 @@ from runbook.triage.way import Way
 from runbook.triage.ways.fence import FenceEmpty
 from runbook.triage.ways.point_in_time import does_snapshot_reach
 
-_ALSO_WARNINGS = (
-    *("api-host-silent", "clock-differs", "data-misplaced", "disk-full", "flag-destroys-data", "learner"),
-    *("log-lacks-writes", "manifest-copy", "newer-data", "other-ca", "two-voters"),
-)
-_WARNED_AS = {"force-new-cluster": "flag-destroys-data", "clock-wrong": "clock-differs"}
-
-
-def find_problem_warnings(situation: Situation) -> Iterator[tuple[str, str]]:
-    """Yield the problems that programs written for 0.3.0 look for among the warnings."""
-    for problem in situation.analysis.problems:
-        warning_id = _WARNED_AS.get(problem.id, problem.id)
-        if warning_id in _ALSO_WARNINGS:
-            yield warning_id, f"{problem.evidence}: {problem.remedy}"
-
 
 def find_warnings(situation: Situation, recommended: Way | None = None) -> Iterator[tuple[str, str]]:
     """Yield ID and text of each warning. ``recommended`` is the way that is shown above the warnings."""

@@ -215,7 +215,7 @@ def test_a_copy_of_the_manifest_and_another_ca_come_before_a_replacement(up: Up)
     responder.lab.exec("m1", ["sh", "-c", mistakes], check=True)
     found = responder.triage()
     assert (found["recommended"], found["ways"]["replace-member"]["open"]) == ("investigate", False)
-    assert {"manifest-copy", "other-ca"} <= {warning["id"] for warning in found["warnings"]}
+    assert {"manifest-copy", "other-ca"} <= {problem["id"] for problem in found["problems"]}
 
 
 def test_each_written_plan_passes_its_checks_while_a_host_needs_preparing(up: Up) -> None:

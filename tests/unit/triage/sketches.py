@@ -228,10 +228,11 @@ def work_of(kind, cluster_facts):
 
 
 def warnings(cluster_facts):
-    return [
-        *warning_rules.find_warnings(situation(cluster_facts)),
-        *warning_rules.find_problem_warnings(situation(cluster_facts)),
-    ]
+    return list(warning_rules.find_warnings(situation(cluster_facts)))
+
+
+def problem_ids(cluster_facts):
+    return [problem.id for problem in situation(cluster_facts).analysis.problems]
 
 
 REPAIRS = [kind for kind in decision.WAYS if kind not in (Cure.NOTHING, Cure.INVESTIGATE, *decision.RESTORES)]

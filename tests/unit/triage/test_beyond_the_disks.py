@@ -21,7 +21,7 @@ from runbook.triage.decision import RESTORES
 from runbook.triage.disk_reading import mark_members_with_own_writes
 from runbook.triage.repair_plans import with_history_kept
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS
-from tests.unit.triage.sketches import ASIDE, DELETED, cluster, decide, situation, warnings, work_of
+from tests.unit.triage.sketches import ASIDE, DELETED, cluster, decide, problem_ids, situation, warnings, work_of
 
 SNAPSHOT = SnapshotCandidate("file:///s", revision=500)
 
@@ -79,7 +79,7 @@ def test_a_hindrance_comes_first_only_where_a_run_must_change_the_host(states, k
     first = replace(cluster_facts.members[0], copies=("etcd.yaml.bak",))
     cluster_facts = replace(cluster_facts, members=(first, *cluster_facts.members[1:]))
     assert decide(cluster_facts)[0].id is kind
-    assert "manifest-copy" in dict(warnings(cluster_facts))
+    assert "manifest-copy" in problem_ids(cluster_facts)
 
 
 @pytest.mark.parametrize(("compacted", "keeper"), [(499, "m2"), (500, "")])

@@ -33,6 +33,7 @@ from tests.unit.triage.sketches import (
     UNTIL,
     cluster,
     decide,
+    problem_ids,
     report,
     situation,
     warnings,
@@ -300,7 +301,7 @@ def test_a_voter_that_never_started_takes_no_write_with_it() -> None:
     ("states", "warns"), [("up", False), ("up up", True), ("up up up", False), ("stopped stopped", False)]
 )
 def test_two_voters_get_a_warning(states: str, warns: bool) -> None:
-    assert ("two-voters" in dict(warnings(cluster(states)))) == warns
+    assert ("two-voters" in problem_ids(cluster(states))) == warns
 
 
 @pytest.mark.parametrize("states", ["keyless stopped", "keyless up up"])

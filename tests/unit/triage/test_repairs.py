@@ -32,8 +32,8 @@ from tests.unit.triage.sketches import (
     changed,
     cluster,
     decide,
+    problem_ids,
     situation,
-    warnings,
     work_of,
 )
 
@@ -119,7 +119,7 @@ def test_a_cluster_whose_log_lacks_writes_is_restored_instead_of_grown() -> None
 def test_a_log_that_lacks_writes_only_warns_while_no_host_joins(states, first) -> None:
     cluster_facts = cluster(states, log_lacks_writes=True)
     assert decide(cluster_facts)[0].id is first
-    assert len(warnings(cluster_facts)) == len(warnings(cluster(states))) + 1
+    assert set(problem_ids(cluster_facts)) - set(problem_ids(cluster(states))) == {"log-lacks-writes"}
 
 
 def test_the_step_for_programs_approves_the_plan_and_no_file_is_overwritten(tmp_path: Path) -> None:

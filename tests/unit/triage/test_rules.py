@@ -94,7 +94,7 @@ def test_three_full_disks_are_named_once_in_the_verdict():
     triage_report = report(
         replace(cluster_facts, members=tuple(replace(member, full=True) for member in cluster_facts.members))
     )
-    assert [one["id"] for one in triage_report.document()["warnings"]] == ["disk-full"] * 3
+    assert [one["id"] for one in triage_report.document()["problems"]] == ["disk-full"] * 3
     assert triage_report.text().rpartition("Verdict:")[2].count("is full") == 1
 
 

@@ -12,7 +12,7 @@ from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.survey.members import EtcdProcess
 from runbook.triage import unexamined
 from runbook.triage.decision import with_fence_first
-from tests.unit.triage.sketches import cluster, decide, facts_of, warnings
+from tests.unit.triage.sketches import cluster, decide, facts_of, problem_ids
 
 UNMOUNTED = DataLocation((UnmountedDisk("/var/lib/etcd", "/etc/fstab"),))
 SPARE = DataLocation((UnmountedDisk("/var/lib/etcd", "/etc/fstab", at_boot=False),))
@@ -41,7 +41,8 @@ def test_misplaced_data_only_warns_if_the_state_of_the_data_is_known(
     states: str, location: DataLocation, kind: Cure
 ) -> None:
     cluster_facts = marked(cluster(states), {"m1": location})
-    assert (decide(cluster_facts)[0].id, list(dict(warnings(cluster_facts)))) == (kind, ["data-misplaced"])
+    assert decide(cluster_facts)[0].id is kind
+    assert "data-misplaced" in problem_ids(cluster_facts)
 
 
 def test_advice_for_data_on_no_volume_names_the_real_manifest(monkeypatch: pytest.MonkeyPatch) -> None:
