@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import shlex
 import sys
 from dataclasses import replace
@@ -30,7 +29,7 @@ from runbook.discovery.plan_hosts import list_plan_hosts, login_for_other_hosts
 from runbook.drill import plan as drill_plan
 from runbook.model.backup_plan import Backup
 from runbook.model.login_options import LoginOptions
-from runbook.model.plan import Cluster, Ssh, StoreLocation
+from runbook.model.plan import Ssh, StoreLocation
 from runbook.planfile import load as planfile
 from runbook.planfile.formats import check_plan_name
 from runbook.view.progress import waiting
@@ -286,22 +285,10 @@ def _generate(request: InitRequest) -> GeneratedPlan:
     return replace(generated, warnings=(*generated.warnings, *key_warnings))
 
 
-def _plan_as_json(generated: GeneratedPlan) -> dict[str, Any]:
-    """Return the plan as a document for programs, with the default bumpRevision filled in.
-
-    Programs rely on that key. The plan's text leaves the default out, because a number that is written there never
-    grows.
-    """
-    plan = copy.deepcopy(dict(generated.document))
-    if "cluster" in plan["spec"]:
-        plan["spec"]["cluster"].setdefault("bumpRevision", Cluster.bump_revision)
-    return plan
-
-
 def _show_result(generated: GeneratedPlan, out: Path | None, output: str) -> None:
     if output == "json":
         document: dict[str, Any] = {
-            "plan": _plan_as_json(generated),
+            "plan": generated.document,
             "text": generated.text,
             "file": str(out) if out else None,
         }

@@ -113,5 +113,5 @@ WITH_KEPT_SNAPSHOTS = RELEASES[7:]
 LAST = RELEASES[-1]
 ANNOUNCED_OPTION_BREAKS: set[str] = set()
 """What today's command line has changed since LAST on purpose. The changelog has an upgrade step for each."""
-ANNOUNCED_OUTPUT_BREAKS: set[str] = set()
+ANNOUNCED_OUTPUT_BREAKS: set[str] = {"init: .plan.spec.cluster.bumpRevision is gone"}
 """The same for exit codes and JSON."""

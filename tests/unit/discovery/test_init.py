@@ -179,7 +179,6 @@ def test_a_strange_file_name_stays_in_its_comment(responder: InitResponder) -> N
 def test_json_has_plan_and_warnings(responder: InitResponder) -> None:
     done = responder.init(*ALL[:4], "--output", "json")
     document = json.loads(done.stdout)
-    assert document["plan"]["spec"]["cluster"].pop("bumpRevision") == 10**9, "a released key"
     assert document["plan"] == yaml.safe_load(document["text"])
     assert document["exit_code"] == 0
     assert document["file"] is None
