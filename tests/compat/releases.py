@@ -111,7 +111,7 @@ WITH_IGNORED_CHECKS = RELEASES[6:]
 WITH_KEPT_SNAPSHOTS = RELEASES[7:]
 """The releases whose rollback keeps the only copy of the snapshot on a host."""
 LAST = RELEASES[-1]
-ANNOUNCED_OPTION_BREAKS: set[str] = set()
+ANNOUNCED_OPTION_BREAKS: set[str] = {"runbook snapshot follow --new-cluster: is a flag"}
 """What today's command line has changed since LAST on purpose. The changelog has an upgrade step for each."""
 ANNOUNCED_OUTPUT_BREAKS: set[str] = {"init: .plan.spec.cluster.bumpRevision is gone"}
 """The same for exit codes and JSON."""

@@ -20,8 +20,6 @@ UNCHANGED = "no host was changed, and the store keeps what was shipped"
 @click.option("--once", is_flag=True, help="Bring the store up to date, then exit.")
 @click.option(
     "--new-base",
-    "--new-cluster",
-    "new_base",
     is_flag=True,
     help="Start with a new snapshot, even if the cluster seems to have lost data.",
 )
