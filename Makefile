@@ -10,7 +10,7 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help help-all release-gate soak test-slow lint-code lab-tools real-tools soak-tools \
-	demo test test-more test-tutorial test-long lint shellcheck test-unit test-matrix test-stores test-lab test-lab-3.6 test-faults \
+	demo test test-more test-tutorial lint shellcheck test-unit test-matrix test-stores test-lab test-lab-3.6 test-faults \
 	test-slice more-tools test-lab-3.7 etcd-3.7 kubernetes-types \
 	compat coverage mutation sweep broken-clusters meddler damage acks bench test-real real real-up real-down test-vm dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
@@ -44,8 +44,6 @@ release-gate: ## what a release must pass, on a frozen copy of HEAD (needs root)
 
 soak: soak-tools ## other long tests, drawn by a seed (needs root); MINUTES=30, SEED=1, ONLY=PATH
 	$(BIN)/python -m tests.long.soak $(if $(MINUTES),--minutes $(MINUTES)) $(SEED_OPTION) $(ONLY)
-
-test-long: soak ## another name for soak
 
 test-slow: more-tools ## the tests of test-more that need no lab
 	RUNBOOK_EXAMPLES=ci $(BIN)/pytest -q --target test-more -n 3 --dist worksteal -m "not lab" tests

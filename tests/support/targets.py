@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-TEST, MORE, LONG, REAL, VM = "test", "test-more", "test-long", "real", "test-vm"
+TEST, MORE, LONG, REAL, VM = "test", "test-more", "soak", "real", "test-vm"
 ALL = "*"
 Named = Mapping[str, tuple[str, ...]]
 """By file, how the names of tests begin after ``test_``. A parameter in brackets is part of the name."""

@@ -47,7 +47,7 @@ def test_a_table_also_names_the_tests_of_a_class():
         ("test", "", {"fast": "PASSED", "lazy": "SKIPPED", "excused": "SKIPPED"}),
         ("test", "true", {"fast": "PASSED", "lazy": "FAILED", "excused": "SKIPPED"}),
         ("test-more", "", {"slow[3.5]": "PASSED"}),
-        ("test-long", "", {"slow[3.6]": "PASSED", "lab": "PASSED", "long": "PASSED"}),
+        ("soak", "", {"slow[3.6]": "PASSED", "lab": "PASSED", "long": "PASSED"}),
         ("real", "", {"real": "FAILED"}),
         ("test-vm", "", {"vm": "PASSED"}),
     ],
