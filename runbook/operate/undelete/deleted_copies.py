@@ -56,9 +56,6 @@ def record_run_outcome(plan: Plan, history: RunHistory) -> None:
                 record.owe(_names_in_findings(findings, "uids"))
                 record.undone = time.time()
                 record.settled = sorted(set(record.settled) - settled_names)
-                if copy == KeptCopy.for_plan(plan):  # or else 0.4.0 would take the rollback's own deletion
-                    with contextlib.suppress(OSError):
-                        copy.path.with_suffix(".undone").touch()
 
 
 def record_restored_objects(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> None:
