@@ -32,6 +32,12 @@ class Form:
     zero_if_unknown: str = ""
     """Keys that are stored as 0 where their field is None."""
 
+    @classmethod
+    def of_fields(cls, kind: Any, left_out: str = "") -> Form:
+        """Return the form whose keys are the names of a dataclass's fields."""
+        names = [class_field.name for class_field in fields(kind) if class_field.name not in left_out.split()]
+        return cls(" ".join(names), left_out=left_out)
+
     @functools.cached_property
     def names(self) -> dict[str, str]:
         """The name of the field, by key."""
@@ -49,18 +55,16 @@ class Form:
 
 
 Forms = Mapping[type, Form]
-"""Data that outlasts the process needs a form for each class. Without any, the keys are the fields' names."""
+"""Data that outlasts the process needs a form for each class. Without one, the keys are the fields' names."""
+_default_form: Callable[[Any], Form] = functools.cache(Form.of_fields)
 
 
 def _form_of(kind: Any, forms: Forms | None) -> Form:
-    if not forms:
-        return _default_form(kind)
-    return forms[next((base for base in kind.__mro__ if base in forms), kind)]
-
-
-@functools.cache
-def _default_form(kind: Any) -> Form:
-    return Form(" ".join(class_field.name for class_field in fields(kind)))
+    if forms:
+        for base in kind.__mro__:
+            if base in forms:
+                return forms[base]
+    return _default_form(kind)
 
 
 def to_plain(value: Any, text: Callable[[str], str] = str, forms: Forms | None = None) -> Any:

@@ -495,7 +495,7 @@ FORMS: Forms = {
     ),
     RevertManifests: Form(f"{_COMMON_FIELDS} source components data_dir sha256"),
 }
-"""The keys in a journal, and in the plan's digest. A new option of a released repair belongs in ``when_set``."""
+"""The keys in a journal, and in the plan's digest."""
 
 
 def repair_from_values(verb: str, values: Mapping[str, Any]) -> Repair:
@@ -506,11 +506,8 @@ def repair_from_values(verb: str, values: Mapping[str, Any]) -> Repair:
 
 
 def repairs_for_journal(repairs: Sequence[Repair]) -> list[dict[str, Any]]:
-    """Return the repairs for the first line of a journal. Released versions have two keys with each verb."""
-    return [
-        {"verb": repair.verb, "compact_to": 0, "files_only": False, **to_plain(repair, forms=FORMS)}
-        for repair in repairs
-    ]
+    """Return the repairs for the first line of a journal."""
+    return [{"verb": repair.verb, **to_plain(repair, forms=FORMS)} for repair in repairs]
 
 
 def repairs_in_header(header: Mapping[str, Any]) -> tuple[Repair, ...]:

@@ -19,7 +19,7 @@ from pathlib import Path
 from runbook.lab import Lab
 from runbook.lab.guest import kernel
 from runbook.stores.copying import boot_key
-from tests.compat import digests, fact_keys, options
+from tests.compat import fact_keys, options
 from tests.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop
 from tests.compat.own_steps import with_pause_at
 from tests.compat.releases import (
@@ -223,7 +223,6 @@ def hold(release, at, out):
 
 
 def forms(release, out):
-    (out / "digests.jsonl").write_text(run(release.python(), "-I", "-c", digests.ASK, *digests.plans()))
     (out / "fact-keys.txt").write_text(run(release.python(), "-I", fact_keys.__file__))
 
 

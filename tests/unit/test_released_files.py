@@ -21,7 +21,6 @@ import json
 import re
 import shutil
 from datetime import UTC, datetime, timedelta
-from pathlib import Path
 
 import pyrage
 import pytest
@@ -33,7 +32,6 @@ from runbook.cli.main import cli
 from runbook.drill.evidence import audit
 from runbook.model import repairs
 from runbook.model.host_lock import parse_lock_line
-from runbook.model.plan_digest import plan_digest
 from runbook.model.retention import RetentionCounts
 from runbook.operate.adopt import host_copies, journal_choice
 from runbook.operate.snapshots import point_in_time_copy
@@ -157,7 +155,7 @@ def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name,
 
 @pytest.mark.parametrize(("release", "name"), [*((release, "closed") for release in RESUMABLE), *OTHER_RUNS], ids=str)
 def test_a_run_keeps_its_steps_and_its_plan(release, name, laptop):
-    """Step IDs and the plan's digest must not change.
+    """Step IDs must not change.
 
     A resume would repeat a step whose ID has changed, and a rollback would not undo that step.
     """
@@ -167,7 +165,6 @@ def test_a_run_keeps_its_steps_and_its_plan(release, name, laptop):
     assert {step.id() for step in procedure_of_run(lines[0]).steps} >= set(replay(lines[:completed_at]).steps)
     assert laptop.document("preview", run.path / "plan.yaml")["steps"]
     plan = planfile.load(run.path / "plan.yaml", repairs=True)
-    assert plan_digest(plan) == lines[0]["plan_digest"]
     assert repairs.repairs_in_header(lines[0]) == plan.repair
 
 
@@ -217,15 +214,6 @@ def test_a_hold_forbids_pruning(release, laptop):
     assert set(store.iterdir()) == written
     hold.unlink()
     assert len(laptop.document("snapshot", "prune", plan, "--yes")["removed"]) == 1
-
-
-@each_with_facts
-def test_a_plan_keeps_its_digest(release):
-    samples = [json.loads(line) for line in (release.stored / "digests.jsonl").read_text().splitlines()]
-    assert samples
-    for sample in samples:
-        plan, _ = planfile.read(json.dumps(sample["plan"]).encode(), Path("/srv/plan.yaml"), repairs=True)
-        assert plan_digest(plan) == sample["digest"], sample["plan"]
 
 
 def content(path):

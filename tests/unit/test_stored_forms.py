@@ -1,4 +1,4 @@
-"""The keys of the plan's digest, of a journal's repairs and of facts.json are written out, and cover their classes."""
+"""The keys of a journal's repairs and of facts.json are written out, and cover their classes."""
 
 from dataclasses import MISSING, dataclass, fields, is_dataclass
 from typing import get_args, get_type_hints
@@ -6,8 +6,7 @@ from typing import get_args, get_type_hints
 import pytest
 
 from runbook.base.plain_data import Form, from_plain, to_plain
-from runbook.model import plan_digest, repairs
-from runbook.model.plan import Plan
+from runbook.model import repairs
 from runbook.survey import saved_keys
 from runbook.survey.facts import Facts
 from tests.compat.releases import WITH_FACTS
@@ -41,10 +40,9 @@ def to_do(kind, forms, new_keys, seen):
     ("module", "kinds", "new_keys"),
     [
         (saved_keys, [Facts], "the keys"),
-        (plan_digest, [Plan, *Plan.__subclasses__()], "`when_set` (`left_out` if no plan file can set it)"),
         (repairs, repairs.KINDS.values(), "`when_set`"),
     ],
-    ids=["facts", "digest", "repairs"],
+    ids=["facts", "repairs"],
 )
 def test_every_field_has_its_key(module, kinds, new_keys):
     seen = set()

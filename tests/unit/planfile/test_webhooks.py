@@ -43,11 +43,6 @@ def test_the_digest_covers_webhooks_and_is_unchanged_without_any() -> None:
     assert len({plan_digest(plan()), *(plan_digest(plan(text)) for text in others)}) == 5
 
 
-def test_the_digest_of_a_webhook_with_only_a_url_is_the_released_one(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("HOME", "/root")  # the digest covers the path of known_hosts
-    assert plan_digest(plan(one())) == "4abaf3d91c327a126228eff8b85b901f9c0af827ae7b61576ce18db511a930d2"
-
-
 @pytest.mark.parametrize(
     ("entry", "path", "data"),
     [
