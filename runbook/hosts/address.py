@@ -32,8 +32,8 @@ class Address:
     transport: str = "auto"
     user_is_default: bool = False
     """The user may still change; see :mod:`runbook.hosts.default_user`."""
-    keys_only: bool = False
-    """Nobody is asked for the user's password, neither by sshd nor by sudo. A jump host may still ask."""
+    user_replaces_root: bool = False
+    """The plan names no user, and the SSH configuration has set another one than root."""
     named_by: str = "`host` in the plan"
     """The place where a person wrote ``host``, for messages."""
     node_file: str = field(default="", compare=False, repr=False)
@@ -96,7 +96,7 @@ class Address:
             user=user or None,
             port=int(port or 0) or None,
             jump="",
-            keys_only=False,
+            user_replaces_root=False,
             named_by=named_by,
         )
 
@@ -115,6 +115,13 @@ class Address:
         """True if commands are run with sudo."""
         is_root = os.geteuid() == 0 if self.is_local else self.user == "root"
         return self.sudo == "always" or (self.sudo == "auto" and not is_root)
+
+    @property
+    def root_remedy(self) -> str:
+        """The end of a message about a user who cannot log in or become root; "" if the plan has chosen that user."""
+        if not self.user_replaces_root:
+            return ""
+        return f"; your SSH configuration has chosen {self.user}, so for root, add `ssh.user: root` to the plan's spec"
 
     @property
     def label(self) -> str:

@@ -68,7 +68,6 @@ class Link:
         self._was_dropped = False
         self.uses_ssh = address.transport == "openssh"
         """True once the system's ``ssh`` is known to be this host's transport."""
-        self._prefers_ssh = False
         self._master: ControlMaster | None = None
         self._last_master: ControlMaster | None = None
         self._ssh_argv: list[str] = []
@@ -92,10 +91,8 @@ class Link:
 
         threading.Thread(target=connect, name=f"dial-{self.address.name}", daemon=True).start()
 
-    def log_in_as(self, address: Address, *, prefers_ssh: bool = False) -> None:
+    def log_in_as(self, address: Address) -> None:
         """Use this login from now on. A connection of another user ends, and a refusal of another login is void."""
-        if address.keys_only != self.address.keys_only:
-            self._refusal = None
         if address.user != self.address.user:
             if self._pending_login:
                 with contextlib.suppress(Unreachable):
@@ -103,7 +100,6 @@ class Link:
             self._disconnect()
             self._pending_login = self._refusal = self._last_master = None
         self.address = address
-        self._prefers_ssh = prefers_ssh
         self.extend_deadline()
 
     @property
@@ -136,7 +132,7 @@ class Link:
 
     def start(self, command: str) -> Channel:
         """Start ``command`` in a new channel. Raises :class:`Unreachable`; then nothing was started."""
-        if self.address.keys_only or not sudo.may_ask(command):
+        if not sudo.may_ask(command):
             return self._open_channel(command)
 
         def open_channel(line: str) -> Channel:
@@ -314,8 +310,6 @@ class Link:
             why_fabric = why_no_ssh or "the transport is fabric"
             trouble = HostFailure(f"only ssh can check RevokedHostKeys, but {why_fabric}", HostFailureCause.SETTINGS)
             raise Unreachable(self.address, trouble, Retry.NEVER)
-        if self._prefers_ssh and not fabric_only:
-            self.uses_ssh = True
         if not self.uses_ssh:
             try:
                 if not fabric_only:

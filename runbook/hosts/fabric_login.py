@@ -16,7 +16,7 @@ from runbook.hosts.identities import Identity, open_identities
 from runbook.hosts.login_errors import GCM_CIPHERS, NeedsSsh, Retry, Unreachable, connection_errors, error_message
 from runbook.hosts.route import Hop
 from runbook.hosts.settings import environment
-from runbook.hosts.transport_choice import can_use_other_method, can_use_password
+from runbook.hosts.transport_choice import can_use_other_method
 from runbook.model.trouble import HostFailure, HostFailureCause
 
 if TYPE_CHECKING:
@@ -252,11 +252,9 @@ class _LoginAttempt:
             return
         if obstacle and obstacle != reason:
             reason = f"{reason}; {obstacle}" if usable_keys else obstacle
-        refusal = login_errors.login_refused(
+        raise login_errors.login_refused(
             self._hop.address, self._hop.settings.user, reason, host_keys.manual_login_command(self._hop)
         )
-        refusal.password_may_help = not self._fabric_only and can_use_password(self._hop, methods)
-        raise refusal
 
     def _ask_auth_methods(self, transport: paramiko.Transport) -> frozenset[str]:
         """Ask which methods the host offers."""

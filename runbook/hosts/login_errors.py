@@ -37,9 +37,6 @@ class Unreachable(Exception):
             trouble = replace(trouble, text=f"{address.label}: {trouble.text}", cause=cause)
         self.trouble = trouble
         self.retry = retry
-        self.is_of_jump_host = address.is_jump_host
-        self.password_may_help = False
-        """The host has refused the keys, but offers a password that somebody could type."""
 
     @property
     def is_refusal(self) -> bool:
@@ -124,6 +121,8 @@ def not_forwarded(address: Address, jump_host: str, reason: str) -> Unreachable:
 def sshd_busy(address: Address, reason: str, retry: Retry = Retry.AT_ONCE) -> Unreachable:
     """Return the error for an sshd that closes the connection or is slow, without having refused the login."""
     text = f"no login within {_describe_connect_timeout(address)}: {reason.rstrip('.') or 'sshd gave no reason'}"
+    if retry is Retry.LATER:  # sshd also closes the connection of an account that PAM denies
+        text += address.root_remedy
     check = (
         "sshd on the host: its log, the host's load, MaxStartups, and PerSourcePenalties "
         "(after a few failed logins, OpenSSH 9.8 and newer drop an address's connections for up to 10 minutes)"
@@ -138,7 +137,7 @@ def login_refused(address: Address, user: str, reason: str, manual_login: str) -
         text = f"{file} is not a private key, and no other key can log in"
         return Unreachable(address, HostFailure(text, HostFailureCause.LOGIN_REFUSED), Retry.NEVER)
     credentials = f"the key {file}" if file else "the keys of your SSH configuration and agent"
-    text = f"the login as {user} failed with {credentials}: {reason}"
+    text = f"the login as {user} failed with {credentials}: {reason}{address.root_remedy}"
     return Unreachable(
         address, HostFailure(text, HostFailureCause.LOGIN_REFUSED, f"the login manually: {manual_login}"), Retry.NEVER
     )

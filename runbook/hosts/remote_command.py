@@ -204,6 +204,7 @@ def no_shell_result(link: Link, error: ExitedEarly, seconds: float = 0.0) -> Res
         cause = HostFailureCause.SUDO_REFUSED
         remedy = sudo_remedy(address.user or "USER", error.output)
         text = f"sudo refused, so nothing was run: {error.output}; {remedy}, or log in as root"
+    text += address.root_remedy
     return Result(error.code or NO_SHELL, err=text, seconds=seconds, trouble=HostFailure(text, cause))
 
 

@@ -60,8 +60,6 @@ def base_argv(hop: Hop, jump_socket: Path | None = None) -> list[str]:
         *_host_key_options(hop),
         *_identity_options(hop),
     ]
-    if hop.address.keys_only:  # BatchMode and NumberOfPasswordPrompts=0 would keep a person from unlocking a key
-        values += [("PasswordAuthentication", "no"), ("KbdInteractiveAuthentication", "no")]
     if jump_socket:
         forward_argv = [settings.ssh_argv[0], *NO_LOGIN_OPTIONS, "-S", escape_tokens(jump_socket)]
         forward = shlex.join(forward_argv).replace("%", "%%")

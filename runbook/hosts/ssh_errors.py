@@ -10,11 +10,9 @@ from runbook.hosts import host_keys, login_errors, prompts
 from runbook.hosts.identities import NEEDS_PASSPHRASE, has_locked_key
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.route import Hop
-from runbook.hosts.transport_choice import can_use_password
 from runbook.model.trouble import HostFailure, HostFailureCause
 
 _OFFERED_KEY = re.compile(r"the (\S+) key sent by the remote host is\s+(\S+?)\.?$", re.MULTILINE)
-_OFFERED_METHODS = re.compile(r"Permission denied \((.*)\)")
 _CONNECT_FAILED = re.compile(r"connect to host \S+ port \d+: (.*)")
 _RESOLVE_FAILED = re.compile(r"resolve hostname \S+ (.*)")
 _NO_GREETING = re.compile(r"kex_exchange_identification|banner exchange")
@@ -33,7 +31,7 @@ def parse_login_failure(hop: Hop, jump_host: str, log: bytes, proxy_log: bytes) 
     if trouble := _find_host_key_trouble(hop, text, summary):
         return Unreachable(address, trouble, Retry.NEVER)
     if login_errors.is_refusal(text) or "Received disconnect" in text:
-        return _describe_refusal(hop, text, summary)
+        return _describe_refusal(hop, summary)
     if match := _RESOLVE_FAILED.search(text):
         return login_errors.name_unknown(address, match[1])
     if match := _CONNECT_FAILED.search(text):
@@ -57,13 +55,10 @@ def parse_login_failure(hop: Hop, jump_host: str, log: bytes, proxy_log: bytes) 
     return Unreachable(address, trouble, Retry.NEVER)
 
 
-def _describe_refusal(hop: Hop, text: str, summary: str) -> Unreachable:
+def _describe_refusal(hop: Hop, summary: str) -> Unreachable:
     if not prompts.can_ask() and has_locked_key(hop):
         summary += f"; {NEEDS_PASSPHRASE}, and there is no terminal to ask on"
-    refusal = login_errors.login_refused(hop.address, hop.settings.user, summary, host_keys.manual_login_command(hop))
-    if offered := _OFFERED_METHODS.search(text):
-        refusal.password_may_help = can_use_password(hop, frozenset(offered[1].split(",")))
-    return refusal
+    return login_errors.login_refused(hop.address, hop.settings.user, summary, host_keys.manual_login_command(hop))
 
 
 def _find_host_key_trouble(hop: Hop, text: str, summary: str) -> HostFailure | None:

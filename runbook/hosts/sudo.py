@@ -87,7 +87,8 @@ def _answer_prompts(channel: Channel, address: Address, login: str, attempt: sud
             break
         channel.send(password + b"\n", WAITS.shell_start)
     check = f"the password of {attempt.user}, and that {address.user} may run any command with sudo"
-    _REFUSALS[login] = HostFailure(f"sudo refused, so nothing was run: {reason}", HostFailureCause.SUDO_REFUSED, check)
+    text = f"sudo refused, so nothing was run: {reason}{address.root_remedy}"
+    _REFUSALS[login] = HostFailure(text, HostFailureCause.SUDO_REFUSED, check)
     return False
 
 

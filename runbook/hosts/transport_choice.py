@@ -51,10 +51,10 @@ def can_use_other_method(hop: Hop, offered_methods: frozenset[str]) -> bool:
     """Return True if ``ssh`` can log in with one of the methods that a host still offers after the keys."""
     if "gssapi-with-mic" in offered_methods and hop.settings.is_on("gssapiauthentication"):
         return True
-    return not hop.address.keys_only and can_use_password(hop, offered_methods)
+    return _can_use_password(hop, offered_methods)
 
 
-def can_use_password(hop: Hop, offered_methods: frozenset[str]) -> bool:
+def _can_use_password(hop: Hop, offered_methods: frozenset[str]) -> bool:
     """Return True if one of the methods asks a question that ``ssh`` can pass on to a person."""
     settings = hop.settings
     if not prompts.can_ask() or settings.is_on("batchmode"):

@@ -13,7 +13,6 @@ import sys
 import termios
 import threading
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -384,15 +383,6 @@ def test_a_passphrase_is_asked_once_for_all_hosts_processes_and_logins(
     assert laptop.logged("Accepted publickey") == 2, "the sender process shares both logins"
     laptop.server.cut()
     assert hosts.act(sh("true", changes=True)).ok
-    assert laptop.asked() == 1
-
-
-def test_a_key_is_unlocked_also_while_no_password_may_be_asked(laptop: Laptop) -> None:
-    laptop.write("config", NODE + KEY.replace("good", "locked"))
-    laptop.answers()
-    link = laptop.link("ops@cp1")
-    link.log_in_as(replace(link.address, keys_only=True), prefers_ssh=True)
-    assert ask(link).ok
     assert laptop.asked() == 1
 
 

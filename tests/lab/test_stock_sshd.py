@@ -40,6 +40,11 @@ class Person:
     def on_host(self, script: str) -> str:
         return self.lab.exec("m1", ["sh", "-ec", script], check=True).stdout
 
+    def restart_sshd(self) -> None:
+        """Make sshd read its configuration, and forget its penalties."""
+        self.on_host("systemctl restart ssh")
+        eventually("sshd listens", lambda: self.on_host("ss -Hltn sport = :22"))
+
     def give_password(self, user: str) -> None:
         self.on_host(f'sed -i "s|^{user}:[^:]*|{user}:$(openssl passwd -5 {PASSWORD})|" /etc/shadow')
 
@@ -53,7 +58,7 @@ class Person:
         return self.on_host("cat /var/log/sshd.log").count("authenticating user")
 
 
-def test_a_restore_asks_nothing_and_repeats_no_failed_login(
+def test_a_restore_asks_nothing_and_tries_no_other_user(
     fresh_lab: Callable[..., Lab], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab = fresh_lab(nodes=1, layers=[systems.layer("sshd")])
@@ -62,8 +67,8 @@ def test_a_restore_asks_nothing_and_repeats_no_failed_login(
     revision = responder.take_snapshot()
     person = Person(lab, tmp_path, monkeypatch)
     person.on_host("cp /etc/ssh/lab_authorized_keys /etc/ssh/keys.ops")
-    lab.exec("m1", ["sh", "-c", 'printf %s "$0" > /etc/ssh/sshd_config; systemctl restart ssh', STOCK], check=True)
-    eventually("sshd listens", lambda: person.on_host("ss -Hltn sport = :22"))
+    lab.exec("m1", ["sh", "-c", 'printf %s "$0" > /etc/ssh/sshd_config', STOCK], check=True)
+    person.restart_sshd()
     settings = person.on_host("sshd -T")
     assert "persourcepenalties crash" in settings
     assert "passwordauthentication yes" in settings
@@ -73,19 +78,19 @@ def test_a_restore_asks_nothing_and_repeats_no_failed_login(
     responder.runbook("finish", "--yes")
     assert person.failed_logins() == 0
 
-    # Only root works, as for a plan of 0.5.0: the first command finds that out for all later ones.
+    # Only root has a key. It is not tried, and the error says how to use it.
     person.on_host("mv /etc/ssh/keys.ops /etc/ssh/keys.root")
-    for _ in range(3):
-        responder.runbook("preview", "--check", responder.plan)
-    assert person.failed_logins() == 1
-    assert person.asked_for() == []
+    refusal = responder.runbook("preview", "--check", responder.plan, "--output", "json", code=3).stdout
+    assert "ssh.user: root" in json.dumps(json.loads(refusal)["findings"])
+    assert "authenticating user root" not in person.on_host("cat /var/log/sshd.log")
 
     # Nobody has a key, and ops has a password.
+    person.restart_sshd()
+    person.asked_for()
     person.on_host("mv /etc/ssh/keys.root /etc/ssh/keys.nobody")
     person.give_password("ops")
-    for _ in range(2):
-        responder.runbook("preview", "--check", responder.plan)
-        assert (person.asked_for(), person.failed_logins()) == (["ops"], 3)
+    responder.runbook("preview", "--check", responder.plan)
+    assert person.asked_for() == ["ops"]
 
     # Colleagues behind the same address have a key that the host does not take.
     wrong_login = f"ssh -F /dev/null -i {lab.identity} -o BatchMode=yes -o UserKnownHostsFile={lab.known_hosts}"

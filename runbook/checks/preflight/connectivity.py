@@ -125,8 +125,10 @@ def _judge_login(check: Check, host: Node | Worker, user_id: Result, way_out: st
         return replace(report(host.name, saw, do + way_out), code=SUDO_FAILURE.cause)
     if user_id.out.strip() != "0":
         saw = f"commands on this host run with the user ID {brief(user_id.out)}, not as root (0)"
-        do = f"set spec.ssh.sudo to always, and allow this login to use sudo without a password (NOPASSWD){way_out}"
-        return replace(report(host.name, saw, do), code=SUDO_FAILURE.cause)
+        do = "set spec.ssh.sudo to always, and allow this login to use sudo without a password (NOPASSWD)"
+        if effective_login(host).user != "root":
+            do += ", or log in as root: spec.ssh.user: root"
+        return replace(report(host.name, saw, do + way_out), code=SUDO_FAILURE.cause)
     return check.ok(host.name, f"{effective_login(host).user}@{host.host} answers, and runs commands as root")
 
 
