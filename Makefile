@@ -153,15 +153,12 @@ bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 	$(BIN)/python -m tests.bench.shipping
 	$(BIN)/python -m tests.bench.shipping --over-ssh
 	$(BIN)/python -m tests.bench.verifying
-	$(BIN)/python -m tests.bench.extracting
-	$(BIN)/python -m tests.bench.diffing
-	$(BIN)/python -m tests.bench.undeleting
 	$(BIN)/python -m tests.bench.objectstores
 	$(BIN)/python -m tests.bench.following
-	$(BIN)/python -m tests.bench.drills
 	$(BIN)/python -m tests.bench.fleet report
 	$(BIN)/python -m tests.bench.fleet drill
 	$(BIN)/python -m tests.bench.tampering
+	$(BIN)/python -m tests.bench.commands offline lab
 
 KUBERNETES_OPTION = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 

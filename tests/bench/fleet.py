@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
+import os
+import re
 import resource
 import subprocess
 import sys
@@ -17,16 +20,42 @@ from runbook.base import sshsig
 from runbook.drill.evidence.signatures import NAMESPACE
 from runbook.drill.sandbox import RUNBOOK
 from runbook.etcd_files.format import content
+from runbook.lab.guest.etcdkv import Etcd
+from runbook.lab.guest.jsonhttp import Client
 from runbook.model.plan import StoreLocation
 from runbook.stores.registry import open_store
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
-from tests.bench.drills import stored, timed
 from tests.bench.tampering import Signed
 from tests.stores.conftest import access
 from tests.stores.servers import Server, running
+from tests.support.drills import source
 from tests.support.fleets import drill_statement, inventory
 
 CLUSTERS, MIB = 500, 20
+VALUE = 256 << 10
+
+
+def timed(*argv: str | Path) -> tuple[float, int]:
+    """Return the seconds and the peak MiB of a command."""
+    began, peak = time.monotonic(), 0
+    with subprocess.Popen(argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        while process.poll() is None:
+            found = re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{process.pid}/status").read_text())
+            peak = int(found[1]) >> 10 if found else peak
+            time.sleep(0.02)
+    assert process.returncode == 0, argv
+    return time.monotonic() - began, peak
+
+
+def stored(place: StoreLocation, mib: int) -> None:
+    """Put a snapshot of about this size into the store."""
+    with source() as etcd, contextlib.closing(Etcd(Client(etcd.url, etcd.tls, 60))) as client:
+        for number in range((mib << 20) // VALUE):
+            revision = client.put(b"/registry/configmaps/default/%d" % number, os.urandom(VALUE))
+        etcd.etcdctl("snapshot", "save", "taken.db")
+        with (etcd.box.directory / "taken.db").open("rb") as file:
+            pieces = iter(lambda: file.read(1 << 20), b"")
+            upload_snapshot(open_store(place, None), pieces, SnapshotMetadata("prod", datetime.now(UTC), revision))
 
 
 def report(home: Path, server: Server, nights: list[int]) -> None:

@@ -1,4 +1,4 @@
-"""Measure a log of 320 MB, `history`, and a restore of 500 MB with and without ``until=``, on a lab."""
+"""Measure a log of 320 MB, and a restore of 500 MB with and without ``until=``, on a lab."""
 
 from __future__ import annotations
 
@@ -65,7 +65,6 @@ def restores(responder: LabResponder) -> None:
     responder.lab.in_operator(lambda: fill(responder.lab, 122_000, 100))
     responder.take_snapshot()
     responder.lab.in_operator(lambda: fill(responder.lab, 5000, 1))
-    print(f"history: {measured('-m', 'runbook', 'history', responder.write_plan())}")
     seconds: list[float] = []
     for option in (f"?until={responder.revision('m1') - 100}", ""):
         plan = responder.write_plan(
