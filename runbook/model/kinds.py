@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import functools
+
 HEARTBEATS = ("masterleases", "peerserverleases")
 """Where each API server says that it lives. The API does not offer these keys as objects."""
 CONSTANTLY_WRITTEN = ("leases", "events", *HEARTBEATS)
@@ -89,6 +91,7 @@ def is_name_of_kind(word: str, plural: str) -> bool:
     )
 
 
+@functools.lru_cache(maxsize=1024)
 def find_built_in(word: str) -> str:
     """Return the built-in kind that a word in lower case means, by its name in etcd; "" if there is none."""
     return next((plural for plural in _ALIASES_BY_KIND if is_name_of_kind(word, plural)), "")

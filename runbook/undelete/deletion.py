@@ -148,7 +148,7 @@ class _Index(Index):
         self.wanted = wanted
         self._deletion = deletion
         self._keys = keys
-        self.live = KeyTable((key, 0, 0, 0) for key in deletion.objects if wanted(key))
+        self.live = KeyTable.from_keys(filter(wanted, deletion.objects))
 
     def with_wanted(self, wanted: WantedKeys) -> Index:
         return _Index(self.name, self._deletion, wanted, self._keys)

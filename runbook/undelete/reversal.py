@@ -105,9 +105,7 @@ class ReversalFinder:
         """Return what becomes of these objects. A namespace or a definition includes its content. Raises Refused."""
         states = self._states
         single_names = [name for name in names if name.is_single]
-        self._reversal.named = {
-            key for index in (states.wanted, states.expected) for name in single_names for key in index.find_keys(name)
-        }
+        self._reversal.named = {*states.wanted.find_keys(*single_names), *states.expected.find_keys(*single_names)}
         is_content = selection.content_filter(self._reversal.named)
         groups = [name for name in names if not name.is_single]
 

@@ -2,23 +2,20 @@
 
 from __future__ import annotations
 
-import difflib
-import re
+import functools
 import textwrap
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict
-
-import yaml
 
 from runbook.base.text import as_json, columns, listed, printable, visible
 from runbook.etcd_files.objects import controlled
 from runbook.etcd_files.objects.comparison import VERBS, DatabaseComparison, ObjectChange
 from runbook.etcd_files.objects.decoding import Json
-from runbook.etcd_files.objects.extraction import Extraction
+from runbook.etcd_files.objects.extraction import ExtractionNotes
 from runbook.undelete.item import list_briefly
+from runbook.view.line_diff import format_line_diff
+from runbook.view.object_yaml import format_yaml
 
-_AMBIGUOUS = re.compile(r"[yYnN]|[-+.0-9][-+.0-9_a-fA-FoOxX]*")
-"""Strings for PyYAML that kubectl may read as a boolean or a number: y, 1e3, 0o7, 089."""
 _REASONS = {
     **controlled.REASONS,
     "object-encrypted": "encrypted; give the right --encryption-config",
@@ -28,79 +25,67 @@ _REASONS = {
 }
 
 
-class _Dumper(yaml.SafeDumper):
-    def represent_text(self, text: str) -> yaml.ScalarNode:
-        style = None
-        if _AMBIGUOUS.fullmatch(text) or not _is_printable(text):
-            style = '"'
-        elif "\n" in text:
-            style = "|"
-        return self.represent_scalar("tag:yaml.org,2002:str", text, style)
+def as_yaml(objects: Iterable[tuple[str, Json]], notes: ExtractionNotes) -> Iterator[str]:
+    """Yield one document for each object, with comments on what it lacks. Control characters are escaped."""
+    separator = ""
+    for name, body in objects:
+        comments = "".join(f"# {line}\n" for line in _list_comments(name, notes))
+        yield separator + comments + format_yaml(body)
+        separator = "---\n"
 
 
-_Dumper.add_representer(str, _Dumper.represent_text)
+def _list_comments(name: str, notes: ExtractionNotes) -> Iterator[str]:
+    yield printable(name)
+    if stripped := notes.stripped[name]:
+        yield from _wrap_paths("Stripped", stripped)
+    if unknown := notes.unknown_fields.get(name):
+        yield from _wrap_paths("MISSING, unknown to runbook", tuple(unknown))
+    if volume := notes.volumes.get(name):
+        yield "If its volume is Released, the claim stays Pending until you type:"
+        yield printable(volume.command)
 
 
-def _is_printable(text: str) -> bool:
-    return text.replace("\n", "").isprintable()
+@functools.lru_cache(maxsize=256)
+def _wrap_paths(title: str, paths: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(textwrap.wrap(f"{title}: {listed(paths)}", 118, break_on_hyphens=False))
 
 
-def as_yaml(extraction: Extraction) -> str:
-    """Return one document for each object, with comments on what it lacks. Control characters are escaped."""
-    documents = []
-    for name, body in extraction.objects.items():
-        comments = [printable(name)]
-        for title, paths in (
-            ("Stripped", extraction.stripped),
-            ("MISSING, unknown to runbook", extraction.unknown_fields),
-        ):
-            if paths.get(name):
-                comments += textwrap.wrap(f"{title}: {listed(paths[name])}", 118, break_on_hyphens=False)
-        for volume in extraction.volumes:
-            if volume.claim == name:
-                comments.append("If its volume is Released, the claim stays Pending until you type:")
-                comments.append(printable(volume.command))
-        text = yaml.dump(body, Dumper=_Dumper, allow_unicode=True, width=1 << 30)
-        if not _is_printable(text):
-            text = yaml.dump(body, Dumper=_Dumper, width=1 << 30)
-        documents.append("".join(f"# {line}\n" for line in comments) + text)
-    return "---\n".join(documents)
+def as_list(objects: Iterable[tuple[str, Json]], notes: ExtractionNotes, source: Json) -> Iterator[str]:
+    """Yield a List that kubectl can apply, piece by piece. The notes and ``source`` are its further keys."""
+    yield _open_json({"apiVersion": "v1", "kind": "List"})
+    yield from _format_json_member("items", (body for _, body in objects), 2)
+    for name, note in (vars(notes) | {"volumes": map(asdict, notes.volumes.values())}).items():
+        yield from _format_json_member(name, note, 2)
+    yield _close_json(source)
 
 
-def as_list(extraction: Extraction) -> Json:
-    """Return a List that kubectl can apply, with the notes as further keys."""
-    rest = {key: value for key, value in vars(extraction).items() if key != "objects"}
-    rest["volumes"] = [asdict(volume) for volume in extraction.volumes]
-    return {"apiVersion": "v1", "kind": "List", "items": list(extraction.objects.values()), **rest}
-
-
-def list_notes(extraction: Extraction) -> Iterator[str]:
+def list_notes(notes: ExtractionNotes) -> Iterator[str]:
     """Yield what the responder must know, even if the objects go into a pipe."""
-    if stripped := dict.fromkeys(path for paths in extraction.stripped.values() for path in paths):
+    if stripped := dict.fromkeys(path for paths in notes.stripped.values() for path in paths):
         yield f"Stripped (--raw keeps them): {listed(stripped)}"
-    for reason in dict.fromkeys(extraction.left_out.values()):
-        names = controlled.rare_first(name for name, why in extraction.left_out.items() if why == reason)
+    for reason in dict.fromkeys(notes.left_out.values()):
+        names = controlled.rare_first(name for name, why in notes.left_out.items() if why == reason)
         max_names = 2 if reason == controlled.TRANSIENT else 20
         yield f"Left out ({_REASONS[reason]}): {list_briefly(map(printable, names), max_names)}"
-    if extraction.finished:
-        finished = list_briefly(map(printable, extraction.finished))
+    if notes.finished:
+        finished = list_briefly(map(printable, notes.finished))
         yield f"warning: these have finished, and run again if you apply them: {finished}"
-    if owned := [printable(name) for name, paths in extraction.stripped.items() if "metadata.ownerReferences" in paths]:
+    if owned := [printable(name) for name, paths in notes.stripped.items() if "metadata.ownerReferences" in paths]:
         yield f"These lose their owners, which `runbook undelete` links again: {list_briefly(owned)}"
-    if custom := list_briefly(map(printable, extraction.with_status)):
+    if custom := list_briefly(map(printable, notes.with_status)):
         yield f"warning: kubectl drops a status that is a subresource, which `runbook undelete` sets: {custom}"
-    for name, paths in extraction.unknown_fields.items():
+    for name, paths in notes.unknown_fields.items():
         yield f"warning: {name} lacks fields that this version of runbook does not know: {listed(paths)}"
-    yield from _describe_volumes(extraction)
-    if extraction.masked:
+    yield from _describe_volumes(notes)
+    if notes.masked:
         yield "Secrets are masked, and cannot be applied. For their values, add -o FILE or --show-secrets."
 
 
-def _describe_volumes(extraction: Extraction) -> Iterator[str]:
-    if extraction.volumes:
+def _describe_volumes(notes: ExtractionNotes) -> Iterator[str]:
+    if notes.volumes:
         yield "A volume whose claim was deleted is Released, and the new claim stays Pending until you free the volume:"
-        yield from (f"  {printable(volume.command)}" for volume in extraction.volumes)
-    if doomed := [printable(volume.name) for volume in extraction.volumes if volume.reclaim_policy == "Delete"]:
+        yield from (f"  {printable(volume.command)}" for volume in notes.volumes.values())
+    if doomed := [printable(volume.name) for volume in notes.volumes.values() if volume.reclaim_policy == "Delete"]:
         yield (
             f"warning: the reclaim policy of {listed(doomed)} is Delete: such a volume and its data are deleted with "
             "the claim. For a new, empty volume, remove spec.volumeName from the claim."
@@ -142,28 +127,43 @@ def _count_by_kind(comparison: DatabaseComparison) -> dict[str, dict[str, int]]:
 
 def differences_as_json(sides: Json, comparison: DatabaseComparison) -> Iterator[str]:
     """Yield one JSON document piece by piece. ``sides`` are its first keys."""
-    yield as_json(sides, 2).removesuffix("\n}")
-    yield from _format_json_array("added", comparison.added())
-    yield from _format_json_array("removed", comparison.removed())
-    yield from _format_json_array("changed", map(vars, comparison.changed()))
+    yield _open_json(sides)
+    yield from _format_json_member("added", comparison.added())
+    yield from _format_json_member("removed", comparison.removed())
+    yield from _format_json_member("changed", map(vars, comparison.changed()))
     counts = {"unchanged": comparison.unchanged, "ignored": comparison.ignored, "kinds": _count_by_kind(comparison)}
-    yield f",{as_json(counts, 2).removeprefix('{')}\n"
+    yield _close_json(counts)
 
 
-def _format_json_array(name: str, items: Iterable[object]) -> Iterator[str]:
-    yield f',\n  "{name}": ['
+def _open_json(first_members: Json) -> str:
+    return as_json(first_members, 2).removesuffix("\n}")
+
+
+def _close_json(last_members: Json) -> str:
+    return f",{as_json(last_members, 2).removeprefix('{')}\n"
+
+
+def _format_json_member(name: str, items: Iterable[object], indent: int | None = None) -> Iterator[str]:
+    """Yield a further key of an open document with its map or array. Without ``indent``, each item is one line."""
+    if isinstance(items, Mapping):
+        opening, closing = "{", "}"
+        texts = (f"{as_json(key)}: {as_json(value, indent)}" for key, value in items.items())
+    else:
+        opening, closing = "[", "]"
+        texts = (as_json(item, indent) for item in items)
+    yield f',\n  "{name}": {opening}'
     comma = ""
-    for item in items:
-        yield f"{comma}\n    {as_json(item)}"
+    for text in texts:
+        yield f"{comma}\n{text}".replace("\n", "\n    ")
         comma = ","
-    yield "\n  ]" if comma else "]"
+    yield f"\n  {closing}" if comma else closing
 
 
 def _format_field(field: Json) -> list[str]:
     old = field.get("before")
     new = field.get("after")
     if isinstance(old, str) and isinstance(new, str) and "\n" in old and "\n" in new:
-        lines = list(difflib.unified_diff(old.split("\n"), new.split("\n"), n=1, lineterm=""))
-        return [f"{field['path']}:", *(f"  {line}" for line in lines[2:])]
+        lines = format_line_diff(old.split("\n"), new.split("\n"))
+        return [f"{field['path']}:", *(f"  {line}" for line in lines)]
     old, new = (as_json(field[side]) if side in field else "(none)" for side in ("before", "after"))
     return [f"{field['path']}: {old} -> {new}"]

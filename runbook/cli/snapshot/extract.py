@@ -6,10 +6,10 @@ from typing import Any
 
 import click
 
-from runbook.base.text import as_json
 from runbook.cli.log_options import with_log_options
 from runbook.cli.snapshot.object_options import ObjectRequest, shared_options
 from runbook.cli.snapshot.output import print_notice
+from runbook.etcd_files.objects.extraction import ExtractionNotes
 from runbook.etcd_files.objects.extraction import extract as extract_objects
 from runbook.view import objects as view
 
@@ -38,11 +38,15 @@ def extract(source: str, raw: bool, skip_unreadable: bool, **options: Any) -> No
     request = ObjectRequest(**options)
     if not (request.names or request.namespace):
         raise click.UsageError("give objects, such as deployment/shop/web, or --namespace")
+    notes = ExtractionNotes()
     with request.open_sources(source) as (index,):
-        extracted = extract_objects(
-            index, raw=raw, show_secrets=request.reveals_secrets, skip_unreadable=skip_unreadable
+        objects = extract_objects(
+            index, notes, raw=raw, show_secrets=request.reveals_secrets, skip_unreadable=skip_unreadable
         )
-        document = view.as_list(extracted) | {"source": index.name, "revision": index.revision}
-        request.write_result([f"{as_json(document, 2)}\n" if request.output == "json" else view.as_yaml(extracted)])
-    for note in view.list_notes(extracted):
+        if request.output == "json":
+            pieces = view.as_list(objects, notes, {"source": index.name, "revision": index.revision})
+        else:
+            pieces = view.as_yaml(objects, notes)
+        request.write_whole_result(pieces)
+    for note in view.list_notes(notes):
         print_notice(note)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import contextlib
 import itertools
 import sys
@@ -16,7 +17,8 @@ import click
 from runbook.backup.arguments import SnapshotRequest
 from runbook.backup.fetch import require_free, write_private
 from runbook.backup.objects import build_index, is_plan, open_index
-from runbook.base.errors import RunbookError
+from runbook.base import scratch
+from runbook.base.errors import RunbookError, UsageError
 from runbook.cli.error_advice import add_advice
 from runbook.cli.options import ENDPOINT, IDENTITY, OUTPUT, REGION, namespace_option
 from runbook.cli.snapshot.output import print_notice, resolve_snapshot, show
@@ -35,6 +37,7 @@ from runbook.undelete.kept_copy import KeptCopy
 
 _PIECES_PER_WRITE = 64
 """Pieces of output for each write."""
+_HELD_PIECE_BYTES = 1 << 14
 _FILE = click.Path(path_type=Path)
 _OPTIONS = (
     click.argument("names", nargs=-1, metavar="[OBJECT]..."),
@@ -188,3 +191,24 @@ class ObjectRequest:
         remaining = iter(pieces)
         while batch := list(itertools.islice(remaining, _PIECES_PER_WRITE)):
             click.echo("".join(batch), nl=False)
+
+    def write_whole_result(self, pieces: Iterable[str]) -> None:
+        """Write the result as :meth:`write_result` does, but print nothing unless all of its pieces can be made.
+
+        So a pipe into kubectl gets no objects if the last one cannot be read. A file is complete or absent anyway.
+        """
+        self.write_result(pieces if self.file else _hold_until_complete(pieces))
+
+
+def _hold_until_complete(pieces: Iterable[str]) -> Iterator[str]:
+    """Yield the same text, once all of it is in an unnamed file. Raises UsageError if there is no room for it."""
+    try:
+        with scratch.create_spooled_file() as held:
+            for piece in pieces:
+                held.write(piece.encode())
+            held.seek(0)
+            yield from codecs.iterdecode(iter(lambda: held.read(_HELD_PIECE_BYTES), b""), "utf-8")
+    except OSError as error:
+        problem = f"cannot keep the output in {scratch.directory()} until it is complete: {error.strerror or error}"
+        remedy = "set TMPDIR to another directory, or add -o FILE"
+        raise UsageError(f"{problem}; {remedy}", reference="file-unwritable") from error

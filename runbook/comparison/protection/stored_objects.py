@@ -42,8 +42,8 @@ class RestoredObjects:
         self._read_keys = functools.cache(read_keys)
         self._use_prefix(ETCD_PREFIX)
         if self.find(NAMESPACES, "kube-system") is None:
-            entries = read_entries(database, (KUBE_SYSTEM.encode(),))
-            self._use_prefix(prefix_of({key: None for key, *_ in entries}))
+            ending = KUBE_SYSTEM.encode()
+            self._use_prefix(prefix_of({key: None for key, _, _, _ in read_entries(database) if key.endswith(ending)}))
 
     def _use_prefix(self, prefix: str) -> None:
         self._prefix = prefix

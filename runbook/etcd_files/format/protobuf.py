@@ -18,6 +18,8 @@ def varint(data: bytes, offset: int) -> tuple[int, int]:
     """Return a number and the offset after it. Raises IndexError if the data ends, or the number is too long."""
     if (value := data[offset]) < 0x80:
         return value, offset + 1
+    if (second := data[offset + 1]) < 0x80:
+        return value & 0x7F | second << 7, offset + 2
     value = 0
     for shift in (0, 7, 14, 21, 28, 35, 42, 49, 56, 63):
         byte = data[offset]
@@ -35,14 +37,21 @@ def fields(data: bytes, *, fixed: bool = False, cut: bool = False) -> Iterator[t
     """
     offset, end = 0, len(data)
     while offset < end:
-        tag, offset = varint(data, offset)
+        # Most tags and lengths take one byte, and a call for each would slow this loop.
+        if (tag := data[offset]) < 0x80:
+            offset += 1
+        else:
+            tag, offset = varint(data, offset)
         kind = tag & 7
         if kind == 0:
             number, offset = varint(data, offset)
             yield tag >> 3, number & 0xFFFFFFFFFFFFFFFF
             continue
         if kind == 2:
-            length, offset = varint(data, offset)
+            if (length := data[offset]) < 0x80:
+                offset += 1
+            else:
+                length, offset = varint(data, offset)
         elif kind in (1, 5):
             length = 8 if kind == 1 else 4
         else:

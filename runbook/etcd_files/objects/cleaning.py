@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 from collections.abc import Iterable, Iterator
 from typing import Any
@@ -45,13 +46,18 @@ def path_step(name: str) -> str:
     return f".{name}" if name.isidentifier() else f"[{json.dumps(name)}]"
 
 
+@functools.lru_cache(maxsize=256)
+def _format_path(path: FieldPath) -> str:
+    return "".join(map(path_step, path)).removeprefix(".")
+
+
 def strip(body: Json, paths: Iterable[FieldPath]) -> list[str]:
     """Remove fields, and return the paths of those that existed."""
     stripped = []
     for path in paths:
         if isinstance(parent := field_at(body, path[:-1]), dict) and path[-1] in parent:
             del parent[path[-1]]
-            stripped.append("".join(map(path_step, path)).removeprefix("."))
+            stripped.append(_format_path(path))
     if field_at(body, ANNOTATIONS) == {}:
         del body["metadata"]["annotations"]
     return stripped

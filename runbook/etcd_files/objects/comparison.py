@@ -1,9 +1,9 @@
-"""Compare the objects of two databases, field by field, with one byte of memory for each key."""
+"""Compare the objects of two databases, field by field, in constant memory."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -13,10 +13,10 @@ from runbook.etcd_files.objects import cleaning
 from runbook.etcd_files.objects.controlled import is_finished
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.index import Index, label
-from runbook.etcd_files.objects.key_table import EntryLocation, pair_keys
+from runbook.etcd_files.objects.key_table import KeyTable, pair_keys
 
 VERBS = ("removed", "added", "changed")
-_UNCHANGED, _IGNORED, _REMOVED, _ADDED, _DIFFERENT = range(5)
+_REMOVED, _ADDED, _DIFFERENT = b"-", b"+", b"~"
 _ABSENT = object()
 _SENSITIVE = tuple(".".join(path) for path in cleaning.SENSITIVE)
 _NOISE = (*CONSTANTLY_WRITTEN_KEYS, b"/registry/ranges/")
@@ -44,23 +44,24 @@ class DatabaseComparison:
 
     def __init__(self, before: Index, after: Index, *, everything: bool, show_secrets: bool) -> None:
         self._before, self._after, self._everything, self._show_secrets = before, after, everything, show_secrets
-        self._verdicts = bytes(self._judge(*places) for places in pair_keys(before.live, after.live))
-        self.unchanged, self.ignored = self._verdicts.count(_UNCHANGED), self._verdicts.count(_IGNORED)
+        self.unchanged = self.ignored = 0
         self.kinds: dict[str, Counter[str]] = defaultdict(Counter)
+        self._differing = KeyTable.from_keys(self._find_differing_keys())
 
-    def _judge(self, key: bytes, old: EntryLocation | None, new: EntryLocation | None) -> int:
-        if old and new and self._before.read_stored(key, old)[1] == self._after.read_stored(key, new)[1]:
-            return _UNCHANGED
-        if key.startswith(_NOISE) and not (self._everything or self._before.wanted.names):
-            return _IGNORED
-        if old and new:
-            return _DIFFERENT
-        return _REMOVED if old else _ADDED
+    def _find_differing_keys(self) -> Iterator[bytes]:
+        """Yield the keys that may be listed, each after one byte with its verdict. Count the other keys."""
+        for key, old, new in pair_keys(self._before.live, self._after.live):
+            if old and new and self._before.read_stored(key, old)[1] == self._after.read_stored(key, new)[1]:
+                self.unchanged += 1
+            elif key.startswith(_NOISE) and not (self._everything or self._before.wanted.names):
+                self.ignored += 1
+            elif old and new:
+                yield _DIFFERENT + key
+            else:
+                yield (_REMOVED if old else _ADDED) + key
 
-    def _keys_with(self, verdict: int) -> Iterator[bytes]:
-        upto = self._verdicts[: self._verdicts.rfind(verdict) + 1]
-        rows = zip(upto, pair_keys(self._before.live, self._after.live), strict=False)
-        return (key for key_verdict, (key, _, _) in rows if key_verdict == verdict)
+    def _keys_with(self, verdict: bytes) -> Iterator[bytes]:
+        return (row.removeprefix(verdict) for row in self._differing if row.startswith(verdict))
 
     def _count(self, key: bytes, verb: str) -> str:
         self.kinds[kind_of(key)][verb] += 1
@@ -113,17 +114,26 @@ def find_differences(old: Json, new: Json, *, masks: bool) -> list[Json]:
 
 
 def _find_differences(path: str, old: Any, new: Any) -> Iterator[Json]:
+    format_step: Callable[[str], str]
     if isinstance(old, dict) and isinstance(new, dict):
-        left, right = ({cleaning.path_step(name): value for name, value in side.items()} for side in (old, new))
+        left, right, format_step = old, new, cleaning.path_step
     elif isinstance(old, list) and isinstance(new, list):
         left, right = _pair_items(old, new)
+        format_step = str
     else:
         if old != new or isinstance(old, bool) != isinstance(new, bool):
             sides = {side: value for side, value in (("before", old), ("after", new)) if value is not _ABSENT}
             yield {"path": path.removeprefix("."), **sides}
         return
     for step in left | right:
-        yield from _find_differences(path + step, left.get(step, _ABSENT), right.get(step, _ABSENT))
+        before, after = left.get(step, _ABSENT), right.get(step, _ABSENT)
+        if not _is_identical(before, after):
+            yield from _find_differences(path + format_step(step), before, after)
+
+
+def _is_identical(old: object, new: object) -> bool:
+    """Return True if a walk through two values would find nothing. For ``==`` alone, 0 and false are equal."""
+    return old == new and (isinstance(old, str) or repr(old) == repr(new))
 
 
 def _pair_items(old: list[Any], new: list[Any]) -> tuple[Json, Json]:

@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.protobuf import fields
@@ -78,46 +78,66 @@ def _decode_protobuf(value: bytes) -> Decoded:
         known = f"runbook knows the kinds up to Kubernetes {load_table()['kubernetes']}"
         raise Refused(f"{kind:.80} of {version:.80} is unknown; {known}", reference="object-undecodable")
     decoded = Decoded({"apiVersion": version, "kind": kind})
-    decoded.body |= _decode_value(message, envelope[2], "", decoded)
+    decoded.body |= _decode_message(message, envelope[2], "", decoded)
     return decoded
 
 
-def _decode_value(message: str, data: Any, path: str, decoded: Decoded) -> Any:
-    if message in LEAVES:
-        return LEAVES[message](data)
-    known_fields = load_table()["messages"][message]
+class _Field(NamedTuple):
+    """A field of a message. ``decode_leaf`` is None if its type is a message of the table."""
+
+    name: str
+    kind: str
+    label: str
+    decode_leaf: Callable[[Any], object] | None
+    omits_empty: bool
+
+
+@functools.cache
+def _load_message(message: str) -> tuple[dict[int, _Field], bool]:
+    """Return the fields of a message by number, and whether the message is only a wrapper for a list."""
+    rows = load_table()["messages"][message]
+    known_fields = {
+        int(number): _Field(name, kind, label, LEAVES.get(kind), label == "omitempty" and kind in _SCALARS)
+        for number, (name, kind, label) in rows.items()
+    }
+    return known_fields, rows.get("1", [])[::2] == ["", "repeated"]
+
+
+def _decode_message(message: str, data: bytes, path: str, decoded: Decoded) -> Any:
+    known_fields, is_slice = _load_message(message)
     result: Json = {}
     for number, raw in fields(data, fixed=True):
-        if str(number) not in known_fields:
+        if number not in known_fields:
             decoded.unknown.append((f"{path}.#{number}", raw))
             continue
-        name, kind, label = known_fields[str(number)]
-        field_path = f"{path}.{name}" if name else path
+        name, kind, label, decode_leaf, omits_empty = known_fields[number]
         if label == "map":
             pair = dict(fields(raw))
-            result.setdefault(name, {})[_decode_text(pair[1])] = _decode_value(
-                kind, pair.get(2, b""), field_path, decoded
-            )
-            continue
-        value = _decode_value(kind, raw, field_path, decoded)
-        if label == "repeated":
+            raw = pair.get(2, b"")
+        if decode_leaf:
+            value: Any = decode_leaf(raw)
+        else:
+            value = _decode_message(kind, raw, f"{path}.{name}" if name else path, decoded)
+        if label == "map":
+            result.setdefault(name, {})[_decode_text(pair[1])] = value
+        elif label == "repeated":
             result.setdefault(name, []).append(value)
         elif not name:
             result |= value
-        elif value is not None and not (label == "omitempty" and kind in _SCALARS and not value):
+        elif value or not (omits_empty or value is None):
             result[name] = value
-    is_slice = known_fields.get("1", [])[::2] == ["", "repeated"]
     return result.get("", []) if is_slice else result
 
 
 def _decode_text(data: bytes) -> str:
-    return data.decode(errors="replace")
+    return data.decode("utf-8", "replace")
 
 
 def _to_signed(number: int) -> int:
     return number - (1 << 64) if number >> 63 else number
 
 
+@functools.lru_cache(maxsize=256)  # an object has the same time in several fields
 def _decode_time(data: bytes, unit: str = "seconds") -> str | None:
     parts = dict(fields(data))
     since = timedelta(seconds=_to_signed(parts.get(1, 0)), microseconds=parts.get(2, 0) // 1000)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import functools
 import shlex
-from collections.abc import Mapping
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from runbook.base.errors import Refused
@@ -12,72 +13,87 @@ from runbook.etcd_files.objects import cleaning, controlled
 from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Decoded, Json
 from runbook.etcd_files.objects.index import Index, WantedKeys, label
+from runbook.etcd_files.objects.key_table import KeyTable
 from runbook.etcd_files.objects.order import Wave, wave_of
 
 
 @dataclass
-class Extraction:
-    """All maps are by object name. ``left_out`` has the reason: one of ``controlled``, or an error's reference.
+class ExtractionNotes:
+    """What there is to say about the objects so far. All maps are by object name.
 
-    ``finished`` would run again. Of ``with_status``, `kubectl apply` may drop the status.
+    ``left_out`` has the reason: one of ``controlled``, or an error's reference. ``finished`` would run again. Of
+    ``with_status``, `kubectl apply` may drop the status.
     """
 
-    objects: dict[str, Json] = field(default_factory=dict)
-    stripped: dict[str, list[str]] = field(default_factory=dict)
+    stripped: dict[str, tuple[str, ...]] = field(default_factory=dict)
     unknown_fields: dict[str, list[str]] = field(default_factory=dict)
     left_out: dict[str, str] = field(default_factory=dict)
     masked: list[str] = field(default_factory=list)
     finished: list[str] = field(default_factory=list)
     with_status: list[str] = field(default_factory=list)
-    volumes: list[Volume] = field(default_factory=list)
+    volumes: dict[str, Volume] = field(default_factory=dict)
 
 
-def extract(index: Index, *, raw: bool, show_secrets: bool, skip_unreadable: bool) -> Extraction:
-    """Return the wanted objects. With ``raw``, nothing is stripped or left out. Raises Refused."""
-    result, leaves_out = Extraction(), bool(index.wanted.namespace) and not raw
-    for key in sorted(_wanted_keys(index), key=_apply_order):
+def extract(
+    index: Index, notes: ExtractionNotes, *, raw: bool, show_secrets: bool, skip_unreadable: bool
+) -> Iterator[tuple[str, Json]]:
+    """Yield the name and the body of each wanted object, after adding its notes. Raises Refused.
+
+    With ``raw``, nothing is stripped or left out.
+    """
+    leaves_out = bool(index.wanted.namespace) and not raw
+    read_volumes = functools.cache(lambda: index.with_wanted(WantedKeys(prefix=_VOLUMES)))
+    for key in _list_in_apply_order(index):
         name = label(key)
         if leaves_out and key.startswith(CONSTANTLY_WRITTEN_KEYS):
-            result.left_out[name] = controlled.TRANSIENT
+            notes.left_out[name] = controlled.TRANSIENT
             continue
         try:
             decoded = index.object(key)
         except Refused as error:
             if not skip_unreadable:
                 raise Refused(f"{name}: {error.message}", reference=error.reference) from None
-            result.left_out[name] = error.reference
+            notes.left_out[name] = error.reference
             continue
         reason = controlled.why_left_out(key, decoded.body, index) if leaves_out else ""
         if reason and reason != controlled.TERMINATING:  # a snapshot from during the accident may be the only one
-            result.left_out[name] = reason
+            notes.left_out[name] = reason
             continue
-        _add_object(result, name, key, decoded, raw=raw, show_secrets=show_secrets)
-    result.volumes = volumes_of(result.objects, index)
-    return result
+        _clean_object(notes, name, key, decoded, raw=raw, show_secrets=show_secrets)
+        if volume := _find_volume(name, decoded.body, read_volumes):
+            notes.volumes[name] = volume
+        yield name, decoded.body
 
 
-def _add_object(result: Extraction, name: str, key: bytes, decoded: Decoded, *, raw: bool, show_secrets: bool) -> None:
+def _clean_object(
+    notes: ExtractionNotes, name: str, key: bytes, decoded: Decoded, *, raw: bool, show_secrets: bool
+) -> None:
     body = decoded.body
-    if not raw and controlled.is_finished(key, body):
-        result.finished.append(name)
-    if not raw and wave_of(kind_of(key)) is Wave.CUSTOM and body.get("status"):
-        result.with_status.append(name)
-    result.objects[name] = body
-    result.stripped[name] = (
-        [] if raw else cleaning.strip(body, tuple(cleaning.find_assigned_fields(kind_of(key), body)))
-    )
+    kind = kind_of(key)
+    if not raw and controlled.has_ended(kind, body):
+        notes.finished.append(name)
+    if not raw and wave_of(kind) is Wave.CUSTOM and body.get("status"):
+        notes.with_status.append(name)
+    stripped = [] if raw else cleaning.strip(body, tuple(cleaning.find_assigned_fields(kind, body)))
+    notes.stripped[name] = _share_paths(tuple(stripped))
     if decoded.unknown:
-        result.unknown_fields[name] = sorted({path[1:] for path, _ in decoded.unknown})
+        notes.unknown_fields[name] = sorted({path[1:] for path, _ in decoded.unknown})
     if not show_secrets and cleaning.is_secret(key, body) and cleaning.mask(body):
-        result.masked.append(name)
+        notes.masked.append(name)
 
 
-def _wanted_keys(index: Index) -> set[bytes]:
-    return {key for name in index.wanted.names for key in index.find_keys(name)} or set(index.live)
+@functools.lru_cache(maxsize=256)
+def _share_paths(paths: tuple[str, ...]) -> tuple[str, ...]:
+    """Return one tuple for all equal ones. Most objects lose the same fields, so this saves memory."""
+    return paths
 
 
-def _apply_order(key: bytes) -> tuple[int, bytes]:
-    return wave_of(kind_of(key)).place, key
+def _list_in_apply_order(index: Index) -> Iterator[bytes]:
+    """Yield the wanted keys by wave. A table sorts them in constant memory, with the wave as their first byte."""
+    keys = index.find_keys(*index.wanted.names) if index.wanted.names else index.live
+    ordered = KeyTable.from_keys(bytes([wave_of(kind_of(key)).place]) + key for key in keys)
+    for wave_and_key in ordered:
+        yield wave_and_key[1:]
 
 
 # The volumes of extracted claims. A volume keeps the uid of its deleted claim, and binds to no other.
@@ -96,17 +112,14 @@ class Volume:
     command: str
 
 
-def volumes_of(objects: Mapping[str, Json], index: Index) -> list[Volume]:
-    """Return the volume of each bound claim among the objects, which are by name."""
-    claims = {name: body for name, body in objects.items() if name.startswith("persistentvolumeclaims/")}
-    volume_by_claim = {
-        name: str(volume) for name, body in claims.items() if (volume := field_at(body, ("spec", "volumeName")))
-    }
-    stored = index.with_wanted(WantedKeys(prefix=_VOLUMES)) if volume_by_claim else index
-    return [
-        Volume(volume, claim, _read_reclaim_policy(stored, volume), _freeing_command(volume))
-        for claim, volume in volume_by_claim.items()
-    ]
+def _find_volume(name: str, body: Json, read_volumes: Callable[[], Index]) -> Volume | None:
+    """Return the volume of a bound claim; None for any other object."""
+    if not name.startswith("persistentvolumeclaims/"):
+        return None
+    volume = str(field_at(body, ("spec", "volumeName")) or "")
+    if not volume:
+        return None
+    return Volume(volume, name, _read_reclaim_policy(read_volumes(), volume), _freeing_command(volume))
 
 
 def _read_reclaim_policy(index: Index, volume: str) -> str:

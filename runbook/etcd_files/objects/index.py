@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import cached_property, lru_cache
 
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.bolt import Database, NotBolt
-from runbook.etcd_files.format.object_names import is_in_namespace, kind_of, matches, name_of
+from runbook.etcd_files.format.object_names import NameTable, is_in_namespace, kind_of, name_of
 from runbook.etcd_files.format.protobuf import fields, varint
 from runbook.etcd_files.objects.decoding import Decoded, decode
 from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt
@@ -30,12 +31,17 @@ class WantedKeys:
     prefixes: tuple[bytes, ...] = ()
     """Several, in place of ``prefix``."""
 
+    @cached_property
+    def name_table(self) -> NameTable:
+        """The names, for lookups by key."""
+        return NameTable(self.names)
+
     def __call__(self, key: bytes) -> bool:
         """Return True if the key is wanted."""
         if self.namespace:
             return is_in_namespace(self.namespace.encode(), key)
         if self.names:
-            return any(matches(name, key) for name in self.names)
+            return bool(self.name_table.find(key))
         return key.startswith(self.prefixes or self.prefix)
 
 
@@ -52,14 +58,10 @@ class Index:
     ) -> None:
         self.name, self.revision, self.wanted = name, revision or database.revision(), wanted
         self._database, self._keys = database, keys
-        endings = tuple(
-            (object_name.key or object_name.name).encode() if object_name.is_single else b""
-            for object_name in wanted.names
-        )
         later = (self.revision + 1).to_bytes(8, "big")
         self.live = KeyTable(
             (key, offset, size, int.from_bytes(written[:8], "big") if len(written) == 18 else 0)
-            for key, written, offset, size in read_entries(database, endings or (b"",))
+            for key, written, offset, size in read_entries(database)
             if written < later and wanted(key)
         )
 
@@ -75,19 +77,18 @@ class Index:
         """Yield every key that exists, wanted or not, in constant memory."""
         return iter(self.with_wanted(WantedKeys()).live)
 
-    def find_keys(self, name: ObjectName) -> list[bytes]:
-        """Return the keys of this name. If several groups have the kind, the typed group wins, as in kubectl."""
-        keys = [key for key in self.live if matches(name, key)]
-        if name.key:
-            return keys
-        of_typed_group = [key for key in keys if kind_of(key).partition(".")[2] in name.possible_groups]
-        return of_typed_group or keys
+    def find_keys(self, *names: ObjectName) -> Iterator[bytes]:
+        """Yield the keys of these names. If several groups have a kind, the typed group wins, as in kubectl."""
+        table = NameTable(names)
+        found_in_group = {name for key in self.live for name in table.find(key) if _is_in_typed_group(name, key)}
+        for key in self.live:
+            if any(_is_in_typed_group(name, key) or name not in found_in_group for name in table.find(key)):
+                yield key
 
     def read_stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
         """Return the revision of a live key's last change, and its value. ``place`` spares a search. Raises Refused."""
         try:
-            entry = dict(fields(self._database.read(*(place or self.live.locate(key) or ()))))
-            return int(entry.get(3, 0)), memoryview(entry.get(5, b"")).tobytes()
+            return _parse_entry(self._database.read(*(place or self.live.locate(key) or ())))
         except (ValueError, LookupError, TypeError, OSError):
             raise Refused(f"{self.name}: cannot read the entry of {label(key)}", reference="snapshot-invalid") from None
 
@@ -103,7 +104,18 @@ class Index:
         return decoded
 
 
-def read_entries(database: Database, endings: tuple[bytes, ...] = (b"",)) -> Iterator[tuple[bytes, bytes, int, int]]:
+@lru_cache(maxsize=1)  # a comparison reads the same entry from two databases, for most keys
+def _parse_entry(entry: bytes) -> tuple[int, bytes]:
+    """Return the revision and the value of etcd's ``KeyValue``."""
+    parts = dict(fields(entry))
+    return int(parts.get(3, 0)), memoryview(parts.get(5, b"")).tobytes()
+
+
+def _is_in_typed_group(name: ObjectName, key: bytes) -> bool:
+    return not name.key and kind_of(key).partition(".")[2] in name.possible_groups
+
+
+def read_entries(database: Database) -> Iterator[tuple[bytes, bytes, int, int]]:
     """Yield key, revision, offset and size, newest first. This is the inner loop."""
     for revision, head, offset, size in database.newest_first(b"key", 130):
         if not size:  # written by a restore with --bump-revision
@@ -115,5 +127,4 @@ def read_entries(database: Database, endings: tuple[bytes, ...] = (b"",)) -> Ite
         except IndexError:
             raise NotBolt(f"has no valid key and value of etcd at byte {offset}") from None
         key = head[2 : 2 + length] if start == 2 else database.read(offset + start, length)
-        if key.endswith(endings):
-            yield key, revision, offset, size
+        yield key, revision, offset, size

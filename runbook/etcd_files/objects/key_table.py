@@ -41,11 +41,17 @@ class KeyTable:
             message = f"cannot keep the list of keys in $TMPDIR, or else /var/tmp: {error}"
             raise Refused(message, reference="snapshot-unreadable") from error
 
+    @staticmethod
+    def from_keys(keys: Iterable[bytes]) -> KeyTable:
+        """Return a table that only sorts and keeps these keys, which have no places."""
+        return KeyTable((key, 0, 0, 0) for key in keys)
+
     def __contains__(self, key: bytes) -> bool:
         return self.locate(key) is not None
 
     def __iter__(self) -> Iterator[bytes]:
-        return (key for key, _ in self.items())
+        for (key,) in self._db.execute("SELECT key FROM keys WHERE NOT deleted ORDER BY key"):
+            yield key
 
     def __bool__(self) -> bool:
         return next(self.items(), None) is not None

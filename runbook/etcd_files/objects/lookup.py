@@ -16,6 +16,8 @@ from runbook.etcd_files.objects.index import Index, WantedKeys, label
 from runbook.model import kinds
 from runbook.model.object_name import ObjectName
 
+_MAX_HINTS = 5
+"""So many missing names get a hint, because each hint reads all keys."""
 _DEFINITIONS = WantedKeys(prefix=b"/registry/apiextensions.k8s.io/customresourcedefinitions/")
 
 
@@ -42,8 +44,10 @@ def resolve_names(indexes: Sequence[Index]) -> Sequence[Index]:
 
 def _not_found_error(missing: Sequence[ObjectName], indexes: Sequence[Index]) -> NotFound:
     where = " or ".join(dict.fromkeys(index.name for index in indexes))
-    hints = {name: _make_hint(name, indexes) for name in missing}
-    message = "\n".join(f"{name} is not in {where}{hint}" for name, (hint, _) in hints.items())
+    hints = {name: _make_hint(name, indexes) for name in missing[:_MAX_HINTS]}
+    lines = [f"{name} is not in {where}{hint}" for name, (hint, _) in hints.items()]
+    lines += [f"{name} is not in {where}" for name in missing[_MAX_HINTS:]]
+    message = "\n".join(lines)
     _, nearest = hints[missing[0]]
     return NotFound(message, reference="object-not-found", wanted=str(missing[0]), nearest=nearest)
 
@@ -52,7 +56,13 @@ def _find_missing(indexes: Sequence[Index]) -> list[ObjectName]:
     wanted = indexes[0].wanted
     if wanted.namespace and not any(index.live for index in indexes):
         return [ObjectName("namespace", name=wanted.namespace)]
-    return [name for name in wanted.names if not any(matches(name, key) for index in indexes for key in index.live)]
+    missing = dict.fromkeys(wanted.names)
+    for key in itertools.chain.from_iterable(index.live for index in indexes):
+        if not missing:
+            break
+        for name in wanted.name_table.find(key):
+            missing.pop(name, None)
+    return list(missing)
 
 
 def _read_custom_names(index: Index) -> Iterator[tuple[str, str, str]]:

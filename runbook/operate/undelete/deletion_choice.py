@@ -183,7 +183,7 @@ class DeletionChooser:
         keys = deletion.roots
         if deletion.metadata.target not in (entry.target, recent.target(recent.namespace_in(entry.target))):
             (resolved_index,) = resolve_names([index.with_wanted(WantedKeys((parse_object(entry.target),)))])
-            keys = resolved_index.find_keys(*resolved_index.wanted.names)
+            keys = list(resolved_index.find_keys(*resolved_index.wanted.names))
         body = selection.read_or_empty(self._read_object, index, keys[0])
         name = label(keys[0])
         created_at = 0.0

@@ -139,7 +139,7 @@ class DeletionSources:
                 (index,) = resolve_names(
                     [Index(source_label, history.database, WantedKeys((name,)), self.keys, revision)]
                 )
-                keys, index = index.find_keys(*index.wanted.names), index.with_wanted(WantedKeys())
+                keys, index = list(index.find_keys(*index.wanted.names)), index.with_wanted(WantedKeys())
                 if entry.source:
                     return [self._capture_from_backup(entry, index, keys, history)]
                 # Two API groups may have an object of that kind and name.

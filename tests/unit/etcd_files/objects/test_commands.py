@@ -9,6 +9,7 @@ import random
 import tracemalloc
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from unittest import mock
 
 import pyrage
 import pytest
@@ -19,9 +20,10 @@ from nacl.secret import SecretBox
 
 from runbook.base.errors import Refused, Unavailable
 from runbook.drill import programs
+from runbook.etcd_files.format import object_names
 from runbook.etcd_files.format.bolt import Database
 from runbook.etcd_files.objects.cleaning import MASK
-from runbook.etcd_files.objects.comparison import DatabaseComparison
+from runbook.etcd_files.objects.comparison import DatabaseComparison, find_differences
 from runbook.etcd_files.objects.decoding import decode
 from runbook.etcd_files.objects.index import Index, WantedKeys
 from runbook.view.objects import format_differences
@@ -154,6 +156,55 @@ def test_yaml_is_exact_and_safe_for_a_terminal() -> None:
     assert {'"1e3"', '"y"'} < set(printed.split())
 
 
+@pytest.mark.parametrize("option", ["--output=text", "--output=json", "-o=out"])
+def test_an_unreadable_last_object_leaves_no_part_of_the_result(option: str) -> None:
+    readable = ((f"configmaps/a/{number}", made(data="intact")) for number in range(200))
+    file = saved(*readable, ("pods/a/cut", secret()[:-3]))
+    files = set(Path().iterdir())
+    assert "intact" not in run_command("extract", file, "-n", "a", option, code=3).stdout
+    assert set(Path().iterdir()) == files
+
+
+def test_a_large_result_needs_a_temporary_directory_or_a_file(monkeypatch: pytest.MonkeyPatch) -> None:
+    large = "€" * 1_500_000
+    words = ("extract", saved(("configmaps/a/b", made(data=large))), "cm")
+    assert run_for_json(*words)["items"][0]["data"] == large
+    monkeypatch.setenv("TMPDIR", "missing")
+    assert run_for_json(*words, code=2)["reference"] == "file-unwritable"
+    assert run_for_json(*words, "-o", "out") == {"file": "out"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("output", ["text", "json"])
+def test_an_extraction_does_not_keep_its_objects(output: str) -> None:
+    def measure_peak(count: int) -> int:
+        file = saved(*((f"configmaps/a/{number}", made(data="x" * 100_000)) for number in range(count)))
+        Path("out").unlink(missing_ok=True)
+        tracemalloc.start()
+        try:
+            run_command("extract", file, "cm", "-o", "out", f"--output={output}")
+            return tracemalloc.get_traced_memory()[1]
+        finally:
+            tracemalloc.stop()
+
+    measure_peak(1)  # imports the command
+    assert measure_peak(200) < 1.5 * measure_peak(100)
+
+
+@pytest.mark.parametrize("form", ["cm/n{}/same", "cm/same -n n{}", "/registry/configmaps/n{}/", "cm -n n{}"])
+def test_a_key_is_not_compared_with_every_name(form: str) -> None:
+    file = saved(*((f"configmaps/n{number}/same", made()) for number in range(100)))
+    with mock.patch.object(object_names, "matches", wraps=object_names.matches) as matches:
+        found = run_for_json("extract", file, *map(form.format, range(50)), "/registry/configmaps/n0/same")
+    assert sorted(found["stripped"]) == sorted(f"configmaps/n{number}/same" for number in range(50))
+    assert 50 <= matches.call_count < 500
+
+
+def test_all_missing_names_are_listed_and_the_first_get_a_hint() -> None:
+    said = run_for_json("extract", saved((DB, secret())), *(f"{DB}{number}" for number in range(7)), code=3)
+    golden(said["error"])
+
+
 def test_differences() -> None:
     a, b = {"name": "a"}, {"name": "b"}
     old = [(f"pods/shop/{name}", made()) for name in ("same", "gone", "status")]
@@ -172,6 +223,11 @@ def test_differences() -> None:
         "secrets": {"removed": 0, "added": 1, "changed": 0},
     }
     golden(run_command(*words).output)
+
+
+def test_a_number_that_becomes_a_boolean_is_a_difference_at_any_depth() -> None:
+    differences = find_differences({"a": {"b": [1]}}, {"a": {"b": [True]}}, masks=False)
+    assert [difference["path"] for difference in differences] == ["a.b[0]"]
 
 
 def test_differences_of_any_two_sets_of_keys() -> None:
