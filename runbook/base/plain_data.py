@@ -71,6 +71,8 @@ def to_plain(value: Any, text: Callable[[str], str] = str, forms: Forms | None =
     """Return the value as maps, lists and scalars. Every string passes through ``text``."""
     if isinstance(value, Enum):
         return value.value
+    if isinstance(value, str | Path):
+        return text(str(value))
     if is_dataclass(value):
         value = _form_of(type(value), forms).values(value)
     if isinstance(value, Mapping):
@@ -78,9 +80,7 @@ def to_plain(value: Any, text: Callable[[str], str] = str, forms: Forms | None =
     if isinstance(value, tuple | list | frozenset):
         items = sorted(value, key=str) if isinstance(value, frozenset) else value
         return [to_plain(item, text, forms) for item in items]
-    if isinstance(value, datetime):
-        return value.isoformat()
-    return text(str(value)) if isinstance(value, str | Path) else value
+    return value.isoformat() if isinstance(value, datetime) else value
 
 
 def from_plain(kind: Any, value: Any, unknown: list[str], path: str = "", forms: Forms | None = None) -> Any:

@@ -5,6 +5,7 @@ It is the field's name in camelCase, unless the field declares another with ``me
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Mapping
 from dataclasses import Field, fields
 from typing import Any
@@ -27,7 +28,8 @@ def key_of(field: Field[Any]) -> str:
     return str(field.metadata.get("key") or field.metadata.get("follows") or camel_case)
 
 
-def keys_by_field(kind: Any) -> dict[str, str]:
+@functools.cache
+def keys_by_field(kind: Any) -> Mapping[str, str]:
     """Return, by field, the last part of each key of a dataclass."""
     keyed_fields = (field for field in fields(kind) if "follows" not in field.metadata)
     return {field.name: key_of(field).rpartition(".")[2] for field in keyed_fields}
@@ -41,4 +43,5 @@ def values_by_field(kind: Any, values: Mapping[str, Any]) -> dict[str, Any]:
 
 def values_by_key(instance: Any) -> dict[str, Any]:
     """Return the values of a dataclass under their keys."""
-    return {name: getattr(instance, field) for field, name in keys_by_field(instance).items()}
+    kind: type = type(instance)
+    return {name: getattr(instance, field) for field, name in keys_by_field(kind).items()}

@@ -77,7 +77,8 @@ class PlanStep(Step, base=True):
         if names is None:
             absent = {node.name for node in plan.nodes} - {target.name for target in nodes}
             names = places_of(entry, plan, absent)
-        return tuple(target for target in (*nodes, *workers) if target.name in names)
+        chosen = set(names)
+        return tuple(target for target in (*nodes, *workers) if target.name in chosen)
 
     def do(self, target: Target) -> Sequence[Command]:
         return self._commands(target, OWN_RUN, self.entry(target.plan).run, self.stop_file)

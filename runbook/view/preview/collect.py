@@ -15,6 +15,7 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.portable_plan import make_portable
 from runbook.model.step import Action, Command, Effect, Probe, RunInputs, Step, Target, Upload
+from runbook.model.workers import MAX_PARALLEL_WORKERS
 from runbook.procedures.own_steps import PlanStep
 
 if TYPE_CHECKING:
@@ -77,12 +78,17 @@ def with_placeholders(plan: Plan, inputs: RunInputs) -> RunInputs:
     return replace(inputs, run="$RUN", user_at_machine="$HOLDER", sha256=sha256, edits=EDITS_TO_BE_CHOSEN)
 
 
-def outline_run(plan: Plan, inputs: RunInputs, procedure: Procedure) -> RunOutline:
-    """Collect all steps for every host except the binding's absent nodes."""
+def outline_run(plan: Plan, inputs: RunInputs, procedure: Procedure, *, with_all_workers: bool = False) -> RunOutline:
+    """Collect all steps for every host except the binding's absent nodes.
+
+    A step treats all workers alike, and there may be thousands. So the first ones stand for the others, unless
+    ``with_all_workers`` is set.
+    """
     inputs = with_placeholders(plan, inputs)
     plan = plan.as_written()
     nodes = [Target(plan, inputs, node) for node in plan.nodes if node.name not in inputs.absent]
-    workers = [Target(plan, inputs, worker) for worker in plan.workers]
+    outlined_workers = plan.workers if with_all_workers else plan.workers[:MAX_PARALLEL_WORKERS]
+    workers = [Target(plan, inputs, worker) for worker in outlined_workers]
     steps = []
     for step in procedure.steps:
         if isinstance(step, PlanStep) and not step.listed.is_in_plan:
@@ -153,6 +159,8 @@ def digest(outline: RunOutline) -> str:
     The plan's comments and layout do not count, nor do paths on the responder's machine. Secrets are masked. With
     content that a connection has shown, the digest still ends like the offline one. So `run` can refuse another plan
     before it downloads anything, and can say which of the two has changed.
+
+    The outline must not be one ``with_all_workers``. The plan covers the workers that the outline leaves out.
     """
     inputs = outline.inputs
     plain = {

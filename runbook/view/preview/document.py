@@ -49,7 +49,7 @@ def list_drop_ins(plan: Plan) -> list[str]:
 
 def document(plan: Plan, inputs: RunInputs, procedure: Procedure) -> dict[str, Any]:
     """Return the preview for programs. Long scripts appear as ``<NAME>``, with their texts in ``scripts``."""
-    outline = collect.outline_run(plan, inputs, procedure)
+    outline = collect.outline_run(plan, inputs, procedure, with_all_workers=True)
     scripts = ScriptNames()
     steps = [_step_document(step_outline, scripts) for step_outline in outline.steps]
     unlock = {host: _actions_document(actions, scripts) for host, actions in outline.unlock.items()}
@@ -78,7 +78,7 @@ def document(plan: Plan, inputs: RunInputs, procedure: Procedure) -> dict[str, A
         "follow_up": list_follow_up_tasks(plan, outline.inputs),
         "scripts": scripts.used,
         "never_restored": [] if plan.repair else list(never_restored(fresh=bool(plan.fresh_hosts))),
-        "digest": collect.digest(outline),
+        "digest": digest(plan, inputs, procedure),
     }
 
 

@@ -5,16 +5,15 @@ At most 60 lines for three hosts. ``text`` has every command and every script; t
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from runbook.base.layout import Screen
-from runbook.base.text import columns, listed, printable, visible
+from runbook.base.text import columns, listed, plural, printable, visible
 from runbook.model import data_directories
 from runbook.model.login_options import effective_login
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.step import Phase, RunInputs, Scope, Target
-from runbook.model.workers import MAX_PARALLEL_WORKERS, workers_beyond_limit
 from runbook.view.preview import collect, fresh_hosts, own_steps, repair
 from runbook.view.preview.collect import RunOutline, StepOutline
 from runbook.view.preview.document import OUTAGE_EFFECTS, list_drop_ins
@@ -30,6 +29,7 @@ PHASES = {
 BARRIER = "--- barrier: every host must be done first ---"
 NO_UNDO = "nothing to undo"
 PAGE_ROWS = 60
+MAX_NAMED_WORKERS = 3
 
 
 def render(
@@ -97,10 +97,10 @@ def _format_hosts(outline: RunOutline) -> list[str]:
         (node.name, f"{effective_login(node).user}@{node.host}", " ".join(node.peer_urls) or "API server")
         for node in plan.nodes
     ]
-    for worker in plan.workers[:MAX_PARALLEL_WORKERS]:
+    for worker in plan.workers[:MAX_NAMED_WORKERS]:
         rows.append((worker.name, f"{worker.ssh.user}@{worker.host}", "worker"))
-    if further_workers := len(workers_beyond_limit(plan)):
-        rows.append((f"and {further_workers} more", "", "workers"))
+    if further_workers := len(plan.workers[MAX_NAMED_WORKERS:]):
+        rows.append((f"and {further_workers} more", "", "--commands names all workers"))
     return [*columns([tuple(map(printable, row)) for row in rows], "  "), *_remark_on_hosts(outline)]
 
 
@@ -143,12 +143,17 @@ def _format_steps(outline: RunOutline, screen: Screen) -> Iterator[str]:
 
 
 def describe_hosts(outline: RunOutline, step_outline: StepOutline) -> str:
-    """Return the hosts of a step in a few words."""
-    names: Sequence[str] = tuple(step_outline.hosts)
-    everyone = [node.name for node in outline.plan.nodes if node.name not in outline.inputs.absent]
-    if not names:
-        return "no host"
-    return "all nodes" if list(names) == everyone and len(names) > 1 else listed(names)
+    """Return the hosts of a step in a few words. A step acts on all workers, or on none."""
+    plan = outline.plan
+    workers = {worker.name for worker in plan.workers}
+    names = [name for name in step_outline.hosts if name not in workers]
+    everyone = [node.name for node in plan.nodes if node.name not in outline.inputs.absent]
+    groups = []
+    if names:
+        groups.append("all nodes" if names == everyone and len(names) > 1 else listed(names))
+    if len(names) < len(step_outline.hosts):
+        groups.append(plural(len(workers), "worker"))
+    return " and ".join(groups) or "no host"
 
 
 def _describe_undo(step_outline: StepOutline) -> str:

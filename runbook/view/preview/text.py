@@ -89,7 +89,7 @@ def render(
     ``note`` is shown after the snapshot. ``checked`` is the result of the checks, if the hosts were asked. The
     ``appendix`` has all read-only commands and scripts.
     """
-    outline = collect.outline_run(plan, inputs, procedure)
+    outline = collect.outline_run(plan, inputs, procedure, with_all_workers=True)
     scripts = ScriptNames()
     lines = [
         *(checked.opening_lines() if checked else []),
@@ -107,7 +107,7 @@ def render(
     lines.append("")
     if checked:
         lines += checked.closing_lines()
-    lines.append(f"digest: {collect.digest(outline)}")
+    lines.append(f"digest: {document.digest(plan, inputs, procedure)}")
     return visible("\n".join(lines))
 
 
