@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import fcntl
 import os
 import re
 import stat
+from collections.abc import Iterator
 from pathlib import Path
+from typing import BinaryIO
 
 PRIVATE_MODE = 0o600
 
@@ -84,11 +87,18 @@ def decode_text(data: bytes, errors: str = "strict") -> str:
 
 
 # Read this program's own files, and only regular ones: reading a pipe could block forever.
-def read_regular_file(path: Path, max_bytes: int | None = None) -> bytes:
-    """Return the file's bytes. Raises OSError, also if it is not a regular file or has more than ``max_bytes``."""
+@contextlib.contextmanager
+def open_regular_file(path: Path) -> Iterator[BinaryIO]:
+    """Open a file for reading. Raises OSError, also for a pipe or a device, without waiting for it."""
     with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC), "rb") as file:
         if not stat.S_ISREG(os.fstat(file.fileno()).st_mode):
             raise OSError(errno.EINVAL, "this is not a regular file")
+        yield file
+
+
+def read_regular_file(path: Path, max_bytes: int | None = None) -> bytes:
+    """Return the file's bytes. Raises OSError, also if it is not a regular file or has more than ``max_bytes``."""
+    with open_regular_file(path) as file:
         raw = file.read(-1 if max_bytes is None else max_bytes + 1)
     if max_bytes is not None and len(raw) > max_bytes:
         raise OSError(errno.EFBIG, f"the file has more than {max_bytes:,} bytes")

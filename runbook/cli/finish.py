@@ -41,11 +41,7 @@ def finish(run: str | None, accept: bool, discard_kept: bool, yes: bool, output:
         selected_run = run_selection.select_run(run, "finish")
     except RunbookError as error:
         # Triage leaves a copy without any run.
-        if (
-            not run
-            and all(known_run.is_closed for known_run in run_selection.list_local_runs())
-            and shared_copy.remove_fetched()
-        ):
+        if not run and not run_selection.list_unclosed_runs() and shared_copy.remove_fetched():
             error.facts = f"no host was changed; {_COPIES_REMOVED}"
         raise
     options = FinishOptions(accept, discard_kept)

@@ -94,8 +94,8 @@ def _subject_of_plan(file: Path) -> Subject:
     plan = planfile.load(file, repairs=True)
     open_runs = [
         local_run
-        for local_run in run_selection.list_local_runs()
-        if not local_run.is_closed and _plan_name(local_run.run, local_run.history) == plan.name
+        for local_run in run_selection.list_unclosed_runs()
+        if _plan_name(local_run.run, local_run.history) == plan.name
     ]
     subject = Subject(plan.name, plan)
     if open_runs:

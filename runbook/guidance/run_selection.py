@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import re
 import shlex
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -22,6 +23,7 @@ from runbook.model.run_status import RunStatus
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
 from runbook.runs.directory import Run
+from runbook.runs.journal import ends_with_closing
 from runbook.runs.local_checks import local_plan_files
 from runbook.runs.run_history import RunHistory
 
@@ -80,9 +82,15 @@ class LocalRun(NamedTuple):
         return {"run": self.run.id, "state": state, "display_state": self.status_text}
 
 
-def list_local_runs() -> list[LocalRun]:
-    """All runs on this machine, newest first."""
-    return [_load_local_run(run) for run in runs.all_runs()]
+def list_unclosed_runs() -> list[LocalRun]:
+    """Return the runs on this machine that are not closed, newest first."""
+    return _load_unclosed_runs(runs.all_runs())
+
+
+def _load_unclosed_runs(candidates: Iterable[Run]) -> list[LocalRun]:
+    """Return the runs that are not closed. Closed runs pile up over the years, so they are not replayed."""
+    local_runs = (_load_local_run(run) for run in candidates if not ends_with_closing(run.journal_path))
+    return [local_run for local_run in local_runs if not local_run.is_closed]
 
 
 def _load_local_run(run: Run) -> LocalRun:
@@ -108,24 +116,23 @@ def select_run(name: str | None, verb: str) -> Run:
         return select_by_plan(plan, verb)
     if name is not None:
         return _select_by_name(name, verb)
-    all_runs = _drop_invalid_runs(list_local_runs())
-    open_runs = _keep_open_runs(all_runs)
+    all_runs = _drop_invalid_runs(runs.all_runs())
+    if verb == "report" and (run_with_outage := next(filter(_had_outage, all_runs), None)):
+        return run_with_outage
+    unclosed = _load_unclosed_runs(all_runs)
+    open_runs = _keep_open_runs(unclosed)
     unfinished = [local_run for local_run in open_runs if local_run.is_unfinished]
-    if verb == "report" and (
-        with_outage := [local_run for local_run in all_runs if local_run.history and local_run.history.outages]
-    ):
-        return with_outage[0].run
     if len(open_runs) == 1:
         return open_runs[0].run
     if verb in ("resume", "rollback", "diagnose") and len(unfinished) == 1:
         return unfinished[0].run
     if verb in ("status", "serve") and all_runs:
-        return (unfinished or open_runs or all_runs)[0].run
+        return (unfinished or open_runs)[0].run if open_runs else all_runs[0]
     if not open_runs:
         _require_no_run_of_sudo_user("", verb)
     if not all_runs:
         raise _no_run_error(verb)
-    keepers = [local_run for local_run in all_runs if local_run.is_left_for_snapshot]
+    keepers = [local_run for local_run in unclosed if local_run.is_left_for_snapshot]
     if not open_runs and keepers and verb == "finish":
         raise _ambiguous_run_error(
             "no run is open; to remove the snapshot that a run has kept, give that run's ID", keepers, verb
@@ -133,7 +140,7 @@ def select_run(name: str | None, verb: str) -> Run:
     if not open_runs:
         prefix = f"there is nothing to {verb}: " if verb in ("resume", "finish") else ""
         reason = "no run is open" if keepers else "all runs are closed"
-        raise _ambiguous_run_error(f"{prefix}{reason}; name the run that you mean", all_runs, "report")
+        raise _known_runs_error(f"{prefix}{reason}; name the run that you mean", all_runs, "report")
     candidates = unfinished if verb in ("resume", "rollback") and unfinished else _runs_accepting(open_runs, verb)
     if not candidates:
         raise _ambiguous_run_error(f"`runbook {verb}` is not possible for any open run", open_runs, "status")
@@ -142,27 +149,25 @@ def select_run(name: str | None, verb: str) -> Run:
     raise _ambiguous_run_error(f"more than one run is open; name one of these for `runbook {verb}`", candidates, verb)
 
 
-def _drop_invalid_runs(all_runs: Sequence[LocalRun]) -> list[LocalRun]:
+def _had_outage(run: Run) -> bool:
+    history = _load_local_run(run).history
+    return bool(history and history.outages)
+
+
+def _drop_invalid_runs(all_runs: Iterable[Run]) -> list[Run]:
     """Return the runs that are valid. Warn about anything else in their directory, but continue."""
-    for local_run in all_runs:
-        if reason := local_run.run.why_not_a_run:
-            sys.stderr.write(visible(f"warning: {local_run.run.path} is ignored: {reason}\n"))
-    return [local_run for local_run in all_runs if not local_run.run.why_not_a_run]
+    valid_runs = []
+    for run in all_runs:
+        if reason := run.why_not_a_run:
+            sys.stderr.write(visible(f"warning: {run.path} is ignored: {reason}\n"))
+        else:
+            valid_runs.append(run)
+    return valid_runs
 
 
 def list_other_open_runs(selected_run: Run) -> list[dict[str, str]]:
     """The other open runs, with their states."""
-    return [
-        local_run.document()
-        for local_run in list_local_runs()
-        if not local_run.is_closed and local_run.run != selected_run
-    ]
-
-
-def count_if_all_closed() -> int:
-    """The number of known runs if all are closed; 0 if one is open or none is known."""
-    all_runs = list_local_runs()
-    return len(all_runs) if all(local_run.is_closed for local_run in all_runs) else 0
+    return [local_run.document() for local_run in list_unclosed_runs() if local_run.run != selected_run]
 
 
 def load_named_plan(name: str | None) -> Plan | None:
@@ -182,12 +187,10 @@ def _list_run_directories() -> list[Run]:
     return runs.all_runs() if os.path.exists(state_path() / "runs") else []
 
 
-def list_runs_if_any() -> list[LocalRun]:
-    """Return all runs on this machine, newest first, or none if they cannot be listed. Creates no directory."""
-    try:
-        return [_load_local_run(run) for run in _list_run_directories()]
-    except (OSError, RunbookError):
-        return []
+def list_runs_if_any() -> Iterator[LocalRun]:
+    """Yield all runs on this machine, newest first, or none if they cannot be listed. Creates no directory."""
+    with contextlib.suppress(OSError, RunbookError):
+        yield from map(_load_local_run, _list_run_directories())
 
 
 def find_local_run(run_id: str) -> LocalRun | None:
@@ -195,17 +198,25 @@ def find_local_run(run_id: str) -> LocalRun | None:
     return next((_load_local_run(run) for run in _list_run_directories() if run.id == run_id), None)
 
 
-def list_runs_of_plan(plan: Plan, *, with_refused: bool = False) -> list[LocalRun]:
-    """The plan's runs on this machine, newest first."""
-    namesakes = [run for run in _list_run_directories() if plan_name_in(run.id) == plan.name]
-    local_runs = _drop_invalid_runs([_load_local_run(run) for run in namesakes])
-    wanted_runs = [local_run for local_run in local_runs if with_refused or not local_run.was_refused]
-    return [local_run for local_run in wanted_runs if _counts_for_plan(local_run, plan)]
+def list_runs_of_plan(plan: Plan, *, with_refused: bool = False) -> Iterator[LocalRun]:
+    """Yield the plan's runs on this machine, newest first."""
+    return _keep_runs_of_plan(map(_load_local_run, _list_namesakes(plan)), plan, with_refused=with_refused)
 
 
 def list_open_runs_of_plan(plan: Plan) -> list[LocalRun]:
     """Return the plan's open runs on this machine, newest first."""
-    return _keep_open_runs(list_runs_of_plan(plan))
+    unclosed = _load_unclosed_runs(_list_namesakes(plan))
+    return _keep_open_runs(list(_keep_runs_of_plan(unclosed, plan)))
+
+
+def _list_namesakes(plan: Plan) -> list[Run]:
+    """Return the runs whose ID has the plan's name, newest first."""
+    return _drop_invalid_runs(run for run in _list_run_directories() if plan_name_in(run.id) == plan.name)
+
+
+def _keep_runs_of_plan(local_runs: Iterable[LocalRun], plan: Plan, *, with_refused: bool = False) -> Iterator[LocalRun]:
+    wanted_runs = (local_run for local_run in local_runs if with_refused or not local_run.was_refused)
+    return (local_run for local_run in wanted_runs if _counts_for_plan(local_run, plan))
 
 
 def find_running_run(plan: Plan) -> Run | None:
@@ -214,13 +225,12 @@ def find_running_run(plan: Plan) -> Run | None:
     return next((local_run.run for local_run in oldest_first if local_run.run.find_engine_process()), None)
 
 
-def _keep_open_runs(local_runs: Sequence[LocalRun]) -> list[LocalRun]:
+def _keep_open_runs(unclosed: Sequence[LocalRun]) -> list[LocalRun]:
     """Return the runs that count as open.
 
     A run that is left only for its snapshot must usually be named by its ID. If such a run had begun to replace data,
     it also has data for a plain `finish` to remove, so it counts if no other run is open.
     """
-    unclosed = [local_run for local_run in local_runs if not local_run.is_closed]
     open_runs = [local_run for local_run in unclosed if not local_run.is_left_for_snapshot]
     return open_runs or [local_run for local_run in unclosed if local_run.history and not local_run.history.is_over]
 
@@ -244,14 +254,14 @@ def _counts_for_plan(local_run: LocalRun, plan: Plan) -> bool:
 
 def select_by_plan(plan: Plan, verb: str) -> Run:
     """Return the plan's one open run, by this machine's journals. Raises UsageError."""
-    plan_runs = list_runs_of_plan(plan)
-    open_runs = _keep_open_runs(plan_runs)
+    open_runs = list_open_runs_of_plan(plan)
     if len(open_runs) > 1:
         raise _ambiguous_run_error(f"{plan.file} has more than one open run; name one of these", open_runs, verb)
     if open_runs:
         return open_runs[0].run
-    if plan_runs and _has_work_after_closing(plan_runs[0], verb):
-        return plan_runs[0].run
+    newest = next(list_runs_of_plan(plan), None)
+    if newest and _has_work_after_closing(newest, verb):
+        return newest.run
     file = shlex.quote(str(plan.file))
     raise UsageError(
         f"{plan.file} has no open run on this machine",
@@ -313,12 +323,9 @@ def _select_by_name(name: str, verb: str) -> Run:
                 NextStep("runbook runs", "lists the runs on this machine"),
             ),
         )
-    eligible = _runs_accepting(list_local_runs(), verb)
-    raise _ambiguous_run_error(
-        f"no run begins with {name!r}; these runs are known",
-        eligible or list_local_runs(),
-        verb if eligible else "status",
-    )
+    accepting = [local_run.run for local_run in _runs_accepting(map(_load_local_run, all_runs), verb)]
+    headline = f"no run begins with {name!r}; these runs are known"
+    raise _known_runs_error(headline, accepting or all_runs, verb if accepting else "status")
 
 
 def _require_no_run_of_sudo_user(name: str, verb: str) -> None:
@@ -362,8 +369,13 @@ def _no_run_error(verb: str) -> UsageError:
 
 
 def _ambiguous_run_error(headline: str, candidates: Sequence[LocalRun], verb: str) -> UsageError:
-    """Return the error that lists the candidates with their states, and the command for each."""
-    newest = candidates[:MAX_LISTED_RUNS]
+    """Return :func:`_known_runs_error` for runs that are loaded already."""
+    return _known_runs_error(headline, [local_run.run for local_run in candidates], verb)
+
+
+def _known_runs_error(headline: str, candidates: Sequence[Run], verb: str) -> UsageError:
+    """Return the error that lists the newest candidates with their states, and the command for each."""
+    newest = [_load_local_run(run) for run in candidates[:MAX_LISTED_RUNS]]
     lines = columns(
         [(local_run.run.id, local_run.status_text, _describe_last_activity(local_run)) for local_run in newest], "  "
     )
@@ -393,7 +405,7 @@ def _is_command_advised(local_run: LocalRun, verb: str) -> bool:
     )
 
 
-def _runs_accepting(local_runs: Sequence[LocalRun], verb: str) -> list[LocalRun]:
+def _runs_accepting(local_runs: Iterable[LocalRun], verb: str) -> list[LocalRun]:
     """The runs for which the command can work. Unfinished ones can always be resumed or rolled back."""
     return [
         local_run

@@ -74,6 +74,8 @@ MAX_VALUES = 1_000_000
 """A journal has a few thousand values. A journal forged by one host must not exhaust this machine's memory."""
 _MAX_FIRST_LINE_BYTES = 1 << 22
 """Bytes. A real first line has a few thousand, and the names of all workers."""
+_MAX_CLOSING_LINE_BYTES = 1 << 14
+"""Bytes. The line that closes a run usually has a few hundred."""
 BROKEN_CHAIN = "the entry does not continue the previous one (its field prev differs)"
 MAX_SIGNATURE_CHECKS = 2000
 """Maximum number of keys checked in a journal, and of wrongly signed lines skipped for each key."""
@@ -162,6 +164,25 @@ def read(path: Path, *, signatures: bool = False) -> tuple[list[Line], int]:
     if fault:
         raise damage_error(path, len(lines) + 1, fault, unsigned=unsigned)
     return lines, valid_bytes
+
+
+def ends_with_closing(path: Path) -> bool:
+    """Return True if the journal's last line closes its run. The lines between the first and the last are not read.
+
+    Only a later line can open a run again, so True is certain. After False, only a replay can tell.
+    """
+    try:
+        with files.open_regular_file(path) as file:
+            header = first_line(file.readline(_MAX_FIRST_LINE_BYTES))
+            file.seek(max(0, file.seek(0, os.SEEK_END) - _MAX_CLOSING_LINE_BYTES))
+            end = file.read(_MAX_CLOSING_LINE_BYTES)
+    except OSError:
+        return False
+    if header.get("event") != Event.RUN or formats.JOURNAL.describe_if_later(header.get(formats.KEY)):
+        return False
+    raw_line = end.removesuffix(b"\n").rpartition(b"\n")[2]
+    is_intact = end.endswith(b"\n") and signing.find_checksum_fault(raw_line) is None
+    return is_intact and (_parse_line(raw_line) or {}).get("event") == Event.CLOSED
 
 
 def first_line(raw: bytes) -> Line:

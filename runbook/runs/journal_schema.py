@@ -5,6 +5,7 @@ An unknown event may contain anything, so that an older program can read a newer
 
 from __future__ import annotations
 
+import functools
 import re
 from collections.abc import Callable, Mapping
 from datetime import datetime
@@ -186,14 +187,22 @@ def find_fault(line: Mapping[str, Any], *, unsigned: bool = False) -> str | None
     event = line["event"]
     if not isinstance(event, str):
         return f"an entry has an invalid value in the field event: {short_repr(event)}"
-    required = (UNSIGNED_REQUIRED_FIELDS if unsigned else REQUIRED_FIELDS).get(event, {})
-    missing = [key for key in required if key not in line]
+    missing = [key for key in _required_fields(event, unsigned) if key not in line]
     if event == Event.STATE and "back_to" in line:
         missing += [key for key in GENERATION_START_FIELDS if key not in line]
     if missing:
         return f"an entry of type {event} lacks the fields {', '.join(missing)}"
-    type_checks = {**COMMON_FIELDS, **(OPTIONAL_FIELDS if event in CHECKED_EVENTS else {}), **required}
-    for key, is_valid in type_checks.items():
-        if key in line and not is_valid(line[key]):
-            return f"an entry has an invalid value in the field {key}: {short_repr(line[key])}"
+    type_checks = _type_checks(event, unsigned) if event in CHECKED_EVENTS else COMMON_FIELDS
+    for key, value in line.items():
+        if key in type_checks and not type_checks[key](value):
+            return f"an entry has an invalid value in the field {key}: {short_repr(value)}"
     return None
+
+
+def _required_fields(event: str, unsigned: bool) -> Mapping[str, TypeCheck]:
+    return (UNSIGNED_REQUIRED_FIELDS if unsigned else REQUIRED_FIELDS).get(event, {})
+
+
+@functools.cache
+def _type_checks(event: str, unsigned: bool) -> Mapping[str, TypeCheck]:
+    return {**COMMON_FIELDS, **OPTIONAL_FIELDS, **_required_fields(event, unsigned)}

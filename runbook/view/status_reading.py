@@ -10,8 +10,9 @@ from typing import Any
 from runbook.base.errors import NextStep
 from runbook.guidance import run_selection
 from runbook.guidance.approved_plan import try_load_plan
+from runbook.guidance.run_selection import LocalRun
 from runbook.procedures.replay import replay_run
-from runbook.runs.directory import EngineProcess, Run
+from runbook.runs.directory import EngineProcess, Run, all_runs
 from runbook.runs.run_history import RunHistory
 from runbook.view import status
 
@@ -57,7 +58,8 @@ def read_local_status(run: Run, *, was_named: bool = True) -> StatusReading:
     engine = engine or run.find_engine_process()  # one may have started meanwhile
     other_runs = [] if was_named else run_selection.list_other_open_runs(run)
     plan = try_load_plan(run, history, only_to_show=True)
-    closed_count = 0 if was_named or other_runs else run_selection.count_if_all_closed()
+    are_all_closed = not (was_named or other_runs) and LocalRun(run, history).is_closed
+    closed_count = len(all_runs()) if are_all_closed else 0
     document = status.document(
         history.lines, history, engine=engine, others=other_runs, all_closed=closed_count, plan=plan
     )

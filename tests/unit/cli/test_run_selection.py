@@ -11,8 +11,10 @@ import pytest
 
 from runbook.base.errors import UsageError
 from runbook.guidance import run_selection
+from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
 from runbook.runs.directory import Run
+from runbook.view.status_reading import read_local_status
 from tests.support.golden import golden
 
 
@@ -160,21 +162,66 @@ def test_only_status_selects_the_newest_run_if_all_runs_are_closed() -> None:
     made("a-1", "complete", age=5, closed=True)
     newest = made("b-1", "rolled-back", closed=True)
     assert run_selection.select_run(None, "status") == newest
-    assert run_selection.count_if_all_closed() == 2
+    assert read_local_status(newest, was_named=False).document["all_closed"] == 2
     for verb in ("resume", "rollback", "finish", "report", "diagnose"):
         with pytest.raises(UsageError) as caught:
             run_selection.select_run(None, verb)
         assert caught.value.next == ("runbook report b-1", "runbook report a-1")
     made("c-1", "complete", age=9)
-    assert run_selection.count_if_all_closed() == 0
+    assert not read_local_status(newest, was_named=False).document["all_closed"]
 
 
 def test_a_damaged_journal_is_not_closed() -> None:
-    made("a-1", "complete", closed=True)
+    closed = made("a-1", "complete", closed=True)
     damaged = made("b-1", "complete", age=5, closed=True)
     damaged.journal_path.write_text("x\ny\n")
     assert run_selection.select_run(None, "status") == damaged, "the responder must hear of it"
-    assert run_selection.count_if_all_closed() == 0
+    assert not read_local_status(closed, was_named=False).document["all_closed"]
+
+
+@pytest.mark.parametrize("verb", ["status", "resume", "finish"])
+def test_an_old_open_run_is_found_without_a_replay_of_the_closed_ones(
+    verb: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    oldest = made("a-1", "halted", age=9)
+    made("b-1", "complete", age=5, closed=True)
+    made("c-1", "complete", closed=True)
+    replayed = []
+    monkeypatch.setattr(run_selection, "replay_run", lambda run: replayed.append(run) or replay_run(run))
+    assert run_selection.select_run(None, verb) == oldest
+    assert run_selection.list_other_open_runs(oldest) == []
+    assert set(replayed) == {oldest}
+
+
+def test_a_run_that_an_adoption_has_opened_again_is_open() -> None:
+    reopened = made("a-1", "complete", age=5, closed=True)
+    with reopened.locked() as journal:
+        journal.append("adopted", {"unproven": "finishing"})
+    made("b-1", "complete", closed=True)
+    assert run_selection.select_run(None, "status") == reopened
+
+
+def test_an_edit_does_not_close_a_run() -> None:
+    edited = made("a-1", "halted", age=5)
+    edited.journal_path.write_bytes(edited.journal_path.read_bytes().replace(b'"event":"state"', b'"event":"closed"'))
+    made("b-1", "complete", closed=True)
+    assert run_selection.select_run(None, "status") == edited
+
+
+def test_a_run_whose_closing_line_is_torn_is_open() -> None:
+    torn = made("a-1", "complete", age=5, closed=True)
+    torn.journal_path.write_bytes(torn.journal_path.read_bytes().removesuffix(b"\n"))
+    made("b-1", "complete", closed=True)
+    assert run_selection.select_run(None, "finish") == torn
+
+
+def test_the_closing_line_of_a_later_format_is_not_trusted() -> None:
+    later = runs.create("a-1", b"plan", {"format": "runbook/journal/v99"})
+    closed = made("b-1", "complete", closed=True)
+    with later.journal_path.open("ab") as file:
+        file.write(closed.journal_path.read_bytes().splitlines(keepends=True)[-1])
+    (other,) = run_selection.list_other_open_runs(closed)
+    assert other["state"] == "of a later release"
 
 
 def test_of_many_runs_the_newest_are_listed_and_the_others_counted() -> None:
