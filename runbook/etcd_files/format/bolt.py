@@ -26,6 +26,8 @@ LEAF = struct.Struct("<IIII")  # leaf element: flags, key offset (from the eleme
 BUCKET = struct.Struct("<QQ")  # root page, sequence; if the root is 0, an inline page follows
 BRANCH_PAGE, LEAF_PAGE, META_PAGE = 0x01, 0x02, 0x04
 BUCKET_LEAF = 0x01
+_ELEMENT_BYTES = LEAF.size
+_unpack_leaf = LEAF.unpack_from
 _MAX_DEPTH = 32
 _MAX_WHOLE_LEAF_PAGES = 16
 """The longest leaf, in pages, that is read in one go. Of a longer one, only the table, the keys and the first bytes of
@@ -54,7 +56,7 @@ class Meta:
         return self.page_size * self.pages
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class _Page:
     """A page, identified by the offset of its header. An inline page has no number and ends where its value ends."""
 
@@ -200,9 +202,10 @@ class Database:
         last = (page.end + self.meta.page_size - 1) // self.meta.page_size
         if odd:  # an inline page is part of another page's value
             return
-        if any(used[first:last]):
-            raise NotBolt(f"has a damaged tree: page {first} is used twice")
-        used[first:last] = b"\1" * (min(last, len(used)) - first)
+        for number in range(first, min(last, len(used))):
+            if used[number]:
+                raise NotBolt(f"has a damaged tree: page {first} is used twice")
+            used[number] = 1
 
     def _read_whole_page(self, number: int) -> tuple[_Page, bytes]:
         """Return a page and its content, read in one go. The content is b"" unless the page is a short leaf."""
@@ -225,40 +228,39 @@ class Database:
     def _read_table(self, page: _Page, data: bytes) -> bytes:
         """Return the elements of a page: everything between its header and its first key."""
         length = page.count * LEAF.size
-        if page.offset + HEADER.size + length > page.end:
-            raise NotBolt(f"has more elements at byte {page.offset} than fit on the page")
         start = HEADER.size
+        if page.offset + start + length > page.end:
+            raise NotBolt(f"has more elements at byte {page.offset} than fit on the page")
         return data[start : start + length] if data else self._read(page.offset + start, length)
 
     def _read_leaf(
         self, page: _Page, data: bytes, head: int, bounds: _Bounds
     ) -> Iterator[tuple[bytes, bytes, int, int]]:
         """Yield one leaf backwards. This is the inner loop: reading a snapshot spends most of its time here."""
-        length = page.end - page.offset
+        offset, length = page.offset, page.end - page.offset
         if not data and length <= _MAX_WHOLE_LEAF_PAGES * self.meta.page_size:
-            data = self._read(page.offset, length)
+            data = self._read(offset, length)
         table = self._read_table(page, data)
-        position = HEADER.size + len(table)
         (lowest, above), following = bounds, 0
-        for _, pos, size, value in reversed(list(LEAF.iter_unpack(table))):
-            position -= LEAF.size
-            start = position + pos + size
-            if start + value > length:
-                raise NotBolt(f"has a value at byte {page.offset + start} that exceeds its page")
+        for position in range(len(table), 0, -_ELEMENT_BYTES):  # the header is as long as an element
+            _, pos, size, value = _unpack_leaf(table, position - _ELEMENT_BYTES)
+            key_start = position + pos
+            start = key_start + size
+            end = start + value
+            if end > length:
+                raise NotBolt(f"has a value at byte {offset + start} that exceeds its page")
+            is_first = position == _ELEMENT_BYTES
             # bbolt leaves no gaps, so a wrong count or size shows here.
-            if (following and start + value != following) or (position == HEADER.size and pos != len(table)):
+            if (following and end != following) or (is_first and pos != len(table)):
                 raise _misplaced(page)
-            following = position + pos
-            key = data[following:start] if data else self._read_within(page, page.offset + following, size)
-            if (
-                key < lowest
-                or (above is not None and key >= above)
-                or (position == HEADER.size and lowest not in (b"", key))
-            ):
+            following = key_start
+            key = data[key_start:start] if data else self._read_within(page, offset + key_start, size)
+            if key < lowest or (above is not None and key >= above) or (is_first and lowest and lowest != key):
                 raise _out_of_order(page)
-            above, wanted = key, value if value < head else head
-            content = data[start : start + wanted] if data else self._read(page.offset + start, wanted)
-            yield key, content, page.offset + start, value
+            above = key
+            if value > head:
+                end = start + head
+            yield key, data[start:end] if data else self._read(offset + start, end - start), offset + start, value
 
     def read(self, offset: int, length: int) -> bytes:
         """Return bytes of the file, for a value that :meth:`newest_first` returned only in part. Raises NotBolt."""

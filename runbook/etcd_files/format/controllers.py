@@ -17,15 +17,20 @@ _PROTOBUF = b"k8s\0"
 _LABELS = (2, 1, 11)
 _REPLICAS = (2, 2, 1)
 _IMAGES = (2, 2, 3, 2, 2, 2)
+_WORDS = set(add_ons.CONTROLLER_WORDS)
+_SHORTEST_WORDS = [word for word in _WORDS if not any(other in word for other in _WORDS - {word})]
 
 _Workload = tuple[dict[str, str], int, list[str]]
 """Labels, replicas and images."""
 
 
+def may_be_tool(stored: bytes) -> bool:
+    """Return False if a workload lacks every word by which a tool shows, so that it need not be parsed."""
+    return max(map(stored.find, _SHORTEST_WORDS)) >= 0
+
+
 def recognize_tool(name: str, value: bytes) -> str:
     """Return the tool that this workload runs; "" for any other, one without replicas, or one that is unreadable."""
-    if not any(sign in value for sign in add_ons.CONTROLLER_WORDS):
-        return ""
     try:
         labels, replicas, images = _parse_protobuf(value) if value.startswith(_PROTOBUF) else _parse_json(value)
         return add_ons.identify_controller(name, labels, images) if replicas else ""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 _PAGE_HEADER = 16
 _PER_ENTRY = 16 + 17
 """Bytes of an element's header and of its key, a revision. A branch has the same for each leaf."""
@@ -19,17 +21,25 @@ class DefragmentedSize:
         self._leaf = _PAGE_HEADER
         self._entries = 0
 
-    def add(self, size: int) -> None:
-        """Count a live entry, whose value has that many bytes."""
-        size += _PER_ENTRY
-        if self._entries >= _MIN_ENTRIES and self._leaf + size > self._page_size * _FILL:
-            self._full_leaves = self.total()
-            self._leaf = _PAGE_HEADER
-            self._entries = 0
-        self._leaf += size
-        self._entries += 1
+    def add(self, sizes: Iterable[int]) -> None:
+        """Count live entries, whose values have that many bytes."""
+        page_size, limit = self._page_size, int(self._page_size * _FILL)
+        leaf, entries = self._leaf, self._entries
+        for value_size in sizes:
+            size = value_size + _PER_ENTRY
+            if entries >= _MIN_ENTRIES and leaf + size > limit:
+                self._full_leaves += _bytes_of_leaf(leaf, page_size)
+                leaf, entries = _PAGE_HEADER, 0
+            leaf += size
+            entries += 1
+        self._leaf, self._entries = leaf, entries
 
     def total(self) -> int:
         """Return the bytes of all pages so far."""
-        pages = (self._leaf + self._page_size - 1) // self._page_size
-        return self._full_leaves + pages * self._page_size + _PER_ENTRY
+        return self._full_leaves + _bytes_of_leaf(self._leaf, self._page_size)
+
+
+def _bytes_of_leaf(used: int, page_size: int) -> int:
+    """Return the bytes of a leaf's whole pages, and of its entry in a branch."""
+    pages = (used + page_size - 1) // page_size
+    return pages * page_size + _PER_ENTRY

@@ -162,15 +162,16 @@ class _Pass:
         self.wanted_kinds = frozenset(kind_path_of(key) for key in wanted)
         self.max_hashes = max_hashes
         self.tally = Tally()
-        self.objects: list[bytes] = []  # these three are not packed yet
+        self.live_size = DefragmentedSize(database.meta.page_size)
+        self.sizes: list[int] = []  # these four are not packed yet
+        self.objects: list[bytes] = []
         self.created: list[bytes] = []
         self.deleted: list[bytes] = []
 
     def run(self, number: int, passes: int, prefix: bytes) -> Tally:
-        """Run one pass. It takes about 4 µs per entry, half of them in :meth:`Database.newest_first`."""
+        """Run one pass. Reading a snapshot spends nearly all its time in this loop."""
         kind_path_by_directory: dict[bytes, bytes] = {}  # all keys in one directory have the same kind
         counts: defaultdict[bytes, int] = defaultdict(int)  # faster than a Counter
-        live_size = DefragmentedSize(self.database.meta.page_size)
         for key, revision, head, end, offset, size in self._live_entries(number, passes, prefix):
             directory, _, name = key.rpartition(b"/")
             if (kind_path := kind_path_by_directory.get(directory)) is None:
@@ -178,15 +179,15 @@ class _Pass:
                 if len(kind_path_by_directory) < _MAX_NAMES:
                     kind_path_by_directory[directory] = kind_path
             counts[kind_path] += 1
-            live_size.add(size)
+            self.sizes.append(size)
             if kind_path:  # nearly every entry, so a call here would slow the loop
                 self.objects.append(revision[:8] + key)
                 if creation := inventory.creation_revision(head, end, revision):
                     self.created.append(creation + key)
-                if len(self.objects) == inventory.CHUNK:
-                    self._pack_objects()
             else:
                 self._note_if_outside(key)
+            if len(self.sizes) == inventory.CHUNK:
+                self._pack_objects()
             if head.find(b"k8s:enc:", end, end + 48) >= 0:
                 self._count_encrypted(kind_path, head, end)
             if kind_path in _SPECIAL_KIND_PATHS:
@@ -196,8 +197,8 @@ class _Pass:
             if kind_path in self.wanted_kinds:
                 self._compare_with_wanted(key)
         self.tally.count_by_kind_path.update(counts)
-        self.tally.live_size = live_size.total()
         self._pack_objects()
+        self.tally.live_size = self.live_size.total()
         self._pack_deleted()
         return self.tally
 
@@ -233,6 +234,8 @@ class _Pass:
     def _pack_objects(self) -> None:
         self.tally.inventory.append(inventory.pack(self.objects))
         self.tally.created.append(inventory.pack(self.created))
+        self.live_size.add(self.sizes)
+        self.sizes.clear()
         self.objects.clear()
         self.created.clear()
 
@@ -274,15 +277,10 @@ class _Pass:
                 self.tally.value_locations[key] = location
             return
         if kind_path in controllers.KIND_PATHS:
-            workload = as_text(key).split("/", 3)[-1]
-            tool = controllers.recognize_tool(
-                workload.rpartition("/")[2], _value_of_entry(self.database.read(*location), 0)
-            )
-            if tool and len(self.tally.controllers) < _MAX_KINDS:
-                self.tally.controllers[workload] = tool
+            self._note_if_controller(key, self._read_whole(rest, location))
             return
         if kind_path == b"jobs":
-            rest = self.database.read(*location)
+            rest = self._read_whole(rest, location)
             if not has_job_ended(rest[find_value_offset(rest, 0) :]) and len(self.tally.unfinished_jobs) < _MAX_NAMES:
                 self.tally.unfinished_jobs.append(as_text(key))
             return
@@ -293,6 +291,18 @@ class _Pass:
         names = self.tally.volumes if kind_path == b"persistentvolumes" else self.tally.namespaces
         if len(names) < _MAX_NAMES:
             names.append(as_text(key.rpartition(b"/")[2]))
+
+    def _read_whole(self, beginning: bytes, location: tuple[int, int]) -> bytes:
+        """Return the bytes at this offset and of this size. Usually, their ``beginning`` has them all."""
+        return beginning if len(beginning) == location[1] else self.database.read(*location)
+
+    def _note_if_controller(self, key: bytes, entry: bytes) -> None:
+        if not controllers.may_be_tool(entry):
+            return
+        workload = as_text(key).split("/", 3)[-1]
+        tool = controllers.recognize_tool(workload.rpartition("/")[2], _value_of_entry(entry, 0))
+        if tool and len(self.tally.controllers) < _MAX_KINDS:
+            self.tally.controllers[workload] = tool
 
     def _parse_long_key(self, head: bytes, offset: int, size: int) -> tuple[bytes, int, bytes]:
         """Return a key of more than 127 bytes, its end, and enough of the entry. Raises NotBolt for other data."""

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import functools
 import re
+import struct
 from collections.abc import Callable, Iterator
 
 from runbook.etcd_files.format.bolt import Database, NotBolt
@@ -23,6 +24,9 @@ _NUMBER = rb"([\x80-\xff]{0,9}[\x00-\x7f])"
 AFTER_KEY = re.compile(rb"\x10%b\x18%b\x20%b(?:\x2a%b)?" % (_NUMBER, _NUMBER, _NUMBER, _NUMBER))
 """An ``mvccpb.KeyValue`` after its key: the revisions of creation and change, the version, the length of the value."""
 LEASE = re.compile(rb"\x30" + _NUMBER)
+_REVISION_BYTES = 17
+_unpack_revision = struct.Struct(">qcQ").unpack_from
+"""The name of an entry: its main revision, an underscore, and its number within that revision."""
 _VERSION = re.compile(rb"\d\.\d{1,2}\.\d{1,3}")
 
 
@@ -79,13 +83,16 @@ class RevisionGaps:
 
     def take(self, name: bytes) -> int:
         """Take the name of the next older entry, and return its revision. Raises NotBolt."""
-        if name[8:9] != b"_" or name[17:] not in (b"", b"t") or len(name) < 17 or name[0] >= 0x80:
-            raise NotBolt(f"has an invalid revision in the database bucket `key` ({name[:20].hex()})")
-        main, sub = int.from_bytes(name[:8], "big"), int.from_bytes(name[9:17], "big")
-        if self._main > self._floor:
+        if len(name) != _REVISION_BYTES and name[_REVISION_BYTES:] != b"t":
+            raise _invalid_revision(name)
+        main, separator, sub = _unpack_revision(name)
+        if separator != b"_" or main < 0:
+            raise _invalid_revision(name)
+        is_next = self._sub == sub + 1 if main == self._main else self._main == main + 1 and not self._sub
+        if not is_next and self._main > self._floor:
             self._step(main, sub)
         self._main, self._sub = main, sub
-        return main
+        return self._main
 
     def end(self) -> None:
         """Check for a gap before the oldest entry. Call this once there is no older entry to take."""
@@ -100,6 +107,10 @@ class RevisionGaps:
         if low <= high:
             self.missing += high - low + 1
             self.first_gap = self.first_gap or (f"revision {low}" if low == high else f"the revisions {low} to {high}")
+
+
+def _invalid_revision(name: bytes) -> NotBolt:
+    return NotBolt(f"has an invalid revision in the database bucket `key` ({name[:20].hex()})")
 
 
 def _parse_entry(stored: bytes, revision: int, deletes: bool) -> tuple[bytes, int, int, int]:

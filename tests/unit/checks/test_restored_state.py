@@ -32,8 +32,8 @@ def test_a_snapshot_above_the_quota_blocks_unless_defragmentation_will_shrink_it
 
 def test_the_estimate_counts_whole_pages():
     size = DefragmentedSize(4096)
-    for _ in range(100):
-        size.add(2100)
+    size.add([2100] * 49)
+    size.add([2100] * 51)
     assert size.total() // 4096 == 100
 
 

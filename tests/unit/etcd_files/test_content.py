@@ -16,9 +16,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from runbook.etcd_files.format import content, reader, tally
+from runbook.etcd_files.format import content, inventory, reader, tally
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.content import Content, Encrypted, read
+from runbook.etcd_files.format.defragmented_size import DefragmentedSize
 from tests.support.examples import examples
 from tests.support.golden_errors import raises_golden
 from tests.support.snapshot_file import (
@@ -185,6 +186,25 @@ def test_the_renewal_time_of_a_lease_is_read_from_protobuf_and_json() -> None:
     assert lease(b'{"spec":{"renewTime":"2026-04-09T14:00:00.000000Z"}}') == 1_775_743_200
     assert lease(unknown[:-8]) == lease(b'{"spec":{"renewTime":"yesterday"}}') == lease(b"") == 0
     assert lease(b'{"renewTime":"2026-99-09T14:00:00Z"}') == 0
+
+
+def test_keys_that_are_packed_in_several_chunks_count_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(inventory, "CHUNK", 3)
+    history = [(number, b"/registry/pods/a/%d" % number, bytes(2100)) for number in range(2, 12)]
+    counted = told(keyspace(history, fan=2))
+    assert sorted(inventory.unpack(counted.inventory)) == sorted((key, number) for number, key, _ in history)
+    expected_size = DefragmentedSize(4096)
+    expected_size.add([2100] * len(history))
+    assert counted.live_size == expected_size.total()
+
+
+@pytest.mark.parametrize("padding", [pytest.param(10, id="small"), pytest.param(10_000, id="larger than a page")])
+def test_a_controller_is_recognised_by_the_end_of_its_value(padding: int) -> None:
+    metadata = {"annotations": {"padding": "x" * padding}}
+    spec = {"template": {"spec": {"containers": [{"image": "ghcr.io/fluxcd/kustomize-controller:v1"}]}}}
+    value = json.dumps({"metadata": metadata, "spec": spec}).encode()
+    counted = told(keyspace([(2, b"/registry/deployments/a/b", value)]))
+    assert counted.controllers == {"a/b": "Flux"}
 
 
 @pytest.mark.slow
