@@ -383,8 +383,9 @@ def _format_question(decision: PruneDecision, cluster: str, store_url: str) -> s
 def _format_table(decision: PruneDecision, locked: Sequence[str], *, dry_run: bool) -> str:
     """Return "" if the cluster has no snapshot."""
     verb = "remove" if dry_run else "removed"
-    protected = [verdict for verdict in decision.to_remove if verdict.name in locked]
-    removable = [verdict for verdict in decision.to_remove if verdict.name not in locked]
+    locked_names = set(locked)
+    protected = [verdict for verdict in decision.to_remove if verdict.name in locked_names]
+    removable = [verdict for verdict in decision.to_remove if verdict.name not in locked_names]
     rows = [
         ("keep", format_timestamp(verdict.at), verdict.name, ", ".join(verdict.keep_reasons))
         for verdict in decision.kept

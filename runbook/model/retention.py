@@ -111,13 +111,14 @@ def _find_newest_logs(
     After the loss of a cluster, its log stays the newest data for however long the outage lasts.
     """
     last_snapshot_time = sound_snapshots[0].taken_at if sound_snapshots else None
+    sound_names = {snapshot.name for snapshot in sound_snapshots}
     names = set()
     for base in newest_first:
         if not base.log_end:
             continue
         if now - base.log_end < ACTIVE_LOG_PERIOD or not last_snapshot_time or last_snapshot_time <= base.log_end:
             names.add(base.name)
-        if base in sound_snapshots:  # the log of a damaged base replaces no older one
+        if base.name in sound_names:  # the log of a damaged base replaces no older one
             break
     return names
 
