@@ -5,8 +5,8 @@ from __future__ import annotations
 import contextlib
 import errno
 import fcntl
+import json
 import os
-import re
 import stat
 from collections.abc import Iterator
 from pathlib import Path
@@ -66,24 +66,12 @@ def replace_file(path: Path, content: bytes, mode: int | None = PRIVATE_MODE) ->
         part.unlink(missing_ok=True)
 
 
-# Decode a text file as editors and shells save it. Windows PowerShell writes UTF-16.
-_BEGINNINGS = (
-    (rb"\0\0\xfe\xff|\0\0\0[^\0]", "UTF-32-BE"),
-    (rb"\xff\xfe\0\0|[^\0]\0\0\0", "UTF-32-LE"),
-    (rb"\xfe\xff|\0[^\0]\0[^\0]", "UTF-16-BE"),
-    (rb"\xff\xfe|[^\0]\0[^\0]\0", "UTF-16-LE"),
-)
-"""A byte order mark, or the zeros around ASCII characters: YAML 1.2, section 5.2."""
-
-
-def encoding_of(data: bytes) -> str:
-    """Return the name of the file's encoding."""
-    return next((name for beginning, name in _BEGINNINGS if re.match(beginning, data)), "UTF-8")
-
-
 def decode_text(data: bytes, errors: str = "strict") -> str:
-    """Return the text without a byte order mark. Raises UnicodeDecodeError."""
-    return data.decode(encoding_of(data), errors).removeprefix("\ufeff")
+    """Return the text of a file in UTF-8, UTF-16 or UTF-32, without a byte order mark. Raises UnicodeDecodeError.
+
+    Windows PowerShell writes UTF-16. JSON and YAML tell the encodings apart by the same rule.
+    """
+    return data.decode(json.detect_encoding(data), errors)
 
 
 # Read this program's own files, and only regular ones: reading a pipe could block forever.

@@ -13,7 +13,7 @@ from dataclasses import replace
 
 from runbook.base import terminal
 from runbook.base.text import visible
-from runbook.hosts.known_hosts import find_bad_encoding, fingerprint
+from runbook.hosts.known_hosts import does_encoding_hide_entry, fingerprint
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.route import Hop
 from runbook.model.trouble import FINGERPRINTS_COMMAND, HostFailure, HostFailureCause
@@ -57,7 +57,7 @@ def may_ask(hop: Hop) -> bool:
     ):
         return False
     files = filter(os.path.exists, hop.known_hosts_files)
-    return all(os.access(file, os.R_OK) and not find_bad_encoding(file, known.name) for file in files)
+    return all(os.access(file, os.R_OK) and not does_encoding_hide_entry(file, known.name) for file in files)
 
 
 def record_declined(hop: Hop) -> None:

@@ -6,7 +6,7 @@ import shlex
 from pathlib import Path
 
 from runbook.base.lab_network import keep_within_lab
-from runbook.hosts.known_hosts import AUTHORITY, find_bad_encoding, fingerprint, known_hosts_option
+from runbook.hosts.known_hosts import AUTHORITY, does_encoding_hide_entry, fingerprint, known_hosts_option
 from runbook.hosts.route import Hop
 from runbook.model.trouble import HostFailure, HostFailureCause
 
@@ -52,9 +52,8 @@ def describe_untrusted(hop: Hop, text: str, cause: HostFailureCause = HostFailur
 def _find_encoding_trouble(hop: Hop) -> HostFailure | None:
     name = hop.known_keys.name
     for path in hop.known_hosts_files:
-        if encoding := find_bad_encoding(path, name):
-            saved_with = "a byte order mark" if encoding == "UTF-8" else encoding
-            problem = f"{path} has an entry for {name}, but SSH does not read {saved_with}"
+        if does_encoding_hide_entry(path, name):
+            problem = f"{path} has an entry for {name}, but SSH does not read the file's encoding"
             return HostFailure(
                 problem, HostFailureCause.SETTINGS, "that the file is saved as UTF-8 without a byte order mark"
             )

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from runbook.base.files import decode_text, encoding_of
+from runbook.base.files import decode_text
 
 AUTHORITY = "@cert-authority"
 REVOKED = "@revoked"
@@ -108,13 +108,12 @@ def read_known_keys(files: Sequence[Path], host: str, port: int) -> KnownKeys:
     )
 
 
-def find_bad_encoding(file: Path, name: str) -> str | None:
-    """Return the file's encoding if that hides an entry for this name from ``ssh``, and so from us."""
+def does_encoding_hide_entry(file: Path, name: str) -> bool:
+    """Return True if the file's encoding hides an entry for this name from ``ssh``, and so from us."""
     with contextlib.suppress(OSError):
-        data = file.expanduser().read_bytes()
-        if any(_parse_entries(decode_text(data, "replace"), name)) and not any(_read_entries(file, name)):
-            return encoding_of(data)
-    return None
+        text = decode_text(file.expanduser().read_bytes(), "replace")
+        return any(_parse_entries(text, name)) and not any(_read_entries(file, name))
+    return False
 
 
 def _read_entries(file: Path, name: str) -> Iterator[_Entry]:

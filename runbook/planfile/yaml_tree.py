@@ -15,7 +15,7 @@ from typing import Any
 
 import yaml
 
-from runbook.base.files import decode_text, encoding_of
+from runbook.base.files import decode_text
 from runbook.planfile import whitespace
 from runbook.planfile.problems import KeyPath, quote_value
 
@@ -132,7 +132,8 @@ def _decode(data: bytes) -> str:
     try:
         text = decode_text(data)
     except UnicodeDecodeError as error:
-        message = f"byte 0x{data[error.start]:02x} is not {encoding_of(data)}; save the plan as UTF-8 text"
+        data = error.object  # the error's position does not count UTF-8's byte order mark
+        message = f"byte 0x{data[error.start]:02x} is not {error.encoding.upper()}; save the plan as UTF-8 text"
         raise UnreadableYaml(_position_after(decode_text(data[: error.start], "replace")), message) from None
     if unprintable := _UNPRINTABLE.search(text):
         char = f"U+{ord(unprintable.group()):04X}"
