@@ -1,7 +1,7 @@
 """The process's standard streams: always open, never blocking forever, flushed at exit.
 
 A reader may leave early, as `head` or a closed terminal does: the rest is discarded, and the exit code is that of the
-command. Messages that standard error cannot take are lost. A character that the terminal's encoding lacks is replaced.
+command. Messages that standard error cannot take are lost. A character that the terminal's encoding lacks is escaped.
 
 Writes bypass Python's buffers. A buffer has a lock, and a thread that waits for a reader holds it: the main thread
 would then wait for the lock and ignore Ctrl-C.
@@ -9,7 +9,6 @@ would then wait for the lock and ignore Ctrl-C.
 
 from __future__ import annotations
 
-import codecs
 import contextlib
 import errno
 import io
@@ -30,26 +29,10 @@ _had_terminal = False
 """Whether standard input was a terminal at the start. After a hang-up, the system denies that it is one."""
 _HANGUP_POLL_INTERVAL = 0.2
 """Seconds between two looks for a hang-up while a question is open."""
-ASCII_SYMBOLS = {"…": "...", "→": "->", "✓": "+", "✗": "x", "•": "*", "·": ".", "●": "*", "○": "o", "▶": ">", "↶": "<"}
-ASCII_SYMBOLS |= {"─": "-", "═": "=", "▲": "^", "▼": "v", "−": "-", "–": "-", "µ": "u", "μ": "u"}
-"""ASCII for the symbols that the program prints, for encodings such as Latin-1."""
 
 
 class OutputLost(OSError):
     """Standard output cannot be written: its disk is full, for example."""
-
-
-def _replace_unencodable(error: UnicodeError) -> tuple[str, int]:
-    """Replace characters that cannot be encoded: symbols by ASCII, others by their number."""
-    if not isinstance(error, UnicodeEncodeError):
-        raise error
-    characters = error.object[error.start : error.end]
-    return "".join(
-        ASCII_SYMBOLS.get(char) or char.encode("ascii", "backslashreplace").decode() for char in characters
-    ), error.end
-
-
-codecs.register_error("runbook", _replace_unencodable)
 
 
 def prepare_streams() -> None:
@@ -74,7 +57,7 @@ def prepare_streams() -> None:
                 sys.stdin = open(number, closefd=False, encoding="utf-8")  # noqa: SIM115
             continue
         encoding = stream.encoding if stream else "utf-8"
-        setattr(sys, name, io.TextIOWrapper(_RawStream(number), encoding, "runbook", write_through=True))
+        setattr(sys, name, io.TextIOWrapper(_RawStream(number), encoding, "backslashreplace", write_through=True))
 
 
 def has_reader_left() -> bool:

@@ -79,13 +79,11 @@ def without_reader() -> int:
     return writer
 
 
-@pytest.mark.parametrize("encoding", ["latin-1", "ascii", "utf-8"])
-def test_a_character_that_the_terminal_lacks_is_replaced(tmp_path: Path, encoding: str) -> None:
-    done = ran(tmp_path, "preview", PLAN, encoding=encoding)
-    assert (done.returncode, b"rror" in done.stderr) == (0, False), done.stderr
-    text = done.stdout.decode(encoding, errors="replace")
-    assert re.search("^digest: [0-9a-f]{64}$", text, re.MULTILINE)
-    assert "\\u" not in text, "the program's own symbols have a simpler form"
+@pytest.mark.parametrize("encoding", ["latin-1", "utf-8"])
+def test_a_character_that_the_terminal_lacks_is_escaped(tmp_path: Path, encoding: str) -> None:
+    done = ran(tmp_path, "validate", "✓.yaml", encoding=encoding)
+    assert done.returncode == 2
+    assert "✓.yaml".encode(encoding, "backslashreplace") in done.stdout + done.stderr
 
 
 def test_a_closed_output_pipe_does_not_change_the_exit_code(tmp_path: Path) -> None:
