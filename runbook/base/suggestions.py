@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from difflib import SequenceMatcher
 
 _WORD = re.compile(r"[A-Z]?[a-z0-9]+|[A-Z]+(?![a-z])")
 _NEGATIONS = ("un", "no", "non", "not", "dis", "de", "in")
@@ -14,7 +15,7 @@ _OPPOSITES = (("before", "after"), ("up", "down"), ("en", "dis"), ("en", "de"), 
 def closest_word(word: str, candidates: Iterable[str]) -> str:
     """Return the known word that a typo most likely meant, "" if none is close enough."""
     matches = [candidate for candidate in candidates if is_typo_of(word, candidate)]
-    return min(matches, key=lambda candidate: _edit_distance(word.lower(), candidate.lower()), default="")
+    return max(matches, key=lambda match: SequenceMatcher(None, word.lower(), match.lower()).ratio(), default="")
 
 
 def is_typo_of(typed: str, known: str) -> bool:
@@ -41,22 +42,7 @@ def _negates(word: str, other: str) -> bool:
 
 
 def _is_close(first: str, second: str) -> bool:
-    """Allow one inserted, deleted, changed or swapped letter for every three of the longer word, and at least one."""
-    max_distance = max(1, max(len(first), len(second)) // 3)
-    return abs(len(first) - len(second)) <= max_distance and _edit_distance(first, second) <= max_distance
-
-
-def _edit_distance(first: str, second: str) -> int:
-    """Return the optimal string alignment distance of two short words."""
-    previous_row: list[int] = []
-    row = list(range(len(second) + 1))
-    for i, first_char in enumerate(first, 1):
-        row_before_previous = previous_row
-        previous_row = row
-        row = [i]
-        for j, second_char in enumerate(second, 1):
-            cost = min(previous_row[j] + 1, row[j - 1] + 1, previous_row[j - 1] + (first_char != second_char))
-            if i > 1 and j > 1 and first_char == second[j - 2] and first[i - 2] == second_char:
-                cost = min(cost, row_before_previous[j - 2] + 1)
-            row.append(cost)
-    return row[-1]
+    """Allow one letter without a match in the other word for every three of the longer word, and at least one."""
+    length = max(len(first), len(second))
+    matching_letters = sum(block.size for block in SequenceMatcher(None, first, second).get_matching_blocks())
+    return length - matching_letters <= max(1, length // 3)
