@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.lab import Lab
+from runbook.lab import Lab, toolchain
 from tests.lab import console, systems
 from tests.lab.conftest import eventually
 from tests.lab.console import BACKUPS, PASSWORD, SUDO, USER, next_command, sh, type_in
@@ -145,8 +145,11 @@ def test_a_new_host_key_needs_a_yes_and_a_changed_one_is_refused(three, transpor
     assert (TRUST in shown, "host-key-changed" in shown) == (False, True)
 
 
-def test_a_script_starts_from_one_host_a_kubeconfig_or_an_inventory(responder, tmp_path):
+def test_a_script_starts_from_one_host_a_kubeconfig_or_an_inventory(responder, tmp_path, monkeypatch):
     lab = responder.lab
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/kubectl").symlink_to(toolchain.ensure().programs["kubectl"])
+    monkeypatch.setenv("PATH", str(tmp_path / "bin"), prepend=":")
     (tmp_path / "hosts.ini").write_text("[etcd]\n10.0.1.[10:12] ansible_user=ops\n")
 
     def unread(*options) -> list[str]:

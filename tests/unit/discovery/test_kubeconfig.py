@@ -1,8 +1,8 @@
-"""`--kubeconfig` without an answer. `tests/lab/test_on_the_host.py` has one that gets the Nodes."""
+"""`--kubeconfig` with a stand-in for kubectl. `tests/lab/test_on_the_host.py` has the real one."""
 
-import http.client
 import json
 import shutil
+from functools import partial
 
 import pytest
 
@@ -21,15 +21,16 @@ users: [{name: u, user: {token: hunter2}}]
 
 @pytest.fixture
 def options(tmp_path, monkeypatch):
-    def refuse(_):
-        raise ConnectionRefusedError
+    """Return a function that gives the options for a kubeconfig. ``kubectl`` is that program's script, or None."""
 
-    def of(text):
+    def of(text, kubectl="echo connection refused >&2; exit 1"):
         (tmp_path / "config").write_text(text)
+        if kubectl:
+            (tmp_path / "kubectl").write_text(f"#!/bin/sh\n{kubectl}\n")
+            (tmp_path / "kubectl").chmod(0o755)
         return host_options(resolve_hosts(HostOptions(kubeconfig=tmp_path / "config"), LoginOptions(), print))
 
-    monkeypatch.setenv("NO_PROXY", "*")
-    monkeypatch.setattr(http.client.HTTPSConnection, "connect", refuse)
+    monkeypatch.setattr(shutil, "which", partial(shutil.which, path=tmp_path))
     return of
 
 
@@ -45,13 +46,22 @@ def test_loopback_is_this_machine_only_on_a_control_plane_and_without_a_tunnel(o
         options(CONFIG % "https://127.0.0.1:16443")
 
 
-def test_a_credential_plugin_is_left_to_kubectl(options, tmp_path, monkeypatch):
+def test_kubectl_lists_the_control_planes(options):
     node = {"metadata": {"name": "cp1", "labels": {"node-role.kubernetes.io/control-plane": ""}}}
     listed = {"kind": "NodeList", "items": [node, {"metadata": {"name": "worker"}}]}
-    (program := tmp_path / "program").write_text(f"#!/bin/sh\necho '{json.dumps(listed)}'")
-    program.chmod(0o755)
-    monkeypatch.setattr(shutil, "which", {"kubectl": str(program)}.get)
-    assert options(CONFIG.replace("token: hunter2", "exec: {command: login}") % "api") == ["--host", "cp1"]
+    assert options(CONFIG % "api", kubectl=f"echo '{json.dumps(listed)}'") == ["--host", "cp1"]
+
+
+def test_without_kubectl_the_address_of_the_server_is_used(options, capsys):
+    assert options(CONFIG % "cp1:6443", kubectl=None) == ["--host", "cp1"]
+    assert "kubectl" in capsys.readouterr().out
+
+
+def test_a_password_in_the_error_of_kubectl_is_masked(options, capsys):
+    options(CONFIG % "cp1:6443", kubectl="echo invalid proxy-url http://me:hunter2@proxy >&2; exit 1")
+    told = capsys.readouterr().out
+    assert "proxy-url" in told
+    assert "hunter2" not in told
 
 
 @pytest.mark.parametrize(
