@@ -20,8 +20,8 @@ from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey, choose_identity_file
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.redaction.typed import mask_input
 from runbook.etcd_files.format.trailer import NotASnapshot
-from runbook.model.backup_plan import Backup, StoreLocation
-from runbook.model.plan import Plan, RestorePlan
+from runbook.model.backup_plan import Backup
+from runbook.model.plan import Plan, RestorePlan, StoreLocation
 from runbook.model.snapshot_url import store_command
 from runbook.planfile import load as planfile
 from runbook.planfile.locations import check_store_url

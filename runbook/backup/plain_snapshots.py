@@ -7,7 +7,8 @@ from dataclasses import dataclass
 
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.pasting import Prose
-from runbook.model.backup_plan import Backup, StoreLocation
+from runbook.model.backup_plan import Backup
+from runbook.model.plan import StoreLocation
 from runbook.model.snapshot_url import OBJECT_STORE_SCHEMES
 from runbook.stores.sidecar import Sidecar, cluster_of, time_in_name
 

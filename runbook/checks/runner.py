@@ -36,8 +36,8 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.ignoring import apply_ignored_checks
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.time_limit import describe_timeout, setting_of
-from runbook.model.timeouts import TIMED_OUT, has_timed_out, with_longer_timeout
+from runbook.model.time_limit import TIMED_OUT, describe_timeout, setting_of
+from runbook.model.timeouts import has_timed_out, with_longer_timeout
 from runbook.model.transport import Hosts
 from runbook.model.unknown_answer import Lack, UnknownAnswer, select_unknown
 from runbook.model.workers import UNFIT, workers_beyond_limit

@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from runbook.planfile import load
+from runbook.planfile.problems import PlanErrors
 from runbook.runs.directory import all_runs
 
 
@@ -24,5 +25,5 @@ def complete_node_names(ctx: click.Context, incomplete: str) -> list[str]:
     files = [Path(argument) for argument in file_arguments[:1]] or [run.plan_path for run in all_runs()[:1]]
     try:
         return [node.name for file in files for node in load.load(file).nodes if node.name.startswith(incomplete)]
-    except load.PlanErrors:
+    except PlanErrors:
         return []

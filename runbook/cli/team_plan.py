@@ -13,6 +13,7 @@ from runbook.hosts.connecting import require_local_node_is_here
 from runbook.model.login_options import LoginOptions
 from runbook.model.plan import RestorePlan
 from runbook.planfile import load as planfile
+from runbook.planfile.problems import PlanErrors
 
 
 def with_team_plan(request: InitRequest, file: Path, typed_login: LoginOptions) -> InitRequest:
@@ -37,8 +38,8 @@ def _load_restore_plan(file: Path) -> RestorePlan:
     """
     try:
         return planfile.load(file).as_restore
-    except planfile.PlanErrors:
-        with contextlib.suppress(planfile.PlanErrors):
+    except PlanErrors:
+        with contextlib.suppress(PlanErrors):
             if isinstance(plan := load_handle(file), RestorePlan):
                 return plan
         raise

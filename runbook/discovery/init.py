@@ -65,6 +65,7 @@ from runbook.planfile import load as planfile
 from runbook.planfile.characters import check_login
 from runbook.planfile.locations import check_host
 from runbook.planfile.locations import check_jump as jump_fault
+from runbook.planfile.problems import PlanErrors
 from runbook.planfile.sources import store_file_url
 from runbook.stores import bucket
 from runbook.stores.copying import shared_copy
@@ -493,7 +494,7 @@ def _command_with_more_hosts(request: InitRequest, user: str, more: Sequence[str
     return request.command_line_for([*request.hosts, *(f"{user}@{place}" for place in more)])
 
 
-def _invalid_plan_error(error: planfile.PlanErrors, typed_command: str) -> Refused:
+def _invalid_plan_error(error: PlanErrors, typed_command: str) -> Refused:
     faults = "\n".join(f"  {problem.path}: {problem.message}" for problem in error.problems)
     return Refused(
         f"the settings found on the hosts do not make a valid plan:\n{visible(faults)}",
@@ -518,7 +519,7 @@ def _render_backup_plan(
     text = backup_writer.render(draft, hosts, __version__, datetime.now(UTC), name, protection)
     try:
         _, problems = planfile.read_backup(text.encode(), file)
-    except planfile.PlanErrors as error:
+    except PlanErrors as error:
         raise _invalid_plan_error(error, typed_command) from error
     warnings = (*draft.warnings, *(f"{problem.path}: {problem.message}" for problem in problems))
     steps = [
@@ -547,7 +548,7 @@ def _render_restore_plan(draft: Draft, hosts: Sequence[HostFacts], request: Init
     text = render(draft, hosts, __version__, datetime.now(UTC), name)
     try:
         plan, problems = planfile.read(text.encode(), request.out or Path("plan.yaml"))
-    except planfile.PlanErrors as error:
+    except PlanErrors as error:
         raise _invalid_plan_error(error, typed_command) from error
     if plan.nodes != draft.to_plan().nodes:
         raise RunbookError(

@@ -11,8 +11,8 @@ from runbook.base.clock import Clock
 from runbook.base.debug_log import logger
 from runbook.model.states import YES, HostAnswer, judge_answer
 from runbook.model.step import EMPTY_PROBE, Command, Probe, Question, Result
-from runbook.model.time_limit import describe_timeout, setting_of
-from runbook.model.timeouts import TIMED_OUT, with_longer_timeout
+from runbook.model.time_limit import TIMED_OUT, describe_timeout, setting_of
+from runbook.model.timeouts import with_longer_timeout
 from runbook.model.transport import Hosts
 
 POLL_INTERVAL = 0.2

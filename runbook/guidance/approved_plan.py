@@ -19,6 +19,7 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import RunInputs
 from runbook.planfile import load as planfile
 from runbook.planfile import snapshot_option
+from runbook.planfile.pinned import pinned_differences
 from runbook.planfile.sources import route_node_file_through_store
 from runbook.runs import directory as runs
 from runbook.runs import local_checks
@@ -149,11 +150,11 @@ def _require_header_field(run: runs.Run, header: Mapping[str, object], key: str)
 
 def _with_settings(plan: Plan, settings_plan: Plan) -> Plan:
     """Return the newer plan with the approved text, which the hosts have. Raises UsageError if pinned fields differ."""
-    changed_fields = planfile.pinned_differences(plan, settings_plan)
+    changed_fields = pinned_differences(plan, settings_plan)
     if changed_fields and settings_plan.directory != plan.directory:
         # In another checkout, a relative path is unchanged if it is written as before.
         moved_plan, _ = planfile.read(plan.text, plan.file, base=settings_plan.directory)
-        rewritten_fields = planfile.pinned_differences(moved_plan, settings_plan)
+        rewritten_fields = pinned_differences(moved_plan, settings_plan)
         changed_fields = [field for field in changed_fields if field in rewritten_fields]
     if changed_fields:
         raise UsageError(

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from runbook.model.plan import Plan
 from runbook.planfile import load as planfile
+from runbook.planfile.problems import PlanErrors
 
 _UNUSED_SOURCE = "s3://bucket/snapshot.db"
 """Goes with every other key of ``spec.snapshot``. Nothing reads it."""
@@ -23,8 +24,8 @@ def load_handle(file: Path) -> Plan:
     """Load a plan for its name and its hosts. It may leave its source to ``--snapshot``. Raises PlanErrors."""
     try:
         return planfile.load_with_warnings(file, started=True)[0]
-    except planfile.PlanErrors:
-        with contextlib.suppress(planfile.PlanErrors):
+    except PlanErrors:
+        with contextlib.suppress(PlanErrors):
             plan, _ = planfile.load_with_warnings(file, started=True, snapshot=_UNUSED_SOURCE)
             return replace(plan, is_from_own_file=False)  # no command may get the unused source
         raise

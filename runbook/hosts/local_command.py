@@ -13,7 +13,7 @@ from pathlib import Path
 
 from runbook.model.step import Command, Result
 from runbook.model.step_output import GAP, KEPT_BYTES, decode_recent
-from runbook.model.timeouts import TIMED_OUT
+from runbook.model.time_limit import TIMED_OUT
 
 NOT_STARTED = 126
 _POLL_INTERVAL = 0.05

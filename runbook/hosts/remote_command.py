@@ -18,8 +18,8 @@ from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.session import ExitedEarly, Frame, HostLost, HostSilent, Session, SessionFactory
 from runbook.model.step import Action, Command, LocatedProgram, Result, format_for_journal
 from runbook.model.step_output import decode_recent, make_safe
-from runbook.model.time_limit import describe_timeout
-from runbook.model.timeouts import TIMED_OUT, scale_limit, with_scaled_limit
+from runbook.model.time_limit import TIMED_OUT, describe_timeout
+from runbook.model.timeouts import scale_limit, with_scaled_limit
 from runbook.model.trouble import HostFailure, HostFailureCause, sudo_remedy
 
 MAX_OUTPUT_BYTES = 4 * 1024 * 1024

@@ -15,7 +15,7 @@ from dataclasses import replace
 from runbook.base.shell import Script, load
 from runbook.base.untrusted import CUT_MARK
 from runbook.model.step import Command, Result
-from runbook.model.timeouts import TIMED_OUT
+from runbook.model.time_limit import TIMED_OUT
 
 LIST_SCRIPT = load(__file__, "list_wal", "remote_reader.LIST")
 """Argument: WAL directory. Read-only. Prints size and name of each file of the log."""

@@ -10,9 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from runbook.model.plan import Plan
-from runbook.model.plan import ServerSide as ServerSide
-from runbook.model.plan import StoreLocation as StoreLocation  # also used for a restore plan's snapshot
+from runbook.model.plan import Plan, StoreLocation
 from runbook.model.retention import RetentionCounts
 
 Pace = Literal["busy", "production", "staging"]

@@ -23,8 +23,7 @@ from runbook.model.reason import (
     Reason,
 )
 from runbook.model.step import Question, Result
-from runbook.model.time_limit import describe_timeout
-from runbook.model.timeouts import TIMED_OUT
+from runbook.model.time_limit import TIMED_OUT, describe_timeout
 from runbook.model.transport import LOCKED
 
 

@@ -7,8 +7,7 @@ import re
 from dataclasses import replace
 
 from runbook.model.step import RETRY_TIMEOUT_FACTOR, Command, Result
-from runbook.model.time_limit import DEFAULT_COMMAND_TIMEOUT, TimeLimit, setting_of
-from runbook.model.time_limit import TIMED_OUT as TIMED_OUT
+from runbook.model.time_limit import DEFAULT_COMMAND_TIMEOUT, TIMED_OUT, TimeLimit, setting_of
 
 NO_SERVER_ANSWER_EXIT_CODE = 69
 """The exit code of a question that was cut short, because its server has nothing to show."""

@@ -10,7 +10,7 @@ from typing import NoReturn
 from runbook.base.shell import NO_ANSWER
 from runbook.model.known_answers import CANNOT_START, LAST_OWN_EXIT_CODE, find_crash
 from runbook.model.step import Command, Result
-from runbook.model.timeouts import TIMED_OUT
+from runbook.model.time_limit import TIMED_OUT
 
 OWN_QUESTION = ""
 """In the place of a fact's name: one of the check's own commands."""

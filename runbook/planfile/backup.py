@@ -9,9 +9,9 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from runbook.model.backup_plan import DEFAULT_KEEP, Backup, LogShipping, Schedule, StoreLocation, WeeklyDrill
+from runbook.model.backup_plan import DEFAULT_KEEP, Backup, LogShipping, Schedule, WeeklyDrill
 from runbook.model.durations import parse_age, parse_duration
-from runbook.model.plan import Plan, Timeouts
+from runbook.model.plan import Plan, StoreLocation, Timeouts
 from runbook.model.retention import RetentionCounts
 from runbook.model.services import SYSTEMD
 from runbook.model.time_limit import COMMAND_TIMEOUT_KEY, TimeLimit

@@ -32,9 +32,7 @@ from runbook.planfile import (
 )
 from runbook.planfile.builder import build, find_directory
 from runbook.planfile.kind import KIND, OtherKind, determine_kind, other_kind_error
-from runbook.planfile.pinned import pinned_differences as pinned_differences
-from runbook.planfile.problems import PlanErrors as PlanErrors
-from runbook.planfile.problems import Problem, file_name, format_key_path, sort_problems
+from runbook.planfile.problems import PlanErrors, Problem, file_name, format_key_path, sort_problems
 from runbook.planfile.rules import (
     PathAndMessage,
     PlanView,

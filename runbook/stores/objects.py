@@ -20,7 +20,7 @@ from obstore.store import ObjectStore
 
 from runbook.base.background import Feed, await_result, ends_within, read_ahead, run_in_thread
 from runbook.base.waits import WAITS
-from runbook.model.backup_plan import StoreLocation
+from runbook.model.plan import StoreLocation
 from runbook.stores.base import (
     MAX_LISTED_FILES,
     AlreadyThere,

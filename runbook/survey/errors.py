@@ -8,8 +8,8 @@ from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, cut_middle
 from runbook.cluster.kubernetes import parse_readyz
 from runbook.model.step import Result
-from runbook.model.time_limit import describe_timeout
-from runbook.model.timeouts import TIMED_OUT, has_timed_out
+from runbook.model.time_limit import TIMED_OUT, describe_timeout
+from runbook.model.timeouts import has_timed_out
 
 
 def error_of(result: Result) -> str:

@@ -12,7 +12,7 @@ from runbook.hosts.commands import read_only_script
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node
 from runbook.model.step import Command, Result
-from runbook.model.timeouts import TIMED_OUT
+from runbook.model.time_limit import TIMED_OUT
 from runbook.survey.facts.member import MemberState, PeerConnection
 
 REFUSED = "refused although etcd runs there: probably a firewall, or --listen-peer-urls lacks this address"

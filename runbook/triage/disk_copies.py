@@ -14,7 +14,8 @@ from runbook.members.recovery import as_copy
 from runbook.members.recovery import disks as verdicts
 from runbook.members.recovery.candidate import LogRelation, relate_logs, started_empty
 from runbook.members.recovery.disks import Disk, in_parallel
-from runbook.members.recovery.election import Standing, elect_undisputed
+from runbook.members.recovery.election import elect_undisputed
+from runbook.members.recovery.raft_order import Standing
 from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.plan import Node
 from runbook.model.recovery_url import FRESHEST

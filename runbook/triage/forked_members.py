@@ -7,8 +7,9 @@ from dataclasses import replace
 
 from runbook.members.recovery.candidate import Candidate
 from runbook.members.recovery.disks import Disk, DiskState, DiskVerdict
-from runbook.members.recovery.election import OUTSIDE_HISTORY, Ballot, Election, Standing, group_histories
+from runbook.members.recovery.election import OUTSIDE_HISTORY, Ballot, group_histories
 from runbook.members.recovery.forked_member import OwnWrites, find_own_writes
+from runbook.members.recovery.raft_order import Election, Standing
 from runbook.survey.facts import Facts
 from runbook.survey.facts.etcd import Advice, MemberDataState
 

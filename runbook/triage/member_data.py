@@ -18,8 +18,9 @@ from runbook.members.recovery import dissent, passed_over
 from runbook.members.recovery.candidate import Candidate, voters_at_start
 from runbook.members.recovery.database_choice import Disputed, Shortlist
 from runbook.members.recovery.disks import Disk, DiskState, DiskVerdict, in_parallel
-from runbook.members.recovery.election import OUTSIDE_HISTORY, Election, Standing, elect, elect_undisputed, make_ballot
+from runbook.members.recovery.election import OUTSIDE_HISTORY, elect, elect_undisputed, make_ballot
 from runbook.members.recovery.fingerprint import Fingerprint
+from runbook.members.recovery.raft_order import Election, Standing
 from runbook.model.recovery_url import FRESHEST
 from runbook.survey.facts.etcd import (
     COPIED,

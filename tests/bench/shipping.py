@@ -31,7 +31,7 @@ import yaml
 
 from runbook.lab import Lab
 from runbook.lab.errors import MissingProgram
-from runbook.model.backup_plan import StoreLocation
+from runbook.model.plan import StoreLocation
 from tests.stores import building
 from tests.stores.servers import BUCKET, running
 

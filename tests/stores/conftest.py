@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from runbook.lab.errors import MissingProgram
-from runbook.model.backup_plan import StoreLocation
+from runbook.model.plan import StoreLocation
 from runbook.stores.base import Store
 from runbook.stores.files import LocalStore
 from runbook.stores.objects import ObjectStorage

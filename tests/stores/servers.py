@@ -29,7 +29,7 @@ from urllib.parse import quote
 
 import pytest
 
-from runbook.model.backup_plan import StoreLocation
+from runbook.model.plan import StoreLocation
 from tests.stores import building, signing
 
 BUCKET = "snapshots"

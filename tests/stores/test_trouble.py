@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.model.backup_plan import StoreLocation
+from runbook.model.plan import StoreLocation
 from runbook.stores.objects import ObjectStorage
 from tests.stores.conftest import Site
 from tests.stores.kit import NAME, everything, pieces, told

@@ -34,7 +34,7 @@ from runbook.etcd_files.format import outside_keys
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.wal.summary import LogTail
 from runbook.etcd_files.wal.writes import printable_key
-from runbook.members.recovery.election import Standing
+from runbook.members.recovery.raft_order import Standing
 from runbook.model import check_ids
 from runbook.model.check import Answers
 from runbook.model.finding import Finding, Rank, Severity

@@ -25,8 +25,9 @@ from runbook.hosts.upload import SourceError
 from runbook.members.recovery.candidate import Candidate, started_empty
 from runbook.members.recovery.disks import Disk, HostDisk, in_parallel
 from runbook.members.recovery.dissent import point_of
-from runbook.members.recovery.election import Election, Standing, elect_undisputed, has_every_write, unstarted_hosts
+from runbook.members.recovery.election import elect_undisputed, has_every_write, unstarted_hosts
 from runbook.members.recovery.keyspace import KeyChange, Keyspace
+from runbook.members.recovery.raft_order import Election, Standing
 from runbook.members.recovery.rebuild import LogToApply, open_database, refusing_damage, replay
 from runbook.members.remote_reader import Unreadable
 from runbook.model.recovery_report import RecoveryReport

@@ -10,8 +10,7 @@ from runbook.base.errors import Refused
 from runbook.base.text import listed
 from runbook.members.recovery import databases, dissent, passed_over
 from runbook.members.recovery.disks import Disk
-from runbook.members.recovery.election import Election, Standing
-from runbook.members.recovery.raft_order import describe_figures
+from runbook.members.recovery.raft_order import Election, Standing, describe_figures
 from runbook.sources.copies.copy import Copy, CopyKind
 from runbook.sources.copies.ranking import rank
 

@@ -20,18 +20,6 @@ from runbook.members.recovery.raft_order import Election, Standing, describe_fig
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST
 
-__all__ = [
-    "NO_SNAPSHOT",
-    "OUTSIDE_HISTORY",
-    "Election",
-    "Standing",
-    "choose",
-    "elect",
-    "elect_undisputed",
-    "gather_evidence",
-    "make_ballot",
-]
-
 OUTSIDE_HISTORY = (Standing.EMPTY, Standing.OTHER)
 NO_SNAPSHOT = ClusterMarks()
 

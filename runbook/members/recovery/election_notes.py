@@ -15,7 +15,8 @@ from runbook.members.recovery.at_the_stop import LiveKeys, read_last_keys, read_
 from runbook.members.recovery.candidate import LogRelation, relate_logs
 from runbook.members.recovery.databases import ChosenDatabase
 from runbook.members.recovery.disks import CopiedDisk, Disk
-from runbook.members.recovery.election import Election, Standing, elect
+from runbook.members.recovery.election import elect
+from runbook.members.recovery.raft_order import Election, Standing
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST
 

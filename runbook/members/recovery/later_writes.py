@@ -22,7 +22,7 @@ from runbook.members import remote_reader
 from runbook.members.recovery.byte_sources import CommandSource
 from runbook.members.recovery.candidate import started_empty
 from runbook.members.recovery.disks import ALL_FILES, Disk
-from runbook.members.recovery.election import Standing
+from runbook.members.recovery.raft_order import Standing
 from runbook.members.remote_reader import PIECE_BYTES, Unanswered, Unreadable
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, Result

@@ -15,7 +15,7 @@ from runbook.comparison.stamps import stamps_of
 from runbook.comparison.summary import describe_effects, summarize
 from runbook.etcd_files.format.content import Content, read_open
 from runbook.members.recovery.disks import Disk, in_parallel
-from runbook.members.recovery.election import Standing
+from runbook.members.recovery.raft_order import Standing
 from runbook.members.recovery.rebuild import open_database
 from runbook.members.recovery.sources import build_from_members, build_from_snapshot
 from runbook.model.plan import Recovery

@@ -10,8 +10,9 @@ from collections.abc import Sequence
 
 from runbook.base.text import listed
 from runbook.members.recovery.disks import Disk
-from runbook.members.recovery.election import OUTSIDE_HISTORY, Election, Standing, group_as_sources
+from runbook.members.recovery.election import OUTSIDE_HISTORY, group_as_sources
 from runbook.members.recovery.note_texts import PassedOver
+from runbook.members.recovery.raft_order import Election, Standing
 from runbook.model.recovery_report import RecoveryReport
 
 _NEWER = "the data of {names} has entries that the {source} lacks; they are not restored"

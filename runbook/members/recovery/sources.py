@@ -11,8 +11,9 @@ from runbook.etcd_files.wal.summary import LogTail
 from runbook.members.recovery import comparison, early_copy, election_notes, passed_over
 from runbook.members.recovery.database_choice import Shortlist
 from runbook.members.recovery.disks import Disk, in_parallel, read_whole_logs
-from runbook.members.recovery.election import Election, Standing, choose
+from runbook.members.recovery.election import choose
 from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.raft_order import Election, Standing
 from runbook.members.recovery.rebuild import LogToApply, open_database, rebuild, refusing_damage, replay, write_moment
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport

@@ -17,7 +17,7 @@ from runbook.model.transport import Hosts
 from runbook.operate.adopt import meant_run, plan_runs
 from runbook.operate.adopt.meant_run import MeantRun
 from runbook.operate.adopt.plan_runs import RunListing, RunOnHosts
-from runbook.planfile.load import PlanErrors
+from runbook.planfile.problems import PlanErrors
 from runbook.runs.directory import Run
 
 

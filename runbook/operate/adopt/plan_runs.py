@@ -26,6 +26,7 @@ from runbook.operate.adopt import host_copies, journal_choice
 from runbook.operate.adopt.host_copies import NO_RUN_DIRECTORY, PLAN_FILE, AdoptRequest, HostCopy, KnownRuns
 from runbook.operate.adopt.journal_choice import JournalChoice
 from runbook.planfile import load as planfile
+from runbook.planfile.problems import PlanErrors
 from runbook.runs import local_checks
 
 _TAKES_OVER = "takes over the run, and locks out its owner. Ask the owner first, if you can"
@@ -181,7 +182,7 @@ def parse_run_plan(choice: JournalChoice, file_plan: Plan) -> Plan:
     """Return the run's plan as the hosts have it, with relative paths beside the responder's file. Raises Halted."""
     try:
         run_plan, _ = planfile.read(choice.settings or choice.plan, Path(PLAN_FILE), base=file_plan.directory)
-    except planfile.PlanErrors as error:
+    except PlanErrors as error:
         raise Halted(
             f"the hosts have no valid plan of {choice.history.run_id}:\n{error.message}",
             reference="no-plan-on-hosts",

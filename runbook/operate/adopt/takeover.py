@@ -26,6 +26,7 @@ from runbook.operate.adopt.host_copies import PLAN_FILE, SETTINGS_FILE, AdoptReq
 from runbook.operate.adopt.journal_choice import JournalChoice
 from runbook.planfile import load as planfile
 from runbook.planfile import writer
+from runbook.planfile.problems import PlanErrors
 from runbook.planfile.yaml_tree import parse, text_at, to_editable
 from runbook.procedures.registry import procedure_of_run
 from runbook.procedures.replay import replay_run
@@ -146,12 +147,12 @@ def _find_all_run_hosts(run: runs.Run, copies: Mapping[str, HostCopy | str], req
     except journal_choice.HostsContradict:
         plans = []
         for text in journal_choice.find_valid_plans(copies, run.id):
-            with contextlib.suppress(planfile.PlanErrors):
+            with contextlib.suppress(PlanErrors):
                 plans.append(_parse_plan(run, text, Path("/"), request))
         if not plans or any(other.nodes != plans[0].nodes for other in plans):
             raise
         plan = plans[0]
-    except planfile.PlanErrors as error:
+    except PlanErrors as error:
         raise Halted(
             f"the copies from {', '.join(copies)} have no valid plan of {run.id}:\n{error.message}",
             reference="no-plan-on-hosts",

@@ -15,7 +15,7 @@ from runbook.engine.run_handle import RunHandle
 from runbook.etcd_files.wal import summary as wal
 from runbook.etcd_files.wal.writes import UncertainEntries
 from runbook.guidance import run_commands
-from runbook.members.recovery.election import Election
+from runbook.members.recovery.raft_order import Election
 from runbook.members.remote_reader import Unanswered, Unreadable
 from runbook.model.events import Event
 from runbook.model.generation import (

@@ -19,8 +19,9 @@ from runbook.members.recovery.candidate import Candidate
 from runbook.members.recovery.database_choice import Shortlist
 from runbook.members.recovery.disks import ALL_FILES, Disk, HostDisk, in_parallel, read_whole_logs
 from runbook.members.recovery.dissent import point_of
-from runbook.members.recovery.election import OUTSIDE_HISTORY, Election, Standing, elect_undisputed, gather_evidence
+from runbook.members.recovery.election import OUTSIDE_HISTORY, elect_undisputed, gather_evidence
 from runbook.members.recovery.emptiness import is_wiped
+from runbook.members.recovery.raft_order import Election, Standing
 from runbook.members.remote_reader import Unreadable
 from runbook.model.recovery_url import FRESHEST
 from runbook.model.step import Target

@@ -17,8 +17,7 @@ from runbook.model.reason import COMMAND_FAILED, NO_ANSWER, NOT_APPROVED, NOT_DO
 from runbook.model.run_status import RunStatus, Trigger
 from runbook.model.states import READY, YES, HostAnswer, HostAnswers, ProbeVerdict, StepState
 from runbook.model.step import Action, Command, Result, Step, Target
-from runbook.model.time_limit import STEP_TIMEOUT_SETTING, TimeLimit, describe_timeout
-from runbook.model.timeouts import TIMED_OUT
+from runbook.model.time_limit import STEP_TIMEOUT_SETTING, TIMED_OUT, TimeLimit, describe_timeout
 from runbook.model.transport import CommandRecorder, FileChunk
 from runbook.operate.own_steps.step_hosts import StepHosts, choose_hosts
 from runbook.operate.own_steps.step_output import OutputRecorder, fetch_outputs, with_live_output

@@ -12,7 +12,7 @@ from runbook.hosts.commands import read_only_script
 from runbook.model.network_address import host_and_port, parse_ip_address
 from runbook.model.services import API_SERVER, CONTROLLERS
 from runbook.model.step import Command, Result
-from runbook.model.timeouts import TIMED_OUT
+from runbook.model.time_limit import TIMED_OUT
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.errors import error_of
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG, PERSONAL, Credential

@@ -10,7 +10,7 @@ from runbook.checks.moving.outcome import PINNED_WORKLOADS, REACHABILITY, WORKER
 from runbook.checks.repair.walk import RepairSimulation
 from runbook.cluster.etcd import Member
 from runbook.model.step import Result, RunInputs, Target
-from runbook.planfile import load as planfile
+from runbook.planfile.problems import PlanErrors
 from runbook.procedures.registry import procedure_for_plan
 from runbook.view.preview.collect import outline_run
 from tests.support.check_facts import survey_answers
@@ -59,7 +59,7 @@ def severities(check, made, *results: Result) -> set[str]:
     ],
 )
 def test_a_plan_that_cannot_work_is_refused(how, key: str) -> None:
-    with pytest.raises(planfile.PlanErrors, match=rf"\.{key}\S*: "):
+    with pytest.raises(PlanErrors, match=rf"\.{key}\S*: "):
         plan(**how)
 
 

@@ -16,7 +16,8 @@ from runbook.checks.preflight import client_access, data_directory, distribution
 from runbook.cluster.ports import REACH_SCRIPT
 from runbook.model.plan import Node
 from runbook.model.step import Result
-from runbook.model.timeouts import TIMED_OUT, has_timed_out
+from runbook.model.time_limit import TIMED_OUT
+from runbook.model.timeouts import has_timed_out
 from runbook.survey import peers
 from tests.support.check_scripts import sh
 from tests.support.golden import golden

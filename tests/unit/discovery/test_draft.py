@@ -20,7 +20,7 @@ from runbook.discovery.draft import PUT_BACK_SCRIPT
 from runbook.discovery.validation import is_same_machine, make_draft
 from runbook.model.plan import ApiServer
 from runbook.model.step import Command, Result
-from runbook.planfile.load import PlanErrors
+from runbook.planfile.problems import PlanErrors
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from tests.support.discovered_hosts import (
     IPS,

@@ -11,7 +11,7 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.model.plan_digest import plan_digest
 from runbook.operate.snapshots.store_selection import select_snapshot
-from runbook.planfile.load import PlanErrors
+from runbook.planfile.problems import PlanErrors
 from runbook.stores.sidecar import is_signed, with_signature
 from tests.bench.tampering import Signed
 from tests.support.backup_plan import make_backup_plan

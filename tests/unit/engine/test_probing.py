@@ -12,7 +12,8 @@ from runbook.engine.probing import POLL_INTERVAL, ask_if_done_or_ready, ask_once
 from runbook.model.reason import BUMP_TOO_SMALL, NOT_DONE, Reason
 from runbook.model.states import YES, HostAnswer, ProbeVerdict, judge_answer, main_reason_code
 from runbook.model.step import EMPTY_PROBE, Command, Probe, Result, RunInputs, Target, probe
-from runbook.model.timeouts import CLIENT_START_SECONDS, TIMED_OUT, has_timed_out, with_longer_timeout
+from runbook.model.time_limit import TIMED_OUT
+from runbook.model.timeouts import CLIENT_START_SECONDS, has_timed_out, with_longer_timeout
 from runbook.model.transport import CommandRecorder
 from tests.support.healthy_cluster import PLAN
 

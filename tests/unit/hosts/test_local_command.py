@@ -13,7 +13,7 @@ import pytest
 from runbook.hosts.local_command import NOT_STARTED, run_locally
 from runbook.model.step import Command, Result
 from runbook.model.step_output import GAP, KEPT_BYTES
-from runbook.model.timeouts import TIMED_OUT
+from runbook.model.time_limit import TIMED_OUT
 
 KILLED = """
 from pathlib import Path

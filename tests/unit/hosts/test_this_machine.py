@@ -14,6 +14,7 @@ from runbook.model import command_lines
 from runbook.operate.adopt.local_node import adapt_plan_to_this_machine
 from runbook.operate.wrap_up import regrow_plan
 from runbook.planfile import load as planfile
+from runbook.planfile.problems import PlanErrors
 
 OWN, OTHER = "a" * 32, "b" * 32
 SECOND = "  - {name: m2, host: cp2, peerURLs: ['https://10.0.1.11:2380']%s}\n"
@@ -56,7 +57,7 @@ def test_another_machine_is_refused(node):
 
 @pytest.mark.parametrize("more", [SECOND % ", ssh: {transport: local}", "  workers: [w]\n  ssh: {transport: local}\n"])
 def test_only_one_host_is_local(more):
-    with pytest.raises(planfile.PlanErrors, match=r"ssh\.transport"):
+    with pytest.raises(PlanErrors, match=r"ssh\.transport"):
         plan(more=more)
 
 

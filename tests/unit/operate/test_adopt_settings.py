@@ -23,6 +23,7 @@ from runbook.model.plan import Plan, Ssh
 from runbook.operate.adopt import takeover
 from runbook.operate.adopt.host_copies import SETTINGS_FILE, AdoptRequest
 from runbook.planfile import load as planfile
+from runbook.planfile.pinned import pinned_differences
 from runbook.procedures.replay import replay_run
 from runbook.runs import local_checks
 from runbook.runs.journal import Journal
@@ -71,7 +72,7 @@ def read(text: bytes) -> Plan:
 def test_other_ssh_settings_change_nothing_else(text: str, given: dict[str, str]) -> None:
     before = read(text.encode())
     after = read(takeover.apply_ssh_settings(text.encode(), given))
-    assert not planfile.pinned_differences(before, after)
+    assert not pinned_differences(before, after)
     assert (after.verify, after.timeouts, after.tools, after.snapshot) == (
         before.verify,
         before.timeouts,

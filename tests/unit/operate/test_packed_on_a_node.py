@@ -13,7 +13,7 @@ from runbook.model.plan_digest import plan_digest
 from runbook.model.step import Result
 from runbook.operate import run_header
 from runbook.operate.snapshots import run_supply, snapshot_supply, store_selection
-from runbook.planfile import load as planfile
+from runbook.planfile.pinned import pinned_differences
 from runbook.runs.run_history import RunHistory
 from runbook.stores.files import LocalStore
 from tests.support.foreign_backups import GOOD, SHA256, plan_of
@@ -49,7 +49,7 @@ def test_a_packed_snapshot_is_unpacked_for_the_run_and_again_for_its_resume(plan
     plan.snapshot.path.write_bytes(gzip.compress(GOOD))
     with snapshot_supply.local_snapshot(plan, "", None) as here:
         assert (here.snapshot.node, here.snapshot.path.read_bytes() == GOOD) == (None, True)
-        assert (plan_digest(here), list(planfile.pinned_differences(here, plan))) == (plan_digest(plan), [])
+        assert (plan_digest(here), list(pinned_differences(here, plan))) == (plan_digest(plan), [])
         header = run_header._snapshot_fields(here)
 
     (file := tmp_path / "plan.yaml").write_bytes(plan.text)

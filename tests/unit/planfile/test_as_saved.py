@@ -11,7 +11,9 @@ import pytest
 from runbook.diagnose.subject import Subject, read_local_files
 from runbook.model.plan_digest import plan_digest
 from runbook.model.times import parse_time
-from runbook.planfile.load import PlanErrors, Problem, load, load_drill, pinned_differences, read, validate
+from runbook.planfile.load import Problem, load, load_drill, read, validate
+from runbook.planfile.pinned import pinned_differences
+from runbook.planfile.problems import PlanErrors
 from tests.support.golden import golden
 from tests.support.valid_plan_text import GOOD
 from tests.support.zones import BERLIN, time_zone

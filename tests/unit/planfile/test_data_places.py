@@ -6,6 +6,7 @@ import pytest
 import yaml
 
 from runbook.planfile import load as planfile
+from runbook.planfile.problems import PlanErrors
 
 NODES = [{"name": f"m{n}", "host": f"cp{n}", "peerURLs": [f"https://10.0.1.{n}:2380"]} for n in (1, 2, 3)]
 SNAPSHOT = {"snapshot": {"from": "file:///snapshot.db"}}
@@ -39,7 +40,7 @@ def test_only_the_affected_operations_refuse_an_unusual_data_path(paths, refusin
     for operation in OPERATIONS:
         try:
             read(operation, paths)
-        except planfile.PlanErrors:
+        except PlanErrors:
             refused.append(operation)
     assert refused == refusing
 

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from runbook.planfile.formats import FORMATS
-from runbook.planfile.load import PlanErrors, read, validate
+from runbook.planfile.load import read, validate
+from runbook.planfile.problems import PlanErrors
 from runbook.planfile.schema import schema
 from tests.support.golden import golden
 from tests.support.patience import scale_seconds

@@ -12,7 +12,9 @@ from runbook.model import repairs
 from runbook.model.plan_digest import plan_digest
 from runbook.model.plan_keys import key_of, keys_by_field
 from runbook.planfile import snapshot_option
-from runbook.planfile.load import PlanErrors, load_with_warnings, pinned_differences, read
+from runbook.planfile.load import load_with_warnings, read
+from runbook.planfile.pinned import pinned_differences
+from runbook.planfile.problems import PlanErrors
 from runbook.planfile.schema import REPAIR, RESTORE
 from tools.plan_reference import keys
 

@@ -8,6 +8,7 @@ import pytest
 
 from runbook.model.plan_digest import plan_digest
 from runbook.planfile import load as planfile
+from runbook.planfile.pinned import pinned_differences
 from runbook.planfile.problems import PlanErrors
 from tests.support import repair_plans
 from tests.support.golden import golden
@@ -78,7 +79,7 @@ def test_a_unit_is_pinned_however_it_is_spelt() -> None:
     ]
     assert len({digest(plan) for plan in plans}) == 2
     first, *_, last = (planfile.read(plan.encode(), Path("plan.yaml"))[0] for plan in plans)
-    assert planfile.pinned_differences(first, last) == ["spec.etcd.unit"]
+    assert pinned_differences(first, last) == ["spec.etcd.unit"]
 
 
 def test_beside_a_unit_a_host_may_be_in_both_lists_once() -> None:
@@ -103,7 +104,7 @@ def test_with_api_hosts_the_nodes_run_only_etcd() -> None:
     assert [node.name for node in plan.members] == ["m1", "m2", "m3"]
     assert [(node.name, node.api_server.secure_port) for node in plan.api_hosts] == [("a1", 8443)]
     other, _ = planfile.read(text.replace("8443", "6443").encode(), Path("plan.yaml"))
-    assert planfile.pinned_differences(plan, other) == ["spec.controlPlane.hosts[0].apiServer.securePort"]
+    assert pinned_differences(plan, other) == ["spec.controlPlane.hosts[0].apiServer.securePort"]
 
 
 def test_an_api_host_has_a_name_and_a_host_of_its_own() -> None:

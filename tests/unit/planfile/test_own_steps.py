@@ -9,6 +9,7 @@ import pytest
 from runbook.model.own_step import OwnStep
 from runbook.model.plan import Plan
 from runbook.planfile import load as planfile
+from runbook.planfile.problems import PlanErrors
 
 PLAN = """\
 apiVersion: runbook/v1
@@ -28,7 +29,7 @@ def read(*steps: str, head: str = PLAN) -> Plan:
 
 
 def places_of_errors(*steps: str, head: str = PLAN) -> list[str]:
-    with pytest.raises(planfile.PlanErrors) as raised:
+    with pytest.raises(PlanErrors) as raised:
         read(*steps, head=head)
     lines = [line for line in raised.value.message.splitlines() if line.startswith("p.yaml:")]
     return [": ".join(line.split(": ")[:2]) for line in lines]

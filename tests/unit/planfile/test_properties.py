@@ -38,8 +38,9 @@ from runbook.model.plan_digest import plan_digest
 from runbook.model.plan_keys import values_by_key
 from runbook.model.webhook import EVENTS, SecretFrom, Webhook
 from runbook.planfile.formats import FORMATS
-from runbook.planfile.load import PlanErrors, Problem, pinned_differences, read
-from runbook.planfile.problems import quote_value
+from runbook.planfile.load import Problem, read
+from runbook.planfile.pinned import pinned_differences
+from runbook.planfile.problems import PlanErrors, quote_value
 from runbook.planfile.schema import schema
 from tests.support.examples import examples
 from tests.support.golden import golden

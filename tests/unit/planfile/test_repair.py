@@ -9,6 +9,8 @@ import pytest
 from runbook.model.plan import RepairPlan
 from runbook.model.plan_digest import plan_digest
 from runbook.planfile import load as planfile
+from runbook.planfile.pinned import pinned_differences
+from runbook.planfile.problems import PlanErrors
 from runbook.planfile.schema import REPAIR, schema
 from tests.support import repair_plans
 from tests.support.repair_plans import plan, text
@@ -50,7 +52,7 @@ def test_an_id_stays_text(member: str) -> None:
 
 
 def test_a_command_that_needs_a_snapshot_refuses_a_repair() -> None:
-    with pytest.raises(planfile.PlanErrors):
+    with pytest.raises(PlanErrors):
         planfile.read(text("restart: m1").encode(), Path("plan.yaml"))
 
 
@@ -63,13 +65,13 @@ def test_a_command_that_needs_a_snapshot_refuses_a_repair() -> None:
 )
 def test_a_resume_may_not_change_a_verb_or_the_consent_to_lose_writes(entry: str, key: str, back: str) -> None:
     one, other = plan("replace: m1"), plan(entry)
-    assert planfile.pinned_differences(one, other) == [f"spec.repair[0].{key}"]
-    assert planfile.pinned_differences(other, one) == [f"spec.repair[0].{back}"]
+    assert pinned_differences(one, other) == [f"spec.repair[0].{key}"]
+    assert pinned_differences(other, one) == [f"spec.repair[0].{back}"]
 
 
 def test_the_repairs_are_pinned() -> None:
     one, other = plan("replace: m1"), plan("replace: m2")
-    assert planfile.pinned_differences(one, other) == ["spec.repair[0].replace"]
+    assert pinned_differences(one, other) == ["spec.repair[0].replace"]
     assert plan_digest(one) != plan_digest(other)
 
 

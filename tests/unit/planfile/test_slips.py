@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.planfile.load import PlanErrors, read
+from runbook.planfile.load import read
+from runbook.planfile.problems import PlanErrors
 from tests.support.golden import golden
 
 PLAN = """\

@@ -14,7 +14,9 @@ from click.testing import CliRunner
 from runbook.cli.main import cli
 from runbook.model.plan_digest import plan_digest
 from runbook.model.webhook import EVENTS, Fault, SecretFrom, Webhook
-from runbook.planfile.load import PlanErrors, pinned_differences, validate
+from runbook.planfile.load import validate
+from runbook.planfile.pinned import pinned_differences
+from runbook.planfile.problems import PlanErrors
 from runbook.planfile.webhooks import UnusableSecret, read_webhook_secrets, read_webhook_url
 from tests.support.golden import golden
 from tests.support.loaded_plans import plan, with_spec

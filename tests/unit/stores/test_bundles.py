@@ -15,12 +15,13 @@ import pytest
 from click.testing import CliRunner
 
 from runbook.backup import pruning
-from runbook.backup.arguments import SnapshotRequest, StoreArgument, StoreLocation
+from runbook.backup.arguments import SnapshotRequest, StoreArgument
 from runbook.backup.listing import list_store
 from runbook.backup.verify import verify
 from runbook.cli.main import cli
 from runbook.etcd_files.format import content
 from runbook.model.bundle import File
+from runbook.model.plan import StoreLocation
 from runbook.model.retention import RetentionCounts
 from runbook.stores import bundles, catalogue
 from runbook.stores.files import LocalStore

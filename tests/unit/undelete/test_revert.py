@@ -21,7 +21,7 @@ from runbook.model.recovery_url import with_until
 from runbook.model.run_status import RunStatus
 from runbook.model.step import RunInputs, Upload, format_for_journal
 from runbook.operate.undelete import deleted_objects
-from runbook.planfile.load import PlanErrors
+from runbook.planfile.problems import PlanErrors
 from runbook.procedures.etcd.repair import undeleting
 from runbook.procedures.registry import procedure_for_plan
 from runbook.runs.run_history import RunHistory

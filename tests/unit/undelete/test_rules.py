@@ -11,7 +11,7 @@ from runbook.base.errors import Refused
 from runbook.base.untrusted import ParseError
 from runbook.model.plan_digest import plan_digest
 from runbook.model.step import Result, RunInputs
-from runbook.planfile.load import PlanErrors
+from runbook.planfile.problems import PlanErrors
 from runbook.procedures.registry import procedure_for_plan
 from runbook.undelete import cluster_objects, parcel, scopes, undoing, volumes, work
 from runbook.undelete.kept_copy import KeptCopy

@@ -10,7 +10,8 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.position import Peer
 from runbook.etcd_files.wal import records
-from runbook.members.recovery.election import Standing, elect, elect_undisputed
+from runbook.members.recovery.election import elect, elect_undisputed
+from runbook.members.recovery.raft_order import Standing
 from tests.support.wal import proto
 from tests.support.written_disks import THREE, corrupt, member, member_without_log, url, wiped
 

@@ -7,7 +7,8 @@ import pytest
 
 from runbook.cluster.identity import ClusterMarks
 from runbook.etcd_files.format.position import Position
-from runbook.members.recovery.election import Standing, elect, gather_evidence
+from runbook.members.recovery.election import elect, gather_evidence
+from runbook.members.recovery.raft_order import Standing
 from tests.support.written_disks import corrupt, member, member_without_log
 
 either = pytest.mark.parametrize("guarded", [False, True])

@@ -13,8 +13,9 @@ from runbook.cluster.identity import BY_KUBEADM, ClusterMarks
 from runbook.etcd_files.format.bolt_writer import write_snapshot
 from runbook.etcd_files.wal.requests import PUT
 from runbook.members.recovery.disks import CopiedDisk
-from runbook.members.recovery.election import Standing, elect, make_ballot
+from runbook.members.recovery.election import elect, make_ballot
 from runbook.members.recovery.keyspace import ENCRYPTED, Keyspace
+from runbook.members.recovery.raft_order import Standing
 from runbook.members.recovery.rebuild import open_database
 from runbook.operate.late_rollback.rollback_source import SetAsideData
 from tests.support.wal import proto
