@@ -19,7 +19,7 @@ from runbook.base import untrusted
 from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
 from runbook.base.state_directory import state_path
-from runbook.base.text import printable, rough_age, size
+from runbook.base.text import printable, rfc3339, rough_age, size
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.encryption_tools import has_encrypted_suffix
 from runbook.etcd_files.format.file_kind import ENCRYPTED
@@ -31,7 +31,6 @@ from runbook.sources.foreign import encrypted, names
 from runbook.sources.opening import flaws, held_copy
 from runbook.sources.opening.stored import Backup
 from runbook.stores.base import StoreTrouble
-from runbook.stores.upload import rfc3339
 
 READ_BUDGET = 16 << 20
 """Stored bytes of this machine's newest files that a listing reads by itself."""

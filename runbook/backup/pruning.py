@@ -14,7 +14,7 @@ from runbook.backup.arguments import StoreArgument, Tell, plan_needed_error, tra
 from runbook.backup.removal import SIDECAR_CHANGED, Removal
 from runbook.base.layout import Screen
 from runbook.base.state_directory import state_path
-from runbook.base.text import columns, format_timestamp, plural, size, utc
+from runbook.base.text import columns, format_timestamp, plural, rfc3339, size, utc
 from runbook.base.waits import WAITS
 from runbook.model.backup_plan import Backup, LogShipping
 from runbook.model.fork import NO_FORKS, Forks
@@ -28,7 +28,6 @@ from runbook.stores.catalogue import Catalogue, CatalogueItem
 from runbook.stores.sealing import HashedStream
 from runbook.stores.sidecar import SUFFIX, Sidecar, base_of, cluster_of
 from runbook.stores.sidecar_cache import SidecarCache
-from runbook.stores.upload import rfc3339
 
 MAX_CLOCK_JUMP = timedelta(days=1)
 """Nothing is pruned if this machine's clock is further ahead of the hosts'."""

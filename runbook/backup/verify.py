@@ -22,7 +22,7 @@ from runbook.backup.verify_log import VerifiedLog, find_followed_base, verify_lo
 from runbook.base import formats
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.redaction.typed import mask_input
-from runbook.base.text import plural, size
+from runbook.base.text import plural, rfc3339, size
 from runbook.etcd_files import server_token
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.content import Content
@@ -40,7 +40,6 @@ from runbook.sources.download import backup_of
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.opener import Download, OpenedSnapshot, open_snapshot
 from runbook.sources.opening.stored import Backup
-from runbook.stores import upload
 from runbook.stores.base import Store, StoreEntry, StoreTrouble
 from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
@@ -129,7 +128,7 @@ def verify(source: SnapshotRequest, tell: Tell, token: ServerToken | None = None
             note(proof.content)
             if base:
                 proof = replace(proof, log=verify_log(base, opened.path, source.identities))
-    _record_in_sidecar(store, snapshot, upload.rfc3339(datetime.now(UTC)), "", tell, proof.bundle)
+    _record_in_sidecar(store, snapshot, rfc3339(datetime.now(UTC)), "", tell, proof.bundle)
     return proof
 
 
@@ -175,7 +174,7 @@ def marking_if_damaged(store: Store, snapshot: selection.SelectedSnapshot, tell:
         yield
     except Flawed as error:
         if error.flaw.is_damage:
-            _record_in_sidecar(store, snapshot, "", f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}: {error.flaw.saw}", tell)
+            _record_in_sidecar(store, snapshot, "", f"{rfc3339(datetime.now(UTC))}: {error.flaw.saw}", tell)
         raise
 
 

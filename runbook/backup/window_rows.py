@@ -11,10 +11,9 @@ from runbook.backup.arguments import StoreArgument, snapshot_command
 from runbook.backup.recovery_window import Period, RecoveryWindow
 from runbook.base import formats
 from runbook.base.errors import NextStep, Refused
-from runbook.base.text import duration, format_timestamp, utc
+from runbook.base.text import duration, format_timestamp, rfc3339, utc
 from runbook.members.followed.restoring import FIRST_MOMENT_DELAY
 from runbook.stores.fork_records import fork_document
-from runbook.stores.upload import rfc3339
 
 _MAX_FORKS_SHOWN = 5
 LastDrill = Mapping[str, Any]

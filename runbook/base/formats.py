@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 
 from runbook import __version__
 from runbook.base.pasting import Prose
+from runbook.base.text import rfc3339
 
 KEY = "format"
 """The key that names the format in a JSON object."""
@@ -56,7 +57,7 @@ EVENTS = Format("runbook/events")
 
 def first_event() -> dict[str, str]:
     """Return the line that begins every stream of events. It has the keys of every event, which readers expect."""
-    at = datetime.now(UTC).isoformat(timespec="microseconds").replace("+00:00", "Z")
+    at = rfc3339(datetime.now(UTC), "microseconds")
     return {KEY: str(EVENTS), "at": at, "event": "format", "message": f"events in the format {EVENTS}"}
 
 

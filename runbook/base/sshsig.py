@@ -96,7 +96,12 @@ def find_signer(data: bytes, signature: bytes, allowed: bytes, namespace: str) -
 
 def fingerprint(key: Key) -> str:
     """Return what `ssh-keygen -l` prints for the key."""
-    return "SHA256:" + base64.b64encode(hashlib.sha256(_public_blob(key)).digest()).decode().rstrip("=")
+    return blob_fingerprint(_public_blob(key))
+
+
+def blob_fingerprint(blob: bytes) -> str:
+    """Return the same for a public key of any type, in SSH's binary form."""
+    return "SHA256:" + base64.b64encode(hashlib.sha256(blob).digest()).decode().rstrip("=")
 
 
 def _verify_with_keygen(data: bytes, signature: bytes, allowed: bytes, namespace: str) -> tuple[str, bytes]:

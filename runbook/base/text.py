@@ -66,6 +66,11 @@ def utc(moment: datetime | None) -> str:
     return f"{moment.astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC" if moment else ""
 
 
+def rfc3339(moment: datetime, timespec: str = "seconds") -> str:
+    """Format a time for programs, in UTC. ``timespec`` is the smallest unit, as in ``datetime.isoformat``."""
+    return moment.astimezone(UTC).isoformat(timespec=timespec).replace("+00:00", "Z")
+
+
 def format_timestamp(text: str) -> str:
     """Format an RFC 3339 time from a journal or lock for people; return any other text unchanged."""
     try:

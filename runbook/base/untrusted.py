@@ -5,6 +5,7 @@ For any input, every function either returns the promised type or raises :class:
 
 from __future__ import annotations
 
+import base64
 import json
 import re
 import reprlib
@@ -285,3 +286,16 @@ def number(value: Any, path: str, *, signed: bool = False) -> int:
     if value >= _UINT64 or value < (-_UINT64 // 2 if signed else 0):
         raise ParseError(f"{path}: {brief(value)} does not fit into 64 bits")
     return value
+
+
+def decode_base64(text: str) -> bytes | None:
+    """Decode base64; None if the text is invalid."""
+    try:
+        return base64.b64decode(text, validate=True)
+    except ValueError:
+        return None
+
+
+def decode_base64_or_empty(text: str | None) -> bytes:
+    """Decode base64; b"" if the text is missing or invalid."""
+    return decode_base64(text or "") or b""

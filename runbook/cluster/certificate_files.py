@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import base64
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from runbook.base.shell import Script, load
-from runbook.base.untrusted import ParseError
+from runbook.base.untrusted import ParseError, decode_base64_or_empty
 from runbook.cluster.kubeadm_certificates import KUBECONFIG
 
 KUBECONFIG_ENDINGS = (".conf", "config")
@@ -27,7 +26,7 @@ class HostCertificates:
         """Return a certificate or public key; "" if it is missing."""
         text = self.texts.get(path) or ""
         return (
-            decode_base64(text.partition("\n")[0]).decode(errors="replace")
+            decode_base64_or_empty(text.partition("\n")[0]).decode(errors="replace")
             if path.endswith(KUBECONFIG_ENDINGS)
             else text
         )
@@ -40,14 +39,6 @@ class HostCertificates:
         """Return the rest of the file's line that begins with this word; None without such a line."""
         rows = (line.partition(" ") for line in (self.texts.get(path) or "").splitlines())
         return next((rest for first, _, rest in rows if first == word), None)
-
-
-def decode_base64(text: str | None) -> bytes:
-    """Decode base64; nothing if it is invalid."""
-    try:
-        return base64.b64decode(text or "", validate=True)
-    except ValueError:
-        return b""
 
 
 def parse_host_certificates(text: str) -> HostCertificates:

@@ -13,7 +13,7 @@ from typing import IO, Any
 from runbook.base import scratch
 from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey, read_identities
 from runbook.base.errors import Refused, UsageError
-from runbook.base.text import duration, plural, size, utc
+from runbook.base.text import duration, plural, rfc3339, size, utc
 from runbook.cluster.identity import describe_mismatch
 from runbook.drill.record import DrillRecord
 from runbook.etcd_files.format.content import Content
@@ -34,7 +34,6 @@ from runbook.stores import bundles, catalogue, cluster_names
 from runbook.stores.base import Store
 from runbook.stores.sealing import Locked
 from runbook.stores.sidecar import Sidecar, base_of, cluster_of
-from runbook.stores.upload import rfc3339
 from runbook.supervisors.kubeadm import stored_bundle
 
 UPLOAD_GRACE = timedelta(minutes=30)

@@ -8,6 +8,7 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 from runbook.base.errors import Unavailable
+from runbook.base.text import rfc3339
 from runbook.drill.evidence.audit import FIGURE_KEYS, AuditPolicy, audit_stored
 from runbook.drill.evidence.last_drill import list_statements
 from runbook.drill.record import Json
@@ -15,7 +16,6 @@ from runbook.model.fleet_plan import Inventory
 from runbook.model.plan import StoreLocation
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.registry import open_store
-from runbook.stores.upload import rfc3339
 
 STATES = ("untrusted", "failed", "missed-target", "never", "overdue", "unchecked", "proven")
 """In the order of the report."""

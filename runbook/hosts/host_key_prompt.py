@@ -12,8 +12,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from runbook.base import terminal
+from runbook.base.sshsig import blob_fingerprint
 from runbook.base.text import visible
-from runbook.hosts.known_hosts import does_encoding_hide_entry, fingerprint
+from runbook.hosts.known_hosts import does_encoding_hide_entry
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.route import Hop
 from runbook.model.trouble import FINGERPRINTS_COMMAND, HostFailure, HostFailureCause
@@ -83,7 +84,7 @@ def ask_and_record(hop: Hop, key: UnknownKey) -> None:
 
 
 def _ask_whether_to_trust(hop: Hop, key: UnknownKey) -> bool:
-    key_fingerprint = fingerprint(key.blob)
+    key_fingerprint = blob_fingerprint(key.blob)
     lines = (
         f"The host {hop.known_keys.name} is not in {hop.user_known_hosts_files[0]}.",
         f"Its {key.key_type} key fingerprint is {key_fingerprint}",

@@ -6,7 +6,8 @@ import shlex
 from pathlib import Path
 
 from runbook.base.lab_network import keep_within_lab
-from runbook.hosts.known_hosts import AUTHORITY, does_encoding_hide_entry, fingerprint, known_hosts_option
+from runbook.base.sshsig import blob_fingerprint
+from runbook.hosts.known_hosts import AUTHORITY, does_encoding_hide_entry, known_hosts_option
 from runbook.hosts.route import Hop
 from runbook.model.trouble import HostFailure, HostFailureCause
 
@@ -83,7 +84,7 @@ def describe_other_key_types(hop: Hop) -> HostFailure:
 def describe_rejected_key(hop: Hop, key_type: str, blob: bytes) -> HostFailure:
     """Return the trouble with the key that the host offered."""
     known = hop.known_keys
-    offered_key = f"{key_type} {fingerprint(blob)}"
+    offered_key = f"{key_type} {blob_fingerprint(blob)}"
     if blob in known.revoked:
         text = (
             f"the host key {offered_key} is marked @revoked for {known.name} in {known.file}. "
@@ -102,7 +103,7 @@ def describe_rejected_key(hop: Hop, key_type: str, blob: bytes) -> HostFailure:
 def describe_changed_key(hop: Hop, offered_key: str) -> HostFailure:
     """Return the trouble if the host offers another key than the known one."""
     known = hop.known_keys
-    listed_keys = ", ".join(f"{key_type} {fingerprint(blob)}" for key_type, blob in known.keys) or "another key"
+    listed_keys = ", ".join(f"{key_type} {blob_fingerprint(blob)}" for key_type, blob in known.keys) or "another key"
     text = (
         f"THE HOST KEY HAS CHANGED. {known.file} has for {known.name}: {listed_keys}; the host has: {offered_key}. "
         "The host was reinstalled, or another machine answers at its address. "

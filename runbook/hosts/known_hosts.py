@@ -25,11 +25,6 @@ ALGORITHMS = {"ssh-rsa": ("rsa-sha2-512", "rsa-sha2-256")}
 """The signature algorithms of a key type, if their names differ from the type's."""
 
 
-def fingerprint(blob: bytes) -> str:
-    """Return the fingerprint of a public key as ``ssh-keygen -l`` prints it."""
-    return "SHA256:" + base64.b64encode(hashlib.sha256(blob).digest()).decode().rstrip("=")
-
-
 def is_private_key(file: Path) -> bool:
     """Return True if the file contains the first line of a private key, OpenSSH's or PEM. Raises OSError."""
     with file.open("rb") as stream:

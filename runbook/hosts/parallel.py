@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import NamedTuple, TypeVar
 
+from runbook.base.text import rfc3339
 from runbook.hosts import (
     copy_progress,
     disk_faults,
@@ -275,7 +276,7 @@ class SshHosts:
             description = shlex.join(str(word) for word in action.argv)
         else:
             description = f"upload {shlex.quote(action.dest)} sha256 {action.sha256}"
-        timestamp = datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        timestamp = rfc3339(datetime.now(UTC), "milliseconds")
         return json.dumps({"key": key, "action": description, "epoch": self._claim.epoch, "at": timestamp})
 
     def _upload(self, link: Link, action: Upload, key: str, call: ParallelCall) -> Result:

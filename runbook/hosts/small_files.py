@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import base64
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from runbook.base.shell import load
-from runbook.base.untrusted import CUT_MARK
+from runbook.base.untrusted import CUT_MARK, decode_base64
 from runbook.hosts import scripts
 from runbook.model.step import Command, Result
 from runbook.model.transport import Hosts
@@ -36,14 +35,6 @@ class RemoteFile:
 def parse_number(text: str) -> int | None:
     """Parse a decimal number from a host; None if it is invalid or implausibly large."""
     return int(text) if _NUMBER.fullmatch(text) else None
-
-
-def decode_base64(text: str) -> bytes | None:
-    """Decode base64; None if the text is invalid."""
-    try:
-        return base64.b64decode(text.encode("ascii"), validate=True)
-    except ValueError:
-        return None
 
 
 def why_unusable(result: Result) -> str | None:

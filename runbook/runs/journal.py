@@ -27,6 +27,7 @@ from runbook.base.clock import SteadyTime
 from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.base.files import flush_to_disk, sync, write_all
 from runbook.base.redaction import redact
+from runbook.base.text import rfc3339
 from runbook.model.events import Event
 from runbook.runs import first_release, journal_schema, program_source, signing
 
@@ -106,7 +107,7 @@ def now() -> str:
 
 
 def _format_time(moment: datetime) -> str:
-    return moment.isoformat(timespec="microseconds").replace("+00:00", "Z")
+    return rfc3339(moment, "microseconds")
 
 
 def _clock_after(lines: list[Line]) -> SteadyTime:

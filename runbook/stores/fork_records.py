@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 
 from runbook.base import formats, untrusted
-from runbook.base.text import clipped, printable
+from runbook.base.text import clipped, printable, rfc3339
 from runbook.base.untrusted import Untrusted
 from runbook.model.fork import CLOCK_TOLERANCE, Fork, Forks, UnusedRecord
 from runbook.model.generation import generation_tag
@@ -137,7 +137,7 @@ def _parse_fork(fork: Untrusted) -> Fork:
 
 
 def _format_time(seconds: int) -> str:
-    return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%dT%H:%M:%SZ}"
+    return rfc3339(datetime.fromtimestamp(seconds, UTC))
 
 
 def _parse_time(text: str) -> int:

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 
 from runbook import __version__
 from runbook.base.sshsig import Key
+from runbook.base.text import rfc3339
 from runbook.cluster.identity import Identity
 from runbook.etcd_files.format.trailer import VerifyingStream
 from runbook.model.bundle import Bundle
@@ -47,11 +48,6 @@ class SnapshotMetadata:
     log_keep: int = 0
     new_cluster: bool = False
     leaderless: bool = False
-
-
-def rfc3339(at: datetime) -> str:
-    """Return a time in UTC, to the second."""
-    return at.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def upload_snapshot(

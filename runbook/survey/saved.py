@@ -12,7 +12,7 @@ from runbook.base import formats, untrusted
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.plain_data import from_plain, to_plain
 from runbook.base.redaction import redact
-from runbook.base.text import as_json, listed, size
+from runbook.base.text import as_json, listed, rfc3339, size
 from runbook.base.untrusted import ParseError, brief
 from runbook.survey.facts import Facts, NotChecked
 from runbook.survey.saved_keys import FORMS
@@ -23,7 +23,7 @@ MAX_BYTES = 32 << 20
 
 def serialize(facts: Facts) -> str:
     """Return the file's content. The collectors mask what they quote; every text is masked here once more."""
-    head = {formats.KEY: str(formats.FACTS), "runbook": __version__, "at": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"}
+    head = {formats.KEY: str(formats.FACTS), "runbook": __version__, "at": rfc3339(datetime.now(UTC))}
     return as_json(head | {"facts": to_plain(facts, functools.cache(redact), FORMS)}, 1) + "\n"
 
 

@@ -16,9 +16,9 @@ from pathlib import Path
 
 import pytest
 
+from runbook.base.sshsig import blob_fingerprint
 from runbook.hosts import remote_command
 from runbook.hosts.connection import Link
-from runbook.hosts.known_hosts import fingerprint
 from runbook.model.step import Command, Result
 from runbook.model.trouble import HostFailureCause
 from tests.lab import hosts_kit
@@ -77,7 +77,7 @@ def test_an_unknown_host_is_refused_and_the_message_says_what_to_type(bench: Ben
         "10.0.1.10",
         str(hosts_file),
         kind,
-        fingerprint(blob),
+        blob_fingerprint(blob),
         "ssh-keyscan -p 22 10.0.1.10",
     ):
         assert words in answer.err
@@ -100,8 +100,8 @@ def test_a_changed_key_is_refused_loudly(bench: Bench, hosts_file: Path, logins:
     _, blob = seen_key(bench)
     for words in (
         str(hosts_file),
-        fingerprint(blob),
-        fingerprint(base64.b64decode(other)),
+        blob_fingerprint(blob),
+        blob_fingerprint(base64.b64decode(other)),
         "ssh-keygen -R",
     ):
         assert words in answer.err

@@ -9,12 +9,12 @@ from typing import Any
 import yaml
 
 from runbook.base.sshsig import Key
+from runbook.base.text import rfc3339
 from runbook.drill.evidence import archive
 from runbook.drill.evidence.statement import SUFFIX, build_statement
 from runbook.drill.record import DrillRecord, Json
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import StoreLocation
-from runbook.stores.upload import rfc3339
 
 EXAMPLE = Path(__file__).parents[2] / "plans/fleet.yaml"
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from runbook.base.text import duration, listed, plural
+from runbook.base.text import duration, listed, plural, rfc3339
 from runbook.checks.hazard_findings import warn_of_hazard
 from runbook.checks.preflight import running_keys
 from runbook.checks.preflight.running_keys import KEY_LISTING, RunningKeys, parse_live_keys
@@ -470,4 +470,4 @@ def _is_comparable(live: RunningKeys, restored: Stamps) -> bool:
 
 def _describe_age(timestamp: float, now: float, evidence: str) -> str:
     age = duration(max(0, now - timestamp))
-    return f"{age} ago ({datetime.fromtimestamp(timestamp, UTC):%Y-%m-%dT%H:%M:%SZ}, {evidence})"
+    return f"{age} ago ({rfc3339(datetime.fromtimestamp(timestamp, UTC))}, {evidence})"

@@ -7,6 +7,7 @@ import itertools
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
+from runbook.base import text as base_text
 from runbook.base.errors import NotFound, Refused
 from runbook.base.text import listed, revisions, visible
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, matches, namespace_of
@@ -33,7 +34,7 @@ def lease_time(key: bytes, value: bytes) -> int:
 
 def rfc3339(seconds: int) -> str:
     """Return a time as ``until=`` takes it; "" for 0."""
-    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ") if seconds else ""
+    return base_text.rfc3339(datetime.fromtimestamp(seconds, UTC)) if seconds else ""
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,8 @@ from dataclasses import dataclass, field, replace
 from runbook.base import formats
 from runbook.base.errors import Halted, NextStep, UsageError, command
 from runbook.base.shell import load
-from runbook.hosts.small_files import READ_TIMEOUT, RemoteFile, decode_base64, fetch_files, parse_number, why_unusable
+from runbook.base.untrusted import decode_base64_or_empty
+from runbook.hosts.small_files import READ_TIMEOUT, RemoteFile, fetch_files, parse_number, why_unusable
 from runbook.model.login_options import as_options, host_options
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
@@ -122,7 +123,7 @@ def _parse_known_runs(result: Result) -> KnownRuns | HostFailure:
     dirs = []
     for line in result.out.splitlines():
         kind, _, value = line.partition(" ")
-        text = (decode_base64(value) or b"").decode(errors="replace")
+        text = decode_base64_or_empty(value).decode(errors="replace")
         if kind == "lock":
             lock = _parse_json_object(text)
         elif kind == "run":

@@ -9,9 +9,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from runbook.base.text import printable
-from runbook.base.untrusted import ParseError
+from runbook.base.untrusted import ParseError, decode_base64_or_empty
 from runbook.cluster import certificates, kubeadm_certificates, repair_files
-from runbook.cluster.certificate_files import READ_SCRIPT, HostCertificates, decode_base64, parse_host_certificates
+from runbook.cluster.certificate_files import READ_SCRIPT, HostCertificates, parse_host_certificates
 from runbook.hosts.commands import QUERY_TIMEOUT, is_api_host, is_node, read_only_script
 from runbook.model.plan import Node
 from runbook.model.step import Command, Result
@@ -110,7 +110,7 @@ def is_issued(pem: str, ca_pem: str) -> bool:
 
 
 def _trusted_cas(kubeconfig: Credential, contents: HostCertificates) -> str:
-    return decode_base64(contents.value(kubeconfig.path, "trusts")).decode(errors="replace")
+    return decode_base64_or_empty(contents.value(kubeconfig.path, "trusts")).decode(errors="replace")
 
 
 def _list_files_in_use(files: Sequence[Credential], contents: HostCertificates) -> Iterator[Credential]:
@@ -183,8 +183,8 @@ def _with_keys(file: Credential, contents: HostCertificates) -> Credential:
     embedded_half = contents.value(file.path, "half")
     keys = certificates.public_keys(contents.pem(file.path))
     if embedded_half and not keys:
-        keys = (certificates.key_digest(decode_base64(embedded_half)),)
-    key_digest = certificates.key_digest(decode_base64(public_half)) if public_half else ""
+        keys = (certificates.key_digest(decode_base64_or_empty(embedded_half)),)
+    key_digest = certificates.key_digest(decode_base64_or_empty(public_half)) if public_half else ""
     fits = key_digest in keys if keys and public_half is not None else None
     unreadable = "" if keys or contents.has_key(file.path) else "has no readable key"
     checksum = contents.value(file.key, "sum") if file.kind is CredentialKind.PUBLIC_KEY and public_half is None else ""

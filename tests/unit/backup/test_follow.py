@@ -18,6 +18,7 @@ from runbook.backup import restorable
 from runbook.backup.follow import service
 from runbook.backup.pruning import Pruner
 from runbook.base.errors import RunbookError
+from runbook.base.text import rfc3339
 from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.cluster.identity import Identity
 from runbook.members.followed import segment
@@ -28,7 +29,6 @@ from runbook.operate.snapshots.store_selection import select_snapshot
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
 from runbook.stores.files import LocalStore
-from runbook.stores.upload import rfc3339
 from tests.lab.conftest import eventually
 from tests.support import wal
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID, namespace_json

@@ -11,6 +11,7 @@ from click.testing import CliRunner
 
 from runbook.backup.follow.chain import Chain
 from runbook.base.errors import Refused, RunbookError
+from runbook.base.text import rfc3339
 from runbook.cli.main import cli
 from runbook.etcd_files.wal.records import encode_message
 from runbook.members.followed.segment import Header
@@ -19,7 +20,6 @@ from runbook.operate.snapshots import recovered_snapshot
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.operate.snapshots.store_selection import select_snapshot
 from runbook.planfile.load import load
-from runbook.stores.upload import rfc3339
 from tests.support.shipped_logs import History
 from tests.support.store import REVISION, SAMPLE
 

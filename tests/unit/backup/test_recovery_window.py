@@ -15,6 +15,7 @@ from click.testing import CliRunner
 from runbook.backup.arguments import StoreArgument
 from runbook.backup.listing import list_store
 from runbook.base.errors import RunbookError, Unavailable, Unverified
+from runbook.base.text import rfc3339
 from runbook.cli.main import cli
 from runbook.cluster.identity import Identity
 from runbook.drill.evidence.last_drill import find_last_drill
@@ -23,7 +24,6 @@ from runbook.drill.record import DrillRecord
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import StoreLocation
 from runbook.sources.opening import held_copy
-from runbook.stores.upload import rfc3339
 from tests.support.backup_plan import make_backup_plan
 from tests.support.drills import DATA
 from tests.support.memory_store import MemoryStore

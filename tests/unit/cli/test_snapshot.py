@@ -18,9 +18,10 @@ import pyrage
 import pytest
 import yaml
 
+from runbook.base.text import rfc3339
 from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import SUFFIX, Sidecar
-from runbook.stores.upload import SnapshotMetadata, rfc3339, upload_snapshot
+from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.support.golden import golden
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.steady import lines_with

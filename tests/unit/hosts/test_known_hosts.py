@@ -10,9 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from runbook.base.sshsig import blob_fingerprint
 from runbook.hosts import host_keys
 from runbook.hosts.address import Address
-from runbook.hosts.known_hosts import fingerprint, is_private_key, read_known_keys
+from runbook.hosts.known_hosts import is_private_key, read_known_keys
 from runbook.hosts.route import Hop
 from runbook.hosts.settings import Settings
 from runbook.model.plan import Ssh
@@ -75,7 +76,7 @@ def test_hashed_entries_and_fingerprints_agree_with_openssh(tmp_path: Path) -> N
     for host, port, count in (("cp1.internal", 22, 1), ("cp1.internal", 2222, 1), ("cp2.internal", 22, 0)):
         assert len(read_known_keys([file], host, port).keys) == count
     said = subprocess.run(["ssh-keygen", "-lf", str(tmp_path / "k.pub")], capture_output=True, text=True, check=True)
-    assert fingerprint(base64.b64decode(blob)) == said.stdout.split()[1]
+    assert blob_fingerprint(base64.b64decode(blob)) == said.stdout.split()[1]
 
 
 def test_the_algorithms_to_ask_for_are_those_that_can_be_compared(tmp_path: Path) -> None:

@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from runbook.base.untrusted import decode_base64
 from runbook.hosts import small_files
 from runbook.model.step import Command, Result
 from runbook.operate.adopt.host_copies import PLAN_FILE, SETTINGS_FILE
@@ -364,7 +365,7 @@ def test_an_impossible_size_is_refused_at_once(size: str) -> None:
 
 @pytest.mark.parametrize("text", ["\u00fc", "QUJD\u0394", "A", "=", "QQ==QQ==", "\ud800"])
 def test_invalid_base64_decodes_to_none(text: str) -> None:
-    assert small_files.decode_base64(text) is None
+    assert decode_base64(text) is None
 
 
 @pytest.mark.parametrize(

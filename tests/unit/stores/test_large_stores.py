@@ -7,6 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from runbook.base.text import rfc3339
 from runbook.cluster.identity import Identity
 from runbook.discovery import snapshot_argument, stored_snapshot
 from runbook.members.followed import restoring
@@ -15,7 +16,6 @@ from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.selection import find
 from runbook.stores import bundles, catalogue
 from runbook.stores.sidecar import SUFFIX, StoredBundle
-from runbook.stores.upload import rfc3339
 from runbook.triage.own_snapshots import RunbookStore
 from tests.support.memory_store import SHA256, MemoryStore
 from tests.support.mock_store import error, running_mock_store

@@ -11,11 +11,11 @@ import pytest
 
 from runbook.base import sshsig
 from runbook.base.errors import Refused
+from runbook.base.text import rfc3339
 from runbook.cluster.identity import Identity
 from runbook.members.recovery import as_copy
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.stores.sidecar import with_signature
-from runbook.stores.upload import rfc3339
 from runbook.triage.disk_copies import SetAsideDirectory
 from tests.support.cluster_data import CONFIG, NAMESPACE, UID, namespace_json
 from tests.support.following import Site

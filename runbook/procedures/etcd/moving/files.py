@@ -10,9 +10,8 @@ from functools import partial
 
 from runbook.base.shell import Script, load
 from runbook.base.text import listed
-from runbook.base.untrusted import ParseError
+from runbook.base.untrusted import ParseError, decode_base64_or_empty
 from runbook.cluster.address_edits import AddressChange
-from runbook.cluster.certificate_files import decode_base64
 from runbook.cluster.commands import path_in_run_dir, script
 from runbook.cluster.file_edits import REPLACE_FILE
 from runbook.model.network_address import normalize_host, parse_ip_address
@@ -123,7 +122,7 @@ def _build_write_list(plan: Plan, files: Mapping[str, FileEdit], answer: str, *,
         if kind == "note" and len(words) == 2 and all(map(parse_ip_address, words)):
             new_by_old_address[words[0]] = words[1]
             continue
-        texts = [decode_base64(word[1:]).decode(errors="surrogateescape") for word in words]
+        texts = [decode_base64_or_empty(word[1:]).decode(errors="surrogateescape") for word in words]
         if len(texts) != 4 or texts[3] not in files:
             raise ParseError("the host's answer is incomplete")
         text, original, real_path, path = texts
