@@ -16,7 +16,7 @@ from runbook.model.kept_files import explain
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect
-from runbook.runs import first_release, program_source
+from runbook.runs import migrations, program_source
 from runbook.runs.run_history import RunHistory
 
 CLOSED_ELSEWHERE = (
@@ -172,7 +172,7 @@ def describe_builds(history: RunHistory) -> list[str]:
     """Return what a reader must know about the programs that have worked on the run."""
     lines = []
     if history.is_unsigned:
-        lines.append(first_release.UNSIGNED_NOTICE)
+        lines.append(migrations.UNSIGNED_NOTICE)
     if history.build_with_other_steps:
         lines.append(describe_changed_steps(history.build, history.build_with_other_steps))
     return lines
@@ -242,7 +242,7 @@ def _statements_by_state(history: RunHistory) -> list[str]:
             "a rollback is being prepared, and has not stopped anything",
         ]
     elif not has_stopped(history, history.step_with_effect(Effect.BEGINS_OUTAGE)) and has_stopped(
-        history, first_release.STOP_CONTROLLERS
+        history, migrations.STOP_CONTROLLERS
     ):
         lines = ["the controllers may be stopped; the API servers, etcd and the old data are as before the run"]
     elif not has_stopped(history, history.step_with_effect(Effect.BEGINS_OUTAGE)):

@@ -21,7 +21,7 @@ from runbook.guidance.lost_plan import plan_arguments
 from runbook.model.absent_nodes import require_all_fresh_hosts
 from runbook.model.generation import OLD_DATA, RESTORED_DATA
 from runbook.model.run_status import ROLLBACK_STATUSES, UNFINISHED_ROLLBACK, RunStatus
-from runbook.runs import first_release, program_source
+from runbook.runs import migrations, program_source
 from runbook.runs.entries import EngineStart
 from runbook.runs.run_history import RunHistory
 
@@ -308,7 +308,7 @@ def require_known_version(history: RunHistory, run_id: str, verb: str) -> None:
             command = run_commands.rollback_command(history, run_id)
         else:
             command = NextStep(f"runbook {verb} {run_id}")
-        steps = first_release.with_first_release([command])
+        steps = migrations.with_first_release([command])
     else:
         meaning = "this version may not know that version's steps; install that version"
         note = f"shows who has worked on the run; {holder or 'that machine'} has that version"

@@ -24,7 +24,7 @@ from runbook.model.reason import BUMP_TOO_SMALL, MORE_AT_STAKE, NEWER_WRITES
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.states import StepState
 from runbook.model.step import Effect
-from runbook.runs import first_release
+from runbook.runs import migrations
 from runbook.runs.local_checks import local_plan_files
 from runbook.runs.run_history import RunHistory
 
@@ -78,7 +78,7 @@ def advised_commands(history: RunHistory, run_id: str) -> tuple[str, ...]:
 def advice_for_run(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     """The commands that make sense now, likeliest first, with notes on what they do."""
     steps = _advice_by_state(history, run_id)
-    return first_release.with_first_release(steps) if history.is_unsigned else steps
+    return migrations.with_first_release(steps) if history.is_unsigned else steps
 
 
 def _advice_by_state(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:

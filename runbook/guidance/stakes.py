@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from runbook.comparison.amount import Counted, LossAmount, Uncounted, parse_amount
 from runbook.comparison.count import parse_newer_copies
 from runbook.guidance.findings import problems_to_read
 from runbook.model import check_ids
 from runbook.model.events import Event
 from runbook.model.finding import NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.recovery_url import parse_recovery
 from runbook.model.stakes import DataState, Loss, OldData, RollbackProspect, ServiceLevel, Stakes
 from runbook.model.step import RunInputs
 from runbook.runs.entries import CheckResult
@@ -51,7 +48,7 @@ def latest_stakes(history: RunHistory) -> Stakes:
 def accepted_stakes(history: RunHistory) -> Stakes | None:
     """Return what the responder has accepted for the newest generation; None if nothing shows that.
 
-    Releases up to 0.5.0 kept no record. Their responder has accepted what the first checks found.
+    If the journal has no record of that, the responder has accepted what the first checks found.
     """
     recorded = _recorded_stakes(history, "accepted")
     if recorded or history.generation.is_rollback or history.repairs:
@@ -106,20 +103,6 @@ def find_loss_finding(findings: Sequence[Finding]) -> Finding | None:
         if finding.check == check_ids.WHAT_IS_LOST and ("taken" in finding.data or "created" in finding.data):
             return finding
     return None
-
-
-def amount_in_journal(history: RunHistory, figures: Mapping[str, Any]) -> LossAmount:
-    """Return the loss in the data of a journalled finding.
-
-    Releases up to 0.8.0 took a copy of a data directory for complete, although they had not compared it with anything.
-    """
-    amount = parse_amount(figures)
-    if isinstance(amount, Counted) and not figures.get("compared_with"):
-        with contextlib.suppress(ValueError):
-            recovery = parse_recovery(str(history.header.get("snapshot", "")))
-            if recovery and recovery.reads_copy:
-                return Uncounted("the source is a copy of a data directory, and was not compared with the cluster")
-    return amount
 
 
 def _stakes_from_findings(findings: Sequence[Finding], members: Sequence[str]) -> Stakes:

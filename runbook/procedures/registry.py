@@ -9,7 +9,6 @@ from collections.abc import Collection, Mapping
 from functools import cache
 from typing import Any
 
-from runbook.base import formats
 from runbook.base.errors import UsageError
 from runbook.model.check import Check
 from runbook.model.edits import PROTECTS
@@ -21,6 +20,7 @@ from runbook.model.repairs import RevertManifests, Undelete, repairs_in_header
 from runbook.procedures.etcd.procedure import FRESH_HOSTS_NAME, NEW_ADDRESSES_NAME, PROCEDURE, WITH_UNITS
 from runbook.procedures.etcd.steps.protect import with_edit_steps
 from runbook.procedures.own_steps import with_own_steps
+from runbook.runs import migrations
 
 RESTORE = PROCEDURE
 
@@ -61,7 +61,7 @@ def procedure_of_run(header: Mapping[str, Any]) -> Procedure:
             meaning="another version of runbook started the run",
             next=("runbook runs",),
         )
-    if repairs and formats.parse_release(header.get("version"))[:2] == (0, 3):
+    if repairs and migrations.renews_before_any_restart(header):
         from runbook.procedures.etcd.repair import renewal
 
         return renewal.in_legacy_order(procedure)

@@ -4,7 +4,7 @@ Every line has ``seq`` (from 1), ``at`` (RFC 3339, UTC), ``epoch``, ``event``, `
 hex; zeros for the first), ``sum`` and ``sig`` (``runbook.runs.signing``), and, if they apply, ``step`` and ``host``.
 The first line contains the public key for its own signature and those of the following lines; an ``adopted`` line
 contains a new key. The first line also names the journal's ``format``. A journal of 0.1.0 has no keys, ``sum`` or
-``sig`` (``runbook.runs.first_release``). A crash may leave a torn last line, which is dropped. Any other damage is
+``sig`` (``runbook.runs.migrations``). A crash may leave a torn last line, which is dropped. Any other damage is
 reported as an error.
 """
 
@@ -29,7 +29,7 @@ from runbook.base.files import flush_to_disk, sync, write_all
 from runbook.base.redaction import redact
 from runbook.base.text import rfc3339
 from runbook.model.events import Event
-from runbook.runs import first_release, journal_schema, program_source, signing
+from runbook.runs import journal_schema, migrations, program_source, signing
 
 FIRST_PREV = "0" * 64
 NAME_FIELDS = (
@@ -160,7 +160,7 @@ def read(path: Path, *, signatures: bool = False) -> tuple[list[Line], int]:
             meaning="the journal is not damaged, but only that release or a later one can read it",
             next=program_source.install_steps(header) or (formats.UPGRADE,),
         )
-    unsigned = first_release.wrote_header(header)
+    unsigned = migrations.is_of_first_release(header)
     lines, valid_bytes, fault = scan(raw, signatures=signatures and not unsigned, unsigned=unsigned)
     if fault:
         raise damage_error(path, len(lines) + 1, fault, unsigned=unsigned)
@@ -321,7 +321,7 @@ def damage_error(path: Path, number: int, fault: str, *, unsigned: bool = False)
         reference="journal-damaged",
         facts="this command changed nothing; the hosts are as the previous runbook command left them",
         meaning="this file does not show which steps followed the last valid line",
-        next=first_release.with_first_release([adopt]) if unsigned else (adopt,),
+        next=migrations.with_first_release([adopt]) if unsigned else (adopt,),
     )
 
 
@@ -351,7 +351,7 @@ class Journal:
         public_key = ""
         if path.exists():
             self.lines, size = read(path, signatures=True)
-        self._unsigned = bool(self.lines) and first_release.wrote_header(self.lines[0])
+        self._unsigned = bool(self.lines) and migrations.is_of_first_release(self.lines[0])
         self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         os.ftruncate(self._fd, size)
         if self.lines:

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from runbook.comparison.amount import Counted
-from runbook.comparison.count import COMPARED_HOSTS, LossCount
 from runbook.model.edits import ChosenEdits
 from runbook.model.events import Event
 from runbook.model.generation import OLD_DATA, Generation
@@ -16,7 +14,7 @@ from runbook.model.reason import PAUSED
 from runbook.model.run_status import RunStatus, Trigger
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect
-from runbook.runs import first_release
+from runbook.runs import migrations
 from runbook.runs.journal import Line
 from runbook.runs.own_steps import initial_records
 from runbook.runs.run_history import EarlierGeneration, KeptSnapshot, Outage, RunHistory, line_time
@@ -150,11 +148,9 @@ def _apply_revival(history: RunHistory, line: Line) -> None:
 
 
 def _apply_loss_count(history: RunHistory, line: Line) -> None:
-    count = LossCount.from_stored(line)
+    count = migrations.read_loss_count(line, (name for name in history.members if name not in history.absent))
     if count.failed and history.set_aside_writes:  # the count without a member that has returned is better than none
         return
-    if COMPARED_HOSTS not in line and isinstance(count.amount, Counted):  # written by 0.9.0 or earlier
-        count = replace(count, compared_hosts=tuple(name for name in history.members if name not in history.absent))
     if line["event"] == Event.LOSS:
         history.loss = count
     else:
@@ -292,10 +288,8 @@ def _apply_status_change(history: RunHistory, line: Line) -> None:
         _begin_generation(history, line)
     history.status = RunStatus(line["to"])
     history.why = line.get("why", "")
-    history.reason = line.get("reason", "")
+    history.reason = migrations.read_reason(history.header, line)
     history.manual_instructions = ()
-    if history.is_unsigned:
-        history.reason = first_release.reason_code(history.why)
     if "abandoned" in line and history.earlier_generations:
         _undo_generation(history, line)
         return
@@ -311,7 +305,7 @@ def _apply_status_change(history: RunHistory, line: Line) -> None:
 
 
 def _first_stop_step(history: RunHistory) -> str:
-    return first_release.STOP_CONTROLLERS if history.is_unsigned else history.step_with_effect(Effect.BEGINS_OUTAGE)
+    return migrations.STOP_CONTROLLERS if history.is_unsigned else history.step_with_effect(Effect.BEGINS_OUTAGE)
 
 
 def _open_outage_if_stopping(history: RunHistory, line: Line) -> None:

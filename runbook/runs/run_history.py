@@ -21,7 +21,7 @@ from runbook.model.repairs import repairs_in_header
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, NOT_BEGUN, StepState, parse_journalled_answer
 from runbook.model.step import Effect
-from runbook.runs import first_release
+from runbook.runs import migrations
 from runbook.runs.entries import CheckResult, EngineStart, EntryType, Revival, StepChange, entries_of, entry_of
 from runbook.runs.journal import Line
 from runbook.runs.own_steps import OwnStepRecord
@@ -269,15 +269,14 @@ class RunHistory:
     @property
     def is_unsigned(self) -> bool:
         """True for a run of 0.1.0."""
-        return first_release.wrote_header(self.header)
+        return migrations.is_of_first_release(self.header)
 
     @property
     def build(self) -> dict[str, Any]:
         """The program that started the run: ``version``, ``installed``, and ``steps_digest`` ("" if not recorded)."""
-        installed = first_release.INSTALLED if self.is_unsigned else self.header.get("installed", {})
         return {
             "version": self.header.get("version", ""),
-            "installed": installed,
+            "installed": migrations.read_installed(self.header),
             "steps_digest": self.header.get("steps_digest", ""),
         }
 

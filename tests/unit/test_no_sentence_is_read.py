@@ -41,7 +41,7 @@ READERS = {
     "model/known_answers.py": "the shell and Go's runtime",
     "planfile/yaml_tree.py": "PyYAML",
     "procedures/etcd/member_probes.py": "etcd",
-    "runs/first_release.py": "0.1.0, which stored no code for a refusal",
+    "runs/migrations.py": "0.1.0, which stored no code for a refusal",
     "stores/bucket_errors.py": "obstore",
     "stores/host.py": "strerror",
     "view/units.py": "the first line of the units that releases have installed",

@@ -19,6 +19,7 @@ from runbook.etcd_files.wal.reader import ZEROS_AFTER_END, WalReader
 from runbook.etcd_files.wal.summary import LogTail, RecordBoundary
 from runbook.etcd_files.wal.writes import printable_key
 from runbook.members import remote_reader
+from runbook.members.recovery import migrations
 from runbook.members.recovery.byte_sources import CommandSource
 from runbook.members.recovery.candidate import started_empty
 from runbook.members.recovery.disks import ALL_FILES, Disk
@@ -54,16 +55,8 @@ class _ReportedDisks:
 
     @classmethod
     def from_report(cls, report: RecoveryReport, setup: Setup) -> _ReportedDisks:
-        """Read what the recovery report says about each disk.
-
-        A report from runbook 0.2.0 has no standing, no cluster ID and no position.
-        """
-        notes = report.notes
-        others = {note["data"]["name"] for note in notes if note["id"] == "other-history"}
-        disks = {}
-        for data in (note["data"] for note in notes if note["id"] == "disk"):
-            usual = Standing.SAME if "index" in data else Standing.NO_LOG
-            disks[data["name"]] = {"standing": Standing.OTHER if data["name"] in others else usual, **data}
+        """Read what the recovery report says about each disk. It may lack a cluster ID and a position."""
+        disks = migrations.read_disks(report)
         winner = disks.get(report.member, {})
         end = (winner.get("term", 0), max(winner.get("index", 0), report.last_index))
         return cls(disks, end, report.revision, winner.get("cluster_id", ""), setup)

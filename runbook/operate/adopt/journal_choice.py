@@ -33,7 +33,7 @@ from runbook.operate.adopt.host_copies import (
 )
 from runbook.procedures import registry
 from runbook.procedures.replay import replay
-from runbook.runs import first_release, program_source
+from runbook.runs import migrations, program_source
 from runbook.runs.entries import EngineStart, entries_of, entry_of
 from runbook.runs.journal import Line, first_line
 from runbook.runs.replicas import JOURNAL_FILE
@@ -147,7 +147,7 @@ def _require_known_release(host_copies: Mapping[str, HostCopy], run_id: str, req
     """Raise UsageError for a run of 0.1.0 or of a later release. One host cannot outvote the others' copies."""
     headers = {name: first_line(copy.files.get(JOURNAL_FILE, b"")) for name, copy in host_copies.items()}
     newer_release_hosts = [name for name, copy in host_copies.items() if copy.newer_format_note]
-    unsigned_hosts = [name for name in host_copies if first_release.wrote_header(headers[name])]
+    unsigned_hosts = [name for name in host_copies if migrations.is_of_first_release(headers[name])]
     readable_count = sum(bool(copy.lines) for copy in host_copies.values())
     if len(newer_release_hosts) > readable_count:
         raise UsageError(
@@ -160,12 +160,12 @@ def _require_known_release(host_copies: Mapping[str, HostCopy], run_id: str, req
         )
     if unsigned_hosts and not readable_count:
         raise UsageError(
-            f"{run_id} was started by runbook {first_release.VERSION}: "
+            f"{run_id} was started by runbook {migrations.FIRST_RELEASE}: "
             f"its journal on {', '.join(unsigned_hosts)} is not signed",
             reference="other-version",
             facts="nothing was changed",
             meaning="any host could have written that journal, so this version does not take it over",
-            next=first_release.with_first_release(
+            next=migrations.with_first_release(
                 [NextStep(request.retry_command(run_id), "only if you trust these hosts")]
             ),
         )

@@ -16,6 +16,7 @@ from runbook.comparison.amount import Counted, LossAmount, PartlyCounted
 from runbook.guidance import stakes
 from runbook.model.events import Event
 from runbook.model.stakes import Stakes
+from runbook.runs import migrations
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
 from runbook.view.preview.closing_rows import list_closing_rows
@@ -90,7 +91,7 @@ def _find_accepted_amount(history: RunHistory, accepted: Stakes) -> LossAmount:
     findings.
     """
     figures = stakes.find_loss_finding(history.findings)
-    amount = stakes.amount_in_journal(history, figures.data if figures else {})
+    amount = migrations.read_loss_amount(history.header, figures.data if figures else {})
     if accepted.loss and isinstance(amount, Counted):
         return Counted(accepted.loss)
     if accepted.loss and isinstance(amount, PartlyCounted):

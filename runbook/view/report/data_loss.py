@@ -27,6 +27,7 @@ from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.stakes import Stakes
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect
+from runbook.runs import migrations
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import RECOVERED, RunHistory
 from runbook.sources import newer_copies
@@ -255,7 +256,7 @@ def _first_count(history: RunHistory, figures: Mapping[str, Any], results: Seque
     return replace(
         LossCount.from_stored(figures),
         hazards=parse_hazards(result.data for result in results),
-        amount=stakes.amount_in_journal(history, figures),
+        amount=migrations.read_loss_amount(history.header, figures),
         member=str(figures.get("compared_with", "")),
         counted_at=results[0].at if results else "",
     )

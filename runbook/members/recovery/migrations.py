@@ -1,0 +1,18 @@
+"""What differs in the recovery reports of earlier releases. Journals and kept copies store these reports."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from runbook.members.recovery.raft_order import Standing
+from runbook.model.recovery_report import RecoveryReport
+
+
+def read_disks(report: RecoveryReport) -> dict[str, dict[str, Any]]:
+    """Return what the report says about each disk, by its member's name. A report of 0.2.0 has no standing."""
+    others = {note["data"]["name"] for note in report.notes if note["id"] == "other-history"}
+    disks = {}
+    for data in (note["data"] for note in report.notes if note["id"] == "disk"):
+        usual = Standing.SAME if "index" in data else Standing.NO_LOG
+        disks[data["name"]] = {"standing": Standing.OTHER if data["name"] in others else usual, **data}
+    return disks
