@@ -22,7 +22,7 @@ from runbook.model.retention import DatedSnapshot, RetentionCounts, decide_reten
 from runbook.sources.copies.copy import copy_from_sidecar
 from runbook.sources.copies.given_up import withhold_if_given_up
 from runbook.sources.selection import read_forks
-from runbook.stores import catalogue, hold
+from runbook.stores import catalogue, hold, migrations
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import Catalogue, CatalogueItem
 from runbook.stores.sealing import HashedStream
@@ -240,7 +240,7 @@ def _as_dated_snapshot(item: CatalogueItem, sidecar: Sidecar, contents: Catalogu
         suspect=item.is_suspect,
         revision=sidecar.revision,
         problem="" if item.is_suspect else item.why,  # suspect ones expire, or they would fill the store
-        is_base=sidecar.base or item.name in contents.logs,
+        is_base=migrations.is_base(sidecar, contents.logs),
         log_end=log_window.last_growth(item, contents),
         has_bundle=bool(sidecar.bundle),
         has_complete_bundle=bool(sidecar.bundle and not sidecar.bundle.is_incomplete),

@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 import io
 import json
-import posixpath
 import tarfile
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime, timedelta
@@ -18,7 +17,7 @@ from runbook.base.age_keys import parse_recipient
 from runbook.base.untrusted import Untrusted, load
 from runbook.model.bundle import FILE_MODES, Bundle, File
 from runbook.planfile.locations import check_host_path
-from runbook.stores import catalogue
+from runbook.stores import catalogue, migrations
 from runbook.stores.base import NotThere, Store, StoreTrouble
 from runbook.stores.sealing import Locked, Unsealable
 from runbook.stores.sidecar import BUNDLE_SUFFIX, Sidecar, StoredBundle
@@ -174,8 +173,7 @@ def _build_bundle(name: str, metadata: Mapping[str, Any], entries: Mapping[str, 
     cluster, kubelet = (entries[key].content.decode() for key in (_CLUSTER_CONFIG_FILE, _KUBELET_CONFIG_FILE))
     optional = Untrusted(metadata, _METADATA_FILE)
     flags = Untrusted(metadata, _METADATA_FILE).optional_child("kubelet_flags")
-    # A bundle of 0.3.0 has none of the further keys, but always etcd's CA.
-    etcd_ca_directories = [posixpath.dirname(file.path) for file in files if file.path.endswith("/etcd/ca.key")]
+    etcd_pki = migrations.find_etcd_pki((file.path for file in files), Bundle.etcd_pki)
     return Bundle(
         str(metadata["host"]),
         metadata["manifests"],
@@ -183,7 +181,7 @@ def _build_bundle(name: str, metadata: Mapping[str, Any], entries: Mapping[str, 
         cluster,
         kubelet,
         name,
-        etcd_pki=optional.text("etcd_pki", min(etcd_ca_directories, key=len, default=Bundle.etcd_pki)),
+        etcd_pki=optional.text("etcd_pki", etcd_pki),
         kubelet_flags=tuple((flag, flags.text(flag)) for flag in flags),
         not_files=optional.texts("not_files"),
         external_ca=metadata.get("external_ca") is True,

@@ -147,7 +147,7 @@ class Sidecar:
     :func:`runbook.cluster.identity.find_mismatch`."""
     bundle: StoredBundle | None = None
     base: bool = False
-    """The follower took it. A base of 0.5.0 or older is known only by its log."""
+    """The follower took it. :func:`runbook.stores.migrations.is_base` also knows the bases that lack this key."""
     log_keep: int = 0
     """Of a base: the follower's ``follow.keep`` in seconds; 0 if unknown."""
     new_cluster: bool = False

@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import json
-import zlib
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass, field, fields
 from datetime import UTC, datetime, timedelta
@@ -23,15 +22,11 @@ from runbook.base import formats
 from runbook.base.errors import Refused
 from runbook.base.files import replace_file
 from runbook.base.state_directory import DELETIONS, DELETIONS_DAYS, RECORDS_OF_DELETIONS, state_path
-from runbook.etcd_files.objects.cleaning import LAST_APPLIED
 from runbook.etcd_files.objects.decoding import Json
-from runbook.model import kinds
 from runbook.model.plan import Plan
 from runbook.runs.directory import state_dir
-from runbook.undelete import parcel
-from runbook.undelete.cluster_objects import Resource, undelete_entries
-from runbook.undelete.deletion import Deletion, DeletionMetadata, SavedObject
-from runbook.undelete.item import AVAILABLE_FIELDS, ParcelItem
+from runbook.undelete import migrations, parcel
+from runbook.undelete.deletion import Deletion
 
 SUFFIX = ".sealed"
 RECENT_SUFFIX = "-recent"
@@ -99,11 +94,7 @@ class KeptCopy:
     @classmethod
     def for_plan(cls, plan: Plan) -> KeptCopy:
         """Return where 0.4.0 has kept the objects of this plan."""
-        node = plan.node(undelete_entries(plan)[0].via)
-        what = repr(
-            (node.name, node.peer_urls, sorted((entry.target, entry.source) for entry in undelete_entries(plan)))
-        )
-        return cls.with_name(f"{plan.name}-{hashlib.sha256(what.encode()).hexdigest()[:12]}")
+        return cls.with_name(migrations.name_copy(plan))
 
     @property
     def is_of_revert(self) -> bool:
@@ -147,7 +138,7 @@ class KeptCopy:
             return Deletion.from_stored(plain, str(self.path))
         if later := formats.DELETED_OBJECTS.describe_if_later(parcel.read_format(plain)):
             raise Refused(f"{self.path} is {later}", reference="later-release")
-        return parcel_as_deletion(plain)
+        return migrations.parcel_as_deletion(plain)
 
     def require_deletion(self, secret: bytes) -> Deletion:
         """Return the deletion in a copy that somebody has named. Raises Refused."""
@@ -157,7 +148,7 @@ class KeptCopy:
         raise Refused(f"{self.path}: {why}", reference="undelete-copy")
 
     def read_record(self) -> CopyRecord:
-        """Return its record. 0.4.0 wrote none, kept only what was chosen, and marked a rollback with a file."""
+        """Return its record."""
         if stored := self._read_stored_record():
             return CopyRecord(
                 **{
@@ -166,11 +157,8 @@ class KeptCopy:
                     if stored_field.name in stored
                 }
             )
-        record = CopyRecord()
-        with contextlib.suppress(OSError):
-            record.chosen = self.saved_at.timestamp()
-            record.undone = self.path.with_suffix(".undone").stat().st_mtime
-        return record
+        chosen, undone = migrations.read_record_times(self.path)
+        return CopyRecord(chosen=chosen, undone=undone)
 
     @contextlib.contextmanager
     def recording(self) -> Iterator[CopyRecord]:
@@ -185,7 +173,7 @@ class KeptCopy:
 
     def remove(self) -> None:
         """Remove the copy. Raises OSError."""
-        for path in (self.path, self.path.with_suffix(".undone"), self._record_path):
+        for path in (self.path, self.path.with_suffix(migrations.ROLLBACK_MARKER_SUFFIX), self._record_path):
             path.unlink(missing_ok=True)
 
     @property
@@ -200,48 +188,3 @@ class KeptCopy:
 
 def _box(secret: bytes) -> SecretBox:
     return SecretBox(hashlib.sha256(b"runbook undelete\0" + secret).digest())
-
-
-# Read a kept copy of 0.4.0, which is a parcel, as a deletion.
-_KEY_PATHS = {"services": "services/specs", "endpoints": "services/endpoints", "nodes": "minions"}
-
-
-def parcel_as_deletion(packed: bytes) -> Deletion:
-    """Put back what the parcel has taken out of the objects. It does not say with which of them the deletion began."""
-    items = {item.script_name: item for item in parcel.read_items(packed)}
-    plurals = {item.defines: item.id.name for item in items.values() if item.defines}
-    applied = dict(parcel.read_requests(packed, "applied"))
-    with_status = dict(parcel.read_requests(packed, "status"))
-    deletion = Deletion(
-        DeletionMetadata([], notes=[vars(note) for note in parcel.read_notes(packed) if note.do]), parcel=packed
-    )
-    for script_name, body in parcel.read_bodies(packed):
-        item = items[script_name]
-        kind = plurals.get(item.id.kind) or _kind_in_etcd(item)
-        body["metadata"] |= {"uid": item.uid, "ownerReferences": item.owners, "creationTimestamp": item.created}
-        if script_name in applied:
-            body["metadata"].setdefault("annotations", {})[LAST_APPLIED[-1]] = applied[script_name]
-        if script_name in with_status:
-            deletion.metadata.status_apart.setdefault(kind, {})[item.api_version.rpartition("/")[2]] = True
-        if item.available:
-            body["status"] = {AVAILABLE_FIELDS[item.id.kind]: item.available}
-        if item.volume:
-            deletion.metadata.policies[item.volume] = item.reclaim_policy
-        plural, _, group = kind.partition(".")
-        parts = ("/registry", group, _KEY_PATHS.get(kind, plural), item.id.namespace, item.id.name)
-        key = "/".join(filter(None, parts)).encode()
-        deletion.objects[key] = SavedObject(zlib.compress(parcel.compact_json(body).encode(), 1), uid=item.uid)
-        deletion.metadata.roots.append(key.decode("latin-1"))
-    return deletion
-
-
-def _kind_in_etcd(item: ParcelItem) -> str:
-    """Return the name that the item's kind has in etcd's keys.
-
-    A parcel lacks the plural of a custom kind, so the plural is guessed. It serves only to find an object by its name.
-    """
-    singular, dot, group = item.id.kind.lower().partition(".")
-    plural = f"{singular}es" if singular.endswith(("s", "x", "ch", "sh")) else f"{singular}s"
-    if singular.endswith("y") and not singular.endswith(("ay", "ey", "oy")):
-        plural = f"{singular[:-1]}ies"
-    return Resource(f"{kinds.find_built_in(singular) or plural}{dot}{group}", item.api_version, True).in_etcd
