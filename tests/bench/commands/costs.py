@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -57,7 +58,12 @@ class Shell:
         launcher = [sys.executable, "-IS", "-c", LAUNCHER, figures, *argv]
         with (self.home / "stdout").open("wb") as stdout, (self.home / "stderr").open("wb") as stderr:
             streams = {"stdin": subprocess.DEVNULL, "stdout": stdout, "stderr": stderr}
-            subprocess.run(launcher, cwd=self.home, env=env, check=True, **streams)
+            with subprocess.Popen(launcher, cwd=self.home, env=env, start_new_session=True, **streams) as process:
+                try:
+                    assert process.wait() == 0, f"{argv[0]} could not be started"
+                except KeyboardInterrupt:  # the command must not outlast its directory or its lab
+                    os.killpg(process.pid, signal.SIGKILL)
+                    raise
         ended_with, seconds, cpu, memory = json.loads(figures.read_text())
         output = self.read_output()
         if ended_with != code:
