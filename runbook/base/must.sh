@@ -9,5 +9,5 @@
 exec 7>&2
 trap 'exit 70
 )' USR1
-no_answer() { echo "$1 failed on the host" >&7; kill -s USR1 "$$"; exit 70; }
+no_answer() { echo "$1 failed on the host" >&7; kill -s USR1 "$$" 2>/dev/null; exit 70; }
 must() { "$@" || case $1:$? in grep:1 | mountpoint:1 | mountpoint:32) return 1 ;; *:141) ;; *) no_answer "$1" ;; esac; }

@@ -19,6 +19,8 @@ _CRASH = re.compile(
     re.IGNORECASE | re.MULTILINE,
 )
 """How Go's runtime and a shell say that the host has no memory, threads or descriptors left for them."""
+_PANIC = re.compile(r"^panic: ", re.MULTILINE)
+"""A panic is no answer, whatever error it quotes. It may be a bug of that client, so it counts as unrecognised."""
 
 
 def find_crash(errors: str) -> str:
@@ -46,7 +48,9 @@ class KnownAnswers:
             return True
         if code == CANNOT_START:
             return bool(_UNUSABLE_PROGRAM.search(errors))
-        return bool(self.errors and self.errors.search(errors)) and not find_crash(errors)
+        if find_crash(errors) or _PANIC.search(errors):
+            return False
+        return bool(self.errors and self.errors.search(errors))
 
 
 ONLY_SUCCESS = KnownAnswers()

@@ -82,14 +82,14 @@ def describe_loss(result: Result) -> str:
 
 
 def has_crashed(result: Result) -> bool:
-    """Return True if a program has said that it cannot go on, as for lack of memory."""
+    """Return True if a signal has ended a program, or it has said that it cannot go on, as for lack of memory."""
+    if result.code is not None and result.code > LAST_OWN_EXIT_CODE:
+        return True
     return result.code in _CRASH_EXIT_CODES and bool(find_crash(result.err))
 
 
 def _has_not_finished(result: Result) -> bool:
-    if result.code is None:
-        return False
-    return result.code in (TIMED_OUT, NO_ANSWER) or result.code > LAST_OWN_EXIT_CODE or has_crashed(result)
+    return result.code in (TIMED_OUT, NO_ANSWER) or has_crashed(result)
 
 
 def select_unknown(unknowns: Iterable[UnknownAnswer], *lacks: Lack) -> list[UnknownAnswer]:

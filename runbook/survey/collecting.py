@@ -79,6 +79,8 @@ class Collector:
     """If a check runs it, the preview shows these for the questions after its first ones."""
     if_lost: Callable[[Result], object] | None = None
     """Returns the fact that a lost answer shows. Without it, the loss is a gap."""
+    asks_server: bool = False
+    """Its fact is what a server has said to a client. So a client that has crashed leaves a gap, and no fact."""
 
 
 def collect(
@@ -106,12 +108,13 @@ def collect(
 
 
 def _with_results(facts: Facts, jobs: Sequence[CollectorJob], driver: Driver) -> Facts:
-    successful = [job for job in jobs if job.fact is not None]
+    crashes = {job: _find_crash(job, driver) for job in jobs}
+    successful = [job for job in jobs if job.fact is not None and not (crashes[job] and job.collector.asks_server)]
     hosts = []
     for host in facts.hosts:
         new_fields = {job.collector.field: job.fact for job in successful if job.host == host.name}
         hosts.append(replace(host, overload=driver.overloads.get(host.name), **new_fields))
-    gaps = (job.gap or _find_crash(job, driver) for job in jobs)
+    gaps = (job.gap or crashes[job] for job in jobs)
     return replace(facts, hosts=tuple(hosts), not_checked=(*facts.not_checked, *filter(None, gaps)))
 
 

@@ -55,6 +55,19 @@ def _make_member(facts: Facts, host: HostFacts, node: Node, problems: Sequence[P
     )
 
 
+def is_status_unknown(facts: Facts, name: str) -> bool:
+    """Return True if this host's etcd may run, but the client that should have asked it has given no answer."""
+    host = facts.host(name)
+    has_gap = any((gap.id, gap.host) == ("member", name) for gap in facts.not_checked)
+    return bool(host and not host.member and has_gap and not process_of(facts, name).is_stopped)
+
+
+def is_quorum_unknown(facts: Facts, cluster: ClusterFacts) -> bool:
+    """Return True if no member was seen to serve, but the members that could not be asked would be a majority."""
+    unknown = [member for member in cluster.voting_members if is_status_unknown(facts, member.name)]
+    return not cluster.has_quorum and len(unknown) >= cluster.majority
+
+
 @dataclass(frozen=True)
 class EtcdProcess:
     """The defaults are those of a host of which nothing is known."""

@@ -10,6 +10,7 @@ from runbook.base.text import columns, duration, listed, plural, printable
 from runbook.survey.analyzing import Analysis
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import COPIED, EMPTIED, FORKED, ClusterFacts, CompetingHistory, MemberFacts, ObjectSample
+from runbook.survey.members import is_status_unknown
 from runbook.triage.choices import HistoryChoice
 from runbook.triage.decision import WAYS
 from runbook.triage.grouping import group_by, group_problems, merge_sentences
@@ -54,7 +55,7 @@ def _describe_etcd_state(situation: Situation, member: MemberFacts) -> str:
         return "in another cluster"
     if member.serves:
         return "serves"
-    if member.is_silent:
+    if member.is_silent or is_status_unknown(situation.facts, member.name):
         return "?"
     return "outside quorum" if member.answers else "no answer"
 

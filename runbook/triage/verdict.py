@@ -18,6 +18,7 @@ from runbook.sources.copies.timing import Timing
 from runbook.survey.analyzers.api import REFUSED_WRITE
 from runbook.survey.cause import COMMAND_DETAIL, Cure, InspectionStep, Layer, Problem
 from runbook.survey.facts.etcd import NOT_NAMED, ClusterFacts, MemberDataState
+from runbook.survey.members import is_quorum_unknown
 from runbook.triage import evidence
 from runbook.triage.choices import HistoryChoice
 from runbook.triage.decision import RESTORES, WAYS, is_restore_needless
@@ -127,7 +128,8 @@ class VerdictScreen:
         situation = self.situation
         way = self.ways[0]
         yield from self._format_labelled("Verdict:", f"{self._title()}. No host was changed.")
-        yield from self._format_labelled("State:", _describe_lost_quorum(situation.cluster))
+        if not is_quorum_unknown(situation.facts, situation.cluster):
+            yield from self._format_labelled("State:", _describe_lost_quorum(situation.cluster))
         yield from self._format_findings([*self._pressing_risks(), *situation.faults])
         if way.id is not Cure.NOTHING:
             yield from self._format_labelled("Why:", way.remark if situation.faults and not options_above else way.why)

@@ -46,6 +46,7 @@ from runbook.model.check import Answers, hosts_that_answered, plan_hosts
 from runbook.model.finding import SETTLED_BY_RESTORE, Finding, Rank, Severity, TriageAdvice
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.unknown_answer import describe_failure
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 COMMON_PROGRAMS = {
@@ -358,10 +359,11 @@ class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
         if absent:
             since = f" (available since {format_version(BUMP_SINCE)})" if plan.as_restore.cluster.bump_revision else ""
             return self.blocks(host, f"`etcdutl snapshot restore` has no {listed(absent)}{since}", do)
+        if version and not version.ok:
+            saw = f"etcdctl fails: {describe_failure(version)}"
+            return self.blocks(host, saw, f"try `etcdctl version` on the host; or {do}")
         if hashkv and "--rev" not in hashkv.out + hashkv.err:
             return self.blocks(host, f"`etcdctl endpoint hashkv` has no --rev: {hashkv.tail()}", do)
-        if version and not version.ok:
-            return self.blocks(host, f"etcdctl fails: {version.tail()}", f"try `etcdctl version` on the host; or {do}")
         return self.ok(
             host, f"all required options are available in {listed(name for name in tools.ETCD_TOOLS if name in names)}"
         )

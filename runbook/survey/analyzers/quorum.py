@@ -17,7 +17,7 @@ from runbook.survey.causes import quorum as causes
 from runbook.survey.causes.machine import OVERLOADED
 from runbook.survey.facts import Facts, NotChecked
 from runbook.survey.facts.etcd import NOT_NAMED, ClusterFacts, MemberFacts, list_names
-from runbook.survey.members import process_of
+from runbook.survey.members import is_quorum_unknown, is_status_unknown, process_of
 
 
 @Analyzer
@@ -67,7 +67,7 @@ def members(facts: Facts) -> Iterator[Problem]:
             yield causes.FENCED.report(member.name, evidence, service=ETCD, cured_by=None if can_join else ())
         elif member.is_broken or not member.node.is_member:
             continue
-        elif not member.serves:
+        elif not (member.serves or is_status_unknown(facts, member.name)):
             yield _report_no_leader(facts, cluster, member)
         elif member.learner:
             evidence = f"{member.name} is a learner: it has no vote, and refuses its API server's requests"
@@ -126,6 +126,8 @@ def quorum(facts: Facts) -> Iterator[Problem]:
         votes = cluster.majority
         evidence = f"{survivors} stopped before the removal of a member was on record, so a quorum needs {votes} votes"
         yield causes.REMOVAL_UNRECORDED.report("", evidence)
+    if is_quorum_unknown(facts, cluster):
+        return
     has_silent_voter = any(member.is_silent and member.started for member in cluster.voting_members)
     has_read_all = cluster.roster and not (cluster.unnamed_running_members or has_silent_voter)
     if not (cluster.has_quorum or has_read_all):

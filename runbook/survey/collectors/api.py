@@ -183,4 +183,6 @@ def _secrets_question(target: Target, count: int) -> Command:
     )
 
 
-API = Collector("api", "the API server", Cost.REQUEST, _collect, lambda visit: is_api_host(visit.target))
+API = Collector(
+    "api", "the API server", Cost.REQUEST, _collect, lambda visit: is_api_host(visit.target), asks_server=True
+)

@@ -215,7 +215,9 @@ def _to_metrics(samples: dict[str, float]) -> MemberMetrics | None:
     )
 
 
-MEMBER = Collector("member", "etcd's status", Cost.REQUEST, _collect, lambda visit: is_member(visit.target))
+MEMBER = Collector(
+    "member", "etcd's status", Cost.REQUEST, _collect, lambda visit: is_member(visit.target), asks_server=True
+)
 
 
 def _is_first_full(visit: Visit) -> bool:

@@ -340,4 +340,4 @@ def _find_node_name(host: HostFacts, node_addresses: Mapping[str, list[str]]) ->
     return next((name for name, addresses in node_addresses.items() if host_addresses.intersection(addresses)), "")
 
 
-NODES = Collector("nodes", "the Nodes and their Leases", Cost.CLUSTER, _collect, speaks_for_cluster)
+NODES = Collector("nodes", "the Nodes and their Leases", Cost.CLUSTER, _collect, speaks_for_cluster, asks_server=True)

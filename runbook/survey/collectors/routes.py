@@ -140,4 +140,4 @@ def _error(answer: Result) -> str:
     return "" if "(Forbidden)" in answer.err or "(TooManyRequests)" in answer.err else error_of(answer)
 
 
-ROUTES = Collector("routes", "the API's endpoint", Cost.REQUEST, _collect, _is_needed)
+ROUTES = Collector("routes", "the API's endpoint", Cost.REQUEST, _collect, _is_needed, asks_server=True)

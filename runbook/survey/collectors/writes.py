@@ -120,4 +120,4 @@ def _parse_rows(answer: Result) -> Iterator[tuple[str, str]]:
         yield name, brief(rest, 300)
 
 
-WRITES = Collector("requests", "a dry run of a write", Cost.CLUSTER, _collect, speaks_for_cluster)
+WRITES = Collector("requests", "a dry run of a write", Cost.CLUSTER, _collect, speaks_for_cluster, asks_server=True)

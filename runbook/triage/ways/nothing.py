@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from runbook.survey.analyzing import ANALYZER_FAILED
 from runbook.survey.cause import Cure
+from runbook.survey.collectors.member import MEMBER
 from runbook.survey.collectors.nodes import NODES
 from runbook.survey.collectors.writes import WRITES
 from runbook.survey.facts import NotChecked
+from runbook.survey.members import is_status_unknown
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayRule
 
@@ -37,6 +39,11 @@ def describe_blind_spot(situation: Situation) -> str:
     """Return why the lack of a fault does not show that the cluster works; "" if it does."""
     if failed := [gap.why for gap in situation.analysis.not_checked if _may_hide_fault(gap)]:
         return f"a fault may have been missed: {failed[0]}"
+    facts = situation.facts
+    if unasked := [
+        gap.why for gap in facts.not_checked if gap.id == MEMBER.field and is_status_unknown(facts, gap.host)
+    ]:
+        return f"a fault may have been missed: {unasked[0]}"
     if not situation.cluster.has_quorum:
         return "triage did not find any etcd member that serves requests"
     if not any(host.api for host in situation.facts.hosts):

@@ -129,3 +129,9 @@ def test_the_search_for_other_members_tells_a_closed_port_from_a_crash(wrapper, 
         result = run(Command(("sh", "-c", outside_members.ASK_SCRIPT, "runbook", url, *wrapper, *etcdctl)))
     assert has_failed_on_host(result) is has_failed
     assert not outside_members.find_unrecognised_errors(result)
+
+
+def test_a_panic_is_no_answer_whatever_error_it_quotes():
+    refused = "dial tcp 127.0.0.1:2379: connect: connection refused"
+    assert ETCDCTL_ANSWERS.include(2, f"Error: {refused}")
+    assert not ETCDCTL_ANSWERS.include(2, f"panic: {refused}\ngoroutine 1 [running]:")

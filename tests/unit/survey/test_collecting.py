@@ -95,3 +95,12 @@ def test_a_program_that_has_crashed_is_listed_as_not_checked():
     hosts.ask = lambda _: {"m1": (Result(2, err="fatal error: out of memory\ngs 0x0"),), "m2": (Result(2),)}
     (gap,) = collected(hosts, FIRST).not_checked
     assert gap.why == "the first word on m1: fatal error: out of memory"
+
+
+@pytest.mark.parametrize("crash", [Result(2, err="fatal error: out of memory"), Result(137, err="Killed")])
+def test_a_client_that_has_crashed_leaves_no_fact_about_its_server(crash):
+    hosts = Echoing()
+    hosts.ask = lambda _: {"m1": (crash,), "m2": (Result(1, "refused"),)}
+    facts = collected(hosts, Collector("first", "the server", Cost.REQUEST, saying("a"), asks_server=True))
+    assert [host.first for host in facts.hosts] == [None, "refused"]
+    assert [gap.host for gap in facts.not_checked] == ["m1"]

@@ -18,6 +18,7 @@ from runbook.hosts import container_runtime
 from runbook.hosts.commands import read_only_command, read_only_script
 from runbook.model.services import ETCD, KUBE_SYSTEM
 from runbook.model.step import Command, Result, Target
+from runbook.model.unknown_answer import has_crashed
 from runbook.supervisors import access, flag_trial, log_lines, observing
 from runbook.supervisors.observation import Exit, MissingFile, Observation, Observing, Service
 from runbook.supervisors.static_pods import blank_host, container_logs, crictl, host_config, manifest_files, scripts
@@ -124,7 +125,7 @@ def _parse_host_answers(answers: Mapping[str, Result]) -> _HostAnswers:
     try:
         containers = sorted(crictl.parse_containers(text), key=lambda container: -container.created)
     except ParseError:
-        if listing.code != _NOT_INSTALLED:
+        if listing.code != _NOT_INSTALLED and not has_crashed(listing):
             error = log_lines.extract_message(replace(listing, out="").tail(1)) or "the answer is incomplete"
     return _HostAnswers(
         parse_digits(now) or 0, files, containers, error, observing.parse_rows(answers["surroundings"].out)

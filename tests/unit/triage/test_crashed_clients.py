@@ -1,0 +1,30 @@
+"""A member whose etcdctl has crashed is not called down, and the cluster is not called healthy either."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.survey.cause import Cure
+from runbook.survey.facts import NotChecked
+from tests.unit.triage.sketches import cluster, facts_of, replay
+
+CRASH = "fatal error: runtime: out of memory"
+
+
+def triage_with_crashes_on(*names):
+    healthy = cluster("up up up")
+    facts = facts_of(healthy)
+    members = [replace(one, answers=False, serves=False) if one.name in names else one for one in healthy.members]
+    hosts = [replace(host, member=None) if host.name in names else host for host in facts.hosts]
+    gaps = [NotChecked("member", name, f"etcd's status on {name}: {CRASH}") for name in names]
+    etcd = replace(healthy, members=tuple(members))
+    return replay(replace(facts, hosts=tuple(hosts), not_checked=tuple(gaps), etcd=etcd), Path("facts.json"))
+
+
+@pytest.mark.parametrize("names", [["m2"], ["m1", "m2", "m3"]])
+def test_the_verdict_names_the_crash_and_no_fault_of_etcd(names):
+    result = triage_with_crashes_on(*names)
+    assert result.situation.faults == []
+    assert result.ways[0].id is Cure.INVESTIGATE
+    assert CRASH in result.ways[0].why
