@@ -225,7 +225,7 @@ def test_a_prefix_does_not_match_a_longer_prefix(bucket: Site) -> None:
 
 PEAK = r"""
 import os, re, sys
-from runbook.model.backup_plan import StoreLocation
+from runbook.model.plan import StoreLocation
 from runbook.stores.objects import ObjectStorage
 store, count = ObjectStorage(StoreLocation(sys.argv[1], endpoint=sys.argv[2])), int(sys.argv[3])
 block = os.urandom(1 << 20)

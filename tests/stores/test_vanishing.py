@@ -242,7 +242,7 @@ def test_the_file_of_a_concurrent_writer_is_kept_and_reported(bucket: Site, monk
 
 WRITER = """
 import os, sys, time
-from runbook.model.backup_plan import StoreLocation
+from runbook.model.plan import StoreLocation
 from runbook.stores.objects import ObjectStorage
 def slow():
     for _ in range(int(sys.argv[3])):
