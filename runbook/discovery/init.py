@@ -51,7 +51,7 @@ from runbook.hosts import host_key_prompt
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.host_argument import login_addresses, parse_targets, with_ssh_config
 from runbook.hosts.known_hosts import is_private_key
-from runbook.hosts.parallel import connect
+from runbook.hosts.parallel import SshHosts, connect
 from runbook.model.backup_plan import Backup
 from runbook.model.login_options import LoginOptions, as_options, find_plan_node, host_options
 from runbook.model.network_address import normalize_host, parse_ip_address
@@ -349,7 +349,10 @@ def _survey_hosts(
         hosts = surveying.add_facts(connections, hosts, *_choose_collectors(request, argument))
         if request.is_restore_by_init:
             hosts = surveying.with_fitness(connections, hosts)
-        return tuple(own_addresses.prefer_own_address(host, connections, connect) for host in hosts)
+        hosts = tuple(own_addresses.prefer_own_address(host, connections, connect) for host in hosts)
+        if request.is_for_triage and isinstance(connections, SshHosts):
+            connections.hand_over()
+        return hosts
     finally:
         connections.close()
 

@@ -439,23 +439,30 @@ def _require_fabric_suffices(hops: Sequence[Hop]) -> None:
 
 
 _PRECONNECTED: dict[Address, Link] = {}
+"""By their logins."""
+
+
+def _login_of(address: Address) -> Address:
+    """Return the address without its names: triage first knows a host by its address, and then by its member's name."""
+    return replace(address, name="", named_by="")
 
 
 def start_connecting(address: Address, is_user_certain: Callable[[Address], bool]) -> None:
     """Start connecting to a host that will soon be needed, unless its user must be chosen first."""
     if not address.is_local:
-        _PRECONNECTED[address] = Link(address)
-        _PRECONNECTED[address].start_connecting(is_user_certain)
+        link = Link(address)
+        keep_open(link)
+        link.start_connecting(is_user_certain)
 
 
 def keep_open(link: Link) -> None:
     """Keep a link for the next user of its address. If it dies meanwhile, it reconnects as any link does."""
-    _PRECONNECTED[link.address] = link
+    _PRECONNECTED[_login_of(link.address)] = link
 
 
 def link_to(address: Address) -> Link:
     """Return the link to a host: one that was started early or kept open, once, or a new one."""
-    link = _PRECONNECTED.pop(address, None) or Link(address)
+    link = _PRECONNECTED.pop(_login_of(address), None) or Link(address)
     link.address = address  # the run may have begun since
     return link
 

@@ -161,3 +161,15 @@ def test_a_connection_that_is_reset_while_it_is_made_is_made_again(monkeypatch: 
     with pytest.raises(Unreachable, match="Connection refused"):
         Link(Address("m1", "127.0.0.1", known_hosts_file="/dev/null")).start("true")
     assert len(attempts) == 3
+
+
+@pytest.mark.parametrize(("user", "is_reused"), [("root", True), ("ops", False)])
+def test_a_login_is_handed_over_to_the_same_user_under_any_name(
+    monkeypatch: pytest.MonkeyPatch, user: str, is_reused: bool
+) -> None:
+    monkeypatch.setattr(connection, "_PRECONNECTED", {})
+    kept = Link(Address("10.0.0.1", "10.0.0.1", named_by="--host"))
+    connection.keep_open(kept)
+    link = connection.link_to(Address("m1", "10.0.0.1", user))
+    assert (link is kept) == is_reused
+    assert link.address.name == "m1"
