@@ -5,8 +5,8 @@
 # are started where they lie, and nothing is mounted or copied. They run as root: only the kubelet's labels select the
 # container, never a process name, and only of a static pod, whose UID has no dashes.
 #
-# The script that follows sets ``manifests``, the kubelet's directory, and calls ``read_image`` first. If that is
-# empty, etcd has no image, and only the host's own programs count.
+# The script that follows sets ``manifests``, the kubelet's directory. If that is empty, etcd has no image, and only
+# the host's own programs count.
 # shellcheck disable=SC2086 # some variables hold several words, and are split on purpose
 : from callers "${manifests-}"
 : from find_manifest.sh "${manifest_name-}" find_manifest
@@ -41,15 +41,17 @@ image_of_container() {
   done
 }
 images() { images_of_manifest || image_of_container; }
+image='' series='' is_image_read='' directories='' searched=''
+# Sets ``image`` and ``series``. kubectl is slow to start, so this is called only where the image decides something.
 read_image() {
-  [ -n "$manifests" ] || { image='' series='' directories='' searched=yes; return 0; }
+  [ -n "$manifests" ] && [ -z "$is_image_read" ] || return 0
+  is_image_read=yes
   image=$(images_of_manifest) || { ask_runtime; image=$(image_of_container); }
   image=$(printf '%s\n' "$image" | grep -m 1 etcd)
   series=$(printf '%s\n' "${image%%@*}" | sed -n -E 's/.*:v?([0-9]+\.[0-9]+)\.[^:/]*$/\1/p')
-  searched=
 }
-# In place of ``read_image``, which starts kubectl: every etcdctl since 3.5 can ask every member.
-any_image() { if [ -n "$manifests" ]; then image='' series=3 searched=''; else read_image; fi; }
+# Spares ``read_image`` for etcdctl: every etcdctl since 3.5 can ask every member.
+any_image() { series=3 is_image_read=yes; }
 in_layers() { while read -r layer; do printf '%s\n' "$layer/usr/local/bin" "$layer/opt/bitnami/etcd/bin"; done; }
 etcd_containers() {
   filter='labels."io.kubernetes.pod.namespace"==kube-system,labels."io.kubernetes.container.name"==etcd'
@@ -60,10 +62,15 @@ layers_of() {
   lower=$(containerd snapshots mounts / "$layered_container" | sed -n 's/.*lowerdir=\([^, ]*\).*/\1/p')
   [ -n "$lower" ] && printf '%s\n' "$lower" | tr : '\n' | in_layers
 }
+have_one_image() {
+  read -r _ first_image _
+  while read -r _ other_image _; do [ "$other_image" = "$first_image" ] || return 1; done
+}
 of_containerd() {
   may_be containerd || return 0
   rows=$(etcd_containers)
   # The manifest's image first: a container from before an upgrade may still exist.
+  printf '%s\n' "$rows" | have_one_image || read_image
   for id in $({ printf '%s\n' "$rows" | grep -F " $image "; printf '%s\n' "$rows"; } | cut -d ' ' -f 1); do
     layers_of "$id" && return
   done
@@ -111,7 +118,7 @@ of_docker_image() {
     -- "${image:-$(images | grep -m 1 etcd)}" 2> /dev/null | tr : '\n' | grep '^/' | in_layers
 }
 search_image() {
-  [ -z "$searched" ] || return 0
+  [ -n "$manifests" ] && [ -z "$searched" ] || return 0
   searched=yes
   directories=$(of_containerd)
   [ -z "$directories" ] || return 0
@@ -148,6 +155,7 @@ fitting() {
   runs "$fitting_name" "$path"
   case $fitting_path in /*) return 0 ;; esac
   [ -n "$manifests" ] || return 0
+  read_image
   case $series:$version in 3:3.[0-4].*) return 1 ;; esac
   case $version in 3.5.[0-9]) return 1 ;; "${series:-none}".*) ;; *) return 1 ;; esac
 }
@@ -167,9 +175,12 @@ choose() {
   runs "$wanted_tool" "$path" || :
 }
 # Succeeds if the image's tag says that its tools fit. Only then may the checks leave a host's own unjudged.
-promising() { [ -n "$series" ] && case ${image%%@*} in *:3.5.[0-9] | *:v3.5.[0-9] | *3.5.[0-9]-*) false ;; esac; }
+promising() {
+  read_image
+  [ -n "$series" ] && case ${image%%@*} in *:3.5.[0-9] | *:v3.5.[0-9] | *3.5.[0-9]-*) false ;; esac
+}
 # Succeeds if containerd has the image, but no container of it. Only a run may mount the image.
 unopened() {
   search_image
-  [ -z "$directories" ] && [ -n "$image" ] && [ -n "$(containerd images list -q "name==\"$image\"")" ]
+  [ -z "$directories" ] && read_image && [ -n "$image" ] && [ -n "$(containerd images list -q "name==\"$image\"")" ]
 }

@@ -12,7 +12,7 @@
 # If the image's etcdctl does not run on the host, it runs in the container. It does not start if a variable there sets
 # the same option as a flag.
 # shellcheck disable=SC2086 # some variables hold several words, and are split on purpose
-: from find_tool.sh "${running-}" "${runtime_code-}" "${unfit-}" any_image ask_runtime choose read_image
+: from find_tool.sh "${running-}" "${runtime_code-}" "${unfit-}" any_image ask_runtime choose
 : for find_tool.sh "${manifests-}"
 
 name=$1
@@ -31,7 +31,7 @@ tool_with_birth() {
 find_it() {
   tool=${known#*:}
   if [ -x "$tool" ] && [ "$(tool_with_birth)" = "${known#?}" ]; then return 0; fi
-  if [ "$name" = etcdctl ]; then any_image; else read_image; fi
+  [ "$name" != etcdctl ] || any_image
   choose "$name" "$own"
 }
 [ $# != 0 ] || { find_it && [ -z "$unfit" ] && tool_with_birth; exit 0; }

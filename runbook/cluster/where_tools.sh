@@ -2,7 +2,7 @@
 #
 # Arguments: the kubelet's directory, then pairs of a program and the plan's name or path for it. Read-only. Prints a line
 # for each one that a run would find: program, origin, version or -, path or -. The server etcd is always the image's.
-: from find_tool.sh "${origin-}" "${tool-}" "${unfit-}" "${version-}" choose in_image promising read_image unopened
+: from find_tool.sh "${origin-}" "${tool-}" "${unfit-}" "${version-}" choose in_image promising unopened
 : for find_tool.sh "${manifests-}"
 
 manifests=$1
@@ -16,7 +16,6 @@ taken() {
     choose "$taken_name" "$taken_path" && ! { [ -n "$unfit" ] && promising && unopened; }
   fi
 }
-read_image
 while [ $# -gt 1 ]; do
   name=$1
   planned=$2

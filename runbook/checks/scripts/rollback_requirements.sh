@@ -2,7 +2,7 @@
 #
 # Arguments: data directory, WAL directory or "", the plan's etcd or "", the kubelet's directory. Read-only.
 # old_data_identity.sh follows it.
-: from find_tool.sh "${running-}" "${runtime_code-}" ask_runtime in_image read_image unopened
+: from find_tool.sh "${running-}" "${runtime_code-}" ask_runtime in_image unopened
 : for find_tool.sh "${manifests-}"
 
 set -u
@@ -13,7 +13,7 @@ ask_runtime
 [ "$runtime_code" = 0 ] || echo unknown
 if [ -n "$running" ]; then echo server running; fi
 manifests=$4
-if [ -z "$running" ] && read_image && { in_image etcd || unopened; }; then echo server image; fi
+if [ -z "$running" ] && { in_image etcd || unopened; }; then echo server image; fi
 for name in etcd ${planned_etcd:+"$planned_etcd"}; do
   if command -v -- "$name" > /dev/null; then echo server path; fi
 done

@@ -116,6 +116,14 @@ def test_a_question_to_etcd_starts_no_kubectl(host: Host, own: str, used: str) -
     assert not (host.root / "started").exists()
 
 
+def test_the_search_starts_no_kubectl_if_there_is_only_one_image_to_choose(host: Host) -> None:
+    host.program("bin/kubectl", ': > "$HOME/started"')
+    host.container("dead", "3.5.24")
+    host.container("running", "3.5.24")
+    assert host.found() == both("image", "3.5.24")
+    assert not (host.root / "started").exists()
+
+
 def test_a_tool_that_no_check_has_judged_does_not_replace_those_that_the_image_lacks(host: Host) -> None:
     host.program("bin/ctr", CTR)
     (host.root / "packed").mkdir()
