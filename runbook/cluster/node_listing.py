@@ -107,6 +107,15 @@ def fingerprint(text: str) -> str:
     return ""
 
 
+def object_versions(text: str) -> str:
+    """Return the UID and the version of each object in a list; "" if it is empty, or if an object lacks one of them."""
+    with contextlib.suppress(ParseError):
+        items = Untrusted(from_json(text, "a list"), "a list").children("items")
+        all_metadata = [item.child("metadata") for item in items]
+        return " ".join(f"{metadata.text('uid')}@{metadata.text('resourceVersion')}" for metadata in all_metadata)
+    return ""
+
+
 def parse_heartbeats(text: str) -> dict[str, int]:
     """Parse the answer to :func:`heartbeats_question`. Raises ParseError."""
     return kubernetes.parse_leases(text.rpartition(_MARK)[2])

@@ -114,11 +114,17 @@ def _nodes_question(target: Target) -> Command:
 
 
 def _list_workers(visit: Visit) -> Collecting[Sequence[kubernetes.KubeNode]]:
-    """List the workers, but do not wait a second time for an API server that has not listed the control planes."""
+    """List the workers, but do not wait a second time for an API server that has not listed the control planes.
+
+    API servers that show the same versions of the same control planes serve one cluster, so only one of them is asked.
+    """
     control_planes = yield from CONTROL_PLANE_NODES.collect(visit)
     if control_planes.error:
         return ()
-    listing = (yield {"listing": _nodes_question(visit.target)})["listing"]
+    question = replace(
+        _nodes_question(visit.target), shared_key=node_listing.object_versions(control_planes.answer.out)
+    )
+    listing = (yield {"listing": question})["listing"]
     return _parse_workers(visit.target.plan, listing)
 
 

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from runbook.checks.facts.cluster import CONTROL_PLANES_PATH
 from runbook.checks.preflight import etcd_tools, workers
 from runbook.checks.verify import workloads
 from runbook.cluster import node_listing
@@ -103,3 +104,29 @@ def test_of_8000_pods_only_a_few_lines_travel(tmp_path):
     words = ["sh", "-c", workloads.UNHEALTHY_PODS_SCRIPT, "runbook", "sh", "-c", "cat table"]
     lines = subprocess.check_output(words, cwd=tmp_path, text=True).splitlines()
     assert (len(lines), lines[0], lines[-1]) == (6, "unwell shop/p2 (Pending)", "counted 4000 8000")
+
+
+@pytest.mark.parametrize(
+    ("uid_on_m2", "asked"),
+    [pytest.param("ours", ["m1"], id="one cluster"), pytest.param("other", ["m1", "m2"], id="two clusters")],
+)
+def test_one_api_server_of_each_cluster_lists_the_workers(uid_on_m2, asked):
+    def list_control_planes(target, _):
+        def set_uids(items):
+            for item in items:
+                item["metadata"]["uid"] = uid_on_m2 if target.name == "m2" else "ours"
+
+        return Result(0, nodes_json(edit=set_uids))
+
+    def note_listing(target, result):
+        listing_hosts.append(target.name)
+        return result
+
+    listing_hosts = []
+    found = findings(
+        change_answer(CONTROL_PLANES_PATH, list_control_planes, on=""),
+        change_answer(node_listing.FIRST_PAGE, note_listing, on=""),
+        plan=UNLISTED,
+    )
+    assert listing_hosts == asked
+    assert [finding.severity for finding in found if finding.check == "WorkersInPlan"] == ["warns"]
