@@ -21,7 +21,6 @@ from runbook.cli.options import OUTPUT, parse_since
 from runbook.cli.team_plan import with_team_plan
 from runbook.discovery.init import InitRequest, parse_login, resolve_tools_directory
 from runbook.model.login_options import LoginOptions
-from runbook.operate.planning.prepare import prepare_preview
 from runbook.planfile import load as planfile
 from runbook.stores.copying import shared_copy
 from runbook.survey import saved
@@ -33,6 +32,8 @@ from runbook.view.progress import waiting
 
 
 def _plan_digest(plan: Path) -> str:
+    from runbook.operate.planning.prepare import prepare_preview  # noqa: PLC0415 # slow to import
+
     return prepare_preview(planfile.load(plan, repairs=True)).digest
 
 
