@@ -14,6 +14,7 @@ import math
 import re
 import shlex
 from collections.abc import Sequence
+from dataclasses import replace
 
 from runbook.base import formats
 from runbook.base.waits import WAITS
@@ -48,6 +49,9 @@ FLOCK_WAIT = 3
 
 SUDO_PREFIX = "exec sudo -n "
 """The beginning of a command line that needs root. :mod:`runbook.hosts.sudo` replaces it if a person can answer."""
+
+LIGHT_GO = {"GOMAXPROCS": "1", "GOGC": "200"}
+"""Go's settings for questions. kubectl, crictl and etcdctl then start with a fifth less CPU time, and use one core."""
 
 _KEY = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:@+=-]{0,199}")
 _COMMENTS = re.compile(r"^[ \t]*#.*\n", re.MULTILINE)
@@ -148,11 +152,12 @@ def query_script(nonce: str, commands: Sequence[Command]) -> bytes:
 
     The parallel commands at the end of the list run at the same time as the others, which run in turn.
     """
-    lines = list(enumerate(commands))
+    lines = list(enumerate(map(_with_usual_go_if_needed, commands)))
+    settings = f"export {' '.join(f'{name}={value}' for name, value in LIGHT_GO.items())}\n"
     serial_count = max((index + 1 for index, command in enumerate(commands) if not command.parallel), default=0)
     if serial_count == len(commands) or len(commands) == 1:
         serial = b"".join(b"%s; frame %d $?\n" % (_serial_query(command), index) for index, command in lines)
-        return _subshell_script(nonce, (), lines=serial)
+        return _subshell_script(nonce, (), settings, lines=serial)
     serial = b"".join(
         b"%s 5>&- 6>&-; frame %d $?\n" % (_serial_query(command), index) for index, command in lines[:serial_count]
     )
@@ -161,7 +166,15 @@ def query_script(nonce: str, commands: Sequence[Command]) -> bytes:
         for index, command in lines[serial_count:]
     )
     pipeline = b"{ %secho >&6; } 6>&1 >&5 |\n%sread -r _ || exit\n" % (serial, parallel)
-    return _subshell_script(nonce, (), PARALLEL, lines=pipeline)
+    return _subshell_script(nonce, (), settings, PARALLEL, lines=pipeline)
+
+
+def _with_usual_go_if_needed(command: Command) -> Command:
+    """Unset :data:`LIGHT_GO` for a plan's own script, and for a large answer, which would need more memory with it."""
+    if not (command.large_output or command.may_leave_processes):
+        return command
+    unset = (word for name in LIGHT_GO for word in ("-u", name))
+    return replace(command, argv=("env", *unset, *command.argv))
 
 
 def has_encrypted_answer(command: Command) -> bool:

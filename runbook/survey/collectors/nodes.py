@@ -153,7 +153,8 @@ def _leases_question(target: Target) -> Command:
 
 def _pending_pods_question(target: Target) -> Command:
     words = ("get", "pods", "--all-namespaces", "--field-selector=status.phase=Pending")
-    return kubectl(target, PATIENT_TIMEOUT, *words, f"--output=go-template={_WITHOUT_STATUS}")
+    question = kubectl(target, PATIENT_TIMEOUT, *words, f"--output=go-template={_WITHOUT_STATUS}")
+    return replace(question, large_output=True)
 
 
 def _ask_first_questions(target: Target, *, needs_nodes: bool) -> Collecting[NamedAnswers]:

@@ -17,6 +17,7 @@ import subprocess
 import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -723,6 +724,7 @@ def test_nothing_of_the_login_environment_is_left_but_path_and_home(login: str, 
         "LC_ALL",
         "KUBERC",
         "KUBECTL_KUBERC",
+        *remote_script.LIGHT_GO,
         "LOGIN_UID",
         "PWD",
         "OLDPWD",
@@ -733,3 +735,20 @@ def test_nothing_of_the_login_environment_is_left_but_path_and_home(login: str, 
     assert found["LC_ALL"] == "C"
     assert all(part.startswith("/") for part in found["PATH"].split(":"))
     assert os.environ["PATH"] in found["PATH"]
+
+
+@pytest.mark.parametrize("parallel", [False, True])
+def test_go_keeps_its_usual_settings_only_for_large_answers_and_for_a_plans_scripts(parallel: bool) -> None:
+    def show_settings(name: str, **options: Any) -> Command:
+        text = f'echo "{name}: ${{GOMAXPROCS-usual}} ${{GOGC-usual}}"'
+        return Command(("sh", "-c", text), changes=False, parallel=parallel, **options)
+
+    questions = [
+        show_settings("large", large_output=True),
+        show_settings("own", may_leave_processes=True),
+        show_settings("small"),
+    ]
+    script = remote_script.query_script(secrets.token_hex(16), questions)
+    output = subprocess.check_output(["sh", "-c", remote_script.shell_command(False)], input=script).decode()
+    shown = [line for line in output.splitlines() if ": " in line]
+    assert shown == ["large: usual usual", "own: usual usual", "small: 1 200"]
