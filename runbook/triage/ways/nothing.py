@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from runbook.survey.analyzing import ANALYZER_FAILED
 from runbook.survey.cause import Cure
+from runbook.survey.collectors.api import API
 from runbook.survey.collectors.member import MEMBER
 from runbook.survey.collectors.nodes import NODES
+from runbook.survey.collectors.routes import ROUTES
 from runbook.survey.collectors.writes import WRITES
 from runbook.survey.facts import NotChecked
 from runbook.survey.members import is_status_unknown
@@ -31,8 +33,9 @@ class DoNothing(WayRule):
 
 
 def _may_hide_fault(gap: NotChecked) -> bool:
-    """Return True for a failed analyzer, and for a host whose API server was ready, but whose later answers failed."""
-    return gap.id == ANALYZER_FAILED or (bool(gap.host) and gap.id in (NODES.field, WRITES.field))
+    """Return True for a failed analyzer, and for a host whose questions to the API have got no answer."""
+    is_about_api = gap.id in (API.field, ROUTES.field, NODES.field, WRITES.field)
+    return gap.id == ANALYZER_FAILED or (bool(gap.host) and is_about_api)
 
 
 def describe_blind_spot(situation: Situation) -> str:

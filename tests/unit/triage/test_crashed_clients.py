@@ -1,4 +1,4 @@
-"""A member whose etcdctl has crashed is not called down, and the cluster is not called healthy either."""
+"""A server whose client has crashed is not called down, and the cluster is not called healthy either."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -26,5 +26,15 @@ def triage_with_crashes_on(*names):
 def test_the_verdict_names_the_crash_and_no_fault_of_etcd(names):
     result = triage_with_crashes_on(*names)
     assert result.situation.faults == []
+    assert result.ways[0].id is Cure.INVESTIGATE
+    assert CRASH in result.ways[0].why
+
+
+@pytest.mark.parametrize("field", ["api", "routes"])
+def test_a_cluster_is_not_called_healthy_if_kubectl_has_crashed_on_one_host(field):
+    facts = facts_of(cluster("up up up"))
+    hosts = tuple(replace(host, **{field: None}) if host.name == "m2" else host for host in facts.hosts)
+    gaps = (NotChecked(field, "m2", CRASH),)
+    result = replay(replace(facts, hosts=hosts, not_checked=gaps), Path("facts.json"))
     assert result.ways[0].id is Cure.INVESTIGATE
     assert CRASH in result.ways[0].why
