@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -70,12 +71,25 @@ def test_a_goal_is_judged_by_its_figure(goal: Goal, met: bool) -> None:
     assert judge(goal, {OURS: Cost(6, 1, 50), "peer": Cost(4, 1, 50)}) == met
 
 
-@pytest.mark.parametrize(("power", "met"), [pytest.param(1, True, id="linear"), pytest.param(2, False, id="quadratic")])
-def test_no_row_may_grow_faster_than_its_input(bench: Bench, power: int, met: bool) -> None:
+@pytest.mark.parametrize(
+    ("figure_at", "met"),
+    [
+        pytest.param(lambda size: size, True, id="linear"),
+        pytest.param(lambda size: size**2, False, id="quadratic"),
+        pytest.param(lambda size: 0.5 + size / 300, True, id="linear after a start-up"),
+        pytest.param(lambda size: 0.5 + size**2 / 300_000, False, id="quadratic after a start-up"),
+        pytest.param({10: 0.51, 100: 0.5, 1000: 0.6}.get, True, id="only noise at the smaller sizes"),
+    ],
+)
+@pytest.mark.parametrize("figure", ["cpu", "memory"])
+def test_no_row_may_grow_faster_than_its_input(
+    bench: Bench, figure: str, figure_at: Callable[[int], float], met: bool
+) -> None:
     def prepare(_bench: Bench, _shell: Shell, size: int) -> Iterator[Trial]:
-        yield Trial({OURS: lambda: Cost(1, size**power, 1)})
+        figures: dict[str, Any] = {"seconds": 1, "cpu": 1, "memory": 1, figure: figure_at(size)}
+        yield Trial({OURS: lambda: Cost(**figures)})
 
-    assert measure_row(bench, Row("toy", prepare, 100, "things"), scale=1, rounds=1) == met
+    assert measure_row(bench, Row("toy", prepare, 1000, "things"), scale=1, rounds=1) == met
 
 
 def test_a_command_is_not_charged_with_the_memory_of_the_benchmark(tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 Name rows or groups of rows. Without a name, the group `offline` runs. The group `lab` needs root, and
 `python -m tests.real build`. The group `real` needs a healthy real cluster (`make real-up`).
 
+Each row also runs at a tenth of the usual size, so that its growth can be judged without the time of its start-up.
 A ratio is runbook's time divided by the peer's. Goals are judged at the large size, and need an idle machine.
 The exit code is 1 if a goal is missed or a row fails.
 """
@@ -45,7 +46,7 @@ def parse(argv: Sequence[str]) -> tuple[argparse.Namespace, list[Row]]:
     parser.add_argument("--rounds", type=int, default=1, help="print medians of so many turns; default: 1")
     parser.add_argument("--scale", type=float, default=1, help="multiply all sizes, such as by 0.01 for a quick try")
     parser.add_argument("--seed", type=int, default=1, help="another seed gives other inputs; default: 1")
-    parser.add_argument("--only-large", action="store_true", help="leave out the usual size")
+    parser.add_argument("--only-large", action="store_true", help="leave out the smaller sizes")
     parser.add_argument("--no-release", action="store_true", help="do not compare with the latest release")
     parser.add_argument("--real", action="store_true", help="revert and undelete on the real cluster, not on a lab")
     parser.add_argument("--silent-host", action="store_true", help="cut one host's power during the group `real`")

@@ -12,9 +12,13 @@ from tests.bench.commands.costs import Cost, Shell
 from tests.bench.commands.rows import OURS, USUAL, Bench, Goal, Row, Trial
 
 GROWTH = 10
-"""The large size is so many times the usual one."""
+"""Each size is so many times the one before it: small, usual and large."""
 LINEAR = (Goal("cpu", GROWTH, USUAL), Goal("memory", GROWTH, USUAL))
-"""The goals of every row: nothing grows faster than its input."""
+"""The goals of every row: nothing grows faster than its input. See also :func:`judge_growth`."""
+MAX_GROWTH = 1.5 * GROWTH
+"""Leaves room for sorting, and for the processor's caches. A quadratic cost has the square of ``GROWTH``."""
+NOISE = 0.2
+"""The share by which two measurements of the same figure may differ."""
 FIGURES = {"seconds": "seconds", "cpu": "CPU seconds", "memory": "MiB", "lines": "lines", "bytes": "bytes"}
 COLUMNS = "  {:>8}  {:<24} {:>8} {:>8} {:>6} {:>9} {:>11} {:>10}"
 HEADING = COLUMNS.format("size", "command", "seconds", "CPU", "MiB", "lines", "time ratio", "CPU ratio")
@@ -65,8 +69,24 @@ def judge(goal: Goal, costs: Mapping[str, Cost]) -> bool:
     else:
         value /= getattr(costs[goal.peer], goal.figure)
         text = f"{unit} against {goal.peer}: {value:.2f} times"
-    met = value <= goal.most
-    print(f"  {'met' if met else 'MISSED':>8}  {text} (goal {goal.most:g})", flush=True)
+    return _print_verdict(text, value, goal.most)
+
+
+def judge_growth(figure: str, costs: Sequence[Cost]) -> bool:
+    """Print how much more the last step in size adds than the step before. Return False if that is too much.
+
+    These differences leave out the start-up, which at the usual size can hide a quadratic cost.
+    """
+    small, usual, large = (getattr(cost, figure) for cost in costs)
+    if not usual:  # this figure was not measured
+        return True
+    growth = (large - usual) / max(usual - small, NOISE * usual)
+    return _print_verdict(f"{FIGURES[figure]} without the start-up: {growth:.2f} times", growth, MAX_GROWTH)
+
+
+def _print_verdict(text: str, value: float, most: float) -> bool:
+    met = value <= most
+    print(f"  {'met' if met else 'MISSED':>8}  {text} (goal {most:g})", flush=True)
     return met
 
 
@@ -74,7 +94,7 @@ def measure_row(bench: Bench, row: Row, scale: float, rounds: int, *, only_large
     """Print the row's part of the table. Return True if it meets its goals."""
     print(f"\n{row.name}: {row.unit}\n{HEADING}", flush=True)
     usual = max(1, round(row.large * scale / GROWTH))
-    sizes = [usual, usual * GROWTH] if row.large else [0]
+    sizes = [max(1, usual // GROWTH), usual, usual * GROWTH] if row.large else [0]
     measured, verdicts = [], []
     for size in sizes[-1:] if only_large else sizes:
         with (
@@ -84,8 +104,10 @@ def measure_row(bench: Bench, row: Row, scale: float, rounds: int, *, only_large
             measured.append(take_turns(trial, rounds))
             print_costs(size, measured[-1])
             verdicts.append(trial.afterwards())
-    costs = measured.pop()
-    if measured:
-        costs[USUAL] = measured.pop()[OURS]
+    costs = measured[-1]
+    if len(measured) > 1:
+        ours = [of_size[OURS] for of_size in measured]
+        costs[USUAL] = ours[-2]
+        verdicts += [judge_growth(goal.figure, ours) for goal in LINEAR]
     verdicts += [judge(goal, costs) for goal in (*(trial.goals or row.goals), *LINEAR)]
     return all(verdicts)
