@@ -39,17 +39,17 @@ test-tutorial: setup ## type the tutorial into the demo's shell; needs no root
 SEED_OPTION = $(if $(SEED),--seed $(SEED))
 
 release-gate: ## what a release must pass, on a frozen copy of HEAD (needs root); PARTS="sweep kills", SEED=1, FAILED=1, COMMIT=main
-	@sh tools/frozen.sh $(or $(COMMIT),HEAD) python -m tests.long.gate \
+	@sh tools/frozen.sh $(or $(COMMIT),HEAD) python -m tools.long.gate \
 		--results "$(CURDIR)/.cache/release-gate.jsonl" $(SEED_OPTION) $(if $(FAILED),--failed) $(PARTS)
 
 soak: soak-tools ## other long tests, drawn by a seed (needs root); MINUTES=30, SEED=1, ONLY=PATH
-	$(BIN)/python -m tests.long.soak $(if $(MINUTES),--minutes $(MINUTES)) $(SEED_OPTION) $(ONLY)
+	$(BIN)/python -m tools.long.soak $(if $(MINUTES),--minutes $(MINUTES)) $(SEED_OPTION) $(ONLY)
 
 test-slow: more-tools ## the tests of test-more that need no lab
 	RUNBOOK_EXAMPLES=ci $(BIN)/pytest -q --target test-more -n 3 --dist worksteal -m "not lab" tests
 
 test-slice: setup ## the gate's samples and faults, in this checkout; SEED=1
-	$(BIN)/python -m tests.long.gate $(SEED_OPTION) samples faults
+	$(BIN)/python -m tools.long.gate $(SEED_OPTION) samples faults
 
 more-tools: setup tools kube-apiserver ## install the programs that test-more needs
 	@sh tools/packages.sh $(PACKAGES)
@@ -77,13 +77,13 @@ lint-code: setup ## the same without the rules that are tests
 	$(BIN)/lint-imports --no-cache > $(VENV)/imports.txt || { cat $(VENV)/imports.txt; exit 1; }
 
 shellcheck: ## check the shell scripts
-	shellcheck .ci/* $$(find plans runbook tests tools -name '*.sh')
+	shellcheck .ci/* $$(find benchmarks plans runbook tests tools -name '*.sh')
 
 test-unit: setup ## the fast unit tests; the same as pytest -n auto
 	$(BIN)/pytest -q -n auto
 
 test-matrix: setup ## the fast unit tests and the demo with each Python from 3.11 to 3.14
-	$(BIN)/pytest -q -m long tests/long/test_pythons.py
+	$(BIN)/pytest -q -m long tests/integration/test_pythons.py
 
 test-stores: setup stores ## tests on real object stores
 	$(BIN)/pytest -q -n 3 -m stores tests/stores
@@ -130,35 +130,35 @@ meddler: setup tools ## let somebody else act during runs on the lab, and ask et
 	$(BIN)/python -m tests.meddler $(SEEDS) $(if $(RELEASE),--release $(RELEASE))
 
 damage: setup tools etcd-3.6 etcd-3.7 ## damage real members' disks in thousands of ways, and recover from each (20 minutes)
-	$(BIN)/python -m tests.bench.damage
+	$(BIN)/python -m benchmarks.damage
 
 acks: setup tools ## kill three members 1,000 times, and look for every acknowledged write; ROUNDS=100 for fewer
-	$(BIN)/python -m tests.bench.acks $(ROUNDS)
+	$(BIN)/python -m benchmarks.acks $(ROUNDS)
 
 bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
-	$(BIN)/python -m tests.bench.cockpit
-	$(BIN)/python -m tests.bench.silence
-	$(BIN)/python -m tests.bench.waiting
-	$(BIN)/python -m tests.bench.startup
-	$(BIN)/python -m tests.bench.staging
-	$(BIN)/python -m tests.bench.outage
-	$(BIN)/python -m tests.bench.reading
-	$(BIN)/python -m tests.bench.dry_run
-	$(BIN)/python -m tests.bench.recovery
-	$(BIN)/python -m tests.bench.copies
-	$(BIN)/python -m tests.bench.unknown
-	$(BIN)/python -m tests.bench.line
-	$(BIN)/python -m tests.bench.verification
-	$(BIN)/python -m tests.bench.wal_fuzz
-	$(BIN)/python -m tests.bench.shipping
-	$(BIN)/python -m tests.bench.shipping --over-ssh
-	$(BIN)/python -m tests.bench.verifying
-	$(BIN)/python -m tests.bench.objectstores
-	$(BIN)/python -m tests.bench.following
-	$(BIN)/python -m tests.bench.fleet report
-	$(BIN)/python -m tests.bench.fleet drill
-	$(BIN)/python -m tests.bench.tampering
-	$(BIN)/python -m tests.bench.commands offline lab
+	$(BIN)/python -m benchmarks.cockpit
+	$(BIN)/python -m benchmarks.silence
+	$(BIN)/python -m benchmarks.waiting
+	$(BIN)/python -m benchmarks.startup
+	$(BIN)/python -m benchmarks.staging
+	$(BIN)/python -m benchmarks.outage
+	$(BIN)/python -m benchmarks.reading
+	$(BIN)/python -m benchmarks.dry_run
+	$(BIN)/python -m benchmarks.recovery
+	$(BIN)/python -m benchmarks.copies
+	$(BIN)/python -m benchmarks.unknown
+	$(BIN)/python -m benchmarks.line
+	$(BIN)/python -m benchmarks.verification
+	$(BIN)/python -m benchmarks.wal_fuzz
+	$(BIN)/python -m benchmarks.shipping
+	$(BIN)/python -m benchmarks.shipping --over-ssh
+	$(BIN)/python -m benchmarks.verifying
+	$(BIN)/python -m benchmarks.objectstores
+	$(BIN)/python -m benchmarks.following
+	$(BIN)/python -m benchmarks.fleet report
+	$(BIN)/python -m benchmarks.fleet drill
+	$(BIN)/python -m benchmarks.tampering
+	$(BIN)/python -m benchmarks.commands offline lab
 
 KUBERNETES_OPTION = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 

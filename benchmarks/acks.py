@@ -1,6 +1,6 @@
 """Kill three members during writes, build a snapshot from their disks, and look for every acknowledged write.
 
-``python -m tests.bench.acks [ROUNDS] [SERIES]``. Each round uses all disks, or two, or one. A real etcd serves the
+``python -m benchmarks.acks [ROUNDS] [SERIES]``. Each round uses all disks, or two, or one. A real etcd serves the
 result. A write may be missing only if the disk did not have it, and a warning has said so.
 """
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # The guide's restore of three control planes, as an experienced person would have scripted it: its commands, in its
-# order, over plain ssh, host by host. tests/bench/outage.py compares runbook with it.
+# order, over plain ssh, host by host. benchmarks/outage.py compares runbook with it.
 #
 #   baseline.sh SSH_CONFIG SNAPSHOT BUMP POLL
 #

@@ -1,6 +1,6 @@
 """What a responder is shown: the figures of the first usability trial, and the same figures now.
 
-Run: `python -m tests.bench.cockpit`. The hosts are fake, and the findings of their checks are given.
+Run: `python -m benchmarks.cockpit`. The hosts are fake, and the findings of their checks are given.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.trouble import HostFailureCause
 from tests.fake.responder import FakeResponder
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[1]
 USUAL = [
     *(Finding(check, "", Severity.OK, check) for check in ("SnapshotWhole", "SnapshotContent", "WhatIsLost")),
     Finding("Clocks", "m2", Severity.WARNS, "its clock is 9 s behind", "start chronyd"),
@@ -77,7 +77,7 @@ def figures(responder: FakeResponder) -> Iterator[tuple[str, str, str, object]]:
     yield "missing, of `drill` and the HTML report", "both", "none", ", ".join(missing) or "none"
     examples = [bool(command.epilog) for command in commands()]
     yield "help texts with an example", "0 of 30", "all", f"{sum(examples)} of {len(examples)}"
-    yield "silent seconds before the question, 0.8 GiB", "4.5", "1", "needs a lab: tests/bench/silence.py"
+    yield "silent seconds before the question, 0.8 GiB", "4.5", "1", "needs a lab: benchmarks/silence.py"
 
 
 def main() -> None:

@@ -1,6 +1,6 @@
 """Scatter real copies of a cluster's data in thousands of ways, and count what triage makes of them.
 
-``python -m tests.bench.copies``; ``--help`` has the options. The exit code is 1 if a goal is missed.
+``python -m benchmarks.copies``; ``--help`` has the options. The exit code is 1 if a goal is missed.
 """
 
 from __future__ import annotations

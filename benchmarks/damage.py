@@ -1,7 +1,7 @@
 """Damage the disks of real etcd members in thousands of ways, and count what ``member://freshest`` makes of them.
 
 Lone disks that it refuses because of one page are then salvaged. Triage judges a sample, skimmed and deep.
-``python -m tests.bench.damage``; ``--help`` has the options. The exit code is 1 if any case has a wrong outcome.
+``python -m benchmarks.damage``; ``--help`` has the options. The exit code is 1 if any case has a wrong outcome.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The dry run on a cluster with 200,000 objects, measured against that of the latest release.
 
-Run: `python -m tests.bench.dry_run [OBJECTS]`, as root. It boots a lab with one node. The snapshot has all objects, and
+Run: `python -m benchmarks.dry_run [OBJECTS]`, as root. It boots a lab with one node. The snapshot has all objects, and
 each of them was changed once before it. The dry runs are measured twice: with 1 % of the objects changed since the
 snapshot, and with all of them changed. The goal is at most 1.1 times the release's time and memory.
 """

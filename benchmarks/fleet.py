@@ -1,4 +1,4 @@
-"""The figures of a fleet: ``python -m tests.bench.fleet report [NIGHTS…]`` and ``… drill [CLUSTERS]``."""
+"""The figures of a fleet: ``python -m benchmarks.fleet report [NIGHTS…]`` and ``… drill [CLUSTERS]``."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.tampering import Signed
 from runbook.base import sshsig
 from runbook.drill.evidence.signatures import NAMESPACE
 from runbook.drill.sandbox import RUNBOOK
@@ -25,7 +26,6 @@ from runbook.lab.guest.jsonhttp import Client
 from runbook.model.plan import StoreLocation
 from runbook.stores.registry import open_store
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
-from tests.bench.tampering import Signed
 from tests.stores.conftest import access
 from tests.stores.servers import Server, running
 from tests.support.drills import source

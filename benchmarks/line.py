@@ -1,6 +1,6 @@
 """Bytes, time and memory of triage and restores at production size, and on a slow line. As root.
 
-    python -m tests.bench.line [--mb 200] [triage] [writer] [survivor] [upgraded] [host] [script]
+    python -m benchmarks.line [--mb 200] [triage] [writer] [survivor] [upgraded] [host] [script]
 
 The floor is the database with `gzip -1`: one download, and one upload for each host that needs it. Only `writer` and
 `script` use the slow line, with 20 Mbit/s and 100 ms. The lab's disks are in memory: with `--mb 2000`, `triage` and
@@ -22,10 +22,10 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
+from benchmarks.steps import seconds_by_step
 from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
 from runbook.lab.health import api_client
-from tests.bench.steps import seconds_by_step
 from tests.lab.kit import LabResponder
 from tests.real.members import RUIN_DATABASE
 from tests.real.power_cut import RUIN_LOG

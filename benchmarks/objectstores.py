@@ -1,6 +1,6 @@
 """Which library for object stores: obstore, or fsspec's family (s3fs, gcsfs, adlfs), measured on the tests' S3 server.
 
-Run: `python -m tests.bench.objectstores [MIB] [ROUNDS]`; 512 and 3 where none is given. Each library is installed into
+Run: `python -m benchmarks.objectstores [MIB] [ROUNDS]`; 512 and 3 where none is given. Each library is installed into
 an environment of its own, below /var/tmp, which is removed at the end; this takes a minute. Both send and read the
 same random bytes in pieces of a mebibyte, with parts of 8 MiB of which four are on their way at once, in processes of
 their own, in turns.

@@ -1,6 +1,6 @@
 """The outage, measured: `runbook run` against a script that types the guide's commands, on one lab, in one run.
 
-Run as root: `python -m tests.bench.outage [--quick] [--rounds N] [--output json]`. Three hosts are restored again and
+Run as root: `python -m benchmarks.outage [--quick] [--rounds N] [--output json]`. Three hosts are restored again and
 again, from a snapshot of 2 MB and one of 500 MB, by the script (``baseline.sh``) and by runbook in turns, so that a
 slow moment of the machine hits both; medians are shown. Runbook restores from a plan that says the snapshot's sha256,
 as `init` writes it, and from one that does not: then the hash is taken anew before the first transfer. Only ratios
@@ -31,16 +31,16 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT))  # as a script it knows only its own directory
 
+from benchmarks import shares, traced  # noqa: E402
 from runbook.engine.probing import POLL_INTERVAL  # noqa: E402
 from runbook.lab import Lab  # noqa: E402
 from runbook.model.step import Effect, Phase  # noqa: E402
 from runbook.procedures.etcd.procedure import PROCEDURE  # noqa: E402
 from runbook.procedures.replay import replay  # noqa: E402
 from runbook.runs.journal import read as read_journal  # noqa: E402
-from tests.bench import shares, traced  # noqa: E402
 
 NAME = "bench-outage"
 SMALL, LARGE = 2, 500
@@ -192,7 +192,7 @@ class Bench:
         )
         plan.write_text(PLAN.format(snapshot=self.snapshot(mb), told=told, bump=bump, nodes=nodes, lab=self.lab))
         since, cpu = time.time(), children_cpu()
-        self.runbook(state, "tests.bench.traced", str(trace), "run", str(plan), "--yes")
+        self.runbook(state, "benchmarks.traced", str(trace), "run", str(plan), "--yes")
         until, cpu = time.time(), children_cpu() - cpu
         (run,) = (state / "runs").iterdir()
         lines, _ = read_journal(run / "journal.jsonl")

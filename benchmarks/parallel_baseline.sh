@@ -1,6 +1,6 @@
 #!/bin/sh
 # The usual restore of three control planes by hand, as a script that does each step on all hosts at once.
-# tests/bench/realoutage.py compares runbook with it.
+# benchmarks/realoutage.py compares runbook with it.
 #
 #   parallel_baseline.sh SSH_CONFIG SNAPSHOT TOKEN NAME=ADDRESS...
 #

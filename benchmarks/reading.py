@@ -1,6 +1,6 @@
 """Reading a snapshot's content, measured: our reader of the file, against a throwaway etcd on a restored copy.
 
-Run: `python -m tests.bench.reading [SIZE …]`, in MB; 300 and 2000 where none is given. Below /var/tmp some four times
+Run: `python -m benchmarks.reading [SIZE …]`, in MB; 300 and 2000 where none is given. Below /var/tmp some four times
 the largest is needed. A size is 300,000 objects of a kilobyte at most, as a whole cluster's, and values of a mebibyte
 for the rest; `2000s` is of small objects alone. Both ways count all keys by kind. The second is `etcdutl snapshot
 restore`, an etcd started on that, and all keys, without their values, asked of it in pages; its memory is that of the

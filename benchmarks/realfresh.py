@@ -1,4 +1,4 @@
-"""New machines from a bucket, against `kubeadm init` and two joins: `python -m tests.bench.realfresh`.
+"""New machines from a bucket, against `kubeadm init` and two joins: `python -m benchmarks.realfresh`.
 
 It boots the real cluster, which gives kubeadm's time, and takes it away afterwards. This machine has to be idle. The
 control planes are turned off, and three others are built. Exits with 1 if that takes more than twice kubeadm's time.

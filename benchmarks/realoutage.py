@@ -1,4 +1,4 @@
-"""runbook against the usual commands as a parallel script, on the real cluster: `python -m tests.bench.realoutage`.
+"""runbook against the usual commands as a parallel script, on the real cluster: `python -m benchmarks.realoutage`.
 
 The cluster has to be up (`make real-up`), and this machine idle. Each round restores a healthy cluster, a dead one, and
 one after a power cut, with both in turn; who goes first alternates. A client measures when the API answers.
@@ -25,8 +25,8 @@ from statistics import median
 
 import yaml
 
+from benchmarks.steps import began_at, seconds_by_command, seconds_by_step
 from runbook.lab import Lab
-from tests.bench.steps import began_at, seconds_by_command, seconds_by_step
 from tests.compat.releases import LAST
 from tests.real.client import Client
 from tests.real.cluster import is_serving
@@ -64,7 +64,7 @@ Way = Callable[[RealResponder, str], Figures]
 
 def main(argv: list[str]) -> int:
     """Measure; print each figure, then the ratios."""
-    parser = argparse.ArgumentParser(prog="python -m tests.bench.realoutage", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.realoutage", description=__doc__)
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
     parser.add_argument("--only", choices=STATES, action="append", help="restore only such a cluster; repeatable")
     parser.add_argument("--against", choices=("script", "release"), default="script", help="default: %(default)s")

@@ -1,4 +1,4 @@
-"""Replacing a member of the real cluster, against `kubeadm reset` and `join`: `python -m tests.bench.realrepair`.
+"""Replacing a member of the real cluster, against `kubeadm reset` and `join`: `python -m benchmarks.realrepair`.
 
 The cluster has to be up (`make real-up`), and this machine idle. Each time is from the first command until that has
 returned, and the host's API server is ready. Who goes first alternates. Exits with 1 if runbook takes longer.
@@ -55,7 +55,7 @@ def until_serving(lab: Lab, begun: float) -> float:
 
 def main(argv: list[str]) -> int:
     """Measure; print each figure, then the ratio."""
-    parser = argparse.ArgumentParser(prog="python -m tests.bench.realrepair", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.realrepair", description=__doc__)
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
     rounds, lab = parser.parse_args(argv).rounds, Lab(NAME)
     if not lab.is_up:

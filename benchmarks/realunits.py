@@ -1,4 +1,4 @@
-"""The outage with etcd under systemd, against that with static pods: `python -m tests.bench.realunits`.
+"""The outage with etcd under systemd, against that with static pods: `python -m benchmarks.realunits`.
 
 The cluster has to be up (`make real-up`), and this machine idle. After its rounds, it is replaced by one with
 Kubespray's units and the same versions, which stays up. Exits with 1 if the outage is longer with units.
@@ -14,8 +14,8 @@ import tempfile
 from pathlib import Path
 from statistics import median
 
+from benchmarks.realoutage import measured, restored, write_plan
 from runbook.lab import Lab
-from tests.bench.realoutage import measured, restored, write_plan
 from tests.real import kubespray
 from tests.real.cluster import up
 from tests.real.lab import NAME, down
@@ -41,7 +41,7 @@ def outage(lab: Lab, name: str, rounds: int) -> float:
 
 def main(argv: list[str]) -> int:
     """Measure; print both outages, and their ratio."""
-    parser = argparse.ArgumentParser(prog="python -m tests.bench.realunits", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.realunits", description=__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="default: %(default)s")
     rounds, lab = parser.parse_args(argv).rounds, Lab(NAME)
     if not lab.is_up or kubespray.is_used(lab):

@@ -21,8 +21,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 
+from benchmarks.traced import Call
 from runbook.runs.journal import Line
-from tests.bench.traced import Call
 
 STARTING, ENDING = "(starting)", "(ending)"
 

@@ -1,6 +1,6 @@
 """A snapshot's way into a bucket, measured: our pipe, against `cat | zstd -1 | age | curl` to the same server.
 
-Run: `python -m tests.bench.shipping [MIB] [ROUNDS]`; 1024 and 3 where none is given. Below /var/tmp some three times
+Run: `python -m benchmarks.shipping [MIB] [ROUNDS]`; 1024 and 3 where none is given. Below /var/tmp some three times
 the size is needed. The server is the tests' S3 server. Both ways take turns, and what counts is the ratio within one
 run. The data is like a snapshot's: records of readable keys and fields, half of whose bytes are random. Ours also
 hashes what it reads and what it stores, signs each part with its own hash, and knows at the end that all is there;
@@ -130,7 +130,7 @@ class Run:
 
     def ours(self) -> tuple[float, int]:
         """Seconds, and MB at most; the start of Python and of all that is imported is in both."""
-        argv = [sys.executable, "-m", "tests.bench.shipping", "--ours", str(self.path), self.place.url]
+        argv = [sys.executable, "-m", "benchmarks.shipping", "--ours", str(self.path), self.place.url]
         begun = time.monotonic()
         said = self.done([*argv, self.place.endpoint, self.key, f"ours-{begun}", self.lab.name if self.lab else ""])
         took = time.monotonic() - begun

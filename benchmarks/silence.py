@@ -1,4 +1,4 @@
-"""The longest silence on a terminal before `run` asks its question: ``python -m tests.bench.silence [MIB]``."""
+"""The longest silence on a terminal before `run` asks its question: ``python -m benchmarks.silence [MIB]``."""
 
 from __future__ import annotations
 

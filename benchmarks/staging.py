@@ -1,6 +1,6 @@
 """Staging, measured: 1 GiB to three lab hosts against three parallel `scp`; and one question's and one action's cost.
 
-Run as root: `python -m tests.bench.staging [MiB]`. The two ways take turns, and turns at being first, after a round
+Run as root: `python -m benchmarks.staging [MiB]`. The two ways take turns, and turns at being first, after a round
 that does not count: the first to touch the machine's memory pays for it. The hosts run nothing but sshd.
 Our time includes the SHA-256 that each host computes, the fsync and the rename; `scp` has none of them.
 """

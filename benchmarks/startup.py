@@ -1,6 +1,6 @@
 """The CPU that a short command costs: `--help`, `validate`, the readers of a run, and bare Python to compare with.
 
-Run: `python -m tests.bench.startup [ROUNDS]`. CPU seconds are the child's user and system time, as the kernel counts
+Run: `python -m benchmarks.startup [ROUNDS]`. CPU seconds are the child's user and system time, as the kernel counts
 them: other work on the machine hardly changes them. The commands take turns, so that a slow moment hits all of them.
 """
 
@@ -17,7 +17,7 @@ from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[1]
 ROUNDS = 11
 GOALS = {"runbook --help": 0.06, "runbook validate plans/ha.yaml": 0.16}
 """CPU seconds."""

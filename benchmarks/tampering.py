@@ -1,4 +1,4 @@
-"""Change single bits of a statement and its signature: ``python -m tests.bench.tampering [COUNT]``."""
+"""Change single bits of a statement and its signature: ``python -m benchmarks.tampering [COUNT]``."""
 
 from __future__ import annotations
 

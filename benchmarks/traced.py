@@ -1,6 +1,6 @@
 """The `runbook` command itself, with every call to the hosts and every pause written down as it happens.
 
-    python -m tests.bench.traced FILE run PLAN --yes
+    python -m benchmarks.traced FILE run PLAN --yes
 
 FILE gets one JSON object a line: ``call`` (ask, act, settle, sleep), ``since`` and ``until`` in seconds since 1970,
 ``waiting`` (true for a question or pause of a wait, up to the last round that somebody answered with no), and

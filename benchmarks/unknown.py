@@ -1,6 +1,6 @@
 """Name a source in every form, make one copy unreadable at a time, and count the answers that reassure without proof.
 
-``python -m tests.bench.unknown``; ``--help`` has the options. The exit code is 1 if there is such an answer.
+``python -m benchmarks.unknown``; ``--help`` has the options. The exit code is 1 if there is such an answer.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import traceback
 from collections import Counter
 from pathlib import Path
 
-from tests.bench.copies import kept
+from benchmarks.copies import kept
 from tests.scattered import reassurance, without_lab
 
 

@@ -10,13 +10,13 @@ import sys
 import tempfile
 from pathlib import Path
 
+from benchmarks.recovery import fill
 from runbook.lab import Lab
-from tests.bench.recovery import fill
 from tests.lab.kit import LabResponder
 from tests.support.lab_recovery import kill_etcd
 
 RELEASED = "9968abf"
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[1]
 MEASURE = """
 import resource, subprocess, sys, time
 began = time.monotonic()

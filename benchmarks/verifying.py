@@ -1,6 +1,6 @@
 """`runbook snapshot verify` of a file of 1 GiB, measured against `sha256sum` of the same file.
 
-Run: `python -m tests.bench.verifying [MB]`. Both find the file in the page cache; they are run in turn, and the medians
+Run: `python -m benchmarks.verifying [MB]`. Both find the file in the page cache; they are run in turn, and the medians
 of five are compared. The goal is at most 1.1 times `sha256sum`, with less than 150 MB in any process of it.
 """
 
@@ -14,8 +14,8 @@ import tempfile
 import time
 from pathlib import Path
 
+from benchmarks.reading import etcd, filled
 from runbook.lab import toolchain
-from tests.bench.reading import etcd, filled
 
 GOAL, GOAL_RSS, ROUNDS = 1.1, 150, 5
 

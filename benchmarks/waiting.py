@@ -1,4 +1,4 @@
-"""What a silent host or a hung member costs, on the lab: `python -m tests.bench.waiting`.
+"""What a silent host or a hung member costs, on the lab: `python -m benchmarks.waiting`.
 
 It times triage of a healthy cluster, with a host off the network, and also without a quorum, in turn with 0.8.0. It
 also times `run` with a hung member until the outage begins, in turn with 0.7.0, which has no last look. With `--real`,
@@ -17,9 +17,9 @@ from collections import defaultdict
 from pathlib import Path
 from statistics import median
 
+from benchmarks import realoutage
+from benchmarks.steps import began_at
 from runbook.lab import Lab
-from tests.bench import realoutage
-from tests.bench.steps import began_at
 from tests.compat.releases import EIGHTH, SEVENTH
 from tests.lab.kit import LabResponder
 
@@ -146,7 +146,7 @@ def measure_real_cluster(rounds):
 
 def main(argv):
     """Measure; print each figure, the medians, and their differences."""
-    parser = argparse.ArgumentParser(prog="python -m tests.bench.waiting", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.waiting", description=__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="default: %(default)s")
     parser.add_argument("--only", choices=("triage", "run"), help="time only this command on the lab")
     parser.add_argument("--real", action="store_true", help="time triage on the real cluster")

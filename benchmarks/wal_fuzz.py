@@ -1,6 +1,6 @@
 """Damage a real log in random ways. The reader must end, raise nothing, and pass on only a prefix of the real entries.
 
-``python -m tests.bench.wal_fuzz [FILES]``.
+``python -m benchmarks.wal_fuzz [FILES]``.
 """
 
 from __future__ import annotations

@@ -19,7 +19,7 @@ from runbook.base import invocation, terminal
 from runbook.hosts import this_machine
 from runbook.sources.opening import held_copy
 
-pytest_plugins = ["tests.support.targets", "tests.long.plugin", "tests.support.kubeconfigs"]
+pytest_plugins = ["tests.support.targets", "tools.long.plugin", "tests.support.kubeconfigs"]
 pytest.register_assert_rewrite("tests.support")
 # These imports come after the line above, so that a failed assertion in a helper shows its values.
 from tests.support.examples import PROFILE, examples  # noqa: E402

@@ -1,7 +1,7 @@
 """`make dist`: all files of a release, in dist/. Each is tried in an empty environment before it gets its checksum.
 
 The same commit gives the same bytes, with the same versions of the tools. pex and cyclonedx-py run in environments of
-their own, which uv makes. The program for arm64 cannot start here, so tests/long/test_arm64.py tries it instead.
+their own, which uv makes. The program for arm64 cannot start here, so tests/integration/test_arm64.py tries it instead.
 `--only-native` leaves it out.
 """
 

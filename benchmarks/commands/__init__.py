@@ -1,1 +1,1 @@
-"""Time and memory of runbook's commands, each against its floor or peer: `python -m tests.bench.commands --help`."""
+"""Time and memory of runbook's commands, each against its floor or peer: `python -m benchmarks.commands --help`."""

@@ -23,9 +23,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import runbook
-from tests.bench.commands import history, looking, reading, runs, storing, undeleting
-from tests.bench.commands.rows import Bench, Row
-from tests.bench.commands.table import measure_row
+from benchmarks.commands import history, looking, reading, runs, storing, undeleting
+from benchmarks.commands.rows import Bench, Row
+from benchmarks.commands.table import measure_row
 
 GROUPS = {
     "offline": (*reading.ROWS, *storing.ROWS, *runs.ROWS),
@@ -37,7 +37,7 @@ GROUPS = {
 def parse(argv: Sequence[str]) -> tuple[argparse.Namespace, list[Row]]:
     """Return the options and the selected rows."""
     parser = argparse.ArgumentParser(
-        prog="python -m tests.bench.commands",
+        prog="python -m benchmarks.commands",
         description=__doc__,
         epilog="\n".join(f"{group}: {' '.join(row.name for row in rows)}" for group, rows in GROUPS.items()),
         formatter_class=argparse.RawDescriptionHelpFormatter,

@@ -7,11 +7,11 @@ import os
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
+from benchmarks.commands.costs import Cost, Shell, measure_call
+from benchmarks.commands.objects import Stored, make_objects
+from benchmarks.commands.rows import Bench, Row, Trial
 from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
-from tests.bench.commands.costs import Cost, Shell, measure_call
-from tests.bench.commands.objects import Stored, make_objects
-from tests.bench.commands.rows import Bench, Row, Trial
 from tests.lab.kit import LabResponder
 
 WRITERS = 8

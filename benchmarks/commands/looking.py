@@ -16,10 +16,10 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from benchmarks.commands.costs import Cost, Shell, measure_call
+from benchmarks.commands.rows import OURS, RELEASE, Bench, Goal, Row, Trial, Way
+from benchmarks.realoutage import prepared_desk
 from runbook.lab import Lab
-from tests.bench.commands.costs import Cost, Shell, measure_call
-from tests.bench.commands.rows import OURS, RELEASE, Bench, Goal, Row, Trial, Way
-from tests.bench.realoutage import prepared_desk
 from tests.real.judge import eventually, servers_not_ready
 from tests.real.responder import RealResponder
 

@@ -9,10 +9,10 @@ from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
-from tests.bench.commands.costs import Cost, Shell
-from tests.bench.commands.objects import KINDS, make_alert_rules, make_objects, make_text_object
-from tests.bench.commands.rows import OURS, RELEASE, USUAL, Bench, Goal, Row, Trial
-from tests.bench.commands.snapshots import write_cluster, write_snapshot
+from benchmarks.commands.costs import Cost, Shell
+from benchmarks.commands.objects import KINDS, make_alert_rules, make_objects, make_text_object
+from benchmarks.commands.rows import OURS, RELEASE, USUAL, Bench, Goal, Row, Trial
+from benchmarks.commands.snapshots import write_cluster, write_snapshot
 
 JSON = "--output=json"
 TEXT_BYTES = 100_000

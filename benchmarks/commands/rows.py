@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal, NamedTuple, TypeVar
 
-from tests.bench.commands.costs import Cost, Shell
+from benchmarks.commands.costs import Cost, Shell
 from tests.compat.releases import LAST
 
 T = TypeVar("T")

@@ -9,11 +9,11 @@ from datetime import date, timedelta
 from functools import partial
 from pathlib import Path
 
+from benchmarks.commands.costs import Cost, Shell
+from benchmarks.commands.rows import OURS, Bench, Goal, Row, Trial
+from benchmarks.commands.snapshots import write_cluster
+from benchmarks.commands.storing import write_plan
 from runbook.runs.signing import INTEGRITY_FIELDS, PUBLIC_KEY_FIELD
-from tests.bench.commands.costs import Cost, Shell
-from tests.bench.commands.rows import OURS, Bench, Goal, Row, Trial
-from tests.bench.commands.snapshots import write_cluster
-from tests.bench.commands.storing import write_plan
 from tests.compat.releases import LAST
 from tests.support.journal_chain import append_chained, make_key
 

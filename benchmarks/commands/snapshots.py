@@ -8,8 +8,8 @@ import struct
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from tests.bench.commands.objects import Stored, encode, make_objects
-from tests.bench.commands.rows import Bench
+from benchmarks.commands.objects import Stored, encode, make_objects
+from benchmarks.commands.rows import Bench
 from tests.support.snapshot_file import Entry, Writer, branch, key_value, leaf, revision, snapshot
 
 PAGE_HEADER = ELEMENT_HEADER = 16

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import yaml
 
+from benchmarks.commands.costs import Cost, Shell
+from benchmarks.commands.rows import OURS, RELEASE, Bench, Goal, Row, Trial
+from benchmarks.commands.snapshots import write_cluster
 from runbook.drill.programs import find_etcd
 from runbook.stores.sidecar import SUFFIX
-from tests.bench.commands.costs import Cost, Shell
-from tests.bench.commands.rows import OURS, RELEASE, Bench, Goal, Row, Trial
-from tests.bench.commands.snapshots import write_cluster
 from tests.support.memory_store import MemoryStore
 from tests.support.store import IDENTITY, PUBLIC
 

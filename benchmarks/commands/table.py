@@ -8,8 +8,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from statistics import median
 
-from tests.bench.commands.costs import Cost, Shell
-from tests.bench.commands.rows import OURS, USUAL, Bench, Goal, Row, Trial
+from benchmarks.commands.costs import Cost, Shell
+from benchmarks.commands.rows import OURS, USUAL, Bench, Goal, Row, Trial
 
 GROWTH = 10
 """Each size is so many times the one before it: small, usual and large."""

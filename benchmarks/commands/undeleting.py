@@ -18,10 +18,10 @@ from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
+from benchmarks.commands.costs import Cost, Shell, measure_call
+from benchmarks.commands.rows import OURS, Bench, Goal, Row, Trial
+from benchmarks.steps import measure_steps
 from runbook.lab import Lab
-from tests.bench.commands.costs import Cost, Shell, measure_call
-from tests.bench.commands.rows import OURS, Bench, Goal, Row, Trial
-from tests.bench.steps import measure_steps
 from tests.faults.triage.kit import Responder
 from tests.lab.real_api import kubectl, real_api
 from tests.real.lab import NAME

@@ -4,8 +4,8 @@ import subprocess
 
 import pytest
 
-from tests.long.cases import ROOT
 from tools.dist import PYTHONS
+from tools.long.cases import ROOT
 
 
 @pytest.mark.long

@@ -15,9 +15,9 @@ from pathlib import Path
 import pytest
 import yaml
 
+from benchmarks.tampering import Signed
 from runbook.lab import toolchain
 from runbook.lab.layout import OPERATOR_IP, Host
-from tests.bench.tampering import Signed
 from tests.real import shipped
 from tests.real.api import Api, Json, namespace, unique
 from tests.real.building import etcd_image

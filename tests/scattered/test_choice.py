@@ -1,4 +1,4 @@
-"""A sample of the scenes of ``tests.bench.copies``, and single scenes that need real disks or logs."""
+"""A sample of the scenes of ``benchmarks.copies``, and single scenes that need real disks or logs."""
 
 from itertools import product
 

@@ -1,4 +1,4 @@
-"""A sample of the scenes of ``tests.bench.copies --lives``."""
+"""A sample of the scenes of ``benchmarks.copies --lives``."""
 
 import pytest
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 import yaml
 
+from benchmarks.tampering import Signed
 from runbook.drill import programs
 from runbook.drill.record import Json
 from runbook.drill.sandbox import RUNBOOK, environment
-from tests.bench.tampering import Signed
 from tests.stores.conftest import Site
 from tests.support.drills import DATA, Drills
 from tests.support.fleets import inventory

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.tampering import Signed
+from benchmarks.tampering import Signed
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 
 Every test has exactly one. A fast test belongs to `make test`, a slow one to `make test-more`. A lab is expensive, so a
 test on a lab is a long one unless it is named here. So is a test with the marker ``long`` or ``sweep``.
-`make release-gate` chooses among the long tests (``tests/long/parts.py``), and `make soak` draws from the rest.
+`make release-gate` chooses among the long tests (``tools/long/parts.py``), and `make soak` draws from the rest.
 """
 
 from __future__ import annotations

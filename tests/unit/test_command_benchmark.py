@@ -11,13 +11,13 @@ from typing import Any
 
 import pytest
 
+from benchmarks.commands.__main__ import GROUPS, parse
+from benchmarks.commands.costs import Cost, Shell
+from benchmarks.commands.objects import KINDS, make_objects
+from benchmarks.commands.rows import OURS, Bench, Goal, Row, Trial
+from benchmarks.commands.snapshots import write_cluster
+from benchmarks.commands.table import judge, measure_row, take_turns
 from runbook.etcd_files.objects.decoding import PROTOBUF, decode
-from tests.bench.commands.__main__ import GROUPS, parse
-from tests.bench.commands.costs import Cost, Shell
-from tests.bench.commands.objects import KINDS, make_objects
-from tests.bench.commands.rows import OURS, Bench, Goal, Row, Trial
-from tests.bench.commands.snapshots import write_cluster
-from tests.bench.commands.table import judge, measure_row, take_turns
 from tests.support.objects import run_for_json
 
 

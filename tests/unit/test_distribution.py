@@ -114,5 +114,5 @@ def test_help_names_the_installed_page_for_the_person_on_call(wheel: zipfile.Zip
 def test_the_source_archive_has_all_that_a_clone_has(built: Path) -> None:
     with tarfile.open(next(built.glob("etcd_runbook-*.tar.gz"))) as archive:
         names = {name.partition("/")[2] for name in archive.getnames()}
-    wanted = files("docs", "plans", "runbook", "schemas", "tests", "tools")
+    wanted = files("benchmarks", "docs", "plans", "runbook", "schemas", "tests", "tools")
     assert wanted | {path.name for path in ROOT.glob("[!.]*") if path.is_file()} <= names

@@ -255,7 +255,7 @@ def test_commands_can_be_typed(name: str) -> None:
                 pytest.fail(f"{line}: {error.message}")
         if arguments := typed(line, "make"):
             assert arguments[0] in targets, line
-    for module in re.findall(r"python -m (tests[.\w]*)", text):
+    for module in re.findall(r"python -m ((?:benchmarks|tests|tools)[.\w]*)", text):
         assert importlib.util.find_spec(module), module
 
 

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from tests.lab.moments import SEEDED, Moments
-from tests.long import gate, parts, soak
-from tests.long.cases import NEWEST, ROOT, Case, cases_of, collect
-from tests.long.sitting import Sitting
+from tools.long import gate, parts, soak
+from tools.long.cases import NEWEST, ROOT, Case, cases_of, collect
+from tools.long.sitting import Sitting
 
 SUITE = """
 import os, pytest
@@ -95,7 +95,7 @@ def test_each_part_of_the_gate_has_its_tests():
 def test_a_part_fails_with_each_test_that_has_not_passed(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p tests.long.plugin\n")
+    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p tools.long.plugin\n")
     (tmp_path / "test_it.py").write_text(SUITE)
     names = ("first", "after_a_failure", "untidy", "lazy", "dies", "missing")
     cases = [Case(f"test_it.py::test_{name}", etcd="3.7") for name in names]

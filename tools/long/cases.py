@@ -12,10 +12,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.long.plugin import LISTING
 from tests.real.__main__ import SCENARIOS
 from tests.real.building import NEWEST
 from tests.support import targets
+from tools.long.plugin import LISTING
 
 ROOT = Path(__file__).resolve().parents[2]
 OLDER_KUBERNETES = {

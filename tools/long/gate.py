@@ -11,9 +11,9 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.long import parts
-from tests.long.cases import ROOT, Case, by_file, collect
-from tests.long.sitting import Sitting
+from tools.long import parts
+from tools.long.cases import ROOT, Case, by_file, collect
+from tools.long.sitting import Sitting
 
 
 def _make(targets: Sequence[str], seed: int) -> bool:
@@ -68,7 +68,7 @@ def summary(results: Path, commit: str) -> list[str]:
 def main() -> int:
     describe = ["git", "describe", "--always", "--abbrev=12", "--exclude=*", "--dirty"]
     commit = subprocess.check_output(describe, cwd=ROOT, text=True).strip()
-    parser = argparse.ArgumentParser(prog="python -m tests.long.gate", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tools.long.gate", description=__doc__)
     parser.add_argument("parts", nargs="*", default=parts.NAMES, help=f"default: {' '.join(parts.NAMES)}")
     parser.add_argument("--seed", type=int, default=int(commit[:4], 16), help="default: from the commit")
     parser.add_argument("--results", type=Path, default=ROOT / ".cache/release-gate.jsonl")

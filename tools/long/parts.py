@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from tests.compat.releases import LAST
-from tests.long.cases import NEWEST, OTHER_SERIES, Case
 from tests.support import seeds, targets
+from tools.long.cases import NEWEST, OTHER_SERIES, Case
 
 
 @dataclass(frozen=True)
@@ -188,5 +188,5 @@ def _named(draw: Draw, cases: Sequence[Case]) -> list[Case]:
     table = {draw.file: draw.starts}
     named = [case for case in cases if targets.is_named_in(table, case.test)]
     if gone := targets.unknown_names(table, [case.test for case in named]):
-        raise LookupError(f"tests/long/parts.py names long tests that do not exist: {'; '.join(gone)}")
+        raise LookupError(f"tools/long/parts.py names long tests that do not exist: {'; '.join(gone)}")
     return named

@@ -16,9 +16,9 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from runbook.lab import Lab
-from tests.long.cases import LABS_AT_ONCE, PYTEST, Case
-from tests.long.plugin import JOB, Job
 from tests.real.lab import NAME
+from tools.long.cases import LABS_AT_ONCE, PYTEST, Case
+from tools.long.plugin import JOB, Job
 
 
 @dataclass

@@ -8,10 +8,10 @@ import sys
 import time
 from collections.abc import Sequence
 
-from tests.long import parts
-from tests.long.cases import LABS_AT_ONCE, ROOT, Case, by_file, collect
-from tests.long.sitting import Sitting
 from tests.support import seeds
+from tools.long import parts
+from tools.long.cases import LABS_AT_ONCE, ROOT, Case, by_file, collect
+from tools.long.sitting import Sitting
 
 PIECE = 4
 """So many tests of a file share one session and its lab. Then another file has its turn."""
@@ -36,7 +36,7 @@ def drawn(cases: Sequence[Case], seed: int) -> list[list[Case]]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="python -m tests.long.soak", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tools.long.soak", description=__doc__)
     parser.add_argument("only", nargs="*", help="only tests whose name has one of these, such as a path or @etcd-3.7")
     parser.add_argument("--minutes", type=float, default=30, help="begin no test after this time")
     parser.add_argument("--seed", type=int, default=secrets.randbelow(100_000))

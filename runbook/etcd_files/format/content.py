@@ -3,7 +3,7 @@
 Values are never shown; of most, only the first bytes are read.
 
 The file is read directly, in a separate process, because a throwaway etcd on a restored copy needs far more time and
-memory. ``tests/bench/reading.py`` compares the two.
+memory. ``benchmarks/reading.py`` compares the two.
 """
 
 from __future__ import annotations

@@ -14,10 +14,10 @@ import click
 import pytest
 from click.shell_completion import ShellComplete
 
+from benchmarks.cockpit import FULL, ROOT, USUAL, commands, dead, lines, ways_out
 from runbook.cli.main import cli
 from runbook.model.finding import Severity
 from runbook.runs.directory import Run
-from tests.bench.cockpit import FULL, ROOT, USUAL, commands, dead, lines, ways_out
 from tests.fake.responder import FakeResponder
 
 

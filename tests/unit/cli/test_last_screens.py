@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.cockpit import FULL, USUAL, dead
 from runbook.base.errors import UsageError
 from runbook.base.layout import Screen
 from runbook.checks.facts.host import API_URLS_SCRIPT
@@ -24,7 +25,6 @@ from runbook.operate.finish import FinishOptions, finish
 from runbook.operate.rollback import RollbackOptions, rollback
 from runbook.runs.directory import all_runs
 from runbook.view.preview import consent
-from tests.bench.cockpit import FULL, USUAL, dead
 from tests.fake.hosts import FakeHosts
 from tests.fake.responder import FakeResponder
 from tests.support import healthy_cluster

@@ -12,11 +12,11 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from benchmarks import startup
 from runbook.cli.lazy_group import LazyGroup
 from runbook.cli.main import cli
 from runbook.model import check_ids
 from runbook.procedures.registry import known_checks
-from tests.bench import startup
 
 VERBS = cli.list_commands(click.Context(cli))
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from selectolax.lexbor import LexborHTMLParser
 
-from tests.bench.tampering import Signed, accepted
+from benchmarks.tampering import Signed, accepted
 from tests.support import signed_evidence
 from tests.support.drills import Drills
 

@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
+from benchmarks.tampering import Signed
 from runbook.base.errors import Refused
 from runbook.model.plan_digest import plan_digest
 from runbook.operate.snapshots.store_selection import select_snapshot
 from runbook.planfile.problems import PlanErrors
 from runbook.stores.sidecar import is_signed, with_signature
-from tests.bench.tampering import Signed
 from tests.support.backup_plan import make_backup_plan
 from tests.support.drills import Drills
 from tests.support.restore_plans import restore

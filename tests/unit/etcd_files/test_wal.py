@@ -391,6 +391,6 @@ def test_many_writes_are_counted_and_few_are_named() -> None:
 
 
 def test_another_record_never_passes_as_a_snapshot() -> None:
-    """The checksum does not cover a record's type. Found by ``tests.bench.wal_fuzz``."""
+    """The checksum does not cover a record's type. Found by ``benchmarks.wal_fuzz``."""
     for data in (proto((1, 0), (2, 2), (3, 2), (4, put("/a"))), records.encode_hard_state(2, 7, 1)):
         assert read(new_cluster_log().add(records.SNAPSHOT, data).files).tail is LogTail.CORRUPT

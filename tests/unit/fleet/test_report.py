@@ -9,10 +9,10 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from selectolax.lexbor import LexborHTMLParser
 
+from benchmarks.tampering import Signed
 from runbook.base import sshsig
 from runbook.drill.evidence.signatures import NAMESPACE, find_principal
 from runbook.drill.record import Json
-from tests.bench.tampering import Signed
 from tests.support.drills import Drills
 from tests.support.fleets import inventory, write_statement
 from tests.support.signed_evidence import signed as signed

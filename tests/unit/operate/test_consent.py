@@ -12,6 +12,7 @@ from unittest import mock
 
 import pytest
 
+from benchmarks.cockpit import FULL
 from runbook.base.errors import UsageError
 from runbook.base.text import size
 from runbook.model.check import CheckList
@@ -24,7 +25,6 @@ from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.view.preview import estimate
-from tests.bench.cockpit import FULL
 from tests.fake.responder import FakeResponder
 from tests.fake.sessions import SHA256
 from tests.support.patching import everywhere

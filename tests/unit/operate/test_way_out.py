@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks.cockpit import dead
 from runbook.base.errors import UsageError
 from runbook.checks.preflight import snapshot_integrity
 from runbook.model.command_lines import triage_command
@@ -18,7 +19,6 @@ from runbook.model.step import RunInputs, Target
 from runbook.model.trouble import HostFailureCause
 from runbook.operate.planning.preflight import advice_without_silent_nodes
 from runbook.operate.planning.run_inputs import exclude_nodes
-from tests.bench.cockpit import dead
 from tests.fake.sessions import RUN_INPUTS, plan
 
 ON_M1 = Snapshot("host://m1/s.db", Path("/s.db"), "m1")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from benchmarks import acks, wal_fuzz
 from runbook.base.errors import Refused, Unavailable
 from runbook.drill import programs
 from runbook.etcd_files.wal import records
-from tests.bench import acks, wal_fuzz
 from tests.support.members import Member, b64, cluster, disks_of, notes_by_id, recover
 from tests.support.series import EVERY
 from tests.support.workload import Workload
