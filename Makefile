@@ -53,14 +53,14 @@ test-slice: setup ## the gate's samples and faults, in this checkout; SEED=1
 
 more-tools: setup tools kube-apiserver ## install the programs that test-more needs
 	@sh tools/packages.sh $(PACKAGES)
-	$(BIN)/python -m tests.stores.building s3
+	$(BIN)/python -m tests.integration.stores.building s3
 	$(BIN)/python -m tests.lab.systems
 
 lab-tools: more-tools etcd-3.6 etcd-3.7 ## install the programs of the gate's labs
 	@sh tools/packages.sh strace:strace jq:jq
 
 real-tools: more-tools ## build the newest Kubernetes for the real cluster
-	$(BIN)/python -m tests.real build
+	$(BIN)/python -m tests.cluster.real build
 
 soak-tools: lab-tools stores real-tools ## install the programs of all long tests
 	@sh tools/packages.sh chromium:chromium chromedriver:chromium-driver fish:fish ksh:ksh tcsh:tcsh csh:csh
@@ -86,7 +86,7 @@ test-matrix: setup ## the fast unit tests and the demo with each Python from 3.1
 	$(BIN)/pytest -q -m long tests/integration/test_pythons.py
 
 test-stores: setup stores ## tests on real object stores
-	$(BIN)/pytest -q -n 3 -m stores tests/stores
+	$(BIN)/pytest -q -n 3 -m stores tests/integration/stores
 
 test-lab: setup tools ## all tests of tests/lab but the sweeps (hours)
 	$(BIN)/pytest -q -n 3 --dist loadfile -m "lab and not sweep" tests/lab
@@ -98,11 +98,11 @@ test-lab-3.7: setup tools etcd-3.7 ## the same with etcd 3.7
 	RUNBOOK_LAB_ETCD=3.7 $(BIN)/pytest -q -n 3 --dist loadfile -m "lab and not sweep" tests/lab
 
 test-faults: setup tools ## everything that is known to go wrong, on the lab, as a table (20 minutes)
-	$(BIN)/python -m tests.faults.table --sessions 4
+	$(BIN)/python -m tests.lab.faults.table --sessions 4
 
 compat: setup tools ## compare with the released commits, and end their killed runs on the lab
 	$(BIN)/pytest -q -m "" tests/unit/test_released_files.py tests/unit/test_later_releases.py \
-		tests/unit/runs/test_journal_fields.py tests/compat
+		tests/unit/runs/test_journal_fields.py tests/integration/compat
 
 coverage: setup ## branch coverage of the unit tests, the slow ones included, by package
 	RUNBOOK_EXAMPLES=ci $(BIN)/python -m pytest -q -n auto -m "not sweep" --cov --cov-report=json:.cache/coverage.json tests/unit
@@ -123,11 +123,11 @@ sweep: setup tools ## the whole crash sweep on the fake hosts, and all examples 
 SEEDS ?= 301-450
 LABS ?= 1
 broken-clusters: setup tools ## break labs at random, follow triage, ask etcd; SEEDS=301-320 for fewer (150 take hours), LABS=2 at a time
-	$(BIN)/python -m tests.broken $(SEEDS) --jobs $(LABS)
+	$(BIN)/python -m tests.lab.broken $(SEEDS) --jobs $(LABS)
 
 meddler: SEEDS = 1-30
 meddler: setup tools ## let somebody else act during runs on the lab, and ask etcd; SEEDS=1-3 for fewer, RELEASE=0.7.0 for that build
-	$(BIN)/python -m tests.meddler $(SEEDS) $(if $(RELEASE),--release $(RELEASE))
+	$(BIN)/python -m tests.lab.meddler $(SEEDS) $(if $(RELEASE),--release $(RELEASE))
 
 damage: setup tools etcd-3.6 etcd-3.7 ## damage real members' disks in thousands of ways, and recover from each (20 minutes)
 	$(BIN)/python -m benchmarks.damage
@@ -163,23 +163,23 @@ bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 KUBERNETES_OPTION = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 
 real: setup tools ## run the scenarios on a real kubeadm cluster (needs root and micromamba); S=plain runs one
-	$(BIN)/python -m tests.real run $(KUBERNETES_OPTION) $(S)
+	$(BIN)/python -m tests.cluster.real run $(KUBERNETES_OPTION) $(S)
 
 # Debian has etcd 3.5 built, and 3.6 would take minutes to compile.
 test-real: setup ## one pass on a real kubeadm cluster: restore, kill, resume, roll back (needs root)
-	$(BIN)/python -m tests.real run --kubernetes 1.34.3 --etcd 3.5 $(if $(RESULTS),--junit $(RESULTS)/real.xml) round_trip
+	$(BIN)/python -m tests.cluster.real run --kubernetes 1.34.3 --etcd 3.5 $(if $(RESULTS),--junit $(RESULTS)/real.xml) round_trip
 
 real-up: setup tools ## boot the real cluster, and keep it between runs of make real
-	$(BIN)/python -m tests.real up $(KUBERNETES_OPTION)
+	$(BIN)/python -m tests.cluster.real up $(KUBERNETES_OPTION)
 
 real-down: setup ## remove the real cluster
-	$(BIN)/python -m tests.real down
+	$(BIN)/python -m tests.cluster.real down
 
 VM_SCENARIOS = one_machine three_machines
 test-vm: setup tools ## restore and cut the power on an emulated machine with SELinux (needs root and micromamba)
 	$(if $(filter-out $(VM_SCENARIOS),$(S)),$(error S=$(S) is no scenario; the scenarios are: $(VM_SCENARIOS)))
 	@sh tools/packages.sh qemu-system-x86_64:qemu-system-x86 qemu-img:qemu-utils mmdebstrap:mmdebstrap mke2fs:e2fsprogs ip:iproute2 pgrep:procps
-	$(BIN)/pytest -v -s -m vm --target test-vm $(addprefix tests/vm/test_machines.py::test_,$(or $(S),one_machine))
+	$(BIN)/pytest -v -s -m vm --target test-vm $(addprefix tests/cluster/vm/test_machines.py::test_,$(or $(S),one_machine))
 
 dist: setup ## build a release in dist/: wheel, source, one-file programs, SBOM, checksums (2 minutes)
 	$(BIN)/python -m tools.dist
@@ -201,10 +201,10 @@ tools: setup ## download the programs that the lab runs
 	$(BIN)/python -m runbook.lab.toolchain
 
 stores: setup ## install the object stores that the tests start (S3 needs micromamba, GCS Go, Azure npm)
-	$(BIN)/python -m tests.stores.building
+	$(BIN)/python -m tests.integration.stores.building
 
 kube-apiserver: setup ## install the kube-apiserver that drills and their tests use (needs micromamba)
-	$(BIN)/python -m tests.real apiserver $(KUBERNETES_OPTION)
+	$(BIN)/python -m tests.cluster.real apiserver $(KUBERNETES_OPTION)
 
 etcd-3.6: setup ## build etcd 3.6 from its Go modules (needs Go or micromamba)
 	$(BIN)/python -m tools.etcd_series 3.6

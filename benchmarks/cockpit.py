@@ -16,7 +16,7 @@ from runbook.base.text import columns
 from runbook.cli.main import cli
 from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.trouble import HostFailureCause
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 
 ROOT = Path(__file__).resolve().parents[1]
 USUAL = [

@@ -13,8 +13,8 @@ from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.scattered import lives, pool, without_lab
-from tests.scattered.generator import scatter
+from tests.unit.scattered import lives, pool, without_lab
+from tests.unit.scattered.generator import scatter
 
 
 def kept(home: Path, make=pool.make):

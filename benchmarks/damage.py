@@ -15,11 +15,11 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-from tests.damage import depths, salvaging
-from tests.damage.cases import KINDS
-from tests.damage.corpus import Corpus, corpora, only_member
-from tests.damage.judge import Outcome
-from tests.damage.sweep import chosen, sweep
+from tests.integration.damage import depths, salvaging
+from tests.integration.damage.cases import KINDS
+from tests.integration.damage.corpus import Corpus, corpora, only_member
+from tests.integration.damage.judge import Outcome
+from tests.integration.damage.sweep import chosen, sweep
 
 
 def kept(series: str, home: Path, seed: int) -> list[Corpus]:

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
-from tests.compat.releases import RELEASES
+from tests.integration.compat.releases import RELEASES
 
 GOAL, ROUNDS, AT_ONCE = 1.1, 5, 100
 KINDS = ("configmaps", "secrets", "replicasets", "cert-manager.io/certificates")

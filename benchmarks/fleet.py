@@ -26,8 +26,8 @@ from runbook.lab.guest.jsonhttp import Client
 from runbook.model.plan import StoreLocation
 from runbook.stores.registry import open_store
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
-from tests.stores.conftest import access
-from tests.stores.servers import Server, running
+from tests.integration.stores.conftest import access
+from tests.integration.stores.servers import Server, running
 from tests.support.drills import source
 from tests.support.fleets import drill_statement, inventory
 

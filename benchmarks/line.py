@@ -26,9 +26,9 @@ from benchmarks.steps import seconds_by_step
 from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
 from runbook.lab.health import api_client
+from tests.cluster.real.members import RUIN_DATABASE
+from tests.cluster.real.power_cut import RUIN_LOG
 from tests.lab.kit import LabResponder
-from tests.real.members import RUIN_DATABASE
-from tests.real.power_cut import RUIN_LOG
 from tests.support import production_data
 from tests.support.large_cluster import (
     STOP,

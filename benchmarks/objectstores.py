@@ -16,7 +16,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from tests.stores.servers import BUCKET, running
+from tests.integration.stores.servers import BUCKET, running
 
 PACKAGES = {"obstore": ["obstore"], "fsspec": ["s3fs", "gcsfs", "adlfs"]}
 IMPORTS = {"obstore": "import obstore.store", "fsspec": "import s3fs, gcsfs, adlfs"}

@@ -16,12 +16,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from runbook.lab import Lab
-from tests.real.cluster import TOOK, not_ready, up
-from tests.real.fresh_hosts import write_plan
-from tests.real.judge import eventually
-from tests.real.lab import Part, down
-from tests.real.responder import RealResponder
-from tests.real.schedules import LabS3
+from tests.cluster.real.cluster import TOOK, not_ready, up
+from tests.cluster.real.fresh_hosts import write_plan
+from tests.cluster.real.judge import eventually
+from tests.cluster.real.lab import Part, down
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.schedules import LabS3
 
 GOAL = 2.0
 

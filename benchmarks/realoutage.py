@@ -27,13 +27,13 @@ import yaml
 
 from benchmarks.steps import began_at, seconds_by_command, seconds_by_step
 from runbook.lab import Lab
-from tests.compat.releases import LAST
-from tests.real.client import Client
-from tests.real.cluster import is_serving
-from tests.real.judge import eventually, new_pods
-from tests.real.lab import NAME
-from tests.real.power_cut import cut_power
-from tests.real.responder import RealResponder, config
+from tests.cluster.real.client import Client
+from tests.cluster.real.cluster import is_serving
+from tests.cluster.real.judge import eventually, new_pods
+from tests.cluster.real.lab import NAME
+from tests.cluster.real.power_cut import cut_power
+from tests.cluster.real.responder import RealResponder, config
+from tests.integration.compat.releases import LAST
 
 SCRIPT = Path(__file__).with_name("parallel_baseline.sh")
 DEAD_FOR = 45.0

@@ -17,13 +17,13 @@ from pathlib import Path
 from statistics import median
 
 from runbook.lab import Lab
+from tests.cluster.real import members
+from tests.cluster.real.api import Api
+from tests.cluster.real.cluster import is_serving, join_config, kubeadm, not_ready
+from tests.cluster.real.judge import eventually
+from tests.cluster.real.lab import NAME
+from tests.cluster.real.responder import RealResponder
 from tests.lab.repairkit import plan
-from tests.real import members
-from tests.real.api import Api
-from tests.real.cluster import is_serving, join_config, kubeadm, not_ready
-from tests.real.judge import eventually
-from tests.real.lab import NAME
-from tests.real.responder import RealResponder
 
 
 def with_runbook(responder: RealResponder) -> float:

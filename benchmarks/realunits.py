@@ -16,10 +16,10 @@ from statistics import median
 
 from benchmarks.realoutage import measured, restored, write_plan
 from runbook.lab import Lab
-from tests.real import kubespray
-from tests.real.cluster import up
-from tests.real.lab import NAME, down
-from tests.real.responder import RealResponder
+from tests.cluster.real import kubespray
+from tests.cluster.real.cluster import up
+from tests.cluster.real.lab import NAME, down
+from tests.cluster.real.responder import RealResponder
 
 
 def restore(responder: RealResponder, name: str) -> dict[str, float]:

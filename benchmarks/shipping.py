@@ -32,8 +32,8 @@ import yaml
 from runbook.lab import Lab
 from runbook.lab.errors import MissingProgram
 from runbook.model.plan import StoreLocation
-from tests.stores import building
-from tests.stores.servers import BUCKET, running
+from tests.integration.stores import building
+from tests.integration.stores.servers import BUCKET, running
 
 GOAL = 0.6
 """Of the other way's throughput, at least."""
@@ -153,7 +153,7 @@ def over(stack: ExitStack, path: Path, room: Path, age: Path) -> Run:
     there = Path("/var/lib/snapshot.db")
     with path.open("rb") as file:
         subprocess.run(lab.argv("m1", ["sh", "-c", f"cat > {there}"]), stdin=file, check=True)
-    argv = [sys.executable, "-m", "tests.stores.servers", "s3", str(room / "server")]
+    argv = [sys.executable, "-m", "tests.integration.stores.servers", "s3", str(room / "server")]
     server = lab.popen_operator(argv, stdout=subprocess.PIPE)
     stack.callback(server.communicate)
     stack.callback(server.terminate)

@@ -24,7 +24,7 @@ GOALS = {"runbook --help": 0.06, "runbook validate plans/ha.yaml": 0.16}
 READERS = ("status", "runs", "report")
 MOST_TIMES_VALIDATE = 1.5
 """The goal for each of the readers, which ask no host."""
-STORED_RUN = ROOT / "tests/compat/stored/0.6.0/closed"
+STORED_RUN = ROOT / "tests/integration/compat/stored/0.6.0/closed"
 """A state directory with a restore that was rolled back and closed."""
 SHOWN = 5
 

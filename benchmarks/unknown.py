@@ -13,7 +13,7 @@ from collections import Counter
 from pathlib import Path
 
 from benchmarks.copies import kept
-from tests.scattered import reassurance, without_lab
+from tests.unit.scattered import reassurance, without_lab
 
 
 def main() -> int:

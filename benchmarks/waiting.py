@@ -20,7 +20,7 @@ from statistics import median
 from benchmarks import realoutage
 from benchmarks.steps import began_at
 from runbook.lab import Lab
-from tests.compat.releases import EIGHTH, SEVENTH
+from tests.integration.compat.releases import EIGHTH, SEVENTH
 from tests.lab.kit import LabResponder
 
 ONE_TIMEOUT = 15.0

@@ -26,7 +26,7 @@ case $target in
   test)
     parts="restore lint fast"
     echo "make test: lint, types and a real restore run beside the fast tests, and report after them"
-    part restore session -m demo tests/demo/test_story.py > "$dir/restore.log" 2>&1 &
+    part restore session -m demo tests/integration/demo/test_story.py > "$dir/restore.log" 2>&1 &
     part lint make --no-print-directory lint-code > "$dir/lint.log" 2>&1 &
     part fast session -n 2 --dist worksteal tests/unit
     wait
@@ -35,7 +35,7 @@ case $target in
   tutorial)
     parts=tutorial
     target="test"
-    part tutorial session -m demo tests/demo/test_tutorial.py
+    part tutorial session -m demo tests/integration/demo/test_tutorial.py
     ;;
   test-more)
     # Side by side these would starve each other, and hosts that answer late fail tests.

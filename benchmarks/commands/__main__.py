@@ -1,7 +1,7 @@
 """Run runbook's commands at a usual size and at ten times that size, and compare each with its floor or peer.
 
 Name rows or groups of rows. Without a name, the group `offline` runs. The group `lab` needs root, and
-`python -m tests.real build`. The group `real` needs a healthy real cluster (`make real-up`).
+`python -m tests.cluster.real build`. The group `real` needs a healthy real cluster (`make real-up`).
 
 Each row also runs at a tenth of the usual size, so that its growth can be judged without the time of its start-up.
 A ratio is runbook's time divided by the peer's. Goals are judged at the large size, and need an idle machine.

@@ -20,8 +20,8 @@ from benchmarks.commands.costs import Cost, Shell, measure_call
 from benchmarks.commands.rows import OURS, RELEASE, Bench, Goal, Row, Trial, Way
 from benchmarks.realoutage import prepared_desk
 from runbook.lab import Lab
-from tests.real.judge import eventually, servers_not_ready
-from tests.real.responder import RealResponder
+from tests.cluster.real.judge import eventually, servers_not_ready
+from tests.cluster.real.responder import RealResponder
 
 QUESTIONS = """set -e; pki=/etc/kubernetes/pki/etcd
 crictl ps -a

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, Literal, NamedTuple, TypeVar
 
 from benchmarks.commands.costs import Cost, Shell
-from tests.compat.releases import LAST
+from tests.integration.compat.releases import LAST
 
 T = TypeVar("T")
 Way = Callable[[], Cost]

@@ -14,7 +14,7 @@ from benchmarks.commands.rows import OURS, Bench, Goal, Row, Trial
 from benchmarks.commands.snapshots import write_cluster
 from benchmarks.commands.storing import write_plan
 from runbook.runs.signing import INTEGRITY_FIELDS, PUBLIC_KEY_FIELD
-from tests.compat.releases import LAST
+from tests.integration.compat.releases import LAST
 from tests.support.journal_chain import append_chained, make_key
 
 CHAIN_FIELDS = ("seq", PUBLIC_KEY_FIELD, *INTEGRITY_FIELDS)

@@ -22,9 +22,9 @@ from benchmarks.commands.costs import Cost, Shell, measure_call
 from benchmarks.commands.rows import OURS, Bench, Goal, Row, Trial
 from benchmarks.steps import measure_steps
 from runbook.lab import Lab
-from tests.faults.triage.kit import Responder
+from tests.cluster.real.lab import NAME
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.real_api import kubectl, real_api
-from tests.real.lab import NAME
 
 SETUP_LANES = 4
 FIELDS = "{.items[*].data}{.items[*].metadata.managedFields[*]['manager','operation','fieldsV1']}"

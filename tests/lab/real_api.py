@@ -13,9 +13,9 @@ import yaml
 
 from runbook.drill.level_cluster import ENCRYPTION_CONFIG_PATH, install
 from runbook.lab import Lab
+from tests.cluster.real.building import program
+from tests.cluster.real.releases import DEFAULT
 from tests.lab.conftest import eventually
-from tests.real.building import program
-from tests.real.releases import DEFAULT
 
 ADMIN = "--kubeconfig=/etc/kubernetes/admin.conf"
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"

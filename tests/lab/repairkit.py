@@ -14,8 +14,8 @@ from typing import Any
 import yaml
 
 from runbook.lab.fill import connect_etcd
-from tests.faults.triage.damage import NAMESPACE, do, takes_writes
-from tests.faults.triage.kit import Responder
+from tests.lab.faults.triage.damage import NAMESPACE, do, takes_writes
+from tests.lab.faults.triage.kit import Responder
 
 MANIFESTS = "/etc/kubernetes/manifests"
 LEFT = f"find /var/lib/etcd {MANIFESTS} /var/lib -maxdepth 1 -name '.lab-*' -o -name '*-runbook*' -o -name '.*.yaml*'"

@@ -15,7 +15,7 @@ import tempfile
 from pathlib import Path
 
 from runbook.lab import Lab, programs, toolchain
-from tests.stores import building
+from tests.integration.stores import building
 from tools import condaforge
 
 CHOICE, ALIKE = "RUNBOOK_TEST_HOSTS", "alike"

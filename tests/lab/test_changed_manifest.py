@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.faults.kit import Row, begins
+from tests.lab.faults.kit import Row, begins
 from tests.lab.kit import BUMP
 from tests.support.patience import scale_seconds
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.faults.kit import begins
+from tests.lab.faults.kit import begins
 from tests.lab.kit import BUMP, LabResponder
 
 pytestmark = pytest.mark.lab

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.faults.kit import begins
+from tests.lab.faults.kit import begins
 from tests.lab.kit import LabResponder, enlarged
 from tests.lab.repairkit import on
 from tests.support import cluster_data

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.faults.triage.damage import do
-from tests.faults.triage.kit import Responder
+from tests.lab.faults.triage.damage import do
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.repairkit import on
 
 pytestmark = pytest.mark.lab

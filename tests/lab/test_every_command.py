@@ -183,4 +183,6 @@ def test_every_command_is_typed_once_on_one_lab(tmp_path, monkeypatch):
         responder.at_lab("down")
     assert "properties" in json.loads(responder.says("schema", "restore"))
     assert "runbook" in responder.says("completion", "bash")
-    assert set(commands(cli)) - responder.typed == {("demo",)}, "the demo has hosts of its own, and tests/demo types it"
+    assert set(commands(cli)) - responder.typed == {("demo",)}, (
+        "the demo has hosts of its own, and tests/integration/demo types it"
+    )

@@ -16,9 +16,9 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.faults.triage.damage import do
-from tests.faults.triage.kit import Responder
 from tests.lab.conftest import NAME, eventually
+from tests.lab.faults.triage.damage import do
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.kit import BUMP, enlarged
 from tests.lab.repairkit import LEFT, on
 

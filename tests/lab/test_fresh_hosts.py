@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from runbook.backup import metrics
-from tests.faults.kit import begins
+from tests.lab.faults.kit import begins
 from tests.lab.repairkit import LEFT, MANIFESTS
 from tests.support.admission_webhooks import FAILURE, SUSPEND, webhook
 from tests.support.kubeadm_host import pod

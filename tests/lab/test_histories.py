@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.faults.triage.damage import do, takes_writes
-from tests.faults.triage.kit import Responder
+from tests.lab.faults.triage.damage import do, takes_writes
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import furnished, plan, restore_alone, writing
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.faults.triage.kit import Responder
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.kit import LabResponder
 from tests.lab.repairkit import MANIFESTS, on, plan
 

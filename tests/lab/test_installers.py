@@ -11,8 +11,8 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.faults.kit import begins
 from tests.lab.conftest import NAME, eventually
+from tests.lab.faults.kit import begins
 from tests.lab.repairkit import on
 from tests.support.lab_operator import Operator
 

@@ -13,9 +13,9 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.faults.kit import begins
-from tests.faults.triage.damage import NAMESPACE, expire, takes_writes
 from tests.lab.conftest import NAME, eventually
+from tests.lab.faults.kit import begins
+from tests.lab.faults.triage.damage import NAMESPACE, expire, takes_writes
 from tests.lab.kit import BUMP, enlarged
 from tests.lab.moments import RESUMED, ROLLED_BACK, Moments
 from tests.lab.repairkit import on, writing

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.faults.kit import begins
+from tests.lab.faults.kit import begins
 from tests.lab.kit import LabResponder
 from tests.lab.repairkit import members, on
 from tests.support.remedies import type_remedy

@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.integration.tutorial import scenes
+from tests.integration.tutorial.reader import OUTDATED, Reader
+from tests.integration.tutorial.shell import COLUMNS, LINES
 from tests.support import webhook_server
 from tests.support.manual_labs import LABS
 from tests.support.stand_in_systemd import put_stand_ins
-from tests.tutorial import scenes
-from tests.tutorial.reader import OUTDATED, Reader
-from tests.tutorial.shell import COLUMNS, LINES
 from tools.docs import FOLDER
 
 pytestmark = pytest.mark.lab

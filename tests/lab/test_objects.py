@@ -21,10 +21,10 @@ from runbook.cluster import add_ons
 from runbook.drill import level_api, programs
 from runbook.etcd_files.objects.decoding import Json, decode, load_table
 from runbook.lab.guest.jsonhttp import Client
+from tests.cluster.real.building import program
+from tests.cluster.real.releases import DEFAULT
 from tests.lab.conftest import eventually
 from tests.lab.kit import LabResponder
-from tests.real.building import program
-from tests.real.releases import DEFAULT
 from tests.support.members import Member, cluster
 from tests.support.objects import leaves, run_command, run_for_json
 from tools import kubernetes_types
@@ -193,7 +193,9 @@ WITH_A_VOLUME = f"""---
 """
 
 
-@pytest.mark.skipif(not CONTROLLERS.exists(), reason="needs kube-controller-manager: python -m tests.real build")
+@pytest.mark.skipif(
+    not CONTROLLERS.exists(), reason="needs kube-controller-manager: python -m tests.cluster.real build"
+)
 def test_a_deleted_namespace_with_real_controllers(api: Api) -> None:
     controllers = "namespace,serviceaccount,root-ca-cert-publisher,endpoint,endpointslice,persistentvolume-binder"
     flags = ("--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false", "--root-ca-file=ca.crt")

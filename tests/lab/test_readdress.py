@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.faults.kit import begins
-from tests.faults.triage.kit import Responder
 from tests.lab.addresses import move
+from tests.lab.faults.kit import begins
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.repairkit import LEFT, furnished, members, on, plan, writing
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]

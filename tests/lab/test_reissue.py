@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.faults.triage.kit import Responder
 from tests.lab.conftest import eventually
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.repairkit import finish, furnished, on, plan
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.faults.triage.kit import Responder
 from tests.lab.conftest import eventually
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.repairkit import MANIFESTS, finish, furnished, on, plan
 from tests.support.expiry import EXPIRE
 

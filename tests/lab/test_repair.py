@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.faults.triage.damage import do, takes_writes
-from tests.faults.triage.kit import Responder
 from tests.lab.conftest import eventually
+from tests.lab.faults.triage.damage import do, takes_writes
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import MANIFESTS, finish, furnished, members, on, plan, writing
 

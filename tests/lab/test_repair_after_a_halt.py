@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.faults.triage.damage import do, raise_alarm, takes_writes
-from tests.faults.triage.kit import Responder
 from tests.lab.conftest import eventually
+from tests.lab.faults.triage.damage import do, raise_alarm, takes_writes
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.repairkit import MANIFESTS, members, on, plan
 
 pytestmark = pytest.mark.lab

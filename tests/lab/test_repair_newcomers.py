@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.faults.triage.damage import do
-from tests.faults.triage.kit import Responder
 from tests.lab.conftest import eventually
+from tests.lab.faults.triage.damage import do
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import MANIFESTS, finish, furnished, members, on
 from tests.support.kubeadm_host import pod

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from runbook.lab.layout import NETWORK_IPV6
-from tests.faults.triage.damage import do, takes_writes
-from tests.faults.triage.kit import Responder
 from tests.lab.addresses import move
+from tests.lab.faults.triage.damage import do, takes_writes
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.moments import RESUMED, ROLLED_BACK, SEEDED, Moment, Moments
 from tests.lab.repairkit import LEFT, furnished, members, on, plan, restore_alone, writing
 from tests.support.repair_kills import killed_at_a_new_moment

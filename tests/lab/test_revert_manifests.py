@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.faults.triage.damage import do
-from tests.faults.triage.kit import Responder
+from tests.lab.faults.triage.damage import do
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.repairkit import LEFT, MANIFESTS, furnished, on, plan
 from tests.support.lab_backups import BackupResponder
 

@@ -12,17 +12,17 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.faults.triage.kit import Responder
+from tests.cluster.real.api import unique
 from tests.lab.conftest import NAME
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.real_api import BUILT, kubectl, real_api
 from tests.lab.repairkit import on
-from tests.real.api import unique
 from tests.support.bad_sync import GOOD_PASSWORD, Team
 from tests.support.ledger import Ledger
 
 pytestmark = [
     *(pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)),
-    pytest.mark.skipif(not BUILT, reason="needs Kubernetes: python -m tests.real build"),
+    pytest.mark.skipif(not BUILT, reason="needs Kubernetes: python -m tests.cluster.real build"),
 ]
 EDITED = "object-10"
 

@@ -11,8 +11,8 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
-from tests.faults.kit import begins
 from tests.lab.conftest import eventually
+from tests.lab.faults.kit import begins
 from tests.lab.kit import BUMP
 from tests.support.lab_backups import BackupResponder
 from tests.support.lab_follower import await_shipped, running_follower

@@ -1,4 +1,4 @@
-"""Scenes of ``tests/scattered`` on a host, followed to the end. etcd says what has come back."""
+"""Scenes of ``tests/unit/scattered`` on a host, followed to the end. etcd says what has come back."""
 
 import base64
 import json
@@ -15,11 +15,11 @@ from runbook.lab import Lab
 from runbook.triage.depth import SMALL_DISKS_BYTES
 from tests.lab.conftest import NAME
 from tests.lab.kit import LabResponder
-from tests.scattered import pool as pools
-from tests.scattered.generator import NAMED, scatter
-from tests.scattered.judge import Judgement, meant, named_in
 from tests.support import seeds
 from tests.support.large_cluster import run_on_host, triage_words
+from tests.unit.scattered import pool as pools
+from tests.unit.scattered.generator import NAMED, scatter
+from tests.unit.scattered.judge import Judgement, meant, named_in
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)]
 DESTROY = (

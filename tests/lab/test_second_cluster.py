@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.preflight.unlisted_members import KEEP_APART
-from tests.faults.triage.damage import _change_members, do
-from tests.faults.triage.kit import Responder
+from tests.lab.faults.triage.damage import _change_members, do
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import members, on
 

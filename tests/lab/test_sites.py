@@ -6,9 +6,9 @@ import pytest
 import yaml
 
 from runbook.cluster.cluster_api import ClusterApiCluster
-from tests.faults.kit import begins
 from tests.lab import systems
 from tests.lab.console import sh
+from tests.lab.faults.kit import begins
 from tests.lab.kit import LabResponder
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]

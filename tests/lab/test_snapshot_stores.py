@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.stores.conftest import BUCKETS
+from tests.integration.stores.conftest import BUCKETS
 from tests.support.lab_stores import Shipper, store_settings
 
 pytestmark = pytest.mark.lab

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.faults.triage.kit import Responder
 from tests.lab.conftest import NAME
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.moments import RESUMED, ROLLED_BACK, Moments
 from tests.lab.real_api import kubectl
 from tests.lab.repairkit import on, plan

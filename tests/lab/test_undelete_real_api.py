@@ -13,17 +13,17 @@ import pytest
 
 from runbook.drill.level_cluster import ENCRYPTION_CONFIG_PATH
 from runbook.lab import Lab
-from tests.faults.triage.kit import Responder
+from tests.cluster.real.api import pod_spec, unique
 from tests.lab.conftest import NAME, eventually
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.real_api import BUILT, kubectl, real_api
 from tests.lab.repairkit import on
-from tests.real.api import pod_spec, unique
 from tests.support.lab_backups import BackupResponder
 from tests.support.ledger import PASSWORD, Ledger
 
 pytestmark = [
     *(pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)),
-    pytest.mark.skipif(not BUILT, reason="needs Kubernetes: python -m tests.real build"),
+    pytest.mark.skipif(not BUILT, reason="needs Kubernetes: python -m tests.cluster.real build"),
 ]
 
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
-from tests.real.api import deployment, namespace
+from tests.cluster.real.api import deployment, namespace
 
 GOOD_PASSWORD = "the-good-password"
 ASSIGNED = ("uid", "resourceVersion", "creationTimestamp", "generation")

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from runbook.base import terminal
-from tests.fake.takeover import reachable_by_address
+from tests.support.fake.takeover import reachable_by_address
 from tests.support.own_steps_team import Team
 
 FILE = "prod/plan.yaml"

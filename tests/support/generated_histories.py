@@ -20,7 +20,7 @@ from runbook.model.step import Result, Target
 from runbook.operate.consent.discarded_writes import count_discarded
 from runbook.procedures.kept_data import set_aside_data_dir
 from runbook.runs.run_history import RunHistory
-from tests.fake.sessions import PROCEDURE
+from tests.support.fake.sessions import PROCEDURE
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, fixed_answer
 from tests.support.healthy_findings import findings_of_check
 from tests.support.members import Member, b64, recover

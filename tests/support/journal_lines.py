@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from runbook.runs.journal import Line
-from tests.fake.sessions import RUN
+from tests.support.fake.sessions import RUN
 
 HEADER: dict[str, Any] = {"run": RUN, "plan": "fake", "nodes": ["m1", "m2", "m3"], "plan_file": "/srv/my plan.yaml"}
 

@@ -1,6 +1,6 @@
 """Kill a release during an operation, and check that the cluster is whole afterwards."""
 
-from tests.faults.triage.damage import takes_writes
+from tests.lab.faults.triage.damage import takes_writes
 from tests.lab.repairkit import members
 
 FILES = "find /etc/kubernetes /etc/systemd/system -type f -exec cksum {} + | sort"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from runbook.runs.journal import Line
-from tests.faults.triage.damage import takes_writes
-from tests.faults.triage.kit import Responder
+from tests.lab.faults.triage.damage import takes_writes
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.moments import Moment, Moments
 from tests.lab.repairkit import SSH_CLIENT, on
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from tests.faults.triage.kit import Responder
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.real_api import kubectl
 
 SHOP = """

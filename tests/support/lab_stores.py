@@ -12,7 +12,7 @@ from typing import Any
 
 import yaml
 
-from tests.stores.servers import KINDS
+from tests.integration.stores.servers import KINDS
 from tests.support.lab_backups import BackupResponder
 
 NODE_DIRECTORY = "/var/lib/backups"
@@ -50,7 +50,7 @@ def store_settings(kind: str, responder: Shipper) -> Iterator[dict[str, str]]:
 def bucket_store(kind: str, responder: Shipper) -> Iterator[dict[str, str]]:
     """One in a bucket of a real server."""
     KINDS[kind](responder.home)  # installs its program, which the lab's network cannot download
-    argv = [sys.executable, "-m", "tests.stores.servers", kind, str(responder.home / "server")]
+    argv = [sys.executable, "-m", "tests.integration.stores.servers", kind, str(responder.home / "server")]
     server = responder.lab.popen_operator(argv, stdout=subprocess.PIPE)
     try:
         assert server.stdout

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import yaml
 
-from tests.real.api import pod_spec
+from tests.cluster.real.api import pod_spec
 
 PASSWORD = "correct-horse-battery"
 KINDS = "secrets,configmaps,serviceaccounts,limitranges,resourcequotas,roles,services,pvc,deployments,statefulsets"

@@ -23,8 +23,8 @@ from runbook.model.step import RunInputs
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line, scan
 from runbook.view.report import document, html
-from tests.fake.hosts import FakeHosts, FaultInjector
-from tests.fake.sessions import RUN, SHA256, Simulation, plan
+from tests.support.fake.hosts import FakeHosts, FaultInjector
+from tests.support.fake.sessions import RUN, SHA256, Simulation, plan
 from tests.support.journal_chain import append_chained, make_key
 from tests.support.patching import everywhere
 

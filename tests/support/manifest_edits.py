@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import hashlib
 
-from tests.fake.sessions import RUN
-from tests.fake.world import FakeHost
+from tests.support.fake.sessions import RUN
+from tests.support.fake.world import FakeHost
 
 MANIFESTS, SAVED = "/etc/kubernetes/manifests", f"/var/lib/etcd-runbook/{RUN}/manifests"
 POD = """\

@@ -26,7 +26,7 @@ import pytest
 
 from runbook.model.plan import StoreLocation
 from runbook.stores import objects
-from tests.stores.servers import isolate, no_metadata
+from tests.integration.stores.servers import isolate, no_metadata
 from tests.support.waits import set_waits
 
 ACCOUNT = "account"

@@ -11,11 +11,11 @@ from runbook.hosts.local_command import run_locally
 from runbook.model.step import Command, Result
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.operate.operation import EtcdOperation
-from tests.fake.hosts import FakeHosts
-from tests.fake.own_steps import Ledger
-from tests.fake.responder import PLAN, FakeResponder
-from tests.fake.takeover import reachable_by_address
-from tests.fake.world import World
+from tests.support.fake.hosts import FakeHosts
+from tests.support.fake.own_steps import Ledger
+from tests.support.fake.responder import PLAN, FakeResponder
+from tests.support.fake.takeover import reachable_by_address
+from tests.support.fake.world import World
 
 POINTS = ("before-outage", "before-controllers", "after-verify")
 SNAPSHOT = "the plan's snapshot"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from runbook.runs.journal import Line
-from tests.faults.triage.kit import Responder
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.moments import Moment, Moments
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from functools import cache
 
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import Simulation, plan
-from tests.fake.world import FakeHost
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import Simulation, plan
+from tests.support.fake.world import FakeHost
 
 
 class Marks(FaultInjector):

@@ -29,7 +29,7 @@ from runbook.view.progress import activity
 from runbook.view.progress import live as live_view
 from runbook.view.progress.listener import RunStart
 from runbook.view.progress.live import LiveView
-from tests.fake.sessions import PROCEDURE, RUN, Simulation, plan
+from tests.support.fake.sessions import PROCEDURE, RUN, Simulation, plan
 
 SCREENS = Path(__file__).parents[1] / "unit/view/screens"
 SIZES = ((60, 20), (80, 24), (100, 14), (120, 40))

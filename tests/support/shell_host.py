@@ -11,7 +11,7 @@ from pathlib import Path
 from runbook.members.recovery.disks import HostDisk
 from runbook.model.step import Result, RunInputs, Target
 from runbook.stores.copying.host_files import SEND_SCRIPT, HostFiles
-from tests.fake.sessions import plan
+from tests.support.fake.sessions import plan
 
 ALWAYS = ("sh", "awk", "base64", "cat", "cmp", "cut", "dd", "grep", "head", "od", "sha256sum")
 ALWAYS += ("stat", "tail", "tr", "wc")

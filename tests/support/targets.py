@@ -22,7 +22,7 @@ Named = Mapping[str, tuple[str, ...]]
 
 LABS: Named = {
     "lab/test_restore": ("a_whole_run_and_its_finish", "killed_while_rolling_back"),
-    "compat/test_one_killed_run": ("a_killed_run_of_the_last_release",),
+    "integration/compat/test_one_killed_run": ("a_killed_run_of_the_last_release",),
     "lab/test_recovery": ("a_deleted_namespace_comes_back",),
     "lab/test_hosts_act": ("a_lost_connection", "a_host_that_crashes", "a_new_engine", "secrets_reach", "actions_run"),
     "lab/test_hosts_connect": ("an_unknown_host", "a_changed_key", "sudo_", "a_refused_login", "through_a_jump"),
@@ -34,9 +34,9 @@ The files start in this order: a long story that started last would leave a core
 """
 
 COSTLY: Named = {
-    "compat/test_builds": (ALL,),
-    "damage/test_sweep": (ALL,),
-    "demo/test_mac": (ALL,),
+    "integration/compat/test_builds": (ALL,),
+    "integration/damage/test_sweep": (ALL,),
+    "integration/demo/test_mac": (ALL,),
     "unit/engine/test_api_hosts": ("a_sample_of",),
     "unit/engine/test_sweep": (
         "a_host_stays_silent",
@@ -51,8 +51,8 @@ COSTLY: Named = {
 
 SAMPLED: Named = {
     "lab/test_schedule_alerts": (ALL,),
-    "stores/test_trouble": (ALL,),
-    "stores/test_vanishing": ("who_", "the_server_vanishes"),
+    "integration/stores/test_trouble": (ALL,),
+    "integration/stores/test_vanishing": ("who_", "the_server_vanishes"),
     "unit/backup/test_suspect_snapshots": ("what_is_suspect",),
     "unit/checks/test_snapshot_on_node": ("a_snapshot_on_a",),
     "unit/engine/test_absent_nodes": ("half_way_and_", "the_engine_dies_while"),
@@ -75,7 +75,7 @@ SAMPLED: Named = {
 """Slow tests with many cases. The gate draws some of each file."""
 
 ON_EVERY_SERIES: Named = {
-    "faults/triage/test_clusters": ("the_answer_is_right_and_its_commands_work[first-node-back-empty",),
+    "lab/faults/triage/test_clusters": ("the_answer_is_right_and_its_commands_work[first-node-back-empty",),
     "lab/test_external_etcd": ("triage_restores_from",),
     "lab/test_fresh_hosts": ("empty_hosts_are_built",),
     "lab/test_layouts": ("a_followed_backup_has_every_write[etcd-unit",),

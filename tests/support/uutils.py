@@ -12,7 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.stores import building
+from tests.integration.stores import building
 
 REPLACE = """set -e
 for own in "$0"/*; do

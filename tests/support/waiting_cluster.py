@@ -22,9 +22,9 @@ from runbook.operate.operation import EtcdOperation
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.runs.run_history import RunHistory
-from tests.fake.machine import FakeHost
-from tests.fake.responder import FakeResponder
 from tests.support import healthy_cluster as healthy
+from tests.support.fake.machine import FakeHost
+from tests.support.fake.responder import FakeResponder
 from tests.support.patching import everywhere
 
 TARGETS = [Target(healthy.PLAN, healthy.RUN_INPUTS, node) for node in healthy.NODES]

@@ -42,9 +42,9 @@ LIFE = """
 from runbook.procedures.replay import replay
 from runbook.view import status
 from runbook.view.report.attempts import read_activity
-from tests.fake import sweep
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import RUN_INPUTS, RUN, Simulation, plan
+from tests.support.fake import sweep
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import RUN_INPUTS, RUN, Simulation, plan
 
 sweep.no_checks()
 simulation = Simulation(plan())
@@ -86,8 +86,8 @@ def hello():
 TYPED = """
 import json, pathlib, pytest
 from tools import docs
-from tests.fake.responder import FakeResponder
-from tests.fake.hosts import EngineKilled, FaultInjector
+from tests.support.fake.responder import FakeResponder
+from tests.support.fake.hosts import EngineKilled, FaultInjector
 
 responder = FakeResponder(pathlib.Path.cwd(), pytest.MonkeyPatch())
 notes = lambda: sum(path.endswith("/note") for host in responder.world.hosts.values() for path in host.nodes)

@@ -17,8 +17,8 @@ import pytest
 
 from runbook.cli.main import cli
 from runbook.planfile import load as planfile
+from tests.integration.tutorial import page, scenes
 from tests.support.manual_labs import LABS
-from tests.tutorial import page, scenes
 from tools import docs
 
 ROOT = Path(__file__).parents[2]

@@ -22,10 +22,10 @@ from runbook.sources import selection
 from runbook.stores import catalogue
 from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import Sidecar, new_name
-from tests.compat.files import Laptop, host_copy
-from tests.compat.releases import SECOND
-from tests.fake.hosts import FakeHosts
-from tests.fake.responder import FakeResponder
+from tests.integration.compat.files import Laptop, host_copy
+from tests.integration.compat.releases import SECOND
+from tests.support.fake.hosts import FakeHosts
+from tests.support.fake.responder import FakeResponder
 from tests.support.script_host import Host, end
 
 TAKEN = Sidecar.from_json(next(SECOND.stored.glob("store/*.age.json")).read_text()).taken_at

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from tests.meddler.cases import LAYOUTS, ROUND, Interference, InvocationMode, Operation, Opportunity, case_of
-from tests.meddler.judge import judge
-from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA, ClientView, Command, Observation, Record, Served, Write
+from tests.lab.meddler.cases import LAYOUTS, ROUND, Interference, InvocationMode, Operation, Opportunity, case_of
+from tests.lab.meddler.judge import judge
+from tests.lab.meddler.record import OLD_ERA, SNAPSHOT_ERA, ClientView, Command, Observation, Record, Served, Write
 
 CASE = case_of(2)
 WRITE = Write("written", 40, is_accepted=False)

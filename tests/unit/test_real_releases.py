@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from runbook.lab.errors import MissingProgram
-from tests.real import releases
+from tests.cluster.real import releases
 from tools import condaforge
 
 RELEASE = releases.RELEASES[releases.DEFAULT]

@@ -1,11 +1,11 @@
 """Which scenarios `make real S=…` runs."""
 
-from tests.real import __main__ as real
+from tests.cluster.real import __main__ as real
 
 
 def test_a_name_does_not_choose_the_longer_names_that_begin_with_it():
     chosen = real.selection(["killed", "outage[swap-on]", "killed"])
-    assert [test.rpartition("/tests/real/")[2] for test in chosen] == [
+    assert [test.rpartition("/tests/cluster/real/")[2] for test in chosen] == [
         "scenarios.py::test_killed",
         "outages/scenarios.py::test_outage[swap-on]",
     ]

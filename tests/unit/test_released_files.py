@@ -1,8 +1,10 @@
-"""Today's program can read everything that earlier releases wrote. Their real files are in tests/compat/stored.
+"""Today's program can read everything that earlier releases wrote.
+
+Their real files are in tests/integration/compat/stored.
 
 `release.stored` is one release's directory. FIRST is 0.1.0, SECOND is 0.2.0, and so on. Only FIRST did not sign its
 journals. A list such as WITH_REPAIRS has the releases with that feature. Each stored run is named after its scenario,
-such as "killed"; tests/compat/record.py has the scenarios.
+such as "killed"; tests/integration/compat/record.py has the scenarios.
 
 The fixture `laptop` is a user's machine with today's program:
 
@@ -48,9 +50,9 @@ from runbook.undelete import parcel
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.view import status
 from runbook.view.report import document as report
-from tests.compat import options, shapes
-from tests.compat.files import Laptop, cut, host_copy
-from tests.compat.releases import (
+from tests.integration.compat import options, shapes
+from tests.integration.compat.files import Laptop, cut, host_copy
+from tests.integration.compat.releases import (
     ANNOUNCED_OPTION_BREAKS,
     FIRST,
     FOURTH,
@@ -66,7 +68,7 @@ from tests.compat.releases import (
     WITH_SPARE_KEYS,
     run,
 )
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 from tests.support.store import FilledStore
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
@@ -500,7 +502,10 @@ def test_the_stored_files_are_small_and_contain_no_local_path_or_pem_key(release
 
 
 def test_a_complete_run_with_a_journal_of_the_first_release_is_finished(tmp_path, monkeypatch):
-    """The run is on the fake hosts, so its journal is rewritten here. tests/compat does this with the real 0.1.0."""
+    """The run is on the fake hosts, so its journal is rewritten here.
+
+    tests/integration/compat does this with the real 0.1.0.
+    """
     responder = FakeResponder(tmp_path, monkeypatch)
     # Strip the signatures from a new run's journal, and rebuild its chain of hashes.
     run, raw, prev = responder.restore(), b"", journal.FIRST_PREV

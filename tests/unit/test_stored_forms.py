@@ -9,7 +9,7 @@ from runbook.base.plain_data import Form, from_plain, to_plain
 from runbook.model import repairs
 from runbook.survey import saved_keys
 from runbook.survey.facts import Facts
-from tests.compat.releases import WITH_FACTS
+from tests.integration.compat.releases import WITH_FACTS
 
 
 def to_do(kind, forms, new_keys, seen):

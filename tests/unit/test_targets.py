@@ -32,7 +32,9 @@ def test_excused(): pytest.skip("something traces already")
 
 def test_pytest_finds_every_file_with_tests():
     with_tests = [path for path in HOME.rglob("*.py") if re.search("^def test_", path.read_text(), re.MULTILINE)]
-    assert [p for p in with_tests if not p.name.startswith("test_") and not p.is_relative_to(HOME / "real")] == []
+    assert [
+        p for p in with_tests if not p.name.startswith("test_") and not p.is_relative_to(HOME / "cluster/real")
+    ] == []
 
 
 def test_a_table_also_names_the_tests_of_a_class():

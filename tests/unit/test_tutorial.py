@@ -1,4 +1,4 @@
-"""How the tutorial is read, compared and recorded. tests/demo/test_tutorial.py types it."""
+"""How the tutorial is read, compared and recorded. tests/integration/demo/test_tutorial.py types it."""
 
 import re
 import subprocess
@@ -8,8 +8,8 @@ import pytest
 
 from runbook.demo.hosts import SERVICE_PORTS, SSH_PORT, PlainHost
 from runbook.demo.story import plan_text
-from tests.tutorial import page, picture, wording
-from tests.tutorial.shell import COLUMNS, LINES
+from tests.integration.tutorial import page, picture, wording
+from tests.integration.tutorial.shell import COLUMNS, LINES
 from tools.docs import FOLDER
 
 PAGE = """\

@@ -12,8 +12,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.real.__main__ import SCENARIOS
-from tests.real.building import NEWEST
+from tests.cluster.real.__main__ import SCENARIOS
+from tests.cluster.real.building import NEWEST
 from tests.support import targets
 from tools.long.plugin import LISTING
 

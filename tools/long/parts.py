@@ -6,7 +6,7 @@ import itertools
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from tests.compat.releases import LAST
+from tests.integration.compat.releases import LAST
 from tests.support import seeds, targets
 from tools.long.cases import NEWEST, OTHER_SERIES, Case
 
@@ -44,7 +44,7 @@ DRAWS: dict[str, tuple[Draw | Some, ...]] = {
         *(Draw(file, starts, most=2) for file, starts in targets.COSTLY.items()),
         *(Draw(file, starts, most=4) for file, starts in targets.SAMPLED.items()),
         Draw("unit/members/recovery/test_replay", ("*3.7",), most=3),
-        Draw("stores/test_contract", most=12),
+        Draw("integration/stores/test_contract", most=12),
     ),
     "proof": (Draw(PLACES, ("the_sweep_notices",), most=6), Draw(PLACES, ("a_fault_that",))),
     "sweep": (
@@ -101,45 +101,45 @@ DRAWS: dict[str, tuple[Draw | Some, ...]] = {
         Draw("lab/test_undelete", SEEDED, most=1, mixed=True),
     ),
     "faults": (
-        Draw("broken/test_accidents", most=1),
-        Draw("broken/test_damaged_logs", most=1),
-        Draw("broken/test_lost_disks", most=1),
-        Draw("meddler/test_lab", most=4),
-        Draw("faults/triage/test_clusters", most=1),
-        Draw("faults/test_power", most=1),
-        Draw("faults/test_power_cuts", ("*ext4-all", "*xfs-data"), most=12),
-        Draw("faults/test_power_cuts", ("the_guard",)),
+        Draw("lab/broken/test_accidents", most=1),
+        Draw("lab/broken/test_damaged_logs", most=1),
+        Draw("lab/broken/test_lost_disks", most=1),
+        Draw("lab/meddler/test_lab", most=4),
+        Draw("lab/faults/triage/test_clusters", most=1),
+        Draw("lab/faults/test_power", most=1),
+        Draw("lab/faults/test_power_cuts", ("*ext4-all", "*xfs-data"), most=12),
+        Draw("lab/faults/test_power_cuts", ("the_guard",)),
     ),
     "compat": (
-        Draw("compat/test_interface", (f"*{LAST}",)),
-        Draw("compat/test_killed_runs", most=2),
-        Draw("compat/test_paused_runs", most=1),
-        Draw("compat/test_killed_operations", most=1),
-        Draw("compat/test_killed_repairs", most=1),
+        Draw("integration/compat/test_interface", (f"*{LAST}",)),
+        Draw("integration/compat/test_killed_runs", most=2),
+        Draw("integration/compat/test_paused_runs", most=1),
+        Draw("integration/compat/test_killed_operations", most=1),
+        Draw("integration/compat/test_killed_repairs", most=1),
     ),
     # In this order they need the fewest boots: the first wants a cluster that was never restored.
     "real": (
-        Draw("real/recoveries", ("survivor",)),
-        Draw("real/recoveries", ("round_trip",)),
+        Draw("cluster/real/recoveries", ("survivor",)),
+        Draw("cluster/real/recoveries", ("round_trip",)),
         Some(
             1,
             (
-                Draw("real/undelete", ("a_namespace_is_undeleted",)),
-                Draw("real/undelete_seeds", most=1),
-                Draw("real/revert"),
-                Draw("real/outages/scenarios", OUTAGES, most=1),
+                Draw("cluster/real/undelete", ("a_namespace_is_undeleted",)),
+                Draw("cluster/real/undelete_seeds", most=1),
+                Draw("cluster/real/revert"),
+                Draw("cluster/real/outages/scenarios", OUTAGES, most=1),
             ),
         ),
         Some(
             1,
             (
-                Draw("real/repairs", ("expired",)),
-                Draw("real/fresh_hosts", ("fresh_hosts",)),
-                Draw("real/units", ("kubespray",)),
+                Draw("cluster/real/repairs", ("expired",)),
+                Draw("cluster/real/fresh_hosts", ("fresh_hosts",)),
+                Draw("cluster/real/units", ("kubespray",)),
             ),
         ),
-        Draw("real/gitops", ("gitops_is_held",)),
-        Draw("real/before_the_outage"),
+        Draw("cluster/real/gitops", ("gitops_is_held",)),
+        Draw("cluster/real/before_the_outage"),
     ),
 }
 NAMES = (*TARGETS, *DRAWS)

@@ -16,7 +16,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from runbook.lab import Lab
-from tests.real.lab import NAME
+from tests.cluster.real.lab import NAME
 from tools.long.cases import LABS_AT_ONCE, PYTEST, Case
 from tools.long.plugin import JOB, Job
 
@@ -79,7 +79,7 @@ class Sitting:
             env |= {"RUNBOOK_SEED": str(self.seed), "RUNBOOK_LAB_ETCD": like.etcd, "RUNBOOK_TEST_SSH": like.ssh}
             argv = [*PYTEST, "-v", "--basetemp", f"{room}/t", like.file]
             if like.kubernetes:
-                argv = [sys.executable, "-m", "tests.real", "run", "--kubernetes", like.kubernetes]
+                argv = [sys.executable, "-m", "tests.cluster.real", "run", "--kubernetes", like.kubernetes]
                 argv += [case.name for case in piece]
             subprocess.run(argv, cwd=self.root, env=env, stdin=subprocess.DEVNULL, stdout=out, stderr=out, check=False)
             if self.interrupted:

@@ -1,4 +1,4 @@
-"""The faults of a game day. Each is of a kind that tests/faults covers, and each can be repaired from the desk."""
+"""The faults of a game day. Each is of a kind that tests/lab/faults covers, and each can be repaired from the desk."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`python -m tests.real up|down|run [SCENARIO…]|build`; `make real` and `make real S=plain` are `run`."""
+"""`python -m tests.cluster.real up|down|run [SCENARIO…]|build`; `make real` and `make real S=plain` are `run`."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError, MissingProgram
-from tests.real.building import NEWEST, apiserver, ensure, passed_file, versions
-from tests.real.cluster import up
-from tests.real.lab import NAME, check_machine, down
-from tests.real.releases import DEFAULT
+from tests.cluster.real.building import NEWEST, apiserver, ensure, passed_file, versions
+from tests.cluster.real.cluster import up
+from tests.cluster.real.lab import NAME, check_machine, down
+from tests.cluster.real.releases import DEFAULT
 from tests.support.targets import REAL
 
 FILES = (
@@ -40,7 +40,7 @@ SCENARIOS = [str(Path(__file__).parent / name) for name in FILES]
 
 def main(argv: list[str]) -> int:
     """Do it; exit 1 with one sentence where something is missing."""
-    parser = argparse.ArgumentParser(prog="python -m tests.real", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.cluster.real", description=__doc__)
     verbs = parser.add_subparsers(dest="verb", required=True)
     for verb, what in (
         ("build", "build what the cluster is made of"),
@@ -100,7 +100,7 @@ def _pytest_id(scenario: str) -> str:
     for file in SCENARIOS:
         if f"\ndef test_{scenario.partition('[')[0]}(" in Path(file).read_text():
             return f"{file}::test_{scenario}"
-    raise MissingProgram(f"there is no scenario {scenario}; each is a test in tests/real, named without test_")
+    raise MissingProgram(f"there is no scenario {scenario}; each is a test in tests/cluster/real, named without test_")
 
 
 def run(scenarios: list[str], kubernetes: str, etcd: str, junit: str | None) -> int:

@@ -15,14 +15,14 @@ import yaml
 
 from runbook.lab import Lab
 from runbook.lab.layout import Host
+from tests.cluster.real import cluster, customs, encryption, members
+from tests.cluster.real.disks import pod_subnet
+from tests.cluster.real.judge import eventually, servers_not_ready
+from tests.cluster.real.lab import NAME, Part, down
+from tests.cluster.real.repairs import assert_whole, loop, put_old_data_back
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
 from tests.lab.addresses import move
-from tests.real import cluster, customs, encryption, members
-from tests.real.disks import pod_subnet
-from tests.real.judge import eventually, servers_not_ready
-from tests.real.lab import NAME, Part, down
-from tests.real.repairs import assert_whole, loop, put_old_data_back
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
 SETTINGS = "ClusterConfiguration"

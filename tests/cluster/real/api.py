@@ -11,7 +11,7 @@ from typing import Any
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.layout import Host
-from tests.real.building import PAUSE_IMAGE, program
+from tests.cluster.real.building import PAUSE_IMAGE, program
 
 Json = dict[str, Any]
 TRIES = 5

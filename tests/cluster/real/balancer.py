@@ -1,7 +1,8 @@
 """The load balancer in front of the API servers: passes each connection to the first of them that takes it.
 
-Run in the operator's network as `python -m tests.real.balancer PORT ADDRESS…`. Several hosts connect at once, and one
-that is off answers nothing, not even a refusal: so each try is short, and a server that did not answer waits its turn.
+Run in the operator's network as `python -m tests.cluster.real.balancer PORT ADDRESS…`. Several hosts connect at once,
+and one that is off answers nothing, not even a refusal: so each try is short, and a server that did not answer waits
+its turn.
 """
 
 from __future__ import annotations

@@ -7,10 +7,10 @@ import json
 import pytest
 import yaml
 
-from tests.real.kubespray import sh
-from tests.real.members import KILL_WITH_API
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
+from tests.cluster.real.kubespray import sh
+from tests.cluster.real.members import KILL_WITH_API
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
 
 pytestmark = [pytest.mark.real, pytest.mark.nodes(1, workers=1)]
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"

@@ -1,4 +1,4 @@
-"""What the real cluster is made of, built or unpacked once into the project's cache: `python -m tests.real build`.
+"""What the real cluster is made of, built or unpacked once into the cache: `python -m tests.cluster.real build`.
 
 The newest Kubernetes and its containerd are built from their Go modules (`gobuild.py`), and so is crictl. Older
 versions come from conda-forge (`releases.py`), and run on Debian's containerd. runc, the CNI plugins and systemd are
@@ -17,8 +17,8 @@ from runbook.drill.programs import cached_apiserver
 from runbook.lab import etcdbuild, toolchain
 from runbook.lab.errors import MissingProgram
 from runbook.lab.programs import cache_dir, locked
-from tests.real import gobuild, releases
-from tests.real.images import PLACE, write_image
+from tests.cluster.real import gobuild, releases
+from tests.cluster.real.images import PLACE, write_image
 from tools import condaforge
 
 NEWEST = gobuild.KUBERNETES.version()

@@ -7,9 +7,9 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator
 
-from tests.real.api import Json, is_ready
-from tests.real.quick_api import QuickApi
-from tests.real.tenants import GROUP
+from tests.cluster.real.api import Json, is_ready
+from tests.cluster.real.quick_api import QuickApi
+from tests.cluster.real.tenants import GROUP
 
 RESTLESS = ("events", "leases", "nodes", "certificatesigningrequests")
 _UID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")

@@ -10,7 +10,7 @@ import time
 from runbook.lab import Lab
 from runbook.lab.health import api_context
 from runbook.lab.layout import OPERATOR_IP
-from tests.real.judge import eventually
+from tests.cluster.real.judge import eventually
 
 EVERY, PATIENCE = 0.2, 2.0
 """Seconds between two questions, and for each answer."""

@@ -20,11 +20,11 @@ from runbook.lab import Lab
 from runbook.lab.build import write_private
 from runbook.lab.errors import LabError
 from runbook.lab.layout import GUEST, OPERATOR_IP, Host, make_hosts
-from tests.real import external_etcd, kubespray
-from tests.real.api import Api, is_ready
-from tests.real.building import COMPONENTS, PAUSE_IMAGE, Parts, ensure, etcd_image, lab_tools
-from tests.real.lab import Part, boot, check_machine, require_running, start_beside, wait
-from tests.real.releases import DEFAULT
+from tests.cluster.real import external_etcd, kubespray
+from tests.cluster.real.api import Api, is_ready
+from tests.cluster.real.building import COMPONENTS, PAUSE_IMAGE, Parts, ensure, etcd_image, lab_tools
+from tests.cluster.real.lab import Part, boot, check_machine, require_running, start_beside, wait
+from tests.cluster.real.releases import DEFAULT
 
 SOCKET = "unix:///run/containerd/containerd.sock"
 ENDPOINT = f"{OPERATOR_IP}:6443"
@@ -61,7 +61,7 @@ def up(
     tools = lab_tools(parts.etcd_version)
     with said("the hosts boot"):
         lab = boot(parts, tools, make_hosts(nodes + spares, workers, api_hosts=api_hosts))
-    start_beside(lab, "tests.real.balancer", "6443", *(h.ip for h in lab.api_hosts))
+    start_beside(lab, "tests.cluster.real.balancer", "6443", *(h.ip for h in lab.api_hosts))
     with said("containerd has the images"), ThreadPoolExecutor(2) as pool:
         list(pool.map(lambda host: load_images(lab, host), lab.hosts))
     if spares:

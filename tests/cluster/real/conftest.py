@@ -9,14 +9,14 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
+from tests.cluster.real import kubespray
+from tests.cluster.real.building import passed_file
+from tests.cluster.real.cluster import not_ready, up
+from tests.cluster.real.judge import NOTES
+from tests.cluster.real.lab import NAME, down
+from tests.cluster.real.members import status
+from tests.cluster.real.responder import RealResponder
 from tests.lab.kit import BUMP
-from tests.real import kubespray
-from tests.real.building import passed_file
-from tests.real.cluster import not_ready, up
-from tests.real.judge import NOTES
-from tests.real.lab import NAME, down
-from tests.real.members import status
-from tests.real.responder import RealResponder
 
 Row = tuple[str, float, dict[str, float], list[str]]
 ROWS: list[Row] = []
@@ -78,7 +78,7 @@ def restored(lab: Lab) -> str:
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
     """Remember each scenario that passes, for `make real S=rest`."""
-    if report.when == "call" and report.passed and report.nodeid.startswith("tests/real/"):
+    if report.when == "call" and report.passed and report.nodeid.startswith("tests/cluster/real/"):
         with passed_file().open("a") as file:
             file.write(f"{report.nodeid}\n")
 

@@ -6,10 +6,10 @@ import base64
 
 from runbook.lab import Lab
 from runbook.lab.layout import Host
-from tests.real import encryption, members
-from tests.real.api import Api
-from tests.real.building import PAUSE_IMAGE
-from tests.real.judge import eventually, servers_not_ready
+from tests.cluster.real import encryption, members
+from tests.cluster.real.api import Api
+from tests.cluster.real.building import PAUSE_IMAGE
+from tests.cluster.real.judge import eventually, servers_not_ready
 
 MANIFESTS = "/etc/kubernetes/manifests"
 SETTINGS = "/etc/fifth/.settings"

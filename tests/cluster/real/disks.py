@@ -10,7 +10,7 @@ from pathlib import Path
 
 from runbook.lab.disk import HostDisk, make_opaque
 from runbook.lab.layout import GUEST, OPERATOR_IP, Host
-from tests.real.building import ON_HOSTS, Parts
+from tests.cluster.real.building import ON_HOSTS, Parts
 
 FILES = Path(__file__).with_name("host")
 POD_NETWORK_FILE = "/etc/cni/net.d/10-pods.conflist"

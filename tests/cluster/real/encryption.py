@@ -11,8 +11,8 @@ import yaml
 from runbook.lab import Lab
 from runbook.lab.build import write_private
 from runbook.lab.layout import Host
-from tests.real.api import Api
-from tests.real.judge import eventually, servers_not_ready
+from tests.cluster.real.api import Api
+from tests.cluster.real.judge import eventually, servers_not_ready
 
 FOLDER = "/etc/kubernetes/encryption"
 FILE = f"{FOLDER}/config.yaml"

@@ -14,16 +14,16 @@ import yaml
 
 from runbook.lab import Lab
 from runbook.lab.layout import Host
-from tests.faults.kit import begins
-from tests.real import customs, encryption
-from tests.real.api import Api, pod
-from tests.real.cluster import ENDPOINT, not_ready
-from tests.real.judge import eventually
-from tests.real.kubespray import sh
-from tests.real.lab import Part
-from tests.real.responder import RealResponder
-from tests.real.schedules import LabS3, s3  # noqa: F401 - a fixture
-from tests.real.writer import Writer
+from tests.cluster.real import customs, encryption
+from tests.cluster.real.api import Api, pod
+from tests.cluster.real.cluster import ENDPOINT, not_ready
+from tests.cluster.real.judge import eventually
+from tests.cluster.real.kubespray import sh
+from tests.cluster.real.lab import Part
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.schedules import LabS3, s3  # noqa: F401 - a fixture
+from tests.cluster.real.writer import Writer
+from tests.lab.faults.kit import begins
 
 pytestmark = [pytest.mark.real, pytest.mark.spare_machines]
 FILES = "find /etc/kubernetes /var/lib/kubelet /var/lib/etcd/ ! -type d 2> /dev/null | sort; crictl pods -q"

@@ -11,14 +11,14 @@ import pytest
 import yaml
 
 from runbook.runs.run_history import line_time
-from tests.real.api import Json, deployment
-from tests.real.judge import eventually
-from tests.real.responder import RealResponder, config
-from tests.real.tenants import definition
-from tests.real.workloads import within
+from tests.cluster.real.api import Json, deployment
+from tests.cluster.real.judge import eventually
+from tests.cluster.real.responder import RealResponder, config
+from tests.cluster.real.tenants import definition
+from tests.cluster.real.workloads import within
 
 pytestmark = [pytest.mark.real, pytest.mark.nodes(1, workers=1)]
-EXAMPLE = Path(__file__).parents[2] / "plans" / "gitops.yaml"
+EXAMPLE = Path(__file__).parents[3] / "plans" / "gitops.yaml"
 ARGO = "argocd-application-controller"
 APPLICATION_SETS = "argocd-applicationset-controller"
 GIT = "/var/lib/git"

@@ -14,7 +14,7 @@ from pathlib import Path
 from runbook.lab import etcdbuild
 from runbook.lab.errors import MissingProgram
 from runbook.lab.programs import cache_dir, on_path
-from tests.real.releases import PACKAGE_OF
+from tests.cluster.real.releases import PACKAGE_OF
 from tools import condaforge
 
 LONGEST = 3 * 3600

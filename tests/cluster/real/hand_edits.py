@@ -12,14 +12,14 @@ import yaml
 
 from runbook.lab import Lab
 from runbook.lab.layout import Host
-from tests.real.api import Api
-from tests.real.building import PAUSE_IMAGE
-from tests.real.cluster import not_ready
-from tests.real.fresh_hosts import copy_out, write_plan
-from tests.real.judge import eventually, servers_not_ready
-from tests.real.kubespray import sh
-from tests.real.lab import Part
-from tests.real.responder import RealResponder
+from tests.cluster.real.api import Api
+from tests.cluster.real.building import PAUSE_IMAGE
+from tests.cluster.real.cluster import not_ready
+from tests.cluster.real.fresh_hosts import copy_out, write_plan
+from tests.cluster.real.judge import eventually, servers_not_ready
+from tests.cluster.real.kubespray import sh
+from tests.cluster.real.lab import Part
+from tests.cluster.real.responder import RealResponder
 
 pytestmark = [pytest.mark.real, pytest.mark.spare_machines]
 MANIFESTS = "/etc/kubernetes/manifests"

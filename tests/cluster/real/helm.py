@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from runbook.lab.programs import cache_dir, locked
-from tests.real.api import deployment, unique
-from tests.real.large import compact
-from tests.real.responder import RealResponder
+from tests.cluster.real.api import deployment, unique
+from tests.cluster.real.large import compact
+from tests.cluster.real.responder import RealResponder
 from tools import condaforge
 
 pytestmark = pytest.mark.real

@@ -6,11 +6,11 @@ import json
 
 import pytest
 
-from tests.real import members
-from tests.real.judge import eventually
-from tests.real.repairs import assert_whole, loop
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
+from tests.cluster.real import members
+from tests.cluster.real.judge import eventually
+from tests.cluster.real.repairs import assert_whole, loop
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
 
 pytestmark = pytest.mark.real
 RESTORE_ALONE = """

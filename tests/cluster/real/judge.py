@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.layout import Host
-from tests.real.api import Api, Json, host_pods, is_ready, pod, served, unique
+from tests.cluster.real.api import Api, Json, host_pods, is_ready, pod, served, unique
 from tests.support.patience import scale_seconds
 
 STATIC = "kubernetes.io/config.mirror"

@@ -21,13 +21,13 @@ from runbook.lab.disk import HostDisk, hosts_file, known_hosts_file
 from runbook.lab.errors import LabError, LabUsageError, MissingProgram
 from runbook.lab.layout import GUEST, Host, host_counts
 from runbook.lab.toolchain import Toolchain
-from tests.real.building import Parts
-from tests.real.disks import pod_subnet, remove_cgroups, write_base, write_host
+from tests.cluster.real.building import Parts
+from tests.cluster.real.disks import pod_subnet, remove_cgroups, write_base, write_host
 
 NAME = "real"
 DISK = "12g"
 USER = "ops"
-TOP = Path(__file__).parents[2]
+TOP = Path(__file__).parents[3]
 
 
 class Part(Lab):
@@ -66,7 +66,7 @@ def boot(parts: Parts, tools: Toolchain, hosts: tuple[Host, ...]) -> Lab:
     lab = Lab(NAME)
     with lab.locked() as lock:
         if lab.is_up:
-            raise LabUsageError("the real cluster is up already: `python -m tests.real down` takes it away")
+            raise LabUsageError("the real cluster is up already: `python -m tests.cluster.real down` takes it away")
         lab.remove()
         try:
             lab.dir.mkdir(mode=0o700)

@@ -25,11 +25,11 @@ import yaml
 from runbook.lab import Lab
 from runbook.lab.guest.jsonhttp import Client
 from runbook.lab.health import api_context
-from tests.real import members, workloads
-from tests.real.api import Json, namespace, pod_spec, secret, unique
-from tests.real.judge import NOTES, eventually, new_pods, servers_not_ready
-from tests.real.power_cut import cut_power
-from tests.real.responder import RealResponder
+from tests.cluster.real import members, workloads
+from tests.cluster.real.api import Json, namespace, pod_spec, secret, unique
+from tests.cluster.real.judge import NOTES, eventually, new_pods, servers_not_ready
+from tests.cluster.real.power_cut import cut_power
+from tests.cluster.real.responder import RealResponder
 from tests.support import production_data, slow_line
 from tests.support.ssh_bytes import SshBytes
 

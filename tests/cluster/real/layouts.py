@@ -9,13 +9,13 @@ from dataclasses import replace
 import pytest
 
 from runbook.model.services import COMPONENTS
-from tests.faults.kit import begins
-from tests.real import external_etcd, members, repairs, workloads
-from tests.real.api import namespace, unique
-from tests.real.judge import watches_end
-from tests.real.kubespray import sh
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
+from tests.cluster.real import external_etcd, members, repairs, workloads
+from tests.cluster.real.api import namespace, unique
+from tests.cluster.real.judge import watches_end
+from tests.cluster.real.kubespray import sh
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
+from tests.lab.faults.kit import begins
 
 pytestmark = pytest.mark.real
 

@@ -12,8 +12,8 @@ from runbook.lab.errors import LabError
 from runbook.lab.guest.jsonhttp import Client
 from runbook.lab.health import etcd_context
 from runbook.lab.layout import Host
-from tests.real.api import Json
-from tests.real.judge import eventually
+from tests.cluster.real.api import Json
+from tests.cluster.real.judge import eventually
 from tests.support.expiry import EXPIRE
 
 WIPE = "rm -rf /var/lib/etcd/member"

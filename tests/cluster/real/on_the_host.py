@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from tests.cluster.real import shipped
+from tests.cluster.real.responder import RealResponder
 from tests.lab import console
 from tests.lab.console import BACKUPS, SUDO, USER, next_command, sh, type_in
-from tests.real import shipped
-from tests.real.responder import RealResponder
 
 pytestmark = pytest.mark.real
 

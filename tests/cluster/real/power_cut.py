@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from runbook.lab import Lab
-from tests.real.members import RUIN_DATABASE
+from tests.cluster.real.members import RUIN_DATABASE
 
 BOOTED_FOR = 60.0
 """Seconds from the boot until a responder types a command."""

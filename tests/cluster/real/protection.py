@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.real.api import Json, is_ready, pod, pod_spec, unique
-from tests.real.judge import eventually
-from tests.real.responder import RealResponder
-from tests.real.workloads import job_is_complete, within
+from tests.cluster.real.api import Json, is_ready, pod, pod_spec, unique
+from tests.cluster.real.judge import eventually
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.workloads import job_is_complete, within
 
 pytestmark = pytest.mark.real
 WORK = 'echo "$JOB" >> "/out/$0"; while [ ! -e /out/finish ]; do sleep 0.2; done'

@@ -5,7 +5,7 @@ from __future__ import annotations
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.health import api_client
-from tests.real.api import Api, Json
+from tests.cluster.real.api import Api, Json
 
 
 class QuickApi(Api):

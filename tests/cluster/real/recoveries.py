@@ -11,13 +11,13 @@ import shlex
 import pytest
 import yaml
 
-from tests.faults.kit import begins
+from tests.cluster.real import members, workloads
+from tests.cluster.real.api import secret, unique
+from tests.cluster.real.judge import NOTES, eventually, kubelet_of_worker, watches_end
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
+from tests.lab.faults.kit import begins
 from tests.lab.kit import BUMP
-from tests.real import members, workloads
-from tests.real.api import secret, unique
-from tests.real.judge import NOTES, eventually, kubelet_of_worker, watches_end
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
 from tests.support.lab_follower import metric, running_follower
 
 pytestmark = pytest.mark.real

@@ -11,13 +11,13 @@ from operator import attrgetter
 import pytest
 
 from runbook.lab.layout import Host
-from tests.real import gobuild, members
-from tests.real.api import Api
-from tests.real.client import Client
-from tests.real.judge import NOTES
-from tests.real.recoveries import assert_nothing_lost
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
+from tests.cluster.real import gobuild, members
+from tests.cluster.real.api import Api
+from tests.cluster.real.client import Client
+from tests.cluster.real.judge import NOTES
+from tests.cluster.real.recoveries import assert_nothing_lost
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
 
 pytestmark = pytest.mark.real
 

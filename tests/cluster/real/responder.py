@@ -22,12 +22,12 @@ from typing import Any
 import yaml
 
 from runbook.lab.errors import LabError
-from tests.real import members
-from tests.real.api import Api, deployment, secret
-from tests.real.building import lab_tools
-from tests.real.client import Client
-from tests.real.judge import eventually, judge, no_compacted_loop, watch_from, wrong_replicas
-from tests.real.writer import Writer
+from tests.cluster.real import members
+from tests.cluster.real.api import Api, deployment, secret
+from tests.cluster.real.building import lab_tools
+from tests.cluster.real.client import Client
+from tests.cluster.real.judge import eventually, judge, no_compacted_loop, watch_from, wrong_replicas
+from tests.cluster.real.writer import Writer
 from tests.support.lab_backups import BackupResponder
 
 RUN = "/var/lib/etcd-runbook"

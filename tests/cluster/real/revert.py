@@ -7,14 +7,14 @@ from datetime import UTC, datetime
 
 import pytest
 
-from tests.faults.kit import begins
-from tests.real import workloads
-from tests.real.api import unique
-from tests.real.judge import eventually
-from tests.real.large import compact
-from tests.real.recoveries import wait_until_shipped, write_followed_backup
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
+from tests.cluster.real import workloads
+from tests.cluster.real.api import unique
+from tests.cluster.real.judge import eventually
+from tests.cluster.real.large import compact
+from tests.cluster.real.recoveries import wait_until_shipped, write_followed_backup
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
+from tests.lab.faults.kit import begins
 from tests.support.bad_sync import Team
 from tests.support.lab_follower import running_follower
 from tests.support.ledger import Ledger

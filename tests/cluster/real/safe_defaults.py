@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from runbook.etcd_files import usage
-from tests.real import members
-from tests.real.recoveries import assert_nothing_lost
-from tests.real.responder import RealResponder
-from tests.real.team import write_team_plan
-from tests.real.writer import Writer
+from tests.cluster.real import members
+from tests.cluster.real.recoveries import assert_nothing_lost
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.team import write_team_plan
+from tests.cluster.real.writer import Writer
 from tests.support import cluster_data
 
 pytestmark = pytest.mark.real

@@ -7,13 +7,13 @@ import time
 
 import pytest
 
-from tests.real import encryption, members
-from tests.real.api import secret, unique
-from tests.real.judge import eventually
-from tests.real.power_cut import BOOTED_FOR
-from tests.real.responder import RealResponder, config
-from tests.real.workloads import within
-from tests.real.writer import Writer
+from tests.cluster.real import encryption, members
+from tests.cluster.real.api import secret, unique
+from tests.cluster.real.judge import eventually
+from tests.cluster.real.power_cut import BOOTED_FOR
+from tests.cluster.real.responder import RealResponder, config
+from tests.cluster.real.workloads import within
+from tests.cluster.real.writer import Writer
 from tests.support.lost_pages import LOSE
 
 pytestmark = pytest.mark.real

@@ -7,12 +7,20 @@ import json
 
 import pytest
 
-from tests.faults.kit import begins
+from tests.cluster.real import encryption
+from tests.cluster.real.api import secret
+from tests.cluster.real.judge import (
+    eventually,
+    new_pods,
+    new_service,
+    no_compacted_loop,
+    silent_nodes,
+    watch_from,
+    watches_end,
+)
+from tests.cluster.real.responder import RealResponder, config
+from tests.lab.faults.kit import begins
 from tests.lab.questions import QUESTIONS
-from tests.real import encryption
-from tests.real.api import secret
-from tests.real.judge import eventually, new_pods, new_service, no_compacted_loop, silent_nodes, watch_from, watches_end
-from tests.real.responder import RealResponder, config
 
 pytestmark = pytest.mark.real
 KILLED_AT = ["StopApiServers", "StopEtcd", "SwapData", "StartEtcd", "StartApiServers", "StartControllers"]

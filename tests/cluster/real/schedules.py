@@ -18,15 +18,15 @@ import yaml
 from benchmarks.tampering import Signed
 from runbook.lab import toolchain
 from runbook.lab.layout import OPERATOR_IP, Host
-from tests.real import shipped
-from tests.real.api import Api, Json, namespace, unique
-from tests.real.building import etcd_image
-from tests.real.judge import NOTES, eventually
-from tests.real.lab import USER
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
-from tests.stores import signing
-from tests.stores.servers import BUCKET, S3
+from tests.cluster.real import shipped
+from tests.cluster.real.api import Api, Json, namespace, unique
+from tests.cluster.real.building import etcd_image
+from tests.cluster.real.judge import NOTES, eventually
+from tests.cluster.real.lab import USER
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
+from tests.integration.stores import signing
+from tests.integration.stores.servers import BUCKET, S3
 
 pytestmark = pytest.mark.real
 KEYS = "/etc/runbook/keys"

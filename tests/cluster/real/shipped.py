@@ -16,8 +16,8 @@ from pathlib import Path
 from runbook.lab import toolchain
 from runbook.lab.errors import LabError
 from runbook.lab.programs import cache_dir, locked
-from tests.real.cluster import said
-from tests.real.lab import TOP
+from tests.cluster.real.cluster import said
+from tests.cluster.real.lab import TOP
 from tools import condaforge
 
 IMAGE = "localhost/runbook:test"

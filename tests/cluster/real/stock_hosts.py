@@ -14,11 +14,11 @@ import yaml
 
 from runbook.lab import Lab
 from runbook.lab.layout import Host
+from tests.cluster.real.building import ensure
+from tests.cluster.real.cluster import is_serving
+from tests.cluster.real.judge import eventually, kubelet_of_worker
+from tests.cluster.real.responder import RealResponder
 from tests.lab.newcomer import HOSTS, newcomer
-from tests.real.building import ensure
-from tests.real.cluster import is_serving
-from tests.real.judge import eventually, kubelet_of_worker
-from tests.real.responder import RealResponder
 from tests.support.etcd_settings import CONFIG, into_config_file, into_variables
 
 pytestmark = pytest.mark.real

@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.real import members
-from tests.real.judge import NOTES, eventually
-from tests.real.recoveries import assert_nothing_lost, wait_until_shipped, write_followed_backup
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
+from tests.cluster.real import members
+from tests.cluster.real.judge import NOTES, eventually
+from tests.cluster.real.recoveries import assert_nothing_lost, wait_until_shipped, write_followed_backup
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
 from tests.support.lab_follower import running_follower
 
 pytestmark = pytest.mark.real

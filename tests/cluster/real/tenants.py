@@ -7,9 +7,9 @@ import json
 import random
 from dataclasses import dataclass, field
 
-from tests.real.api import Json, is_ready, pod_spec
-from tests.real.judge import eventually
-from tests.real.quick_api import QuickApi
+from tests.cluster.real.api import Json, is_ready, pod_spec
+from tests.cluster.real.judge import eventually
+from tests.cluster.real.quick_api import QuickApi
 
 GROUP = "seeds.example.com"
 BROKEN = "broken"

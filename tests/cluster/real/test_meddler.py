@@ -6,12 +6,12 @@ import json
 
 import pytest
 
+from tests.cluster.real import members
+from tests.cluster.real.judge import eventually, servers_not_ready
+from tests.cluster.real.kubespray import sh
+from tests.cluster.real.responder import RUN, RealResponder
+from tests.cluster.real.writer import Writer
 from tests.lab.kit import BUMP
-from tests.real import members
-from tests.real.judge import eventually, servers_not_ready
-from tests.real.kubespray import sh
-from tests.real.responder import RUN, RealResponder
-from tests.real.writer import Writer
 
 pytestmark = [pytest.mark.real, pytest.mark.nodes(1, workers=1)]
 MANIFESTS = "/etc/kubernetes/manifests"

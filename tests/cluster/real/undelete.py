@@ -6,11 +6,11 @@ import time
 
 import pytest
 
-from tests.real import encryption, workloads
-from tests.real.api import is_ready, unique
-from tests.real.judge import eventually, new_pods
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
+from tests.cluster.real import encryption, workloads
+from tests.cluster.real.api import is_ready, unique
+from tests.cluster.real.judge import eventually, new_pods
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
 from tests.support.ledger import Ledger
 
 pytestmark = pytest.mark.real

@@ -12,14 +12,14 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
-from tests.real import members
-from tests.real.api import Json, unique
-from tests.real.census import census, differences
-from tests.real.judge import eventually
-from tests.real.lab import NAME
-from tests.real.quick_api import QuickApi
-from tests.real.responder import RUN, RealResponder
-from tests.real.tenants import GROUP, Tenant, definition
+from tests.cluster.real import members
+from tests.cluster.real.api import Json, unique
+from tests.cluster.real.census import census, differences
+from tests.cluster.real.judge import eventually
+from tests.cluster.real.lab import NAME
+from tests.cluster.real.quick_api import QuickApi
+from tests.cluster.real.responder import RUN, RealResponder
+from tests.cluster.real.tenants import GROUP, Tenant, definition
 from tests.support import seeds
 
 pytestmark = pytest.mark.real

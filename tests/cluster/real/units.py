@@ -8,15 +8,15 @@ import pytest
 import yaml
 
 from runbook.supervisors.systemd import unit
-from tests.faults.kit import begins
+from tests.cluster.real import kubespray, layouts, members, repairs, schedules
+from tests.cluster.real.api import Api
+from tests.cluster.real.judge import eventually, servers_not_ready, watches_end
+from tests.cluster.real.kubespray import UNITS, sh, write
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.schedules import machine, s3  # noqa: F401 - fixtures
+from tests.cluster.real.writer import Writer
+from tests.lab.faults.kit import begins
 from tests.lab.kit import BUMP
-from tests.real import kubespray, layouts, members, repairs, schedules
-from tests.real.api import Api
-from tests.real.judge import eventually, servers_not_ready, watches_end
-from tests.real.kubespray import UNITS, sh, write
-from tests.real.responder import RealResponder
-from tests.real.schedules import machine, s3  # noqa: F401 - fixtures
-from tests.real.writer import Writer
 from tests.support.expiry import EXPIRE
 from tests.support.remedies import type_remedy
 from tests.support.units import DEBIAN

@@ -12,14 +12,14 @@ from collections.abc import Iterator
 import pytest
 
 from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, COMPONENTS, ETCD
+from tests.cluster.real import encryption
+from tests.cluster.real.api import secret
+from tests.cluster.real.building import etcd_image
+from tests.cluster.real.judge import eventually, servers_not_ready, silent_controllers
+from tests.cluster.real.outages.outage import PODS_RUN, WORDS
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
 from tests.lab.repairkit import MANIFESTS, plan
-from tests.real import encryption
-from tests.real.api import secret
-from tests.real.building import etcd_image
-from tests.real.judge import eventually, servers_not_ready, silent_controllers
-from tests.real.outages.outage import PODS_RUN, WORDS
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
 
 pytestmark = [pytest.mark.real, pytest.mark.nodes(1)]
 BEFORE, PATCHES = "/srv/manifests-before", "/srv/patches"

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 
 from runbook.lab import Lab
-from tests.real.api import Api, Json, deployment, is_ready, namespace, pod_spec, secret
-from tests.real.judge import eventually
+from tests.cluster.real.api import Api, Json, deployment, is_ready, namespace, pod_spec, secret
+from tests.cluster.real.judge import eventually
 
 KINDS = "deployments,statefulsets,replicasets,pods,services,secrets,configmaps,serviceaccounts,persistentvolumeclaims"
 

@@ -13,8 +13,8 @@ from datetime import UTC, datetime
 from runbook.lab import Lab
 from runbook.lab.health import api_context
 from runbook.lab.layout import OPERATOR_IP, Host
-from tests.real.api import Api, Json, namespace, unique
-from tests.real.judge import eventually
+from tests.cluster.real.api import Api, Json, namespace, unique
+from tests.cluster.real.judge import eventually
 
 EVERY, PATIENCE = 0.25, 10.0
 """Seconds between two writes, and for each answer."""

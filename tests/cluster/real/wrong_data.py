@@ -8,12 +8,12 @@ import shlex
 
 import pytest
 
-from tests.real import customs, members
-from tests.real.cluster import is_serving
-from tests.real.judge import NOTES, eventually, servers_not_ready
-from tests.real.repairs import assert_whole, loop
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
+from tests.cluster.real import customs, members
+from tests.cluster.real.cluster import is_serving
+from tests.cluster.real.judge import NOTES, eventually, servers_not_ready
+from tests.cluster.real.repairs import assert_whole, loop
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
 
 pytestmark = [pytest.mark.real, pytest.mark.never_restored]
 

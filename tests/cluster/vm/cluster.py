@@ -1,4 +1,4 @@
-"""A kubeadm cluster on the virtual machines, set up as the one of `tests/real` is, but for slow machines."""
+"""A kubeadm cluster on the virtual machines, set up as the one of `tests/cluster/real` is, but for slow machines."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from typing import Any
 import yaml
 
 from runbook.lab.layout import Host
-from tests.real.building import COMPONENTS, Parts, ensure
-from tests.real.cluster import first_config, is_serving, join_config, kubeadm, not_ready, operator_files, said
-from tests.real.disks import POD_NETWORK_FILE, pod_network
-from tests.real.lab import start_beside, wait
-from tests.vm.disks import HOSTS, ensure_disks
-from tests.vm.machines import Machines
+from tests.cluster.real.building import COMPONENTS, Parts, ensure
+from tests.cluster.real.cluster import first_config, is_serving, join_config, kubeadm, not_ready, operator_files, said
+from tests.cluster.real.disks import POD_NETWORK_FILE, pod_network
+from tests.cluster.real.lab import start_beside, wait
+from tests.cluster.vm.disks import HOSTS, ensure_disks
+from tests.cluster.vm.machines import Machines
 
 PATCHES = "/root/patches"
 LONG_LEASES = [
@@ -41,7 +41,7 @@ def create_cluster(machines: Machines, nodes: int) -> None:
     built = ensure_disks(parts)
     with said("the guests boot"):
         machines.create(parts, built, HOSTS[:nodes])
-    start_beside(machines, "tests.real.balancer", "6443", *(host.ip for host in machines.hosts))
+    start_beside(machines, "tests.cluster.real.balancer", "6443", *(host.ip for host in machines.hosts))
     for host in machines.hosts:
         _prepare(machines, host)
     key = secrets.token_hex(32)

@@ -1,4 +1,4 @@
-"""The disks that every guest starts from: Debian 13 with the programs and images of `tests/real`, and no cluster."""
+"""The disks that every guest starts from: Debian 13 with the programs and images of the real cluster, not set up."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from runbook.lab.build import write_private
 from runbook.lab.disk import hosts_file, known_hosts_file
 from runbook.lab.layout import OPERATOR_IP, make_hosts
 from runbook.lab.programs import cache_dir, locked
-from tests.real.building import COMPONENTS, PAUSE_IMAGE, Parts
-from tests.real.cluster import said
-from tests.real.disks import FILES as REAL_HOST_FILES
+from tests.cluster.real.building import COMPONENTS, PAUSE_IMAGE, Parts
+from tests.cluster.real.cluster import said
+from tests.cluster.real.disks import FILES as REAL_HOST_FILES
 
 HOSTS = make_hosts(nodes=3, workers=0)
 FURNISH = Path(__file__).with_name("furnish.sh")

@@ -22,8 +22,8 @@ from runbook.lab.errors import LabError, LabUsageError
 from runbook.lab.guest.holder import write_pid_file
 from runbook.lab.handle import OPERATOR
 from runbook.lab.layout import Host, host_counts
-from tests.real.building import Parts
-from tests.real.lab import USER, route_pods, wait
+from tests.cluster.real.building import Parts
+from tests.cluster.real.lab import USER, route_pods, wait
 
 NAME = "vm"
 DISKS = ("root", "etcd")

@@ -11,10 +11,10 @@ from typing import Any
 
 import yaml
 
-from tests.real.api import deployment, secret
-from tests.real.judge import eventually, judge, watch_from, wrong_replicas
-from tests.real.lab import USER
-from tests.real.responder import RealResponder, config
+from tests.cluster.real.api import deployment, secret
+from tests.cluster.real.judge import eventually, judge, watch_from, wrong_replicas
+from tests.cluster.real.lab import USER
+from tests.cluster.real.responder import RealResponder, config
 
 PATIENCE = 600.0
 """Seconds that an emulated cluster gets for anything that the test waits for."""

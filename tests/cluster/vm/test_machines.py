@@ -8,13 +8,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.real.judge import eventually, servers_not_ready
-from tests.real.lab import wait
-from tests.real.responder import config
-from tests.real.writer import Writer
-from tests.vm.cluster import create_cluster
-from tests.vm.machines import Machines
-from tests.vm.responder import PATIENCE, VmResponder
+from tests.cluster.real.judge import eventually, servers_not_ready
+from tests.cluster.real.lab import wait
+from tests.cluster.real.responder import config
+from tests.cluster.real.writer import Writer
+from tests.cluster.vm.cluster import create_cluster
+from tests.cluster.vm.machines import Machines
+from tests.cluster.vm.responder import PATIENCE, VmResponder
 
 pytestmark = [pytest.mark.vm, pytest.mark.timeout(7200)]
 HALTED = 4

@@ -1,6 +1,6 @@
 import pytest
 
-from tests.compat.responder import Responder
+from tests.integration.compat.responder import Responder
 from tests.lab import systems
 from tests.lab.conftest import fresh_lab, lab, shared_lab  # noqa: F401 - fixtures
 

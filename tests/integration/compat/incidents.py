@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from tests.compat.responder import Responder
+from tests.integration.compat.responder import Responder
 from tests.lab.addresses import move
 from tests.lab.repairkit import MANIFESTS, plan, restore_alone
 from tests.support.lab_shop import delete, open_shop

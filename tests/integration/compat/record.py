@@ -1,4 +1,4 @@
-"""Let a release write the files of stored/VERSION on a lab: `python -m tests.compat.record VERSION`.
+"""Let a release write the files of stored/VERSION on a lab: `python -m tests.integration.compat.record VERSION`.
 
 Record a release once, when it is made. Needs root. The snapshots hold only the lab's made-up objects. All private keys
 that are kept were made for these files alone: those that decrypt the stores and the kept copies, those that sign
@@ -19,10 +19,10 @@ from pathlib import Path
 from runbook.lab import Lab
 from runbook.lab.guest import kernel
 from runbook.stores.copying import boot_key
-from tests.compat import fact_keys, options
-from tests.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop
-from tests.compat.own_steps import with_pause_at
-from tests.compat.releases import (
+from tests.integration.compat import fact_keys, options
+from tests.integration.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop
+from tests.integration.compat.own_steps import with_pause_at
+from tests.integration.compat.releases import (
     FIRST,
     RELEASES,
     WITH_FACTS,
@@ -33,7 +33,7 @@ from tests.compat.releases import (
     WITH_SPARE_KEYS,
     run,
 )
-from tests.compat.responder import Responder
+from tests.integration.compat.responder import Responder
 from tests.lab import repairkit
 from tools import event_reference
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from runbook.lab.toolchain import cache_dir
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 STORED = Path(__file__).with_name("stored")
 
 

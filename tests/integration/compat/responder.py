@@ -11,7 +11,7 @@ import subprocess
 import pyrage
 import yaml
 
-from tests.faults.kit import Row
+from tests.lab.faults.kit import Row
 
 KILLED = """
 import importlib, json, os, signal, sys

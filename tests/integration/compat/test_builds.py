@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.compat.releases import ROOT, run
+from tests.integration.compat.releases import ROOT, run
 
 pytestmark = pytest.mark.slow
 NEEDED = ("pyproject.toml", "setup.py", ".gitattributes", "README.md", "LICENSE", "docs/runbook.1")

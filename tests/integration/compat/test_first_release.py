@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from tests.compat.releases import FIRST
+from tests.integration.compat.releases import FIRST
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(1200)]
 

@@ -6,7 +6,7 @@ import zipfile
 
 import pytest
 
-from tests.compat.releases import FIRST, ROOT, run, uv
+from tests.integration.compat.releases import FIRST, ROOT, run, uv
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 

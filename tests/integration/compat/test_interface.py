@@ -7,10 +7,10 @@ import yaml
 
 from runbook.cli.main import cli
 from runbook.lab import Lab
-from tests.compat import options, shapes
-from tests.compat.incidents import lose_the_shop
-from tests.compat.releases import ANNOUNCED_OPTION_BREAKS, ANNOUNCED_OUTPUT_BREAKS, LAST, run
-from tests.compat.responder import Responder
+from tests.integration.compat import options, shapes
+from tests.integration.compat.incidents import lose_the_shop
+from tests.integration.compat.releases import ANNOUNCED_OPTION_BREAKS, ANNOUNCED_OUTPUT_BREAKS, LAST, run
+from tests.integration.compat.responder import Responder
 from tests.lab.conftest import NAME
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(2400)]

@@ -6,7 +6,7 @@ commands against a lab cluster, and fails the test if a command fails.
 
 import pytest
 
-from tests.compat.releases import WITH_KEPT_SNAPSHOTS
+from tests.integration.compat.releases import WITH_KEPT_SNAPSHOTS
 
 pytestmark = [pytest.mark.lab, pytest.mark.parametrize("release", WITH_KEPT_SNAPSHOTS, ids=str)]
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.compat.releases import WITH_REPAIRS
-from tests.compat.responder import Responder
+from tests.integration.compat.releases import WITH_REPAIRS
+from tests.integration.compat.responder import Responder
 from tests.lab.repairkit import LEFT, finish, members, plan, writing
 from tests.support.killed_release import FILES, assert_whole, certificate, kill_after
 

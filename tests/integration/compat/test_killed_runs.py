@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.compat.releases import RESUMABLE
+from tests.integration.compat.releases import RESUMABLE
 
 pytestmark = [pytest.mark.lab, pytest.mark.parametrize("release", RESUMABLE, ids=str)]
 

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from runbook.runs.directory import Run
-from tests.compat.files import Laptop, host_copy
-from tests.compat.record import SNAPSHOT
-from tests.compat.releases import LAST, NoHistory
-from tests.compat.responder import Responder
+from tests.integration.compat.files import Laptop, host_copy
+from tests.integration.compat.record import SNAPSHOT
+from tests.integration.compat.releases import LAST, NoHistory
+from tests.integration.compat.responder import Responder
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 OVER_OTHER_DATA = ("--yes",)

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from tests.compat.own_steps import HOST_TRACE, LOCAL_TRACE, with_pause_at
-from tests.compat.releases import WITH_OWN_STEPS
+from tests.integration.compat.own_steps import HOST_TRACE, LOCAL_TRACE, with_pause_at
+from tests.integration.compat.releases import WITH_OWN_STEPS
 
 pytestmark = [pytest.mark.lab, pytest.mark.parametrize("release", WITH_OWN_STEPS, ids=str)]
 

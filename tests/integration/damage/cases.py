@@ -10,9 +10,9 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from tests.damage import formats
-from tests.damage.corpus import DATABASE, Corpus, Disk, write_sparse
-from tests.damage.formats import PAGE
+from tests.integration.damage import formats
+from tests.integration.damage.corpus import DATABASE, Corpus, Disk, write_sparse
+from tests.integration.damage.formats import PAGE
 
 KINDS = (
     "undamaged",

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from runbook.drill import programs
 from runbook.drill.sandbox import Sandbox, sandbox
-from tests.damage.writer import Truth, Writer, b64
+from tests.integration.damage.writer import Truth, Writer, b64
 from tests.support.members import Member
 
 DATABASE = "member/snap/db"

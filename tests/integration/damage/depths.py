@@ -20,8 +20,8 @@ from runbook.etcd_files.wal import log_end
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState
 from runbook.triage import depth, disk_reading, member_data, membership
-from tests.damage.cases import Case
-from tests.damage.corpus import DATABASE
+from tests.integration.damage.cases import Case
+from tests.integration.damage.corpus import DATABASE
 from tests.support.shell_host import ShellHost, target
 from tests.unit.triage.sketches import cluster, decide, facts_of
 

@@ -17,11 +17,11 @@ from runbook.members.recovery import sources
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
-from tests.damage import formats
-from tests.damage.cases import Case
-from tests.damage.corpus import DATABASE, NEVER_ACKNOWLEDGED, Corpus, written
-from tests.damage.formats import Content, Entry, Malformed
-from tests.damage.writer import Truth, alive, served, without_sub
+from tests.integration.damage import formats
+from tests.integration.damage.cases import Case
+from tests.integration.damage.corpus import DATABASE, NEVER_ACKNOWLEDGED, Corpus, written
+from tests.integration.damage.formats import Content, Entry, Malformed
+from tests.integration.damage.writer import Truth, alive, served, without_sub
 from tests.support.members import Member
 
 BUILT = "built.db"

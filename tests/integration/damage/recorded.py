@@ -1,6 +1,6 @@
 """Disks of a real etcd 3.5 that are kept in the repository, so that CI's sample has the same cases in each run.
 
-``python -m tests.damage.recorded`` runs a cluster and records them again.
+``python -m tests.integration.damage.recorded`` runs a cluster and records them again.
 """
 
 from __future__ import annotations
@@ -11,9 +11,9 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.damage.corpus import Corpus, Disk, corpora, write_sparse, written
-from tests.damage.formats import PAGE, Entry
-from tests.damage.writer import Truth
+from tests.integration.damage.corpus import Corpus, Disk, corpora, write_sparse, written
+from tests.integration.damage.formats import PAGE, Entry
+from tests.integration.damage.writer import Truth
 
 ARCHIVE = Path(__file__).with_name("disks.xz")
 """One line of JSON, then the pages that it refers to by number. Most pages are the same in many copies."""

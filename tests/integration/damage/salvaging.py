@@ -15,12 +15,12 @@ from runbook.members.recovery.disks import CopiedDisk
 from runbook.members.salvage.build import salvage
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
-from tests.damage import judge as ordinary
-from tests.damage.cases import Case
-from tests.damage.corpus import NEVER_ACKNOWLEDGED, written
-from tests.damage.formats import Content, Entry
-from tests.damage.judge import BUILT, Outcome, opens_in_etcd
-from tests.damage.writer import alive
+from tests.integration.damage import judge as ordinary
+from tests.integration.damage.cases import Case
+from tests.integration.damage.corpus import NEVER_ACKNOWLEDGED, written
+from tests.integration.damage.formats import Content, Entry
+from tests.integration.damage.judge import BUILT, Outcome, opens_in_etcd
+from tests.integration.damage.writer import alive
 
 
 @dataclass(frozen=True)

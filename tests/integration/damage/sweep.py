@@ -8,9 +8,9 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from tests.damage.cases import Case, cases
-from tests.damage.corpus import Corpus
-from tests.damage.judge import BUILT, Outcome, Verdict, judge, opens_in_etcd, preferred
+from tests.integration.damage.cases import Case, cases
+from tests.integration.damage.corpus import Corpus
+from tests.integration.damage.judge import BUILT, Outcome, Verdict, judge, opens_in_etcd, preferred
 
 
 def chosen(corpora: Sequence[Corpus], work: Path, seed: int, most: int | None = None) -> list[Case]:

@@ -4,12 +4,12 @@ import itertools
 
 import pytest
 
-from tests.damage import depths, salvaging
-from tests.damage.cases import KINDS
-from tests.damage.corpus import only_member
-from tests.damage.judge import Outcome
-from tests.damage.recorded import recorded
-from tests.damage.sweep import chosen, sweep
+from tests.integration.damage import depths, salvaging
+from tests.integration.damage.cases import KINDS
+from tests.integration.damage.corpus import only_member
+from tests.integration.damage.judge import Outcome
+from tests.integration.damage.recorded import recorded
+from tests.integration.damage.sweep import chosen, sweep
 
 pytestmark = pytest.mark.slow
 

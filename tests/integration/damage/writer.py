@@ -8,7 +8,7 @@ import random
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
-from tests.damage.formats import Entry
+from tests.integration.damage.formats import Entry
 from tests.support.members import Json, Member
 
 KINDS = ("pods", "secrets", "configmaps", "leases")

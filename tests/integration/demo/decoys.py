@@ -49,7 +49,7 @@ def in_private(test):
             f"import {test.__module__} as it; it.decoys.enter({ip!r}); it.{test.__name__}.__wrapped__(**{parameters})"
         )
         unshare = ["unshare", "--mount", "--net", "--pid", "--kill-child", "--mount-proc"]
-        top = Path(__file__).parents[2]
+        top = Path(__file__).parents[3]
         done = subprocess.run([*unshare, sys.executable, "-c", code], cwd=top, capture_output=True, text=True)
         assert done.returncode == 0, done.stdout + done.stderr
 

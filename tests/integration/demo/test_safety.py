@@ -16,7 +16,7 @@ from runbook.lab.errors import MissingProgram
 from runbook.lab.guest import kernel
 from runbook.lab.programs import cache_dir
 from runbook.model.transport import HOST_LOCK_PATH
-from tests.demo import decoys
+from tests.integration.demo import decoys
 from tests.support.targets import can_boot_labs
 
 pytestmark = [

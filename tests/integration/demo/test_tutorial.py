@@ -5,8 +5,8 @@ from contextlib import closing
 
 import pytest
 
-from tests.tutorial import picture, wording
-from tests.tutorial.reader import OUTDATED, DemoReader
+from tests.integration.tutorial import picture, wording
+from tests.integration.tutorial.reader import OUTDATED, DemoReader
 from tools.docs import FOLDER
 
 pytestmark = pytest.mark.demo

@@ -1,7 +1,8 @@
 """The programs of the object stores that the tests start, installed once into the project's cache.
 
-``python -m tests.stores.building [NAME …]`` installs the named programs, or all of them (``make stores``), and exits
-with 1 if one cannot be had. Nothing outside the cache changes. ``gosource/`` and ``npmsource/`` pin by checksum.
+``python -m tests.integration.stores.building [NAME …]`` installs the named programs, or all of them (``make stores``),
+and exits with 1 if one cannot be had. Nothing outside the cache changes. ``gosource/`` and ``npmsource/`` pin by
+checksum.
 """
 
 from __future__ import annotations
@@ -144,7 +145,7 @@ PROGRAMS: dict[str, Callable[[], object]] = {
 def main(names: list[str]) -> int:
     """Install the programs, and say what is where and how long it took."""
     if not set(names) <= set(PROGRAMS):
-        print(f"usage: python -m tests.stores.building [{'|'.join(PROGRAMS)} …]", file=sys.stderr)
+        print(f"usage: python -m tests.integration.stores.building [{'|'.join(PROGRAMS)} …]", file=sys.stderr)
         return 2
     lacking = 0
     for name in names or PROGRAMS:

@@ -8,8 +8,8 @@ import subprocess
 import uuid
 from pathlib import Path
 
-from tests.stores import building
-from tests.stores.servers import S3, free_port
+from tests.integration.stores import building
+from tests.integration.stores.servers import S3, free_port
 
 NEW_OSD = """import rados, sys
 cluster = rados.Rados(conffile=sys.argv[1])

@@ -16,7 +16,7 @@ from runbook.model.plan import StoreLocation
 from runbook.stores.base import Store
 from runbook.stores.files import LocalStore
 from runbook.stores.objects import ObjectStorage
-from tests.stores.servers import KINDS, Server, closed_port, isolate, running
+from tests.integration.stores.servers import KINDS, Server, closed_port, isolate, running
 from tests.support.waits import set_waits
 
 

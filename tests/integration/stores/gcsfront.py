@@ -1,8 +1,9 @@
 """What fake-gcs-server lacks of Google's XML interface, in front of it: uploads, whole and in parts.
 
-``python -m tests.stores.gcsfront PORT UPSTREAM-PORT DIRECTORY``. Rust's object_store sends objects by the XML interface
-alone, and fake-gcs-server takes them by the JSON interface alone. So an upload is translated here, with its condition
-(``x-goog-if-generation-match``); parts wait in the directory until they are put together. All else is handed through.
+``python -m tests.integration.stores.gcsfront PORT UPSTREAM-PORT DIRECTORY``. Rust's object_store sends objects by the
+XML interface alone, and fake-gcs-server takes them by the JSON interface alone. So an upload is translated here, with
+its condition (``x-goog-if-generation-match``); parts wait in the directory until they are put together. All else is
+handed through.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Object stores on this machine, real servers on free ports of 127.0.0.1, for tests and benches.
 
-``python -m tests.stores.servers s3|az|gs [DIRECTORY]`` runs one with a bucket named ``snapshots`` until Ctrl-C, and
-prints what to set to use it.
+``python -m tests.integration.stores.servers s3|az|gs [DIRECTORY]`` runs one with a bucket named ``snapshots`` until
+Ctrl-C, and prints what to set to use it.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from urllib.parse import quote
 import pytest
 
 from runbook.model.plan import StoreLocation
-from tests.stores import building, signing
+from tests.integration.stores import building, signing
 
 BUCKET = "snapshots"
 
@@ -232,7 +232,7 @@ class GCS(Server):
     def commands(self) -> list[list[str]]:
         where = ["-scheme", "http", "-host", "127.0.0.1", "-port", str(self.behind)]
         where += ["-public-host", f"127.0.0.1:{self.behind}", "-filesystem-root", str(self.room / "gs")]
-        front = [sys.executable, "-m", "tests.stores.gcsfront", str(self.port), str(self.behind)]
+        front = [sys.executable, "-m", "tests.integration.stores.gcsfront", str(self.port), str(self.behind)]
         return [[str(self.program), *where, "-log-level", "error"], [*front, str(self.room / "parts")]]
 
     def _answers(self) -> bool:
@@ -305,7 +305,7 @@ def main() -> None:
     """Run one until Ctrl-C."""
     scheme = sys.argv[1] if len(sys.argv) > 1 else ""
     if scheme not in KINDS:
-        raise SystemExit(f"usage: python -m tests.stores.servers {'|'.join(KINDS)} [DIRECTORY]")
+        raise SystemExit(f"usage: python -m tests.integration.stores.servers {'|'.join(KINDS)} [DIRECTORY]")
     for number in (signal.SIGINT, signal.SIGTERM):  # a shell's background job would ignore the first
         signal.signal(number, signal.default_int_handler)
     own = len(sys.argv) < 3

@@ -12,9 +12,9 @@ from runbook.stores import catalogue
 from runbook.stores.base import AlreadyThere
 from runbook.stores.objects import PART_BYTES, ObjectStorage
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
-from tests.stores.ceph import Ceph
-from tests.stores.conftest import access
-from tests.stores.kit import NAME, pieces, told
+from tests.integration.stores.ceph import Ceph
+from tests.integration.stores.conftest import access
+from tests.integration.stores.kit import NAME, pieces, told
 from tests.support.objects import run_for_json
 from tests.support.snapshot_file import keyspace, snapshot
 

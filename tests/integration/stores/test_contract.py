@@ -18,7 +18,7 @@ from runbook.model.snapshot_url import SnapshotReference
 from runbook.sources.opening import held_copy
 from runbook.sources.selection import find
 from runbook.stores.base import AlreadyThere, NotThere, Store, StoreTrouble
-from tests.stores.conftest import Site
+from tests.integration.stores.conftest import Site
 from tests.support import cluster_data
 from tests.support.cron_backups import at_revision
 from tests.support.golden_errors import raises_golden

@@ -12,7 +12,7 @@ from benchmarks.tampering import Signed
 from runbook.drill import programs
 from runbook.drill.record import Json
 from runbook.drill.sandbox import RUNBOOK, environment
-from tests.stores.conftest import Site
+from tests.integration.stores.conftest import Site
 from tests.support.drills import DATA, Drills
 from tests.support.fleets import inventory
 from tests.unit.drill.conftest import drills as drills

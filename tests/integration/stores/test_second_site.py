@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.stores.conftest import Site
+from tests.integration.stores.conftest import Site
 from tests.support.shipped_logs import History
 from tests.unit.backup.test_second_site import documented_commands
 

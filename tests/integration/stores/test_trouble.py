@@ -12,11 +12,11 @@ import pytest
 
 from runbook.model.plan import StoreLocation
 from runbook.stores.objects import ObjectStorage
-from tests.stores.conftest import Site
-from tests.stores.kit import NAME, everything, pieces, told
-from tests.stores.servers import BUCKET, S3, Azure, closed_port
-from tests.stores.signing import azure_token
-from tests.stores.wire import wire
+from tests.integration.stores.conftest import Site
+from tests.integration.stores.kit import NAME, everything, pieces, told
+from tests.integration.stores.servers import BUCKET, S3, Azure, closed_port
+from tests.integration.stores.signing import azure_token
+from tests.integration.stores.wire import wire
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.stores

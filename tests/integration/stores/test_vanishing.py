@@ -19,11 +19,11 @@ import pytest
 
 from runbook.stores.base import AlreadyThere, NotThere, StoreTrouble
 from runbook.stores.objects import ObjectStorage
-from tests.stores.conftest import Site, access, case
-from tests.stores.kit import NAME, pieces, told
-from tests.stores.servers import KINDS, Server
-from tests.stores.signing import Refused
-from tests.stores.wire import wire
+from tests.integration.stores.conftest import Site, access, case
+from tests.integration.stores.kit import NAME, pieces, told
+from tests.integration.stores.servers import KINDS, Server
+from tests.integration.stores.signing import Refused
+from tests.integration.stores.wire import wire
 from tests.support.golden import golden
 from tests.support.waits import set_waits
 

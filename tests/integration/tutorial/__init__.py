@@ -1,4 +1,5 @@
 """Types the manual's pages into a real shell, and compares or records their output and the README's picture.
 
-``RUNBOOK_RECORD=1 pytest -m "" tests/demo/test_tutorial.py tests/lab/test_manual.py`` records all of it again.
+``RUNBOOK_RECORD=1 pytest -m "" tests/integration/demo/test_tutorial.py tests/lab/test_manual.py``
+records all of it again.
 """

@@ -4,8 +4,8 @@ import html
 import itertools
 import re
 
+from tests.integration.tutorial.shell import COLUMNS, LINES, REDRAW, UP
 from tests.support.screens import Terminal
-from tests.tutorial.shell import COLUMNS, LINES, REDRAW, UP
 
 WIDTH, HEIGHT, MARGIN = 8.4, 18, 16
 """Pixels of a character, and around the text."""

@@ -11,9 +11,9 @@ from pathlib import Path
 from runbook.demo.shell import PROMPT
 from runbook.lab import Lab
 from runbook.lab.handle import OPERATOR
+from tests.integration.tutorial import page, picture, scenes, wording
+from tests.integration.tutorial.shell import BASH, Shell
 from tests.lab.questions import KUBECTL
-from tests.tutorial import page, picture, scenes, wording
-from tests.tutorial.shell import BASH, Shell
 
 OUTDATED = "the page is outdated; RUNBOOK_RECORD=1 records it again"
 

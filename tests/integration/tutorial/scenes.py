@@ -4,13 +4,13 @@ import json
 import shutil
 from pathlib import Path
 
-from tests.faults.triage import damage
+from tests.integration.tutorial.page import INTERRUPTED
 from tests.lab import addresses
 from tests.lab.conftest import eventually
+from tests.lab.faults.triage import damage
 from tests.lab.kit import LabResponder
-from tests.tutorial.page import INTERRUPTED
 
-K3S = Path(__file__).parents[1] / "support/samples/k3s"
+K3S = Path(__file__).parents[2] / "support/samples/k3s"
 
 
 def heartbeats(reader):

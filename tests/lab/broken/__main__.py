@@ -12,10 +12,10 @@ import traceback
 from dataclasses import asdict
 from pathlib import Path
 
-from tests.broken import table
-from tests.broken.generator import incident
-from tests.broken.judge import End
-from tests.broken.trial import trial
+from tests.lab.broken import table
+from tests.lab.broken.generator import incident
+from tests.lab.broken.judge import End
+from tests.lab.broken.trial import trial
 
 
 def seeds(text: str) -> list[int]:
@@ -59,7 +59,7 @@ def run_all(wanted: list[int], file: Path, limit: float, jobs: int) -> list[int]
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="python -m tests.broken", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.lab.broken", description=__doc__)
     parser.add_argument("seeds", type=seeds, help="such as 1-300 or 4,17")
     parser.add_argument("--results", type=Path, default=Path(".cache/broken-clusters.jsonl"))
     parser.add_argument("--again", action="store_true", help="also run the seeds that have a result")

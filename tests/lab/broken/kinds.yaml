@@ -1,6 +1,6 @@
 # The kinds of faults. None says which way out is right: the judge asks etcd.
 #
-# do       actions of tests/faults/triage/damage.py, each on all chosen hosts before the next one
+# do       actions of tests/lab/faults/triage/damage.py, each on all chosen hosts before the next one
 # hosts    one, or some: then one host, a minority, a majority and all hosts are about equally likely;
 #          joined is one host but the first, which would start an empty cluster
 # api      the hosts are those of the API servers

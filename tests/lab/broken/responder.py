@@ -15,11 +15,11 @@ from typing import Any
 from runbook.checks.repair.walk import API_IS_INTERRUPTED
 from runbook.survey.causes.data import RENAMED
 from runbook.triage.decision import RESTORES
-from tests.broken.generator import Fault
-from tests.broken.judge import Command, Loss
-from tests.faults.triage.damage import NAMESPACE, do
-from tests.faults.triage.kit import Responder
+from tests.lab.broken.generator import Fault
+from tests.lab.broken.judge import Command, Loss
 from tests.lab.conftest import SSHD_LISTENS, eventually
+from tests.lab.faults.triage.damage import NAMESPACE, do
+from tests.lab.faults.triage.kit import Responder
 
 Json = dict[str, Any]
 ROUNDS = 12

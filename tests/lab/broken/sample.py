@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.broken.generator import incident
-from tests.broken.judge import End
-from tests.broken.trial import trial
+from tests.lab.broken.generator import incident
+from tests.lab.broken.judge import End
+from tests.lab.broken.trial import trial
 
 
 def assert_ends_healthy(seed: int, home: Path) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
-from tests.broken.judge import End
+from tests.lab.broken.judge import End
 
 Result = dict[str, Any]
 HEALTHY = 0.97

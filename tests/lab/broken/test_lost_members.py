@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.broken.sample import assert_ends_healthy
+from tests.lab.broken.sample import assert_ends_healthy
 
 pytestmark = pytest.mark.lab
 

@@ -11,12 +11,12 @@ from typing import Any
 import pytest
 
 from runbook.lab import Lab
-from tests.broken import eyes
-from tests.broken.generator import LAYOUTS, Incident, incident
-from tests.broken.judge import Outcome, Verdict, Write, judge
-from tests.broken.responder import Loop
-from tests.faults.triage.damage import do
-from tests.faults.triage.kit import Responder
+from tests.lab.broken import eyes
+from tests.lab.broken.generator import LAYOUTS, Incident, incident
+from tests.lab.broken.judge import Outcome, Verdict, Write, judge
+from tests.lab.broken.responder import Loop
+from tests.lab.faults.triage.damage import do
+from tests.lab.faults.triage.kit import Responder
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import furnished
 from tests.support.patience import scale_seconds

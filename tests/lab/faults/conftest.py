@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 
 from runbook.lab import Lab
-from tests.faults.kit import Row
 from tests.lab.conftest import make_whole
+from tests.lab.faults.kit import Row
 
 NAME = f"flt{os.getpid()}"
 Fresh = Callable[..., Row]

@@ -1,6 +1,6 @@
 """Runs the rows of the faults, and prints them as a table: what was broken, where, how it ended, how long it took.
 
-``python -m tests.faults.table`` runs all of them, and ``--sample`` a few. More words are pytest's.
+``python -m tests.lab.faults.table`` runs all of them, and ``--sample`` a few. More words are pytest's.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pathlib import Path
 from rich.console import Console
 from rich.table import Table
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 SESSIONS = 3
 """A row mostly waits, for etcd, for a deadline, for a host that boots: two cores carry so many labs, and other tests
 beside; alone they carry one more."""
@@ -28,7 +28,7 @@ def run(sample: bool, count: int, table: Path, more: list[str]) -> int:
     """Run them on so many labs side by side. Return the exit code of pytest."""
     argv = [sys.executable, "-m", "pytest", "-q", "-n", str(count), "-m", "sample" if sample else "lab", *more]
     env = {**os.environ, "RUNBOOK_FAULTS_TABLE": str(table)}
-    return subprocess.run([*argv, "tests/faults"], cwd=ROOT, env=env, check=False).returncode
+    return subprocess.run([*argv, "tests/lab/faults"], cwd=ROOT, env=env, check=False).returncode
 
 
 def lines(table: Path) -> list[dict[str, str]]:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.faults.kit import Row, begins, ends, reaches
+from tests.lab.faults.kit import Row, begins, ends, reaches
 
 pytestmark = pytest.mark.timeout(1200)
 BACK = ("rollback", "--discard-writes")

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from runbook.runs.signing import PUBLIC_KEY_FIELD
-from tests.faults.kit import Row, begins
+from tests.lab.faults.kit import Row, begins
 from tests.support.journal_chain import append_chained, make_key
 
 EVIL = make_key(666)

@@ -10,9 +10,9 @@ from itertools import takewhile
 import pytest
 
 from runbook.checks.preflight.members import ADD_MEMBER
-from tests.faults.conftest import Fresh
-from tests.faults.kit import Row, reaches
 from tests.lab.conftest import eventually
+from tests.lab.faults.conftest import Fresh
+from tests.lab.faults.kit import Row, reaches
 from tests.lab.kit import BUMP, mentions
 from tests.support.login_environments import LOGIN
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.faults.kit import Row, begins, reaches
+from tests.lab.faults.kit import Row, begins, reaches
 
 pytestmark = pytest.mark.timeout(1200)
 

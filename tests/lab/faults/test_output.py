@@ -11,7 +11,7 @@ import pytest
 
 from runbook.base.waits import WAITS
 from runbook.procedures.replay import replay
-from tests.faults.kit import Row
+from tests.lab.faults.kit import Row
 from tests.lab.unread import Unread
 from tests.support.patience import scale_seconds
 

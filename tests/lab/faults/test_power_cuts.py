@@ -26,7 +26,7 @@ from runbook.procedures.etcd.repair.scripts import BRING_BACK, REISSUE, RENEW
 from runbook.supervisors.kubeadm.scripts import MAKE_WAY
 from runbook.supervisors.static_pods.blank_host import ISSUE_FILES, UNISSUE
 from runbook.supervisors.systemd import scripts as systemd
-from tests.faults.loop_disk import MKFS, LoopDisk, Loss, NotOurs, cut_power, with_own_mounts
+from tests.lab.faults.loop_disk import MKFS, LoopDisk, Loss, NotOurs, cut_power, with_own_mounts
 
 pytestmark = pytest.mark.long
 RESTORE, REPAIR, PODS = "procedures/etcd/scripts", "procedures/etcd/repair/scripts", "supervisors/static_pods"

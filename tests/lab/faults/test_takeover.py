@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from tests.faults.kit import Row, begins, reaches
+from tests.lab.faults.kit import Row, begins, reaches
 from tests.lab.kit import BUMP
 from tests.support.errors import next_steps
 

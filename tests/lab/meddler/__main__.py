@@ -9,10 +9,10 @@ import time
 import traceback
 from pathlib import Path
 
-from tests.broken.__main__ import seeds
-from tests.compat.releases import RESUMABLE
-from tests.meddler.cases import case_of
-from tests.meddler.trial import THIS_BUILD, run_trial
+from tests.integration.compat.releases import RESUMABLE
+from tests.lab.broken.__main__ import seeds
+from tests.lab.meddler.cases import case_of
+from tests.lab.meddler.trial import THIS_BUILD, run_trial
 
 RELEASES = {release.version: release for release in RESUMABLE}
 
@@ -38,7 +38,7 @@ def passes(seed: int, logs: Path, python: Path) -> bool:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="python -m tests.meddler", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.lab.meddler", description=__doc__)
     parser.add_argument("seeds", type=seeds, help="such as 1-30 or 4,17")
     parser.add_argument("--list", action="store_true", help="only print the cases")
     parser.add_argument("--logs", type=Path, default=Path(".cache/meddler"), help="for the output of failed cases")

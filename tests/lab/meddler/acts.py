@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from tests.lab.conftest import eventually
-from tests.meddler import hands
-from tests.meddler.cases import Interference, InvocationMode, Moment, Operation, Opportunity
-from tests.meddler.scene import Scene
+from tests.lab.meddler import hands
+from tests.lab.meddler.cases import Interference, InvocationMode, Moment, Operation, Opportunity
+from tests.lab.meddler.scene import Scene
 
 
 def meddle(scene: Scene) -> None:

@@ -8,10 +8,10 @@ from typing import Any
 import yaml
 
 from runbook.lab.layout import Host
-from tests.meddler import hands
-from tests.meddler.cases import InvocationMode, Operation
-from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA
-from tests.meddler.scene import Scene
+from tests.lab.meddler import hands
+from tests.lab.meddler.cases import InvocationMode, Operation
+from tests.lab.meddler.record import OLD_ERA, SNAPSHOT_ERA
+from tests.lab.meddler.scene import Scene
 from tests.support.patience import scale_seconds
 
 TIMEOUTS = {"stop": 20, "quorum": 30, "apiServer": 40, "nodesReady": 40}

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from tests.lab.kit import BUMP
-from tests.meddler.cases import STOPPED, Case, Interference, Operation, Opportunity
-from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA, ClientView, Command, Record, Write
+from tests.lab.meddler.cases import STOPPED, Case, Interference, Operation, Opportunity
+from tests.lab.meddler.record import OLD_ERA, SNAPSHOT_ERA, ClientView, Command, Record, Write
 
 ON_A_RUN = ("run", "resume", "rollback")
 SAYS_DOWN = re.compile(r"\bAPI (is|stays) down")

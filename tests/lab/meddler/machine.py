@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Any
 
 from runbook.lab import Lab
-from tests.meddler.cases import InvocationMode
-from tests.meddler.record import Command
+from tests.lab.meddler.cases import InvocationMode
+from tests.lab.meddler.record import Command
 from tests.support import launcher
 from tests.support.patience import scale_seconds
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import shlex
 
-from tests.meddler.cases import InvocationMode
-from tests.meddler.fake.scene import FakeScene
-from tests.meddler.record import Command
-from tests.meddler.scene import Scene
+from tests.lab.meddler.cases import InvocationMode
+from tests.lab.meddler.fake.scene import FakeScene
+from tests.lab.meddler.record import Command
+from tests.lab.meddler.scene import Scene
 
 MOST_COMMANDS = 6
 CHANGING = ("resume", "rollback", "adopt", "run")

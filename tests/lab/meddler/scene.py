@@ -9,11 +9,11 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.layout import Host
-from tests.meddler import hands
-from tests.meddler.cases import Case, InvocationMode, Moment, Opportunity
-from tests.meddler.client import Client
-from tests.meddler.machine import Line, Machine, Running
-from tests.meddler.record import Command, Observation, Record, Write
+from tests.lab.meddler import hands
+from tests.lab.meddler.cases import Case, InvocationMode, Moment, Opportunity
+from tests.lab.meddler.client import Client
+from tests.lab.meddler.machine import Line, Machine, Running
+from tests.lab.meddler.record import Command, Observation, Record, Write
 from tests.support import launcher
 
 WRITES = 3

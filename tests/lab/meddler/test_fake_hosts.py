@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.meddler.cases import Case, Interference, InvocationMode, Moment, Operation, Opportunity
-from tests.meddler.fake.cases import AT_ANY_STEP, NEED_PARKED_MANIFESTS, all_cases
-from tests.meddler.fake.trial import trial
+from tests.lab.meddler.cases import Case, Interference, InvocationMode, Moment, Operation, Opportunity
+from tests.lab.meddler.fake.cases import AT_ANY_STEP, NEED_PARKED_MANIFESTS, all_cases
+from tests.lab.meddler.fake.trial import trial
 
 pytestmark = pytest.mark.slow
 SAMPLE = (

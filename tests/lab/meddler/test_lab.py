@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.meddler.cases import ROUND, case_of
-from tests.meddler.trial import run_trial
+from tests.lab.meddler.cases import ROUND, case_of
+from tests.lab.meddler.trial import run_trial
 
 pytestmark = pytest.mark.lab
 

@@ -7,12 +7,12 @@ import sys
 from pathlib import Path
 
 from runbook.lab import Lab
-from tests.meddler import incidents
-from tests.meddler.acts import meddle
-from tests.meddler.cases import LAYOUTS, Case, InvocationMode
-from tests.meddler.judge import Verdict, has_discarded_writes_of_the_outage, judge
-from tests.meddler.responder import respond
-from tests.meddler.scene import Scene
+from tests.lab.meddler import incidents
+from tests.lab.meddler.acts import meddle
+from tests.lab.meddler.cases import LAYOUTS, Case, InvocationMode
+from tests.lab.meddler.judge import Verdict, has_discarded_writes_of_the_outage, judge
+from tests.lab.meddler.responder import respond
+from tests.lab.meddler.scene import Scene
 from tests.support.patience import scale_seconds
 
 THIS_BUILD = Path(sys.executable)

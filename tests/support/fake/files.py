@@ -13,7 +13,7 @@ import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
-from tests.fake.shell import Step
+from tests.support.fake.shell import Step
 
 TORN = "\0torn"
 

@@ -10,9 +10,9 @@ from pathlib import Path
 from runbook.model.sequels import fill_upload
 from runbook.model.step import Action, Command, Result, Target, Upload
 from runbook.model.transport import HOST_LOCK_PATH, CommandRecorder, FileChunk
-from tests.fake.machine import BOOT_ID
-from tests.fake.shell import Step
-from tests.fake.world import FakeHost, World
+from tests.support.fake.machine import BOOT_ID
+from tests.support.fake.shell import Step
+from tests.support.fake.world import FakeHost, World
 
 
 class EngineKilled(BaseException):

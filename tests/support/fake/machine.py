@@ -23,14 +23,14 @@ from runbook.procedures.etcd import scripts
 from runbook.procedures.own_steps import OWN_KUBECONFIG
 from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
-from tests.fake.files import TORN, Files, Program
-from tests.fake.shell import Shell, Step
+from tests.support.fake.files import TORN, Files, Program
+from tests.support.fake.shell import Shell, Step
 from tests.support.snapshot_file import keyspace
 from tests.support.wal import Files as LogFiles
 from tests.support.wal import put
 
 if TYPE_CHECKING:
-    from tests.fake.world import World
+    from tests.support.fake.world import World
 
 OWNER = "etcd-user"
 MANIFEST = "kind: Pod # {name}, whole"

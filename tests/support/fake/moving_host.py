@@ -6,11 +6,11 @@ import re
 from typing import TYPE_CHECKING
 
 from runbook.model.plan import Node
-from tests.fake.machine import FakeHost
-from tests.fake.shell import Step
+from tests.support.fake.machine import FakeHost
+from tests.support.fake.shell import Step
 
 if TYPE_CHECKING:
-    from tests.fake.world import World
+    from tests.support.fake.world import World
 
 PLAIN, MOUNTED = "/var/lib/etcd", "/var/lib/disk"
 """Data directories: an ordinary one, and a mount point."""

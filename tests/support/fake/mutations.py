@@ -22,7 +22,7 @@ from runbook.runs.own_steps import OwnStepRecord
 from runbook.supervisors.static_pods import crictl
 from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.supervisors.static_pods.supervisor import StaticPods
-from tests.fake.hosts import FakeHosts
+from tests.support.fake.hosts import FakeHosts
 from tests.support.step_scripts import HOMES, all_scripts
 
 

@@ -15,9 +15,9 @@ from runbook.model.plan import Plan, Worker
 from runbook.model.step import Command, Result
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
-from tests.fake.hosts import FaultInjector
-from tests.fake.shell import Step
-from tests.fake.world import FakeHost, World
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.shell import Step
+from tests.support.fake.world import FakeHost, World
 
 
 def _command(number: int, at: str, on: str) -> OwnStep:

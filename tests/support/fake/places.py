@@ -1,6 +1,6 @@
 """The crash sweep by places: each accident once at each place in the code. A seed chooses the host and the layout.
 
-``python -m tests.fake.places SEED [STEP...]`` plays it, or only its part within these steps.
+``python -m tests.support.fake.places SEED [STEP...]`` plays it, or only its part within these steps.
 """
 
 from __future__ import annotations
@@ -14,14 +14,14 @@ from typing import NamedTuple
 
 from runbook.base.shell import Script
 from runbook.model.step import Action, Upload
-from tests.fake import own_steps, sweep
-from tests.fake.hosts import FaultInjector, Job
-from tests.fake.moving_host import MOUNTED, PLAIN
-from tests.fake.sessions import Simulation
-from tests.fake.shell import Simple
-from tests.fake.sweep import Case
-from tests.fake.world import FakeHost
 from tests.support import seeds
+from tests.support.fake import own_steps, sweep
+from tests.support.fake.hosts import FaultInjector, Job
+from tests.support.fake.moving_host import MOUNTED, PLAIN
+from tests.support.fake.sessions import Simulation
+from tests.support.fake.shell import Simple
+from tests.support.fake.sweep import Case
+from tests.support.fake.world import FakeHost
 
 USUAL = Case(0, "", "")
 OWN_WAL = replace(USUAL, wal=True)

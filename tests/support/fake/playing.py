@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 import sys
 
-from tests.fake import mutations
-from tests.fake.sweep import Case, play_here
+from tests.support.fake import mutations
+from tests.support.fake.sweep import Case, play_here
 
 
 def main() -> None:

@@ -21,11 +21,11 @@ from runbook.model.transport import Claim, RunHosts
 from runbook.operate.snapshots import approved_data
 from runbook.planfile import load as planfile
 from runbook.runs.directory import Run, all_runs
-from tests.fake.hosts import FakeHosts, FaultInjector
-from tests.fake.sessions import SHA256, keep_only_counted_data
-from tests.fake.world import World
 from tests.support.errors import next_steps
 from tests.support.events import check_events
+from tests.support.fake.hosts import FakeHosts, FaultInjector
+from tests.support.fake.sessions import SHA256, keep_only_counted_data
+from tests.support.fake.world import World
 from tests.support.patching import everywhere
 
 PLAN = """\

@@ -30,11 +30,11 @@ from runbook.procedures.registry import procedure_of_run
 from runbook.procedures.replay import replay
 from runbook.runs.journal import FIRST_PREV, Journal, Line, now
 from runbook.runs.replicas import HostCopies
-from tests.fake.hosts import EngineKilled, FakeHosts, FaultInjector
-from tests.fake.leftovers import created, leftovers
-from tests.fake.moving_host import MovingHost
-from tests.fake.own_steps import Ledger
-from tests.fake.world import OWNER, FakeHost, World
+from tests.support.fake.hosts import EngineKilled, FakeHosts, FaultInjector
+from tests.support.fake.leftovers import created, leftovers
+from tests.support.fake.moving_host import MovingHost
+from tests.support.fake.own_steps import Ledger
+from tests.support.fake.world import OWNER, FakeHost, World
 
 RUN = "fake-20260409t140000z-0001"
 SHA256 = hashlib.sha256(b"s").hexdigest()

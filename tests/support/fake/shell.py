@@ -13,7 +13,7 @@ from collections.abc import Generator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Protocol
 
-from tests.fake.syntax import Captured, Parameter, Part, Sum, Unsupported, Word, pattern_of, tokens, word_of
+from tests.support.fake.syntax import Captured, Parameter, Part, Sum, Unsupported, Word, pattern_of, tokens, word_of
 
 Step = Generator[None, None, int]
 

@@ -24,11 +24,11 @@ from pathlib import Path
 
 import runbook.operate.consent.checking
 from runbook.procedures.replay import replay
-from tests.fake import own_steps
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import Simulation, plan
-from tests.fake.world import MANIFEST, FakeHost
 from tests.support import protection
+from tests.support.fake import own_steps
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import Simulation, plan
+from tests.support.fake.world import MANIFEST, FakeHost
 
 KINDS = ("engine", "laptop", "power", "blackout", "brownout", "silent")
 POWER_CUTS = ("power", "blackout", "brownout")
@@ -379,13 +379,13 @@ def _ranges(cases: Iterable[Case], parts: int) -> list[list[Case]]:
 def play(cases: Iterable[Case], before: Callable[[], object] | None = None) -> tuple[int, list[str]]:
     """All cases, on all cores; how many were played, and the first two faults of each that failed.
 
-    ``before`` is a function of ``tests.fake.mutations``: it changes the program that is tried. The cases are played in
-    a small process of their own (``tests.fake.playing``), because each is a fork: one of a test session that has grown
-    to half a gigabyte takes longer than the case itself.
+    ``before`` is a function of ``tests.support.fake.mutations``: it changes the program that is tried. The cases are
+    played in a small process of their own (``tests.support.fake.playing``), because each is a fork: one of a test
+    session that has grown to half a gigabyte takes longer than the case itself.
     """
     asked = {"before": before.__name__ if before else "", "cases": [asdict(case) for case in cases]}
-    argv = [sys.executable, "-m", "tests.fake.playing"]
-    root = Path(__file__).resolve().parents[2]
+    argv = [sys.executable, "-m", "tests.support.fake.playing"]
+    root = Path(__file__).resolve().parents[3]
     done = subprocess.run(argv, input=json.dumps(asked), stdout=subprocess.PIPE, cwd=root, text=True, check=True)
     number, failed = json.loads(done.stdout)
     return number, failed

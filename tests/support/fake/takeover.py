@@ -8,9 +8,9 @@ from functools import partial
 
 from runbook.hosts import small_files
 from runbook.operate.adopt import host_copies
-from tests.fake.machine import FakeHost
-from tests.fake.shell import Step
-from tests.fake.world import World
+from tests.support.fake.machine import FakeHost
+from tests.support.fake.shell import Step
+from tests.support.fake.world import World
 
 
 class _ByAddress(dict[str, FakeHost]):

@@ -9,8 +9,8 @@ from typing import Any
 
 from runbook.cluster import etcd
 from runbook.model.plan import Node, Plan
-from tests.fake.machine import ENTRIES, MANIFEST, OWNER, SNAPSHOT_REVISION, FakeHost
-from tests.fake.moving_host import MovingHost
+from tests.support.fake.machine import ENTRIES, MANIFEST, OWNER, SNAPSHOT_REVISION, FakeHost
+from tests.support.fake.moving_host import MovingHost
 
 __all__ = ["MANIFEST", "OWNER", "FakeHost", "World"]
 

@@ -16,11 +16,11 @@ from runbook.backup.unfinished_run import is_part_way, require_no_outage
 from runbook.base.errors import HostLocked, Refused
 from runbook.model.host_lock import LockHolder
 from runbook.model.step import Result
-from tests.compat.releases import FIFTH
-from tests.fake import sessions
-from tests.fake.sweep import no_checks
+from tests.integration.compat.releases import FIFTH
 from tests.support.backup_members import LockedMembers
 from tests.support.backup_plan import make_backup_plan
+from tests.support.fake import sessions
+from tests.support.fake.sweep import no_checks
 
 
 @cache

@@ -11,13 +11,13 @@ from typing import Any
 
 import pytest
 
-from tests.broken import eyes
-from tests.broken.__main__ import run_all
-from tests.broken.generator import KINDS, LAYOUTS, Fault, incident
-from tests.broken.judge import Command, End, Loss, Outcome, State, Write, judge
-from tests.broken.responder import is_named, right_history
-from tests.broken.table import table
-from tests.faults.triage.damage import ACTIONS, SCRIPT
+from tests.lab.broken import eyes
+from tests.lab.broken.__main__ import run_all
+from tests.lab.broken.generator import KINDS, LAYOUTS, Fault, incident
+from tests.lab.broken.judge import Command, End, Loss, Outcome, State, Write, judge
+from tests.lab.broken.responder import is_named, right_history
+from tests.lab.broken.table import table
+from tests.lab.faults.triage.damage import ACTIONS, SCRIPT
 
 HOSTS = ["m1", "m2", "m3"]
 WELL = State(HOSTS, HOSTS, HOSTS, hashes=1, values=frozenset("a"))
@@ -203,7 +203,7 @@ def test_jobs_run_together_and_a_dead_one_is_reported(tmp_path: Path, monkeypatc
         if seed == 2:
             raise SystemExit(1)
 
-    monkeypatch.setattr("tests.broken.__main__.run", run)
+    monkeypatch.setattr("tests.lab.broken.__main__.run", run)
     assert run_all([1, 2, 3, 4], tmp_path, limit=1, jobs=2) == [2]
 
 

@@ -16,8 +16,8 @@ from runbook.model.finding import Severity
 from runbook.model.step import Result, RunInputs, Target
 from runbook.model.timeouts import with_longer_timeout
 from runbook.procedures.etcd.repair.sequence import STANDALONE_CHECK_STEPS, CheckRepair, VerifyRepair
-from tests.fake import sessions
 from tests.support.acting import run
+from tests.support.fake import sessions
 from tests.support.repair_plans import plan
 from tests.support.repair_quorum import status
 from tests.support.snapshot_file import keyspace

@@ -19,8 +19,8 @@ from runbook.model.plan import Plan
 from runbook.model.step import Result, RunInputs, Target
 from runbook.procedures.registry import known_checks
 from runbook.runs.directory import all_runs
-from tests.fake.responder import CommandOutput, FakeResponder
 from tests.support import repair_plans
+from tests.support.fake.responder import CommandOutput, FakeResponder
 from tests.support.golden import golden
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, FakeHosts, change_answer, fixed_answer
 from tests.support.manifest_edits import edit

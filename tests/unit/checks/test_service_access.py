@@ -10,7 +10,7 @@ from runbook.model.plan import RepairPlan
 from runbook.model.repairs import Replace, Restart
 from runbook.model.step import RunInputs
 from runbook.supervisors.observation import Access, Denial, MissingPermission, PathPurpose
-from tests.fake import sessions
+from tests.support.fake import sessions
 from tests.support.healthy_facts import healthy_facts
 
 DATA = "/var/lib/etcd"

@@ -12,8 +12,8 @@ from runbook.etcd_files.format.content import Content
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.step import Result, RunInputs
 from runbook.procedures.etcd.check_lists import BEFORE_LATE_ROLLBACK
-from tests.fake.sessions import plan
 from tests.support.check_facts import OWN, survey_answers
+from tests.support.fake.sessions import plan
 from tests.support.healthy_cluster import PLAN, status_json
 
 OURS, OTHER = "10.0.1.30", "10.0.1.99"

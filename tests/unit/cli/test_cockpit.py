@@ -18,7 +18,7 @@ from benchmarks.cockpit import FULL, ROOT, USUAL, commands, dead, lines, ways_ou
 from runbook.cli.main import cli
 from runbook.model.finding import Severity
 from runbook.runs.directory import Run
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 
 
 @pytest.fixture

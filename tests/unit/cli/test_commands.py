@@ -26,9 +26,9 @@ from runbook.model.transport import HOST_LOCK_PATH
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
 from runbook.runs.signing import INTEGRITY_FIELDS, SigningKey
-from tests.fake.hosts import FaultInjector
-from tests.fake.responder import CommandOutput, FakeResponder
 from tests.support.errors import next_steps as next_commands
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.responder import CommandOutput, FakeResponder
 from tests.support.golden import golden
 from tests.support.journal_chain import append_chained
 from tests.support.patching import everywhere

@@ -16,7 +16,7 @@ from runbook.operate.consent.prompt import Consent
 from runbook.operate.rollback import RollbackOptions, rollback
 from runbook.procedures.replay import replay
 from runbook.runs.directory import all_runs
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 from tests.support.healthy_cluster import change_answer, findings, fixed_answer
 
 pytestmark = pytest.mark.slow

@@ -15,7 +15,7 @@ import pytest
 from runbook.base.errors import UsageError
 from runbook.cli.confirm import build_confirmer
 from runbook.model.finding import Finding, Severity
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 
 pytestmark = pytest.mark.slow
 

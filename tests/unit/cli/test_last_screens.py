@@ -25,9 +25,9 @@ from runbook.operate.finish import FinishOptions, finish
 from runbook.operate.rollback import RollbackOptions, rollback
 from runbook.runs.directory import all_runs
 from runbook.view.preview import consent
-from tests.fake.hosts import FakeHosts
-from tests.fake.responder import FakeResponder
 from tests.support import healthy_cluster
+from tests.support.fake.hosts import FakeHosts
+from tests.support.fake.responder import FakeResponder
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.question_cases import CASES

@@ -20,7 +20,7 @@ from runbook.hosts.remote_command import log_result
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import Command, Result, Upload
 from runbook.view.progress.plain import PlainView
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 from tools import docs
 
 TALK = {"run", "resume", "rollback", "finish", "preview", "adopt", "init", "diagnose"}

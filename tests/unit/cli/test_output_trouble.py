@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 
 pytestmark = pytest.mark.slow
 

@@ -11,7 +11,7 @@ from urllib.request import HTTPCookieProcessor, build_opener
 
 import pytest
 
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 
 
 @pytest.fixture

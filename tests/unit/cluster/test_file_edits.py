@@ -11,8 +11,8 @@ from runbook.cluster.file_edits import BEGIN_EDIT, END_EDIT, edit_and_check, edi
 from runbook.model.step import RunInputs, Target
 from runbook.procedures.etcd.moving.actions import FETCH_CONFIG_MAPS, PATCH_CONFIG_MAPS
 from runbook.procedures.etcd.moving.files import WRITE_FILES
-from tests.fake.sessions import plan
 from tests.support.acting import act, run
+from tests.support.fake.sessions import plan
 
 
 @pytest.fixture

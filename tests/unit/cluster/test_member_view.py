@@ -9,7 +9,7 @@ import pytest
 
 from runbook.cluster import member_view
 from runbook.model.step import Result, Target
-from tests.fake.sessions import RUN_INPUTS, plan
+from tests.support.fake.sessions import RUN_INPUTS, plan
 from tests.support.golden import golden
 from tests.support.healthy_cluster import PLAN, hash_json
 from tests.support.healthy_cluster import RUN_INPUTS as HERE

@@ -3,7 +3,7 @@
 import pytest
 
 from runbook.cluster.tested_versions import NEWEST, describe_untested, parse_series
-from tests.real import building
+from tests.cluster.real import building
 
 
 def test_the_newest_are_those_of_the_real_cluster():

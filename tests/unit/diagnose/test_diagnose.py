@@ -28,8 +28,8 @@ from runbook.diagnose.archive import Archive
 from runbook.diagnose.manifest import ArchiveContents
 from runbook.model.plan import Worker
 from runbook.model.step import Command, Result, RunInputs, Target
-from tests.fake.responder import FakeResponder
-from tests.fake.sessions import plan
+from tests.support.fake.responder import FakeResponder
+from tests.support.fake.sessions import plan
 from tests.support.golden import golden
 from tests.support.waits import set_waits
 

@@ -12,7 +12,7 @@ import pytest
 
 from runbook.diagnose import questions, scripts
 from runbook.model.step import RunInputs, Target
-from tests.fake.sessions import plan
+from tests.support.fake.sessions import plan
 from tests.support.golden import golden
 
 SHELLS = [[path] for name in ("dash", "bash") if (path := shutil.which(name))]

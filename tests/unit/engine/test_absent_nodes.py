@@ -16,11 +16,11 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.step import EMPTY_PROBE, Phase, Step
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.procedures.replay import replay
-from tests.fake.hosts import FaultInjector
-from tests.fake.machine import FakeHost
-from tests.fake.sessions import RUN, Simulation, plan
-from tests.fake.sweep import count_moments
 from tests.support.check_lists import all_checks
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.machine import FakeHost
+from tests.support.fake.sessions import RUN, Simulation, plan
+from tests.support.fake.sweep import count_moments
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
 from tests.support.patching import everywhere

@@ -11,10 +11,10 @@ from runbook.members.recovery.later_writes import LaterWrites
 from runbook.model.plan import Recovery
 from runbook.model.states import StepState
 from runbook.procedures.replay import replay
-from tests.fake.moving_host import PLAIN
-from tests.fake.sessions import RUN, STAMP, Simulation, plan
-from tests.fake.sweep import PARTS, Case, all_cases, part_of, play
-from tests.fake.world import MANIFEST
+from tests.support.fake.moving_host import PLAIN
+from tests.support.fake.sessions import RUN, STAMP, Simulation, plan
+from tests.support.fake.sweep import PARTS, Case, all_cases, part_of, play
+from tests.support.fake.world import MANIFEST
 from tests.support.patching import everywhere
 
 pytestmark = pytest.mark.slow

@@ -15,9 +15,9 @@ from runbook.operate.nodes.changed_manifests import Manifest
 from runbook.procedures.replay import replay
 from runbook.view import status
 from runbook.view.report import document as report
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import RUN, RUN_INPUTS, Simulation, plan
-from tests.fake.sweep import no_checks
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import RUN, RUN_INPUTS, Simulation, plan
+from tests.support.fake.sweep import no_checks
 from tests.support.golden import golden
 from tests.support.healthy_cluster import NODES, PLAN, FakeHosts, four_manifests
 from tests.support.manifest_edits import MANIFESTS, SAVED, edit

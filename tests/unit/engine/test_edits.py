@@ -17,9 +17,9 @@ from runbook.operate.consent.guard import Guard
 from runbook.procedures.etcd.steps import protect
 from runbook.procedures.registry import procedure_for_plan, procedure_of_run
 from runbook.procedures.replay import replay
-from tests.fake import own_steps
-from tests.fake.sessions import NOTHING_TO_EDIT, RUN_INPUTS, FakeOperation, Simulation, plan
-from tests.fake.sweep import no_checks
+from tests.support.fake import own_steps
+from tests.support.fake.sessions import NOTHING_TO_EDIT, RUN_INPUTS, FakeOperation, Simulation, plan
+from tests.support.fake.sweep import no_checks
 from tests.support.protection import BEFORE, JOB, PASSWORD, RUNNING, SINCE, VOLUME, choose, job, pod
 
 BOTH = {1, 2}

@@ -24,9 +24,9 @@ from runbook.operate.operation import EtcdOperation
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Journal, Line, read
 from runbook.runs.replicas import HostCopies
-from tests.fake.hosts import FakeHosts, FaultInjector
-from tests.fake.sessions import PROCEDURE, RUN, RUN_INPUTS, Simulation, plan, state_after_step
-from tests.fake.world import FakeHost
+from tests.support.fake.hosts import FakeHosts, FaultInjector
+from tests.support.fake.sessions import PROCEDURE, RUN, RUN_INPUTS, Simulation, plan, state_after_step
+from tests.support.fake.world import FakeHost
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 
@@ -475,7 +475,7 @@ def test_nothing_is_begun_that_cannot_be_written_down(kind: str, tmp_path: Path)
 
 
 def test_each_action_stands_in_the_file_before_it_begins(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    from tests.fake import hosts as fake
+    from tests.support.fake import hosts as fake
 
     path = tmp_path / "journal.jsonl"
     seen: list[str] = []

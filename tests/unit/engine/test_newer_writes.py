@@ -11,8 +11,8 @@ import pytest
 from runbook.members.recovery.later_writes import LaterWrites
 from runbook.model.plan import Recovery
 from runbook.procedures.replay import replay
-from tests.fake.sessions import RUN, STAMP, Simulation, plan
-from tests.fake.sweep import no_checks
+from tests.support.fake.sessions import RUN, STAMP, Simulation, plan
+from tests.support.fake.sweep import no_checks
 
 
 class Logs(dict[str, LaterWrites]):

@@ -7,9 +7,9 @@ import pytest
 from runbook.model.step import Phase
 from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.replay import replay
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import Simulation, plan
-from tests.fake.sweep import no_checks
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import Simulation, plan
+from tests.support.fake.sweep import no_checks
 from tests.support.run_moments import moments
 
 pytestmark = pytest.mark.slow

@@ -6,8 +6,8 @@ from runbook.cluster import member_view
 from runbook.cluster.clients import etcdctl_by_hand
 from runbook.model.reason import RESTORED_ALARM
 from runbook.model.step import Result, RunInputs, Target
-from tests.fake.sessions import Simulation, plan
-from tests.fake.sweep import no_checks
+from tests.support.fake.sessions import Simulation, plan
+from tests.support.fake.sweep import no_checks
 
 NOSPACE = 1
 CORRUPT = 2

@@ -16,12 +16,12 @@ from runbook.procedures.etcd.manual import manual_rollback_lines, recover_old_da
 from runbook.procedures.etcd.member_probes import probe_same_data_everywhere
 from runbook.procedures.replay import replay
 from runbook.view import status
-from tests.fake.hosts import FaultInjector
-from tests.fake.machine import ENTRIES
-from tests.fake.sessions import RUN, RUN_INPUTS, Simulation, plan
-from tests.fake.shell import Step
-from tests.fake.sweep import no_checks
-from tests.fake.world import FakeHost
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.machine import ENTRIES
+from tests.support.fake.sessions import RUN, RUN_INPUTS, Simulation, plan
+from tests.support.fake.shell import Step
+from tests.support.fake.sweep import no_checks
+from tests.support.fake.world import FakeHost
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow

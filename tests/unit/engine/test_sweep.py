@@ -16,10 +16,10 @@ import pytest
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.procedures.etcd.steps.prepare import RestoreAside
 from runbook.supervisors.static_pods import scripts as pod_scripts
-from tests.fake import mutations
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import RUN, Simulation, plan
-from tests.fake.sweep import (
+from tests.support.fake import mutations
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import RUN, Simulation, plan
+from tests.support.fake.sweep import (
     KINDS,
     PARTS,
     WAYS,
@@ -34,7 +34,7 @@ from tests.fake.sweep import (
     play_one_case,
     single_accident_cases,
 )
-from tests.fake.world import MANIFEST
+from tests.support.fake.world import MANIFEST
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 

@@ -8,9 +8,9 @@ from dataclasses import replace
 
 import pytest
 
-from tests.fake.moving_host import MOUNTED, PLAIN
-from tests.fake.sessions import Simulation, plan
-from tests.fake.sweep import KINDS, PARTS, Case, all_cases, part_of, play
+from tests.support.fake.moving_host import MOUNTED, PLAIN
+from tests.support.fake.sessions import Simulation, plan
+from tests.support.fake.sweep import KINDS, PARTS, Case, all_cases, part_of, play
 from tests.support.patching import everywhere
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("directory", [PLAIN, MOUNTED])]

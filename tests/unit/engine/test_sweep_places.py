@@ -10,9 +10,9 @@ from dataclasses import dataclass
 import pytest
 
 from runbook.procedures.etcd.steps.outage import StartEtcd
-from tests.fake import mutations
-from tests.fake.places import EARLY_UNDO, LAYOUTS, OWN_WAL, UNDO, Census, draw_cases, list_accidents
-from tests.fake.sweep import Case, assert_all_end_well, double_accident_cases, play_one_case
+from tests.support.fake import mutations
+from tests.support.fake.places import EARLY_UNDO, LAYOUTS, OWN_WAL, UNDO, Census, draw_cases, list_accidents
+from tests.support.fake.sweep import Case, assert_all_end_well, double_accident_cases, play_one_case
 from tests.support.patching import everywhere
 from tests.support.seeds import SEED, random_for
 

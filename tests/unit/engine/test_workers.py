@@ -11,7 +11,7 @@ from runbook.operate.consent import checking
 from runbook.operate.nodes import workers
 from runbook.procedures.replay import replay
 from runbook.runs import journal
-from tests.fake.sessions import Simulation, encode_line, plan
+from tests.support.fake.sessions import Simulation, encode_line, plan
 
 
 @pytest.fixture

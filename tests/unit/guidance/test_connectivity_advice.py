@@ -15,7 +15,7 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Plan, Ssh
 from runbook.model.step import Result, RunInputs
 from runbook.model.trouble import HostFailure, HostFailureCause
-from tests.fake.sessions import plan
+from tests.support.fake.sessions import plan
 from tests.support.golden import golden
 
 

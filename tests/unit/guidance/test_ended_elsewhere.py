@@ -10,10 +10,10 @@ import pytest
 from runbook.base.errors import Halted, HostLocked
 from runbook.guidance import explanation, next_steps
 from runbook.procedures.replay import replay
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import RUN, Simulation, plan
-from tests.fake.sweep import no_checks
-from tests.fake.world import FakeHost
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import RUN, Simulation, plan
+from tests.support.fake.sweep import no_checks
+from tests.support.fake.world import FakeHost
 from tests.support.golden import golden
 from tests.support.preconditions import check_finish, check_resume, check_rollback
 

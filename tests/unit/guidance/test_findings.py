@@ -12,9 +12,9 @@ from runbook.checks.preflight.revision_bump import Bump
 from runbook.guidance import findings
 from runbook.model.finding import EARLIER_RUN_DATA, Finding, Rank, Severity
 from runbook.model.step import Result, RunInputs, Target
-from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support.check_facts import survey_answers
 from tests.support.check_lists import all_checks
+from tests.support.fake.sessions import RUN_INPUTS, plan
 from tests.support.golden import golden
 
 HOSTILE = "\x1b[2J\x1b]0;owned\x07 [red]x[/red]\r\n| `rm` | \u202etxt"

@@ -11,10 +11,10 @@ from runbook.base.errors import Halted
 from runbook.base.text import format_timestamp
 from runbook.guidance import explanation, host_facts
 from runbook.procedures.replay import replay
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import RUN, Simulation, plan
-from tests.fake.sweep import no_checks
-from tests.fake.world import FakeHost
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import RUN, Simulation, plan
+from tests.support.fake.sweep import no_checks
+from tests.support.fake.world import FakeHost
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow

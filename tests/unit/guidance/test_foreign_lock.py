@@ -14,9 +14,9 @@ from runbook.model.plan import Paths, Plan, Ssh
 from runbook.model.reason import HOST_LOCKED
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import HOST_LOCK_PATH
-from tests.fake.hosts import FakeHosts, FaultInjector
-from tests.fake.sessions import plan
-from tests.fake.world import World
+from tests.support.fake.hosts import FakeHosts, FaultInjector
+from tests.support.fake.sessions import plan
+from tests.support.fake.world import World
 from tests.support.golden import golden
 
 RAW = '{"run": "prod-1", "holder": "eve@laptop", "since": "2026-04-09T14:02:00Z"}'

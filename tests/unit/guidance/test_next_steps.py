@@ -15,8 +15,8 @@ from runbook.procedures.etcd.steps import STEPS
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import RUN, Simulation, plan, state_after_step
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import RUN, Simulation, plan, state_after_step
 from tests.support.golden import golden
 from tests.support.journal_lines import HEADER, line, step
 from tests.support.patching import everywhere

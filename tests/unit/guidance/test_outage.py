@@ -11,10 +11,10 @@ from runbook.guidance.explanation import describe_meaning
 from runbook.guidance.outage import describe_outage, format_outage_so_far
 from runbook.procedures.replay import replay
 from runbook.view.report import document as report
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import Simulation, plan, state_after_step
-from tests.fake.sweep import no_checks
-from tests.fake.world import FakeHost
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import Simulation, plan, state_after_step
+from tests.support.fake.sweep import no_checks
+from tests.support.fake.world import FakeHost
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.replayed_journals import OUTAGE, START, begin, make_journal, state, step

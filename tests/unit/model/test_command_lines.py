@@ -8,7 +8,7 @@ from pathlib import Path
 
 from runbook.model.command_lines import triage_command
 from runbook.model.plan import Tools
-from tests.fake.sessions import plan
+from tests.support.fake.sessions import plan
 
 
 def test_triage_gets_all_hosts_and_the_plan_s_tools() -> None:

@@ -14,8 +14,8 @@ from runbook.model.step import RunInputs
 from runbook.operate.planning.run_inputs import inputs_from_plan
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import Run, all_runs
-from tests.fake.responder import FakeResponder
-from tests.fake.sessions import SHA256
+from tests.support.fake.responder import FakeResponder
+from tests.support.fake.sessions import SHA256
 from tests.support.patching import everywhere
 
 pytestmark = pytest.mark.slow

@@ -25,8 +25,8 @@ from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.view.preview import estimate
-from tests.fake.responder import FakeResponder
-from tests.fake.sessions import SHA256
+from tests.support.fake.responder import FakeResponder
+from tests.support.fake.sessions import SHA256
 from tests.support.patching import everywhere
 
 pytestmark = pytest.mark.slow

@@ -15,7 +15,7 @@ from runbook.model.step import Command, Result
 from runbook.operate.consent import discarded_writes
 from runbook.operate.consent.discarded_writes import DiscardedWrites, count_discarded
 from runbook.runs.run_history import RunHistory
-from tests.fake.sessions import PROCEDURE, RUN_INPUTS, plan
+from tests.support.fake.sessions import PROCEDURE, RUN_INPUTS, plan
 
 FIGURES = '{"hash": 1, "revision": 50, "totalKey": 1, "totalSize": 1}'
 OLD_KEYS = {b"/registry/secrets/a/c": Stamp(3, 3), b"/registry/pods/a/d": Stamp(4, 4)}

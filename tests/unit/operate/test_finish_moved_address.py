@@ -8,8 +8,8 @@ from runbook.model.transport import NO_DIRECTORY
 from runbook.model.trouble import HostFailure, HostFailureCause
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
-from tests.fake.hosts import FakeHosts
-from tests.fake.responder import FakeResponder
+from tests.support.fake.hosts import FakeHosts
+from tests.support.fake.responder import FakeResponder
 
 pytestmark = pytest.mark.slow
 

@@ -34,12 +34,12 @@ from runbook.runs import host_records
 from runbook.runs.journal import FIRST_PREV, line_sha256
 from runbook.runs.replicas import JOURNAL_FILE
 from runbook.runs.signing import PUBLIC_KEY_FIELD
-from tests.fake.hosts import FakeHosts, FaultInjector
-from tests.fake.machine import FakeHost
-from tests.fake.responder import FakeResponder
-from tests.fake.sessions import plan
-from tests.fake.world import World
 from tests.support.adoption import HOSTS, RUN, YAML, AdoptionScene, DirectoryHosts, place
+from tests.support.fake.hosts import FakeHosts, FaultInjector
+from tests.support.fake.machine import FakeHost
+from tests.support.fake.responder import FakeResponder
+from tests.support.fake.sessions import plan
+from tests.support.fake.world import World
 from tests.support.forgeries import EVIL as EVIL_KEY
 from tests.support.forgeries import endorse, killed_in_the_swap, signed_again
 from tests.support.journal_chain import AT, append_chained, make_key

@@ -10,8 +10,8 @@ import pytest
 from runbook.model.step import Result
 from runbook.model.transport import CLAIM_NOT_RECORDED, HOST_LOCK_PATH
 from runbook.operate.wrap_up.loss_count import LossCounter
-from tests.fake.hosts import FakeHosts
-from tests.fake.responder import FakeResponder
+from tests.support.fake.hosts import FakeHosts
+from tests.support.fake.responder import FakeResponder
 from tests.support.waiting_cluster import WaitingCluster
 
 pytestmark = pytest.mark.slow

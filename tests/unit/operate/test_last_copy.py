@@ -13,9 +13,9 @@ from runbook.engine.executor import Executor
 from runbook.model.reason import LAST_COPY
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.operate.snapshots import approved_data
-from tests.fake.responder import FakeResponder
-from tests.fake.takeover import reachable_by_address
 from tests.support.errors import next_steps
+from tests.support.fake.responder import FakeResponder
+from tests.support.fake.takeover import reachable_by_address
 from tests.support.staging import interrupt_staging, staged_on
 from tests.support.waiting_cluster import WaitingCluster
 from tests.support.waits import set_waits

@@ -3,7 +3,7 @@
 import pytest
 
 from runbook.operate import session
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 
 pytestmark = pytest.mark.slow
 

@@ -25,9 +25,9 @@ from runbook.runs.directory import Run, all_runs
 from runbook.runs.journal import Journal
 from runbook.view.notify import notifier
 from runbook.view.notify.events import EventDetector
-from tests.fake.hosts import EngineKilled, FaultInjector
-from tests.fake.responder import FakeResponder
-from tests.fake.world import FakeHost
+from tests.support.fake.hosts import EngineKilled, FaultInjector
+from tests.support.fake.responder import FakeResponder
+from tests.support.fake.world import FakeHost
 from tests.support.patience import scale_seconds
 from tests.support.waiting_cluster import WaitingCluster
 from tests.support.waits import set_waits

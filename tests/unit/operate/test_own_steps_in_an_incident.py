@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from runbook.runs.directory import all_runs
-from tests.fake.hosts import FaultInjector
+from tests.support.fake.hosts import FaultInjector
 from tests.support.own_steps_team import Team, pause, step
 
 pytestmark = pytest.mark.slow

@@ -12,7 +12,7 @@ from runbook.base.errors import Refused
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.operate.planning import run_inputs
-from tests.fake.sessions import plan
+from tests.support.fake.sessions import plan
 
 
 def test_background_hashing_returns_the_inputs_and_the_note(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -19,8 +19,8 @@ from runbook.model.step import Result
 from runbook.operate.consent import revival
 from runbook.procedures.replay import replay, replay_run
 from runbook.view.report.aftercare import list_verified
-from tests.fake.machine import MANIFEST
-from tests.fake.responder import FakeResponder
+from tests.support.fake.machine import MANIFEST
+from tests.support.fake.responder import FakeResponder
 from tests.support.patching import everywhere
 from tests.support.waiting_cluster import WaitingCluster
 

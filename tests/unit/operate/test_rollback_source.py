@@ -9,8 +9,8 @@ from runbook.guidance import only_copies, run_commands
 from runbook.model.generation import OLD_DATA, GenerationOptions
 from runbook.operate.rollback import RollbackOptions, _require_usable_source
 from runbook.procedures.replay import replay
-from tests.fake.sessions import Simulation, plan
-from tests.fake.sweep import no_checks
+from tests.support.fake.sessions import Simulation, plan
+from tests.support.fake.sweep import no_checks
 
 CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
 

@@ -31,9 +31,9 @@ from runbook.runs.directory import Run, all_runs
 from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import SUFFIX
 from runbook.view.preview.collect import adds_content
-from tests.fake.hosts import FaultInjector, Job
-from tests.fake.responder import CommandOutput, FakeResponder
-from tests.fake.shell import Step
+from tests.support.fake.hosts import FaultInjector, Job
+from tests.support.fake.responder import CommandOutput, FakeResponder
+from tests.support.fake.shell import Step
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.staging import interrupt_staging, staged_on

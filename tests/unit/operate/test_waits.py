@@ -20,8 +20,8 @@ from runbook.operate.consent.prompt import WAIT_SECONDS
 from runbook.operate.operation import EtcdOperation
 from runbook.procedures.registry import RESTORE
 from runbook.runs.directory import all_runs
-from tests.fake.hosts import FakeHosts
-from tests.fake.responder import FakeResponder
+from tests.support.fake.hosts import FakeHosts
+from tests.support.fake.responder import FakeResponder
 from tests.support.waiting_cluster import WaitingCluster
 
 pytestmark = pytest.mark.slow

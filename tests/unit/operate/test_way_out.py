@@ -19,7 +19,7 @@ from runbook.model.step import RunInputs, Target
 from runbook.model.trouble import HostFailureCause
 from runbook.operate.planning.preflight import advice_without_silent_nodes
 from runbook.operate.planning.run_inputs import exclude_nodes
-from tests.fake.sessions import RUN_INPUTS, plan
+from tests.support.fake.sessions import RUN_INPUTS, plan
 
 ON_M1 = Snapshot("host://m1/s.db", Path("/s.db"), "m1")
 TRIAGE_ON_M1 = triage_command(replace(plan(), snapshot=ON_M1))

@@ -17,9 +17,9 @@ from pathlib import Path
 import pytest
 
 from runbook.procedures.etcd.data import DATA_OUTPUT_DIR, WAL_OUTPUT_DIR
-from tests.fake.files import Files
-from tests.fake.shell import Shell, Step, parse
-from tests.fake.syntax import Unsupported, tokens
+from tests.support.fake.files import Files
+from tests.support.fake.shell import Shell, Step, parse
+from tests.support.fake.syntax import Unsupported, tokens
 from tests.support.step_scripts import all_scripts
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not sys.platform.startswith("linux"), reason="GNU tools")]

@@ -20,8 +20,8 @@ from runbook.procedures.registry import RESTORE, procedure_for_plan, procedure_o
 from runbook.runs.run_history import RunHistory
 from runbook.supervisors.base import EditingSupervisor
 from runbook.supervisors.static_pods import blank_host
-from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support import repair_plans
+from tests.support.fake.sessions import RUN_INPUTS, plan
 
 APART = plan(apis=1)
 TARGETS = [Target(APART, RUN_INPUTS, node) for node in APART.nodes]

@@ -13,7 +13,7 @@ from runbook.model.step import Effect, Phase, Probe, Result, RunInputs, Step, Ta
 from runbook.procedures.etcd.fresh.procedure import ON_FRESH_HOSTS
 from runbook.procedures.etcd.repair import etcd, same_cluster
 from runbook.procedures.registry import RESTORE, procedure_for_plan
-from tests.fake.sessions import plan as restore_plan
+from tests.support.fake.sessions import plan as restore_plan
 from tests.support.member_listings import listing
 from tests.support.repair_plans import plan
 from tests.support.repair_quorum import status

@@ -15,8 +15,8 @@ from runbook.cluster.commands import swap_words
 from runbook.model.step import Target
 from runbook.procedures.etcd import scripts
 from runbook.procedures.etcd.manual import manual_rollback_lines
-from tests.fake.machine import STATIC_PODS
-from tests.fake.sessions import RUN, RUN_INPUTS, plan
+from tests.support.fake.machine import STATIC_PODS
+from tests.support.fake.sessions import RUN, RUN_INPUTS, plan
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow

@@ -10,8 +10,8 @@ import pytest
 from runbook.model.plan import FreshHosts, Paths
 from runbook.model.step import Target
 from runbook.procedures.etcd.fresh import steps
-from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support.acting import act
+from tests.support.fake.sessions import RUN_INPUTS, plan
 
 CONFIG = 'clusters:\n- cluster: {server: "https://old:1"}  # ours\n'
 KUBECTL = """for last; do :; done

@@ -38,8 +38,8 @@ from runbook.procedures.etcd.steps.outage import CONTROLLERS, StopApiServers
 from runbook.supervisors import fence
 from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.supervisors.static_pods.crictl_timeout import SET_CRICTL_TIMEOUT
-from tests.fake.sessions import RUN, RUN_INPUTS, plan
 from tests.support.examples import examples
+from tests.support.fake.sessions import RUN, RUN_INPUTS, plan
 from tests.support.step_scripts import HOMES, all_scripts
 
 STEPS = kubeadm.STEPS

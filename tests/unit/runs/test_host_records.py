@@ -13,8 +13,8 @@ from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay
 from runbook.runs import host_records
 from runbook.runs.journal import Line
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import Simulation, plan
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import Simulation, plan
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.run_moments import Marks, moments

@@ -21,8 +21,8 @@ from runbook.procedures.replay import replay
 from runbook.runs import journal, signing
 from runbook.runs.journal import FIRST_PREV, Journal, JournalDamaged, line_sha256, read
 from runbook.runs.journal_schema import CHECKED_EVENTS
-from tests.fake.sessions import PROCEDURE, RUN_INPUTS, plan
 from tests.support.examples import examples
+from tests.support.fake.sessions import PROCEDURE, RUN_INPUTS, plan
 from tests.support.golden_errors import raises_golden
 from tests.support.journal_chain import append_chained, make_key
 

@@ -7,8 +7,8 @@ import pytest
 from runbook.model.finding import Finding, Severity
 from runbook.procedures.etcd import scripts
 from runbook.runs.directory import all_runs
-from tests.fake.hosts import EngineKilled
-from tests.fake.responder import FakeResponder
+from tests.support.fake.hosts import EngineKilled
+from tests.support.fake.responder import FakeResponder
 
 
 @pytest.fixture

@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
-from tests.scattered.pool import CLONES, HOUR, OURS, ROLLED_BACK_AFTER, Pool, State, copy_disk
 from tests.support import seeds
 from tests.support.cron_backups import tar
+from tests.unit.scattered.pool import CLONES, HOUR, OURS, ROLLED_BACK_AFTER, Pool, State, copy_disk
 
 NAMED = "named"
 """Stands in the place of a host for the responder's directory."""

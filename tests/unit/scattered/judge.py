@@ -7,8 +7,8 @@ import re
 from dataclasses import dataclass
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-from tests.scattered.generator import DATA, NAMED, Placed, Scene
-from tests.scattered.pool import CLONES, OURS
+from tests.unit.scattered.generator import DATA, NAMED, Placed, Scene
+from tests.unit.scattered.pool import CLONES, OURS
 
 
 def meant(scene: Scene, url: str) -> Placed | None:

@@ -20,11 +20,11 @@ from runbook.operate.snapshots import snapshot_supply
 from runbook.sources.foreign.belonging import WantedCluster
 from runbook.stores import fork_records
 from runbook.triage import search
-from tests.scattered import dry_run
-from tests.scattered.generator import NAMED, Placed, Scene
-from tests.scattered.pool import HOUR, LIFE, Pool, State, begin_pool, start_writer, usual_objects
-from tests.scattered.without_lab import Triage
 from tests.support import seeds
+from tests.unit.scattered import dry_run
+from tests.unit.scattered.generator import NAMED, Placed, Scene
+from tests.unit.scattered.pool import HOUR, LIFE, Pool, State, begin_pool, start_writer, usual_objects
+from tests.unit.scattered.without_lab import Triage
 
 FIRST_HOURS, LATER_HOURS = 9, 3
 LIVES = (

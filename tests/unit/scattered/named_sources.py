@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from tests.scattered.generator import DAMAGE, NAMED, Placed, Scene, scatter
-from tests.scattered.pool import Pool, State, copy_disk
 from tests.support import seeds
 from tests.support.cron_backups import tar
+from tests.unit.scattered.generator import DAMAGE, NAMED, Placed, Scene, scatter
+from tests.unit.scattered.pool import Pool, State, copy_disk
 
 UPGRADE = "etc/kubernetes/tmp/kubeadm-backup-etcd-2026-08-10-13-09-29/etcd/member"
 FORMS = {

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from tests.scattered.generator import NAMED, Scene
-from tests.scattered.judge import Judgement, labelled, named_in
-from tests.scattered.named_sources import scatter_with_named_source, with_one_copy_unreadable
-from tests.scattered.pool import HOUR
-from tests.scattered.without_lab import Answer, Triage
+from tests.unit.scattered.generator import NAMED, Scene
+from tests.unit.scattered.judge import Judgement, labelled, named_in
+from tests.unit.scattered.named_sources import scatter_with_named_source, with_one_copy_unreadable
+from tests.unit.scattered.pool import HOUR
+from tests.unit.scattered.without_lab import Answer, Triage
 
 _RESTORES = ("bumped", "unbumped", "rolled-back")
 

@@ -8,11 +8,11 @@ from runbook.etcd_files.format import content
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import copy_from_content
-from tests.scattered import named_sources, pool, reassurance, without_lab
-from tests.scattered.generator import DATA, Placed, Scene, scatter
 from tests.support import seeds
 from tests.support.following import Site
 from tests.support.store import FilledStore
+from tests.unit.scattered import named_sources, pool, reassurance, without_lab
+from tests.unit.scattered.generator import DATA, Placed, Scene, scatter
 
 pytestmark = pytest.mark.slow
 

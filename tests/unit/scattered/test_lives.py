@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.scattered import lives, without_lab
+from tests.unit.scattered import lives, without_lab
 
 pytestmark = pytest.mark.slow
 

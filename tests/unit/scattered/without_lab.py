@@ -37,11 +37,11 @@ from runbook.triage.disk_copies import SetAsideDirectory
 from runbook.triage.run import replay
 from runbook.triage.search import CopySearch
 from runbook.triage.ways.restoring import find_source
-from tests.scattered import dry_run
-from tests.scattered.generator import DATA, NAMED, Placed, Scene
-from tests.scattered.judge import Judgement
-from tests.scattered.pool import Pool
 from tests.support import local_copies
+from tests.unit.scattered import dry_run
+from tests.unit.scattered.generator import DATA, NAMED, Placed, Scene
+from tests.unit.scattered.judge import Judgement
+from tests.unit.scattered.pool import Pool
 from tests.unit.triage.sketches import cluster, facts_of
 
 

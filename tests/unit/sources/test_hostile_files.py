@@ -47,10 +47,10 @@ from runbook.supervisors import log_lines
 from runbook.supervisors.static_pods import container_logs, crictl, manifest_files, pod_manifest
 from runbook.survey.discovering.data import parse_stats
 from runbook.survey.facts import Facts
-from tests.fake.sessions import plan
 from tests.support.check_facts import survey_answers
 from tests.support.check_lists import all_checks
 from tests.support.examples import examples
+from tests.support.fake.sessions import plan
 from tests.support.golden_errors import raises_golden
 from tests.support.healthy_cluster import manifests_output, sample
 from tests.support.resource_limits import run_within_limits

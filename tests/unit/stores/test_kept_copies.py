@@ -22,8 +22,8 @@ from runbook.planfile.builder import build_plan_snapshot
 from runbook.sources.opening import held_copy
 from runbook.stores.copying import boot_key, shared_copy, spare_keys
 from runbook.stores.files import LocalStore
-from tests.fake.sessions import plan
 from tests.support.cron_backups import PACKERS, at_revision, write
+from tests.support.fake.sessions import plan
 from tests.support.objects import run_command
 from tests.support.store import IDENTITY, PUBLIC, SAMPLE, FilledStore, pieces
 

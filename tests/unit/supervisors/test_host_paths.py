@@ -8,8 +8,8 @@ from runbook.model.plan import Paths
 from runbook.model.step import Command, Target
 from runbook.procedures.etcd.manual import manual_rollback_lines
 from runbook.supervisors.registry import mover
-from tests.fake.sessions import RUN_INPUTS, plan
 from tests.support.acting import act, run
+from tests.support.fake.sessions import RUN_INPUTS, plan
 
 
 def test_moving_the_data_changes_only_the_volume_in_the_manifest(tmp_path):

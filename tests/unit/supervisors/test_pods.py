@@ -14,7 +14,7 @@ from runbook.model.states import judge_answer
 from runbook.model.step import Probe, Result, Target
 from runbook.procedures.etcd.member_probes import MAX_UNSEEN_REVISIONS, probe_bump_is_enough
 from runbook.supervisors.static_pods.supervisor import BOOT_SECONDS, LATE_START, StaticPods
-from tests.fake.sessions import RUN_INPUTS, plan
+from tests.support.fake.sessions import RUN_INPUTS, plan
 from tests.support.golden import golden
 
 PLAN = plan()

@@ -1,4 +1,7 @@
-"""The scripts for units in a real shell, with a stand-in for systemctl. `tests/real/units.py` has the real one."""
+"""The scripts for units in a real shell, with a stand-in for systemctl.
+
+`tests/cluster/real/units.py` has the real one.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Files of a unit `probe.service`, with what systemd starts for them. `tests/real/units.py` asks a real systemd."""
+"""Files of a unit `probe.service`, with what systemd starts for them.
+
+`tests/cluster/real/units.py` asks a real systemd.
+"""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from runbook.procedures.replay import replay
 from runbook.runs.directory import Run
 from runbook.survey.cause import Cure
 from runbook.triage import awaited_nodes
-from tests.fake.sessions import RUN, Simulation, plan
+from tests.support.fake.sessions import RUN, Simulation, plan
 from tests.support.live_triage import live  # noqa: F401
 from tests.support.patching import everywhere
 from tests.unit.triage import sketches

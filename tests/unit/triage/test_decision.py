@@ -1,4 +1,4 @@
-"""Triage's decision on made-up facts. tests/faults/triage has real clusters."""
+"""Triage's decision on made-up facts. tests/lab/faults/triage has real clusters."""
 
 from __future__ import annotations
 

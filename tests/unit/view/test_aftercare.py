@@ -19,7 +19,7 @@ from runbook.view.report import aftercare, data_loss, document, html, loss_text
 from runbook.view.report.aftercare import list_verified
 from runbook.view.report.data_loss import RunLoss
 from runbook.view.status_page.content import build_content
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow

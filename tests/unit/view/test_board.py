@@ -19,9 +19,9 @@ from runbook.view.progress.rows import Mark
 from runbook.view.status_page import content as board
 from runbook.view.status_page.content import PageContent, build_content, make_content_reader
 from runbook.view.status_page.server import render_page
-from tests.fake.responder import FakeResponder
 from tests.support import lifelike
 from tests.support.examples import examples
+from tests.support.fake.responder import FakeResponder
 from tests.support.golden import golden
 from tests.support.page_site import ENGINE
 from tests.support.report_pages import SOME, journal_with_text, skeleton

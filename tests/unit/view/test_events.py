@@ -14,9 +14,9 @@ from runbook.model.events import Event
 from runbook.model.run_status import RUN_STATES
 from runbook.model.states import STEP_STATES
 from runbook.runs import journal_schema
-from tests.compat.releases import LAST
-from tests.fake.responder import FakeResponder
+from tests.integration.compat.releases import LAST
 from tests.support.events import schema_violations
+from tests.support.fake.responder import FakeResponder
 from tools.event_reference import fields, kinds, part, schema, signatures
 
 BEFORE = {"run", "adopted"}

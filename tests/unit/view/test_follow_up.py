@@ -15,7 +15,7 @@ from runbook.runs.run_history import RunHistory
 from runbook.view.preview.follow_up import describe_task, list_follow_up_tasks
 from runbook.view.report import aftercare
 from runbook.view.status_page.content import make_content_reader
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, findings
 
 KUBECTL = "kubectl --kubeconfig /etc/kubernetes/admin.conf"

@@ -23,8 +23,8 @@ from runbook.view.progress.listener import RunStart
 from runbook.view.progress.live import LiveView
 from runbook.view.progress.rows import Mark, StepRow
 from runbook.view.progress.tracker import Tracker
-from tests.fake.responder import FakeResponder
-from tests.fake.sessions import PROCEDURE, RUN, Simulation, plan
+from tests.support.fake.responder import FakeResponder
+from tests.support.fake.sessions import PROCEDURE, RUN, Simulation, plan
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 

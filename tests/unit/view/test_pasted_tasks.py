@@ -6,7 +6,7 @@ from runbook.guidance import run_commands
 from runbook.procedures.replay import replay_run
 from runbook.view.report import aftercare, document
 from runbook.view.status_page import content
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 
 pytestmark = pytest.mark.slow
 

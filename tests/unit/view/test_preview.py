@@ -29,7 +29,7 @@ from runbook.view.preview.follow_up import list_follow_up_tasks
 from runbook.view.preview.never_restored import NEVER_RESTORED
 from runbook.view.preview.quoting import ScriptNames, quote
 from runbook.view.preview.text import render
-from tests.fake.sessions import PROCEDURE, plan
+from tests.support.fake.sessions import PROCEDURE, plan
 from tests.support.golden import golden
 from tests.support.steady import lines_with
 

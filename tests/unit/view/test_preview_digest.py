@@ -17,7 +17,7 @@ from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.etcd.steps.prepare import LockHosts
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
-from tests.fake.sessions import PROCEDURE, plan
+from tests.support.fake.sessions import PROCEDURE, plan
 from tests.support.step_scripts import HOMES
 
 RUN_INPUTS = RunInputs(sha256="ab" * 32, etcdctl_sha256="cd" * 32, etcdutl_sha256="ef" * 32)

@@ -10,7 +10,7 @@ from runbook.model.check import CheckStep
 from runbook.model.plan import Worker
 from runbook.procedures.etcd.procedure import PROCEDURE
 from runbook.view.preview import summary, text
-from tests.fake.sessions import RUN_INPUTS, plan
+from tests.support.fake.sessions import RUN_INPUTS, plan
 from tests.support.golden import golden
 from tests.support.steady import lines_with
 

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from runbook.model.finding import Finding, Severity
-from tests.fake.responder import FakeResponder
 from tests.support.errors import next_steps
+from tests.support.fake.responder import FakeResponder
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with

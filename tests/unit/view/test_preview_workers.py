@@ -10,7 +10,7 @@ from runbook.model.plan import Plan, Ssh, Worker
 from runbook.model.step import RunInputs
 from runbook.model.workers import MAX_PARALLEL_WORKERS
 from runbook.view.preview import collect, document, summary, text
-from tests.fake.sessions import PROCEDURE, plan
+from tests.support.fake.sessions import PROCEDURE, plan
 
 INPUTS = RunInputs(sha256="ab" * 32)
 MANY = MAX_PARALLEL_WORKERS + 8

@@ -33,8 +33,8 @@ from runbook.view.progress import plain as plain_lines
 from runbook.view.progress.listener import RunStart
 from runbook.view.progress.rows import Mark
 from runbook.view.progress.tracker import Tracker, _describe_failed_command
-from tests.fake.hosts import FakeHosts, FaultInjector
-from tests.fake.sessions import PROCEDURE, RUN, Simulation, plan
+from tests.support.fake.hosts import FakeHosts, FaultInjector
+from tests.support.fake.sessions import PROCEDURE, RUN, Simulation, plan
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with, steady_golden, without_clocks

@@ -29,9 +29,9 @@ from runbook.runs.journal import Journal, Line, read
 from runbook.view.progress import json_lines, listener, relay
 from runbook.view.progress.listener import RunStart
 from runbook.view.progress.relay import DropQueue, Relay
-from tests.fake.sessions import PROCEDURE, RUN, plan
 from tests.support import launcher
 from tests.support.examples import examples
+from tests.support.fake.sessions import PROCEDURE, RUN, plan
 from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.slow

@@ -18,8 +18,8 @@ from runbook.view.preview.never_restored import NEVER_RESTORED
 from runbook.view.report import document as report
 from runbook.view.report.attempts import Attempt, read_activity
 from runbook.view.report.markdown import code, escape, table
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import RUN, Simulation, plan, state_after_step
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import RUN, Simulation, plan, state_after_step
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with, steady_golden

@@ -17,8 +17,8 @@ from rich.text import Text
 
 from runbook.view.progress.activity import SAFE
 from runbook.view.progress.live import LiveView
-from tests.fake.sessions import RUN
 from tests.support import screens
+from tests.support.fake.sessions import RUN
 from tests.support.patience import scale_seconds
 
 pytestmark = pytest.mark.slow

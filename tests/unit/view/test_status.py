@@ -21,8 +21,8 @@ from runbook.procedures.replay import replay
 from runbook.runs.directory import EngineProcess
 from runbook.runs.journal import Line
 from runbook.view import run_list, status
-from tests.fake.hosts import FaultInjector
-from tests.fake.sessions import RUN, Simulation, plan, state_after_step
+from tests.support.fake.hosts import FaultInjector
+from tests.support.fake.sessions import RUN, Simulation, plan, state_after_step
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with, steady_golden

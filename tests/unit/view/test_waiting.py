@@ -15,7 +15,7 @@ import pytest
 from runbook.base.waits import WAITS
 from runbook.model.finding import Finding
 from runbook.view.progress import waiting
-from tests.fake.responder import FakeResponder
+from tests.support.fake.responder import FakeResponder
 from tests.support.patching import everywhere
 from tests.support.patience import scale_seconds
 from tests.support.waits import set_waits

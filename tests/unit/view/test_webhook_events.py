@@ -11,8 +11,8 @@ import pytest
 from runbook.model.step import Effect
 from runbook.runs.journal import Line
 from runbook.view.notify.events import FORMAT, EventDetector, Notification
-from tests.fake.sessions import PROCEDURE, Simulation, plan
-from tests.fake.sweep import no_checks
+from tests.support.fake.sessions import PROCEDURE, Simulation, plan
+from tests.support.fake.sweep import no_checks
 
 AT = "2026-04-09T14:00:{:02}.000000Z"
 

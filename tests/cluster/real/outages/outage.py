@@ -14,8 +14,8 @@ from pathlib import Path
 import yaml
 
 from runbook.lab import Lab
-from tests.real.judge import eventually, servers_not_ready
-from tests.real.lab import start_beside
+from tests.cluster.real.judge import eventually, servers_not_ready
+from tests.cluster.real.lab import start_beside
 
 HERE = Path(__file__).parent
 WORDS = (HERE / "words.sh").read_text()
@@ -82,7 +82,7 @@ def caused(lab: Lab, outage: Outage) -> Iterator[None]:
         yield
     finally:
         if not outage.balancer:
-            start_beside(lab, "tests.real.balancer", "6443", *(host.ip for host in lab.api_hosts))
+            start_beside(lab, "tests.cluster.real.balancer", "6443", *(host.ip for host in lab.api_hosts))
         assert not (said := failures(outage.hosts, outage.undo) + failures(outage.hosts, "put_back")), said
         eventually("the API servers are ready", lambda: servers_not_ready(lab), 180, 2)
         planes = [host.name for host in lab.nodes]

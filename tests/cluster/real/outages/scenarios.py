@@ -7,10 +7,10 @@ import json
 
 import pytest
 
-from tests.real.judge import NOTES
-from tests.real.outages.outage import Outage, caused, outages
-from tests.real.responder import RealResponder
-from tests.real.writer import Writer
+from tests.cluster.real.judge import NOTES
+from tests.cluster.real.outages.outage import Outage, caused, outages
+from tests.cluster.real.responder import RealResponder
+from tests.cluster.real.writer import Writer
 
 pytestmark = pytest.mark.real
 RESTORES = ("survivor", "point-in-time", "snapshot")

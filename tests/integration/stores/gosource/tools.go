@@ -1,6 +1,6 @@
 //go:build tools
 
-// Package gosource pins the programs that tests/stores builds.
+// Package gosource pins the programs that tests/integration/stores builds.
 package gosource
 
 import (

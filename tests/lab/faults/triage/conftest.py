@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from runbook.lab import Lab
-from tests.faults.triage.damage import NAMESPACE
-from tests.faults.triage.kit import Responder, Up
+from tests.lab.faults.triage.damage import NAMESPACE
+from tests.lab.faults.triage.kit import Responder, Up
 from tests.lab.kit import enlarged
 
 

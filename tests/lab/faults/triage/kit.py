@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from tests.faults.triage.damage import NAMESPACE, takes_writes
+from tests.lab.faults.triage.damage import NAMESPACE, takes_writes
 from tests.lab.kit import LabResponder
 
 

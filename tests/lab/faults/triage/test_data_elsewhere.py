@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from runbook.lab.handle import WAL_DIR
-from tests.faults.triage.damage import do
-from tests.faults.triage.kit import Responder, Up
+from tests.lab.faults.triage.damage import do
+from tests.lab.faults.triage.kit import Responder, Up
 
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 

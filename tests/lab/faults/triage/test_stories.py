@@ -13,9 +13,9 @@ import pytest
 
 from runbook.lab.fill import connect_etcd
 from runbook.lab.handle import WAL_DIR
-from tests.faults.triage.damage import do, logged, takes_writes
-from tests.faults.triage.kit import Up
 from tests.lab.conftest import eventually
+from tests.lab.faults.triage.damage import do, logged, takes_writes
+from tests.lab.faults.triage.kit import Up
 from tests.support.lab_recovery import kill_etcd
 
 

@@ -9,9 +9,9 @@ import time
 import traceback
 from pathlib import Path
 
-from tests.meddler.cases import Case
-from tests.meddler.fake.cases import all_cases
-from tests.meddler.fake.trial import trial
+from tests.lab.meddler.cases import Case
+from tests.lab.meddler.fake.cases import all_cases
+from tests.lab.meddler.fake.trial import trial
 
 
 def passes(case: Case, *, is_verbose: bool) -> bool:
@@ -30,7 +30,7 @@ def passes(case: Case, *, is_verbose: bool) -> bool:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="python -m tests.meddler.fake", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.lab.meddler.fake", description=__doc__)
     parser.add_argument("words", nargs="*", help="play only the cases whose line has all of these")
     parser.add_argument("--verbose", action="store_true", help="also print what the commands show")
     asked = parser.parse_args()

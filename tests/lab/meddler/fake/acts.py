@@ -6,9 +6,9 @@ import contextlib
 import hashlib
 from collections.abc import Callable, Iterator, Sequence
 
-from tests.fake.machine import MANIFEST, STATIC_PODS, FakeHost
-from tests.meddler.cases import Interference, InvocationMode
-from tests.meddler.fake.scene import FakeScene
+from tests.lab.meddler.cases import Interference, InvocationMode
+from tests.lab.meddler.fake.scene import FakeScene
+from tests.support.fake.machine import MANIFEST, STATIC_PODS, FakeHost
 
 API_SERVER = "kube-apiserver.yaml"
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 
-from tests.meddler.cases import (
+from tests.lab.meddler.cases import (
     PREPARING,
     PREPARING_THE_WAY_BACK,
     STOPPED,

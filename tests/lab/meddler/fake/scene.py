@@ -12,13 +12,13 @@ import pytest
 
 from runbook.runs.directory import all_runs
 from runbook.runs.journal import Journal
-from tests.fake.hosts import EngineKilled, FakeHosts
-from tests.fake.machine import FakeHost
-from tests.fake.responder import FakeResponder
-from tests.fake.takeover import reachable_by_address
-from tests.meddler.cases import Case, InvocationMode, Moment, Opportunity
-from tests.meddler.machine import result_in
-from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA, ClientView, Command, Observation, Record, Served, Write
+from tests.lab.meddler.cases import Case, InvocationMode, Moment, Opportunity
+from tests.lab.meddler.machine import result_in
+from tests.lab.meddler.record import OLD_ERA, SNAPSHOT_ERA, ClientView, Command, Observation, Record, Served, Write
+from tests.support.fake.hosts import EngineKilled, FakeHosts
+from tests.support.fake.machine import FakeHost
+from tests.support.fake.responder import FakeResponder
+from tests.support.fake.takeover import reachable_by_address
 from tests.support.patching import everywhere
 
 

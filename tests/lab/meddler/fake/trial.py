@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from runbook.model.transport import HOST_LOCK_PATH
-from tests.meddler.cases import Case, Interference, InvocationMode, Operation
-from tests.meddler.fake.acts import meddle
-from tests.meddler.fake.scene import FakeScene
-from tests.meddler.judge import Verdict, judge
-from tests.meddler.responder import respond
+from tests.lab.meddler.cases import Case, Interference, InvocationMode, Operation
+from tests.lab.meddler.fake.acts import meddle
+from tests.lab.meddler.fake.scene import FakeScene
+from tests.lab.meddler.judge import Verdict, judge
+from tests.lab.meddler.responder import respond
 
 
 def trial(case: Case, home: Path) -> Verdict:

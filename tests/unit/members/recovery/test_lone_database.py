@@ -9,8 +9,8 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.bolt_writer import write_snapshot
 from runbook.etcd_files.wal.records import encode_message
-from tests.damage.formats import Content
-from tests.damage.judge import recover
+from tests.integration.damage.formats import Content
+from tests.integration.damage.judge import recover
 from tests.support.snapshot_file import revision
 from tests.support.wal import NODE, Files, proto, put
 

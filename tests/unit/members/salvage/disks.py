@@ -6,9 +6,9 @@ import json
 
 from runbook.etcd_files.format.bolt_writer import write_snapshot
 from runbook.etcd_files.wal.records import encode_message
-from tests.damage.formats import PAGE, Content
-from tests.damage.salvaging import salvaged
-from tests.damage.writer import alive
+from tests.integration.damage.formats import PAGE, Content
+from tests.integration.damage.salvaging import salvaged
+from tests.integration.damage.writer import alive
 from tests.support.members import notes_by_id
 from tests.support.snapshot_file import revision
 from tests.support.wal import Files, proto

@@ -13,8 +13,8 @@ from runbook.members.salvage.build import salvage
 from runbook.members.salvage.notes import format_listing
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import parse_recovery
-from tests.damage.formats import PAGE
-from tests.damage.salvaging import salvaged
+from tests.integration.damage.formats import PAGE
+from tests.integration.damage.salvaging import salvaged
 from tests.support.snapshot_file import revision
 from tests.unit.members.salvage.disks import History
 

@@ -1,0 +1,1 @@
+"""Tests that need a real kubeadm cluster, in namespaces or on virtual machines."""
