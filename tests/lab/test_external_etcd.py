@@ -201,6 +201,7 @@ def test_triage_restarts_an_api_server_and_replaces_a_member(responder: Responde
     assert on(responder, "a1", "crictl ps -q --name kube-apiserver") == container_on_a1
 
 
+@pytest.mark.every_series
 def test_triage_restores_from_the_last_disk(responder: Responder) -> None:
     """Two of three members lose their data, so the cluster is restored from the data of the third."""
     # m2 must be the survivor. An earlier test replaces m2, and a replaced member joins again by itself with an empty

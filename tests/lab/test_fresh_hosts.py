@@ -58,6 +58,7 @@ def save_an_incomplete_bundle(responder: BackupResponder) -> None:
     assert [(one["good"], one["bundle"]["complete"]) for one in stored] == [(True, True), (True, False)]
 
 
+@pytest.mark.every_series
 def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: BackupResponder) -> None:
     key = on(responder, "cat /etc/kubernetes/pki/ca.key")[0]
     assert init(responder, 3)["reference"] == "host-not-fresh"

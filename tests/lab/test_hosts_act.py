@@ -20,6 +20,7 @@ bench = hosts_kit.bench
 quiet_lab = hosts_kit.quiet_lab
 
 
+@pytest.mark.in_ci
 def test_actions_run_in_order_on_all_hosts_and_stop_at_the_first_failure(bench: Bench) -> None:
     ssh_hosts, key, recorder = bench.connect("m1", "m2", "m3", user="ops"), bench.key(), ListRecorder()
     actions: list[Action] = [
@@ -49,6 +50,7 @@ def test_a_command_does_not_start_if_its_start_cannot_be_recorded(bench: Bench) 
     assert [bench.sh("ls /root/t", h) for h in ("m1", "m2")] == ["ran\n", ""]
 
 
+@pytest.mark.in_ci
 def test_a_lost_connection_loses_nothing(bench: Bench) -> None:
     ssh_hosts, key = bench.connect(user="ops"), bench.key()
     with meanwhile(0, bench.await_file, bench.cut):
@@ -119,6 +121,7 @@ def test_a_host_that_cannot_be_reached_has_started_nothing(bench: Bench, monkeyp
     assert remote_command.UNKNOWN_OUTCOME_NOTE not in result.err
 
 
+@pytest.mark.in_ci
 def test_a_host_that_crashes_loses_the_command_and_says_so(bench: Bench) -> None:
     ssh_hosts, key = bench.connect("m3"), bench.key()
 
@@ -135,6 +138,7 @@ def test_a_host_that_crashes_loses_the_command_and_says_so(bench: Bench) -> None
     assert ssh_hosts.wait_idle_and_claim(["m3"], 5)["m3"].ok
 
 
+@pytest.mark.in_ci
 def test_a_new_engine_finds_what_the_old_one_left_running(bench: Bench) -> None:
     old, key = bench.connect(epoch=1), bench.key()
     thread = threading.Thread(
@@ -214,6 +218,7 @@ def test_bare_commands_need_no_directory(bench: Bench) -> None:
     assert bench.sh("cat /root/t/ran") == "x\n", "never a second time"
 
 
+@pytest.mark.in_ci
 def test_secrets_reach_the_program_and_nothing_else(bench: Bench) -> None:
     word = "hunter2-xyz"
     command = Command(("sh", "-c", 'printf %s "$1" | md5sum; echo "$1" is wrong >&2', "sh", Secret(word)))

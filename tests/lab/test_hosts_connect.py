@@ -66,6 +66,7 @@ def logins(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return tried
 
 
+@pytest.mark.in_ci
 def test_an_unknown_host_is_refused_and_the_message_says_what_to_type(bench: Bench, hosts_file: Path) -> None:
     hosts_file.write_text("elsewhere ssh-ed25519 AAAA\n")
     answer = only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
@@ -90,6 +91,7 @@ def test_a_missing_known_hosts_file(bench: Bench, hosts_file: Path) -> None:
     assert f"{hosts_file}: No such file" in answer.err
 
 
+@pytest.mark.in_ci
 def test_a_changed_key_is_refused_loudly(bench: Bench, hosts_file: Path, logins: list[str]) -> None:
     other = bench.host_key("m2").split()[1]
     hosts_file.write_text(f"10.0.1.10 ssh-ed25519 {other}\n")
@@ -166,6 +168,7 @@ ANCESTORS = "p=$$; while [ $p -gt 1 ]; do cat /proc/$p/comm; p=$(awk '{ print $4
 """The programs that a command is started by; nothing of the login's environment tells."""
 
 
+@pytest.mark.in_ci
 def test_sudo_without_a_password_makes_root(bench: Bench) -> None:
     ssh_hosts = bench.connect("m1", "m2", user="ops")
     assert {h: r[0].out for h, r in ssh_hosts.ask({"m1": [ID], "m2": [ID]}).items()} == {"m1": "root\n", "m2": "root\n"}
@@ -174,6 +177,7 @@ def test_sudo_without_a_password_makes_root(bench: Bench) -> None:
     assert "sudo\n" not in only(bench.connect(user="root").ask({"m1": [ask(ANCESTORS)]})).out
 
 
+@pytest.mark.in_ci
 @pytest.mark.parametrize(("name", "sudoers"), [("nopass", "ALL=(ALL:ALL) ALL"), ("stranger", "")])
 def test_sudo_that_wants_a_password_is_named(bench: Bench, name: str, sudoers: str) -> None:
     user(bench, name, sudoers=sudoers)
@@ -193,6 +197,7 @@ def test_sudo_that_wants_a_password_is_named(bench: Bench, name: str, sudoers: s
     assert bench.sh("ls /root/t") == ""
 
 
+@pytest.mark.in_ci
 def test_a_refused_login_names_the_key_and_is_not_tried_again(bench: Bench, tmp_path: Path, logins: list[str]) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(tmp_path / "k")], check=True)
     answer = only(bench.connect(identity_file=tmp_path / "k").ask({"m1": [ID]}))
@@ -261,6 +266,7 @@ def test_arguments_arrive_unchanged_through_other_login_shells(bench: Bench, she
 # --- ways there -----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.in_ci
 def test_through_a_jump_host_with_strict_keys_at_each(bench: Bench, hosts_file: Path) -> None:
     ssh_hosts = bench.connect("m2", jump="root@10.0.1.10:22")
     assert only(ssh_hosts.ask({"m2": [ask("hostname")]}), "m2").out == "m2\n"

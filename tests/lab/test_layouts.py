@@ -105,6 +105,7 @@ def test_a_reboot_starts_nothing_and_another_machine_takes_over(responder: Opera
     assert responder.files() == before
 
 
+@pytest.mark.every_series(layout="etcd-unit")
 def test_a_followed_backup_has_every_write(responder: Operator, monkeypatch: pytest.MonkeyPatch) -> None:
     file, store = responder.home / "backup.yaml", responder.home / "store"
     store.mkdir(mode=0o700)

@@ -38,6 +38,8 @@ def create(responder: LabResponder, key: str) -> None:
     responder.put(key, json.dumps({"metadata": {"name": key.rpartition("/")[2]}, "data": {"a": VALUE}}))
 
 
+@pytest.mark.every_series
+@pytest.mark.in_ci(first=True)
 def test_a_deleted_namespace_comes_back(
     responder: LabResponder, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

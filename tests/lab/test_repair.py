@@ -31,6 +31,7 @@ def at(step: str, to: str = "ACTING"):
     return lambda line: (line.get("step"), line.get("to")) == (step, to)
 
 
+@pytest.mark.every_series
 def test_a_member_is_replaced_while_the_cluster_takes_writes(responder: Responder) -> None:
     before, file = members(responder), plan(responder, {"replace": "m2"})
     on(responder, "m2", "mv /usr/local/bin/etcdctl /root")  # as on a stock host, only etcd's container has one
@@ -126,6 +127,7 @@ def test_another_machine_takes_a_repair_over(responder: Responder, tmp_path_fact
     finish(other)
 
 
+@pytest.mark.every_series
 def test_certificates_are_renewed_without_a_restart_of_etcd_and_a_rollback_brings_the_old_ones(
     responder: Responder,
 ) -> None:
@@ -188,6 +190,7 @@ def test_a_first_node_without_data_does_not_start_empty_with_its_new_key(respond
     finish(responder)
 
 
+@pytest.mark.every_series
 def test_an_alarm_is_cleared_with_the_leader_defragmented_last(responder: Responder) -> None:
     def statuses() -> list[dict]:
         return json.loads(responder.etcdctl("m1", "endpoint", "status", "--cluster", "-w", "json"))

@@ -20,6 +20,8 @@ from tests.support.journal_commands import begins, ends
 pytestmark = pytest.mark.lab
 
 
+@pytest.mark.every_series
+@pytest.mark.in_ci(first=True)
 def test_a_whole_run_and_its_finish(responder: LabResponder) -> None:
     before = responder.tree()
     responder.write_plan()
@@ -55,6 +57,7 @@ def reaches(step: str, state: str) -> Callable[[Line], bool]:
 POINTS = {"restoring aside": begins("RestoreAside", "m2"), "stopping etcd": begins("StopEtcd", "m3")}
 
 
+@pytest.mark.every_series
 def test_rollback_after_the_end_needs_consent(responder: LabResponder) -> None:
     responder.write_plan()
     responder.take_snapshot()
@@ -72,6 +75,7 @@ def test_rollback_after_the_end_needs_consent(responder: LabResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
+@pytest.mark.in_ci(first=True)
 def test_killed_while_rolling_back(responder: LabResponder) -> None:
     responder.write_plan()
     responder.take_snapshot()

@@ -20,7 +20,7 @@ from tests.support.backup_plan import make_backup_plan, rules
 from tests.support.drills import Drills
 from tests.unit.drill.conftest import drills as drills
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.sampled]
 H = 60  # in minutes, as every time and every step below
 TIMER = '{cluster="prod-eu1", instance="ops1:9100"}'
 CRONJOB = '{namespace="kube-system", cronjob="etcd-backup-prod-eu1", instance="ksm:8080"}'

@@ -65,6 +65,7 @@ class Servers(FakeHosts):
         return super()._answer(n, command)
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(("group", "lists"), [("return", 3), ("verify", 2)])
 def test_the_checks_pass_with_one_servers_lists_and_a_few_workers(group, lists):
@@ -75,6 +76,7 @@ def test_the_checks_pass_with_one_servers_lists_and_a_few_workers(group, lists):
     assert not {host for asks in hosts.asked for host in asks} & set(NAMES[MAX_PARALLEL_WORKERS:])
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_the_last_node_is_awaited_with_few_listings():
     hosts, inputs = Servers(NAMES[-1:]), replace(RUN_INPUTS, workers=WorkersBefore(working=tuple(NAMES)))
@@ -83,6 +85,7 @@ def test_the_last_node_is_awaited_with_few_listings():
     assert len(hosts.listed) <= 2 * 16
 
 
+@pytest.mark.sampled
 def test_another_cluster_is_asked_itself_and_a_failed_answer_is_not_shared():
     def ask(asks):
         return {host: [Result(1 if host == "a" else 0, host)] for host in asks}
@@ -92,6 +95,7 @@ def test_another_cluster_is_asked_itself_and_a_failed_answer_is_not_shared():
     assert [results[0].out for results in got.values()] == ["a", "b", "c", "c"]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_workers_are_visited_in_batches_after_the_control_planes(monkeypatch):
     order, connected, most, lock = [], set(), [], threading.Lock()
@@ -111,6 +115,7 @@ def test_workers_are_visited_in_batches_after_the_control_planes(monkeypatch):
     assert (sorted(order[:3]), max(most)) == (nodes, 3 + MAX_PARALLEL_WORKERS)
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_a_plan_may_name_every_worker_with_its_login():
     path = Path(__file__).parents[2] / "plans/ha.yaml"
@@ -120,6 +125,7 @@ def test_a_plan_may_name_every_worker_with_its_login():
     assert len(load.read(json.dumps(plan, indent=1).encode(), path)[0].workers) == len(NAMES)
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_of_all_pods_only_a_few_lines_travel(tmp_path):
     (tmp_path / "table").write_text("".join(f"shop p{number} 0/1 Pending 0 5d\n" for number in range(150_000)))
@@ -129,6 +135,7 @@ def test_of_all_pods_only_a_few_lines_travel(tmp_path):
     assert (len(said) < 200, said.split()[-2:]) == (True, [b"150000", b"150000"])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("absent", [(), ("m3",)])
 @pytest.mark.parametrize("quorum", [120, 600])
 def test_each_member_has_half_the_time_of_a_quorum_for_its_hash(quorum, absent):
@@ -141,6 +148,7 @@ def test_each_member_has_half_the_time_of_a_quorum_for_its_hash(quorum, absent):
         assert command.timeout > 3 * quorum / 2
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("limit", ["MAX_BYTES", "MAX_VALUES"])
 def test_the_journal_takes_no_line_that_its_reader_would_refuse(tmp_path, monkeypatch, limit):
     monkeypatch.setattr(journal, limit, 4000)

@@ -29,8 +29,22 @@ def test_dies(): os._exit(0)
 def test_other_releases_of_etcd_and_kubernetes_are_cases_of_their_own():
     story = {"id": "tests/lab/test_restore.py::test_a_whole_run_and_its_finish", "target": "test", "marks": ["lab"]}
     scenario = {"id": "tests/cluster/real/repairs.py::test_expired", "target": "real", "marks": ["real"]}
-    assert [case.etcd for case in cases_of(story)] == ["3.6", "3.7"]
-    assert [case.kubernetes for case in cases_of(scenario)] == [NEWEST, "1.31.4"]
+    assert [case.etcd for case in cases_of({**story, "every_series": True})] == ["3.6", "3.7"]
+    assert [case.kubernetes for case in cases_of({**scenario, "every_series": False})] == [NEWEST, "1.31.4"]
+
+
+def test_a_draw_finds_the_tests_of_a_class_and_refuses_a_name_that_is_gone(monkeypatch):
+    cases = [Case("tests/a/test_b.py::TestIt::test_c[1-2]"), Case("tests/a/test_b.py::test_c[2-1]")]
+    monkeypatch.setitem(parts.DRAWS, "labs", (parts.Draw("a/test_b", ("c[1",)),))
+    assert parts.chosen("labs", cases, 1) == cases[:1]
+    with pytest.raises(LookupError):
+        parts.chosen("labs", cases[1:], 1)
+
+
+def test_a_draw_by_marker_leaves_out_the_other_tests_of_its_file(monkeypatch):
+    cases = [Case("tests/a/test_b.py::test_c", marks=("costly",)), Case("tests/a/test_b.py::test_d", marks=("sweep",))]
+    monkeypatch.setitem(parts.DRAWS, "samples", (parts.Draw("a/test_b", marker="costly"),))
+    assert parts.chosen("samples", cases, 1) == cases[:1]
 
 
 def test_the_soak_draws_each_test_once_and_gives_each_file_a_turn():
@@ -74,6 +88,12 @@ def test_each_drawn_kill_hits_a_command_that_the_run_executes(skips_the_last, ki
         while not seen.is_over:
             seen.tried.add(next(filter(seen.is_new, run[:3] if skips_the_last else run), ()))
         assert len(seen.tried - {()}) == kills
+
+
+@pytest.mark.slow
+def test_a_marker_repeats_only_its_parameter_on_other_series():
+    repeated = {case.name for case in collect(["tests/lab/test_layouts.py"]) if case.etcd}
+    assert repeated == {"a_followed_backup_has_every_write[etcd-unit]"}
 
 
 @pytest.mark.slow

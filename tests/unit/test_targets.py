@@ -18,6 +18,9 @@ def test_fast(): pass
 def test_slow(series): pass
 @pytest.mark.lab
 def test_lab(): pass
+@pytest.mark.lab
+@pytest.mark.in_ci
+def test_story(): pass
 @pytest.mark.stores
 @pytest.mark.long
 def test_long(): pass
@@ -37,18 +40,13 @@ def test_pytest_finds_every_file_with_tests():
     ] == []
 
 
-def test_a_table_also_names_the_tests_of_a_class():
-    assert targets.is_named_in({"a/test_b": ("c[1",)}, "tests/a/test_b.py::TestIt::test_c[1-2]")
-    assert targets.unknown_names({"a/test_b": ("c", "d")}, ["tests/a/test_b.py::test_c"]) == ["a/test_b: d"]
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("target", "ci", "outcomes"),
     [
         ("test", "", {"fast": "PASSED", "lazy": "SKIPPED", "excused": "SKIPPED"}),
         ("test", "true", {"fast": "PASSED", "lazy": "FAILED", "excused": "SKIPPED"}),
-        ("test-more", "", {"slow[3.5]": "PASSED"}),
+        ("test-more", "", {"slow[3.5]": "PASSED", "story": "PASSED"}),
         ("soak", "", {"slow[3.6]": "PASSED", "lab": "PASSED", "long": "PASSED"}),
         ("real", "", {"real": "FAILED"}),
         ("test-vm", "", {"vm": "PASSED"}),

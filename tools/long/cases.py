@@ -9,7 +9,7 @@ import sys
 import tempfile
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from tests.cluster.real.__main__ import SCENARIOS
@@ -39,6 +39,7 @@ class Case:
     etcd: str = ""
     kubernetes: str = ""
     ssh: str = ""
+    marks: tuple[str, ...] = field(default=(), compare=False)
 
     @property
     def file(self) -> str:
@@ -81,8 +82,8 @@ def cases_of(test: dict) -> Iterator[Case]:
         ]
         yield from (Case(name, kubernetes=version) for version in (NEWEST, *older))
     if test["target"] == targets.LONG:
-        yield Case(name, _at_once(test["marks"]))
-    if targets.is_named_in(targets.ON_EVERY_SERIES, name):
+        yield Case(name, _at_once(test["marks"]), marks=tuple(test["marks"]))
+    if test["every_series"]:
         yield from (Case(name, LABS_AT_ONCE, etcd=series) for series in OTHER_SERIES)
 
 

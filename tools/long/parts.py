@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
 
 from tests.integration.compat.releases import LAST
 from tests.support import seeds, targets
@@ -13,10 +14,13 @@ from tools.long.cases import NEWEST, OTHER_SERIES, Case
 
 @dataclass(frozen=True)
 class Draw:
-    """Long tests of one file, named as in ``tests/support/targets.py``."""
+    """Long tests of one file."""
 
     file: str
-    starts: tuple[str, ...] = (targets.ALL,)
+    starts: tuple[str, ...] = ("*",)
+    """How their names begin after ``test_``. A parameter in brackets is part of the name."""
+    marker: str = ""
+    """Only the tests with this marker."""
     most: int | None = None
     """The seed draws so many of them."""
     mixed: bool = False
@@ -41,8 +45,8 @@ TARGETS = {"test": "test"}
 
 DRAWS: dict[str, tuple[Draw | Some, ...]] = {
     "samples": (
-        *(Draw(file, starts, most=2) for file, starts in targets.COSTLY.items()),
-        *(Draw(file, starts, most=4) for file, starts in targets.SAMPLED.items()),
+        *(Draw(file, marker="costly", most=2) for file in targets.files_with("costly")),
+        *(Draw(file, marker="sampled", most=4) for file in targets.files_with("sampled")),
         Draw("unit/members/recovery/test_replay", ("*3.7",), most=3),
         Draw("integration/stores/test_contract", most=12),
     ),
@@ -185,8 +189,13 @@ def _taken(name: str, seed: int) -> Iterator[Draw]:
 
 
 def _named(draw: Draw, cases: Sequence[Case]) -> list[Case]:
-    table = {draw.file: draw.starts}
-    named = [case for case in cases if targets.is_named_in(table, case.test)]
-    if gone := targets.unknown_names(table, [case.test for case in named]):
-        raise LookupError(f"tools/long/parts.py names long tests that do not exist: {'; '.join(gone)}")
-    return named
+    own = [case for case in cases if case.file == f"tests/{draw.file}.py"]
+    if gone := [start for start in draw.starts if not any(_begins(case, start) for case in own)]:
+        raise LookupError(f"tools/long/parts.py names long tests that {draw.file} does not have: {', '.join(gone)}")
+    named = [case for case in own if any(_begins(case, start) for start in draw.starts)]
+    return [case for case in named if not draw.marker or draw.marker in case.marks]
+
+
+def _begins(case: Case, start: str) -> bool:
+    without_file_and_class = case.test.partition("::test_")[2]
+    return fnmatchcase(without_file_and_class, start.replace("[", "[[]") + "*")

@@ -75,7 +75,12 @@ class Listing:
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         found = [
-            {"id": item.nodeid, "target": targets.target_of(item), "marks": [mark.name for mark in item.iter_markers()]}
+            {
+                "id": item.nodeid,
+                "target": targets.target_of(item),
+                "marks": [mark.name for mark in item.iter_markers()],
+                "every_series": targets.runs_on_every_series(item),
+            }
             for item in session.items
         ]
         self.file.write_text(json.dumps(found))

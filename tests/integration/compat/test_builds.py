@@ -8,7 +8,7 @@ import pytest
 
 from tests.integration.compat.releases import ROOT, run
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.costly]
 NEEDED = ("pyproject.toml", "setup.py", ".gitattributes", "README.md", "LICENSE", "docs/runbook.1")
 NEEDED += (
     "CHANGELOG.md",

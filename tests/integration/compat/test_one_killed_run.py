@@ -52,6 +52,7 @@ def resumed(at, *options):
     assert left == ["/var/lib/etcd-runbook/forks", f"/var/lib/etcd-runbook/forks/{directory.name}.json"]
 
 
+@pytest.mark.in_ci(first=True)
 def test_a_killed_run_of_the_last_release_is_resumed(fresh_lab, tmp_path, record_property):
     """A checkout without history cannot install the release, so it takes the run that the release has recorded."""
     try:

@@ -11,7 +11,7 @@ from tests.integration.damage.judge import Outcome
 from tests.integration.damage.recorded import recorded
 from tests.integration.damage.sweep import chosen, sweep
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.costly]
 
 
 def test_no_damage_loses_data_silently(tmp_path):

@@ -13,7 +13,7 @@ from runbook.demo.desk import RUNBOOK
 from runbook.demo.story import KILLED_IN, PREFIX
 from tests.lab.conftest import eventually
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), pytest.mark.costly]
 MARK = b"members_removed"
 """The name of a bucket in every database of etcd."""
 

@@ -19,7 +19,7 @@ from tests.integration.stores.signing import azure_token
 from tests.integration.stores.wire import wire
 from tests.support.golden import golden
 
-pytestmark = pytest.mark.stores
+pytestmark = [pytest.mark.stores, pytest.mark.sampled]
 
 
 def test_a_bucket_that_is_not_there(bucket: Site) -> None:

@@ -41,6 +41,7 @@ def hit(server: Server, how: str) -> None:
         server.freeze()
 
 
+@pytest.mark.sampled
 @ENDS
 def test_the_server_vanishes_in_an_upload(own: Site, soon: None, how: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """It is told in time; once the server is there again, there is no object, and what was begun can be done again."""
@@ -66,6 +67,7 @@ def test_the_server_vanishes_in_an_upload(own: Site, soon: None, how: str, monke
     assert [entry.size for entry in again.entries()] == [20 << 20]
 
 
+@pytest.mark.sampled
 @ENDS
 def test_who_waits_for_a_server_that_vanished_is_told_so(
     own: Site, soon: None, how: str, monkeypatch: pytest.MonkeyPatch
@@ -90,6 +92,7 @@ def test_who_waits_for_a_server_that_vanished_is_told_so(
     assert 2 <= len(lines) <= 5
 
 
+@pytest.mark.sampled
 @ENDS
 def test_who_reads_from_a_server_that_vanished_is_told_so(
     own: Site, soon: None, how: str, monkeypatch: pytest.MonkeyPatch
@@ -129,6 +132,7 @@ def test_the_word_is_on_standard_error_and_the_document_stays_one(own: Site) -> 
     assert lists.returncode == 0
 
 
+@pytest.mark.sampled
 @ENDS
 def test_the_server_vanishes_while_it_is_read(own: Site, how: str, request: pytest.FixtureRequest) -> None:
     server, store = own.server, own.open()

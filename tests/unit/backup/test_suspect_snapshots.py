@@ -127,6 +127,7 @@ NEXT = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("released", [False, True], ids=["own sidecar", "released sidecar"])
 @pytest.mark.parametrize("case", NEXT)
 def test_what_is_suspect(backups: Backups, case: str, released: bool) -> None:

@@ -82,6 +82,7 @@ def summed(sha256: str) -> Change:
 Buckets = Mapping[str, Mapping[bytes, bytes]]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("history", "buckets", "verify", "speaks"),

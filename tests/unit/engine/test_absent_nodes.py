@@ -64,6 +64,7 @@ def test_a_node_that_is_absent_from_the_start_catches_up_when_it_returns() -> No
     assert not simulation.faults(restored=True)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("part", [0.1, 0.25, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95])
 def test_half_way_and_forward(part: float) -> None:
     simulation = silenced(part)
@@ -74,6 +75,7 @@ def test_half_way_and_forward(part: float) -> None:
     assert not simulation.faults(restored=True)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("part", [0.1, 0.25, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9])
 def test_half_way_and_backward(part: float) -> None:
     simulation = silenced(part)
@@ -122,6 +124,7 @@ def test_a_node_that_was_taken_back_alone_is_not_called_untouched() -> None:
     golden(*(f"{host}: {said}" for host, said in sorted(text.items())))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("step", range(7, 130, 17))
 def test_the_engine_dies_while_it_pays(step: int) -> None:
     simulation = silenced(0.55)
@@ -155,6 +158,7 @@ def test_preparing_is_not_tidied_up_while_an_absent_node_still_holds_something()
     assert not simulation.faults(restored=False)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("step", range(0, 70, 9))
 def test_the_engine_dies_while_an_absent_node_gives_its_preparation_back(step: int) -> None:
     simulation = silenced(0.25)

@@ -104,6 +104,7 @@ def test_the_state_of_a_single_member_decides_its_steps_if_the_journal_is_behind
     assert simulation.faults(restored=False) == []
 
 
+@pytest.mark.costly
 def test_a_sample_of_accidents():
     both = itertools.chain(
         all_cases(Case(0, "", "", apis=2)), all_cases(Case(0, "", "", nodes=1, apis=2, what="backward"))

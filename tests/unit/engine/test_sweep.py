@@ -50,15 +50,20 @@ def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 
 # Accidents.
 
+WAL_LAYOUTS = [
+    pytest.param(False, id="one directory"),
+    pytest.param(True, id="own WAL directory", marks=pytest.mark.costly),
+]
+
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("wal", [False, True], ids=["one directory", "own WAL directory"])
+@pytest.mark.parametrize("wal", WAL_LAYOUTS)
 def test_the_engine_may_be_killed_at_every_moment(wal: bool) -> None:
     assert_all_end_well(single_accident_cases(17 if wal else 11, ("engine",), wal=wal))
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("wal", [False, True], ids=["one directory", "own WAL directory"])
+@pytest.mark.parametrize("wal", WAL_LAYOUTS)
 def test_hosts_may_lose_power_or_fall_silent(wal: bool) -> None:
     assert_all_end_well(
         itertools.chain(*(single_accident_cases(193, (kind,), wal=wal, start=23 * i) for i, kind in enumerate(OTHERS)))
@@ -88,6 +93,7 @@ def test_two_accidents_in_a_row() -> None:
     assert_all_end_well(double_accident_cases(40, seed=2))
 
 
+@pytest.mark.sampled
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("what", ["backward", "restored"])
 def test_a_rollback_that_restores_may_be_cut_off(what: str) -> None:
@@ -135,6 +141,7 @@ def test_many_pairs_of_accidents(part: int) -> None:
 # Longer stories.
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("part", [0.15, 0.4, 0.55, 0.7, 0.9])
 @pytest.mark.parametrize("way", WAYS)
 def test_a_host_stays_silent_over_two_engines_and_comes_back(part: float, way: str) -> None:
@@ -167,6 +174,7 @@ def test_three_engines_die_in_a_row(part: float) -> None:
     assert not simulation.faults(restored=True)
 
 
+@pytest.mark.costly
 def test_the_engine_may_die_anywhere_in_a_rollback() -> None:
     simulation = started()
     simulation.session("backward")
@@ -185,6 +193,7 @@ def test_the_engine_may_die_anywhere_in_a_rollback() -> None:
             assert discarded == f"restored {RUN}", "what etcd ran on is kept until finish"
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("way", ["complete", "swapped back", "restored back"])
 def test_the_engine_may_die_anywhere_in_finish(way: str) -> None:
     before = "complete" if way == "complete" else "rolled-back"
@@ -220,6 +229,7 @@ def complete() -> Simulation:
     return simulation
 
 
+@pytest.mark.costly
 def test_a_failed_preparation_leaves_no_trace_wherever_the_engine_dies() -> None:
     """``etcdutl`` fails on one host: everything is taken back by itself, and no host is changed."""
     untouched = Simulation(plan(wal=True)).tree()
@@ -247,6 +257,7 @@ def failing() -> Simulation:
     return simulation
 
 
+@pytest.mark.costly
 def test_a_forgotten_engine_that_wakes_up_changes_nothing() -> None:
     """The old engine sleeps, a new one completes the run; the old one wakes up and is refused by every host."""
     total = count_moments()
@@ -278,6 +289,7 @@ def locked_everywhere(at: int) -> bool:
     return all(host.exists(HOST_LOCK_PATH) for host in simulation.world.hosts.values())
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("name", ["etcd.yaml", "kube-apiserver.yaml"])
 def test_somebody_puts_a_manifest_back_by_hand(name: str) -> None:
     """Data is never moved under what then runs, on the way on nor on the way back; and no API server precedes etcd."""
@@ -319,6 +331,7 @@ def saved_everywhere(simulation: Simulation, at: int) -> bool:
 # A safeguard that no accident reaches.
 
 
+@pytest.mark.sampled
 def test_the_sweep_notices_if_manifests_are_no_longer_compared(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pod_scripts, "PARK", pod_scripts.PARK)  # put back afterwards
     mutations.no_compare()

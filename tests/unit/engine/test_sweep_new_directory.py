@@ -25,6 +25,7 @@ def cases(directory: str, what: str, nodes: int) -> Iterator[Case]:
     return all_cases(Case(0, "", "", wal=directory == MOUNTED, nodes=nodes, what=what, moves=directory))
 
 
+@pytest.mark.sampled
 def test_a_sample_of_accidents(directory: str) -> None:
     both = itertools.chain(cases(directory, "forward", 1), cases(directory, "backward", 1))
     assert play(itertools.islice(both, 0, None, 307))[1] == []
@@ -62,6 +63,7 @@ def test_an_undone_swap_leaves_every_file_as_it_was(directory: str) -> None:
     assert simulation.tree() == before
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("missed", [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3)], ids=str)
 def test_an_absent_node_catches_up_with_any_generation(directory: str, missed: tuple[int, int]) -> None:
     simulation, (first, end) = Simulation(plan(moves=directory)), missed

@@ -21,7 +21,7 @@ from runbook.etcd_files.format.integrity import SnapshotDamaged, inspect_file
 from tests.support.patience import PATIENT
 from tests.support.snapshot_file import kind_of
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.in_ci]
 
 
 @dataclass

@@ -340,6 +340,7 @@ def wrong(simulation: Simulation) -> list[str]:
     return found
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["engine", "silent"])
 @pytest.mark.parametrize("what", ["forward", "backward"])

@@ -212,6 +212,7 @@ FORGERIES: list[Callable[[AdoptionScene], None]] = [
 ]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("named", [("m1",), ("m1", "m2", "m3"), ("m3", "m1")], ids=",".join)
 @pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
 def test_a_hostile_host_gains_nothing(
@@ -243,6 +244,7 @@ def test_a_hostile_host_gains_nothing(
         assert f" {adoption.history.owners[-1]} " in (place.dir(name) / "claims").read_text()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
 def test_with_one_host_silent_a_hostile_host_gains_nothing_and_adopt_ends_clearly(
     place: AdoptionScene, forge: Callable[[AdoptionScene], None]
@@ -261,6 +263,7 @@ def test_with_one_host_silent_a_hostile_host_gains_nothing_and_adopt_ends_clearl
     assert (adoption.history.status, adoption.history.finishing, adoption.withheld_checks) == ("outage", False, ())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("step", STEPS)
 @pytest.mark.parametrize("what", ["do", "undo"])
 def test_evidence_of_one_host_makes_no_later_step_done(place: AdoptionScene, step: str, what: str) -> None:

@@ -101,6 +101,7 @@ INVALID = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("given", [{}, {"jump": "other"}], ids=["", "--jump"])
 @pytest.mark.parametrize("text", INVALID.values(), ids=INVALID.keys())
 def test_an_invalid_plan_on_one_host_does_not_prevent_an_adoption(

@@ -271,6 +271,7 @@ CASES: list[tuple[str, Sequence[Tree], list[str]]] = [
 IDS = [f"{name}-{index}" for index, (name, *_) in enumerate(CASES)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("name", "trees", "words"), CASES, ids=IDS)
 def test_the_fake_does_what_the_real_shell_does(
     name: str, trees: Sequence[Tree], words: list[str], tmp_path: Path

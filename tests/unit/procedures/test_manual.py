@@ -80,6 +80,7 @@ def test_without_the_saved_manifests_no_manifest_is_moved(tmp_path: Path) -> Non
     assert (tmp_path / "data/member/snap/db").read_text() == "old"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("had", [True, False])
 @pytest.mark.parametrize("wal", [False, True])
 @pytest.mark.parametrize("text", [scripts.SWAP, scripts.SWAP_BACK])

@@ -72,6 +72,7 @@ def crashed(at: str, host: str = "m2") -> Simulation:
     return simulation
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("then", ["forward", "backward"])
 @pytest.mark.parametrize(("known", "lost"), PAIRS)
 def test_a_run_whose_journal_lost_its_end(known: str, lost: str, then: str) -> None:

@@ -251,6 +251,7 @@ def judges_itself(checks, nodes, reply):
         assert all(len(finding.saw) < 5000 for finding in check.judge(made, inputs, answers))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("check", all_checks("preflight"), ids=lambda c: c.id())
 def test_no_check_fails_itself_by_what_hosts_say(check: Any) -> None:
     """Whatever hosts answer is a finding with the check's own words, or none; no internal error, and quickly."""
@@ -298,6 +299,7 @@ DIRECTORIES: dict[str, dict[str, str | None]] = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", DIRECTORIES)
 def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> None:
     """All checks of one host together: what one has read, the others do not read again."""

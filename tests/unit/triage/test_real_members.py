@@ -32,7 +32,7 @@ from tests.support.real_member_triage import CONFIG, judge_members, stop
 from tests.support.series import EVERY
 from tests.unit.triage.sketches import cluster, decide, situation
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.sampled]
 
 
 def cause(member: real.Member, *flags: str) -> str:

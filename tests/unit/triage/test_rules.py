@@ -67,6 +67,7 @@ def test_the_rules_hold_for_each_member_state_beside_the_usual_other_states(stat
         check(cluster(f"{state} {others}", snapshot=SNAPSHOT))
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("third", ["up", "stopped", "wiped"])
 def test_the_rules_hold_for_every_pair_of_member_states(third):

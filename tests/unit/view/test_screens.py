@@ -48,6 +48,7 @@ def clock(lines: list[str]) -> str:
     return " ".join(line.strip() for line in lines[first:heading])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("name", "size"), EVERY, ids=IDS)
 def test_clock_and_current_step_are_there_at_any_size(name: str, size: tuple[int, int]) -> None:
     lines, scrolled = screens.draw_named_scene(name, *size)

@@ -30,6 +30,7 @@ from tests.lab.faults.triage.kit import Up
 TABLE = yaml.safe_load(Path(__file__).with_name("clusters.yaml").read_text())
 
 
+@pytest.mark.every_series(name="first-node-back-empty")
 @pytest.mark.parametrize("name", TABLE["clusters"])
 def test_the_answer_is_right_and_its_commands_work(name: str, up: Up) -> None:
     row = TABLE["clusters"][name]

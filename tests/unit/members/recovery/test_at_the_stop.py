@@ -20,7 +20,7 @@ from tests.support.golden import golden
 from tests.support.members import Member, b64, cluster, notes_by_id, recover
 from tests.support.shell_host import ShellHost, target
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.sampled]
 ENDED = json.dumps({"status": {"conditions": [{"type": "Complete", "status": "True"}]}})
 
 

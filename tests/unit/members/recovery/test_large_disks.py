@@ -56,6 +56,7 @@ def ends(files: dict[str, bytes]):
             yield log, dict(entries.between(0, entries.last))
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [3000, 300_000])
 def test_reading_only_the_end_of_a_log_agrees_with_reading_all_of_it(size):
@@ -75,6 +76,7 @@ def test_reading_only_the_end_of_a_log_agrees_with_reading_all_of_it(size):
     assert list(ends(files.files | {files.name: last[:-1000] + b"?" + last[-999:]}))[-1][0].tail is LogTail.CORRUPT
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("zeros", [512, 4096, 70_000, 250_000])
 @pytest.mark.parametrize("between_records", [False, True])
 @pytest.mark.parametrize("is_hole", [False, True])
@@ -152,6 +154,7 @@ def host(request, monkeypatch, tmp_path):
     shared_copy.remove_fetched()
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("host", ["no-python"], indirect=True)
 def test_position_and_end_cost_little(dead, host):
@@ -167,6 +170,7 @@ def test_position_and_end_cost_little(dead, host):
     assert disk.verify().state == "unknown"
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("host", ["bare"], indirect=True)
 def test_a_hole_long_before_the_end_is_a_reason_to_read_all_and_refuses_a_restart(dead, host, tmp_path):
@@ -183,12 +187,14 @@ def test_a_hole_long_before_the_end_is_a_reason_to_read_all_and_refuses_a_restar
         assert [found.severity for found in check.judge(restart, n.inputs, answers)] == [severity]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_python_finds_the_same_position(dead, host):
     disk = host.disk(dead.data)
     assert parse_position(disk.files.run_task("position", disk.database_path)) == disk.position
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_the_ends_of_busy_members_show_one_history(host):
     def write():
@@ -214,6 +220,7 @@ def test_the_ends_of_busy_members_show_one_history(host):
     assert host.spent() < 1_500_000
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("purged", [False, True])
 @pytest.mark.parametrize(("name", "belongs"), [("early", True), ("other", False)])
@@ -228,6 +235,7 @@ def test_an_older_disk_is_compared_on_the_host(dead, host, name, belongs, purged
     assert (relate_logs(newer.candidate(), older.candidate()) is LogRelation.SAME) == (belongs and not purged)
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_the_host_finds_the_deletion_with_its_revision_and_time(dead, host):
     skimming.skim(disk := host.disk(dead.data), serves=False)
@@ -246,6 +254,7 @@ def test_the_host_finds_the_deletion_with_its_revision_and_time(dead, host):
     assert not log_search.may_have_deleted(disk, ["/registry/configmaps/", "/registry/leases/"], 0)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("index", "writes"), [(2, 1), (3, 0)], ids=["replaced by a new leader", "committed"])
 def test_only_an_alarm_that_stays_in_the_log_refuses_writes(index, writes):
     excerpt = on_host.Excerpt({"put": [], "deleted": [], "restless": [], "applied": 0})
@@ -255,6 +264,7 @@ def test_only_an_alarm_that_stays_in_the_log_refuses_writes(index, writes):
     assert excerpt.writes == writes
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_writes_that_an_alarm_has_refused_do_not_move_a_deletion(host):
     with cluster() as (member,):
@@ -278,6 +288,7 @@ def test_writes_that_an_alarm_has_refused_do_not_move_a_deletion(host):
     assert {deletion.namespace: deletion.revision for deletion in found} == truth
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(("host", "most"), [("all", 100_000), ("no-python", 7_000_000)], indirect=["host"])
 def test_the_nodes_come_without_the_database(dead, host, most):
@@ -294,6 +305,7 @@ def built(host, data) -> bytes:
         return os.pread(out.fileno(), 32, out.seek(-32, os.SEEK_END))
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_a_value_travels_once_and_is_still_compared_with_the_log(dead, host, tmp_path):
     recover([dead])
@@ -317,6 +329,7 @@ def set_aside(dead, host, monkeypatch):
     return rollback_source.read_set_aside_data(hosts, [target(dead.data)])
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_a_rollback_needs_no_room_for_streams(set_aside, monkeypatch):
     monkeypatch.setattr(scratch, "has_room", lambda _: False)
@@ -325,6 +338,7 @@ def test_a_rollback_needs_no_room_for_streams(set_aside, monkeypatch):
         assert kept.choose_source().disk.name == "m1"
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_a_rollback_fetches_each_value_once_and_keeps_no_copy(set_aside, host):
     with shared_copy.keeping_briefly(), set_aside as kept:
@@ -334,6 +348,7 @@ def test_a_rollback_fetches_each_value_once_and_keeps_no_copy(set_aside, host):
     assert not shared_copy.copies_directory().exists()
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_a_rollback_reads_large_data_compressed_and_knows_a_lost_host(set_aside, host, monkeypatch):
     with set_aside as kept:
@@ -346,6 +361,7 @@ def test_a_rollback_reads_large_data_compressed_and_knows_a_lost_host(set_aside,
         assert disk.is_host_silent
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("host", ["no-python"], indirect=True)
 def test_without_python_a_log_is_copied_for_a_deletion_or_else_the_gap_is_named(dead, host):
@@ -356,6 +372,7 @@ def test_without_python_a_log_is_copied_for_a_deletion_or_else_the_gap_is_named(
     assert ([one.revision for one in found.deletions], found.not_checked) == ([dead.deleted], ())
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(("key", "end"), [("/registry/", "/registry0"), ("\0", "\0"), ("/registry/a", "/registry/d")])
 def test_the_host_finds_the_deletion_of_any_range(host, key, end):
