@@ -9,9 +9,9 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 # Without compiled files, each process that a test starts compiles the whole program.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help help-all release-gate soak test-slow lint-code lab-tools real-tools soak-tools \
-	demo test test-more test-tutorial lint shellcheck test-unit test-matrix test-stores test-lab test-lab-3.6 test-faults \
-	test-slice more-tools test-lab-3.7 etcd-3.7 kubernetes-types \
+.PHONY: help help-all release-gate soak lint-code lab-tools real-tools soak-tools \
+	demo test test-more test-tutorial lint shellcheck test-unit test-faults \
+	test-slice more-tools etcd-3.7 kubernetes-types \
 	compat coverage mutation sweep broken-clusters meddler damage acks bench test-real real real-up real-down test-vm dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 USUAL = demo|test|test-more|release-gate|soak|lint|test-unit|docs|dist|help-all
@@ -44,9 +44,6 @@ release-gate: ## what a release must pass, on a frozen copy of HEAD (needs root)
 
 soak: soak-tools ## other long tests, drawn by a seed (needs root); MINUTES=30, SEED=1, ONLY=PATH
 	$(BIN)/python -m tools.long.soak $(if $(MINUTES),--minutes $(MINUTES)) $(SEED_OPTION) $(ONLY)
-
-test-slow: more-tools ## the tests of test-more that need no lab
-	RUNBOOK_EXAMPLES=ci $(BIN)/pytest -q --target test-more -n 3 --dist worksteal -m "not lab" tests
 
 test-slice: setup ## the gate's samples and faults, in this checkout; SEED=1
 	$(BIN)/python -m tools.long.gate $(SEED_OPTION) samples faults
@@ -81,21 +78,6 @@ shellcheck: ## check the shell scripts
 
 test-unit: setup ## the fast unit tests; the same as pytest -n auto
 	$(BIN)/pytest -q -n auto
-
-test-matrix: setup ## the fast unit tests and the demo with each Python from 3.11 to 3.14
-	$(BIN)/pytest -q -m long tests/integration/test_pythons.py
-
-test-stores: setup stores ## tests on real object stores
-	$(BIN)/pytest -q -n 3 -m stores tests/integration/stores
-
-test-lab: setup tools ## all tests of tests/lab but the sweeps (hours)
-	$(BIN)/pytest -q -n 3 --dist loadfile -m "lab and not sweep" tests/lab
-
-test-lab-3.6: setup tools etcd-3.6 ## the same with etcd 3.6
-	RUNBOOK_LAB_ETCD=3.6 $(BIN)/pytest -q -n 3 --dist loadfile -m "lab and not sweep" tests/lab
-
-test-lab-3.7: setup tools etcd-3.7 ## the same with etcd 3.7
-	RUNBOOK_LAB_ETCD=3.7 $(BIN)/pytest -q -n 3 --dist loadfile -m "lab and not sweep" tests/lab
 
 test-faults: setup tools ## everything that is known to go wrong, on the lab, as a table (20 minutes)
 	$(BIN)/python -m tests.lab.faults.table --sessions 4

@@ -20,7 +20,7 @@ MAKEFILE = (ROOT / "Makefile").read_text()
 def test_help_lists_every_target() -> None:
     rules = set(re.findall(r"^([a-z][\w.-]*):(?!=)", MAKEFILE, re.MULTILINE))
     said = subprocess.run(["make", "-s", "help-all"], cwd=ROOT, capture_output=True, text=True, check=True).stdout
-    assert rules > {"help", "test", "test-unit", "test-stores", "test-lab", "test-faults", "coverage", "mutation"}
+    assert rules > {"help", "test", "test-unit", "test-more", "soak", "test-faults", "coverage", "mutation"}
     assert {line.split()[1] for line in said.splitlines()} == rules
     usual = subprocess.run(["make", "-s", "help"], cwd=ROOT, capture_output=True, text=True, check=True).stdout
     assert len(usual.splitlines()) == 10
