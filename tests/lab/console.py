@@ -28,7 +28,7 @@ grep -q ^{USER}: /etc/passwd || {{
   install -d -o {USER} /home/{USER}
 }}
 """
-SUDO = {"[sudo] password": PASSWORD}
+SUDO = {"[sudo] password": PASSWORD, "[sudo: authenticate]": PASSWORD}  # the second is the prompt of sudo-rs
 ASIDE = "/usr/aside"
 BACKUPS = tuple(f"/opt/backup/etcd-2026-04-0{day}.db.gz" for day in (7, 8, 9))
 
