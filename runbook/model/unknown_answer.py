@@ -16,6 +16,8 @@ OWN_QUESTION = ""
 """In the place of a fact's name: one of the check's own commands."""
 _CRASH_EXIT_CODES = (2, CANNOT_START)
 """Of a Go program or a shell that cannot go on. Programs such as sed and etcdctl use 2 for an answer too."""
+_FATAL_SIGNAL_EXIT_CODES = (134, 135, 137, 139)
+"""SIGABRT, SIGBUS, SIGKILL and SIGSEGV, as Linux numbers them. A cloud image ends a refused login with 142."""
 
 
 class Lack(Enum):
@@ -82,14 +84,16 @@ def describe_loss(result: Result) -> str:
 
 
 def has_crashed(result: Result) -> bool:
-    """Return True if a signal has ended a program, or it has said that it cannot go on, as for lack of memory."""
-    if result.code is not None and result.code > LAST_OWN_EXIT_CODE:
+    """Return True if a fatal signal has ended a program, or it has said that it cannot go on, as for lack of memory."""
+    if result.code in _FATAL_SIGNAL_EXIT_CODES:
         return True
     return result.code in _CRASH_EXIT_CODES and bool(find_crash(result.err))
 
 
 def _has_not_finished(result: Result) -> bool:
-    return result.code in (TIMED_OUT, NO_ANSWER) or has_crashed(result)
+    if result.code is None:
+        return False
+    return result.code in (TIMED_OUT, NO_ANSWER) or result.code > LAST_OWN_EXIT_CODE or has_crashed(result)
 
 
 def select_unknown(unknowns: Iterable[UnknownAnswer], *lacks: Lack) -> list[UnknownAnswer]:
