@@ -2,6 +2,7 @@
 #
 # Arguments: the run's directory, the tag `revert` or `put-back`, and kubectl with its flags. For `put-back`, it also
 # prints what the revert has written. An object that is not printed counts as deleted, so a failure ends the script.
+# shellcheck disable=SC2016 # the dollar signs are awk's
 : from update_records.sh records
 : from must.sh must
 

@@ -1,6 +1,7 @@
 # Defines `records TAG`, which prints the answers of the API server to the updates with this tag.
 #
 # A line has an object's word and the object. A power cut may have torn the end of a file, and that line is left out.
+# shellcheck disable=SC2016 # the dollar signs are awk's
 : from must.sh must no_answer
 
 records() {
