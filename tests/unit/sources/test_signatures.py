@@ -248,6 +248,7 @@ def test_an_unsigned_record_of_a_fork_does_not_excuse_an_unsigned_segment(histor
     assert refusal.value.reference == "snapshot-not-signed"
 
 
+@pytest.mark.slow  # the second tier runs as root
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
 def test_one_segment_of_a_stranger_is_noticed(history):
     first, _ = history.ship(history.save(3), [2, 1])
