@@ -113,5 +113,18 @@ WITH_KEPT_SNAPSHOTS = RELEASES[7:]
 LAST = RELEASES[-1]
 ANNOUNCED_OPTION_BREAKS: set[str] = {"runbook snapshot follow --new-cluster: is a flag"}
 """What today's command line has changed since LAST on purpose. The changelog has an upgrade step for each."""
-ANNOUNCED_OUTPUT_BREAKS: set[str] = {"init: .plan.spec.cluster.bumpRevision is gone"}
+_COUNTS_OF_AN_UNASKED_ROLLBACK = (
+    "rollback: stakes.stakes.loss",
+    "rollback: stakes.accepted.loss",
+    *(f"{call}.stakes.loss" for call in ("rollback: result", "finish: result", "report of a repair: ")),
+    *(f"{call}.lost.accepted" for call in ("rollback: result", "finish: result", "report of a repair: ")),
+)
+ANNOUNCED_OUTPUT_BREAKS: set[str] = {
+    "init: .plan.spec.cluster.bumpRevision is gone",
+    *(
+        f"{path}{key} is gone"
+        for path in _COUNTS_OF_AN_UNASKED_ROLLBACK
+        for key in ("", ".created", ".changed", ".deleted", ".changed_nodes")
+    ),
+}
 """The same for exit codes and JSON."""
