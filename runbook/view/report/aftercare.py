@@ -431,7 +431,7 @@ def _suggest_revert(history: RunHistory, count: LossCount) -> list[NextStep]:
     if history.generation.is_rollback or not (has_restored(history) and with_lost_work):
         return []
     command = f"runbook revert --plan {_name_plan_file(history)} --run {history.run_id} -n {quote(with_lost_work[0])}"
-    note = "before finish: brings lost work back; --through MOMENT leaves a mistake out"
+    note = "before finish: brings lost work back, --through MOMENT leaves a mistake out"
     return [NextStep(printable(command), note)]
 
 
