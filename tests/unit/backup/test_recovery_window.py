@@ -172,7 +172,9 @@ def test_nothing_is_promised_where_latest_is_refused(history, fill):
     listed = history.json(plan)
     assert listed["restorable"] is None
     assert listed["latest_problem"]
-    assert judge(history, "100d", plan) == "backup-too-old"
+    assert judge(history, "100d", plan) == (
+        "snapshot-not-signed" if fill is with_unsigned_snapshot else "backup-too-old"
+    )
 
 
 @pytest.mark.parametrize("spoil", [os.unlink, lambda file: file.write_text("rot")])

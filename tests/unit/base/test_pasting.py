@@ -65,7 +65,7 @@ def test_json_has_a_sentence_as_it_was_written():
 
 PROGRAMS = {
     *("runbook", "export", "exit", "ls", "df", "cp", "cat", "diff", "ip", "sha256sum", "$EDITOR"),
-    *("ssh-keygen", "etcdutl", "kubectl", "kubeadm", "systemctl", "helm", "chmod", "mkdir", "rm"),
+    *("ssh-keygen", "age-keygen", "etcdutl", "kubectl", "kubeadm", "systemctl", "helm", "chmod", "mkdir", "rm"),
 }
 
 

@@ -333,8 +333,9 @@ BAD_VARIABLE = ("    image: ", "    env: [{name: ETCD_MAX_REQUEST_BYTES, value: 
 STRANGER_ON_A_PORT = Case(hosts={"m2": REPAIR_FAULTS["port"][1]}).change
 FULL_DISK = {disks.READ_DISKS_SCRIPT.name: {"replace": {"2000000": "1"}}}
 FENCED = {manifest_files.READ_SCRIPT.name: {"append": f"fenced {b64('etcd.yaml')} \n"}}
+NO_STATUS = "Failed to get the status of endpoint https://m3:2379 (context deadline exceeded)"
 M3_IS_DOWN = (
-    change_answer("--cluster", lambda target, _: Result(1, status_json(target.plan, ["m1", "m2"])), on=""),
+    change_answer("--cluster", lambda target, _: Result(1, status_json(target.plan, ["m1", "m2"]), NO_STATUS), on=""),
     change_answer("etcdctl", lambda *_: NO, on="m3"),
 )
 ALARM = {"0/Status/errors": ["memberID:1 alarm:NOSPACE "]}

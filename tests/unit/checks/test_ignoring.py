@@ -288,7 +288,7 @@ def test_a_resume_that_was_refused_leads_to_a_new_run(responder: FakeResponder) 
 def test_the_printed_command_passes_a_check_of_a_late_rollback(responder: FakeResponder) -> None:
     responder.restore()
     fill_disk(responder, "return")
-    responder.type("rollback", "--discard-writes", "--ignore-check", "members", code=2)
+    responder.type("rollback", "--discard-writes", "--ignore-check", "locks", code=2)
     assert "ignored [disk-space]" in follow(responder, responder.type("rollback", "--discard-writes", code=3)).out
 
 
